@@ -215,6 +215,8 @@ Validated validated(const fleet::Fleet& fleet) {
                               {"score", task.then->crops.score},
                               {"pad", task.then->crops.pad},
                               {"max_boxes", task.then->crops.max_boxes > 0 ? Json(task.then->crops.max_boxes) : Json(nullptr)}};
+    if (task.parties)
+      tasks.back().update({{"private", true}, {"server", task.parties->server}, {"dealer", task.parties->dealer}});
     if (task.min_accuracy) tasks.back()["min_accuracy"] = *task.min_accuracy;
     if (task.forced_tiling || !task.allows_tiles)
       tasks.back()["tiles"] = task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "off";

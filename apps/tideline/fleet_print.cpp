@@ -101,7 +101,7 @@ std::string stealing_text(const std::string& task, std::uint64_t own, std::uint6
 
 bool is_simulated(const fleet::FleetTask& task, const fleet::FleetTaskPlan& plan) { return !plan.tiled || task.stealing; }
 
-std::string tiles_of(const fleet::FleetTaskPlan& task) { return task.tiled ? fleet::tiles_word(task.tiled->tiling) : ""; }
+std::string tiles_of(const fleet::FleetTaskPlan& task) { return task.tiled ? fleet::tiles_word(*task.tiled) : ""; }
 
 void add_fleet_plan_options(CLI::App& command, FleetPlanArguments& arguments) {
   command
@@ -161,7 +161,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"needs", Json::array()}};
     if (task.max_rate_hz) entry["max_rate_per_s"] = *task.max_rate_hz;
     if (!task.variant.empty()) entry["variant"] = task.variant;
-    if (task.tiled) entry["tiles"] = tiles_of(task);
+    if (!tiles_of(task).empty()) entry["tiles"] = tiles_of(task);
     for (const fleet::FleetCarriage& way : task.carriages)
       entry["carriages"].push_back(
           {{"as", way.what}, {"cut", way.cut}, {"bytes", way.bytes}, {"predicted_ms", way.predicted.count()}});

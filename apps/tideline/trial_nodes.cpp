@@ -58,6 +58,9 @@ Result<LocalOptions> trial_node_options(const Context& context, const fleet::Fle
     const fleet::FleetTask& task = fleet.tasks[j];
     if (!plan.tasks[j].admitted) continue;
     sources += task.sources.size();
+    if (task.parties && !options.dealer.empty() && options.dealer != task.parties->dealer)
+      return Error{ErrorCode::kUnsupported, "[fleet] `local fleet` starts one dealer, and the tasks name several"};
+    if (task.parties) options.dealer = task.parties->dealer;
     if (!task.node_sinks.empty() && arguments.sinks.empty())
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("[fleet] task '{}' publishes to a node's sink: give the local nodes a sink file with --sinks "
@@ -73,6 +76,10 @@ Result<LocalOptions> trial_node_options(const Context& context, const fleet::Fle
   if ((has_network_cameras || !arguments.sinks.empty()) && options.emulation != LinkEmulation::kNone) {
     if (options.emulation == LinkEmulation::kNamespaces)
       print_note(context, "using --links transport: a node in a network namespace cannot reach network cameras or sinks");
+    options.emulation = LinkEmulation::kTransport;
+  }
+  if (!options.dealer.empty() && options.emulation != LinkEmulation::kNone) {
+    print_note(context, "using --links transport, which does not shape the source's links of a task with `private`");
     options.emulation = LinkEmulation::kTransport;
   }
   return options;

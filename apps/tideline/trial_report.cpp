@@ -169,7 +169,7 @@ FleetJson trial_json(const TrialReport& facts) {
          {"gates", gates_json(run.tasks[j].gates)},
          {"notes", run.tasks[j].notes}});
     if (!task.variant.empty()) json["tasks"].back()["variant"] = task.variant;
-    if (task.tiled) json["tasks"].back()["tiles"] = tiles_of(task);
+    if (!tiles_of(task).empty()) json["tasks"].back()["tiles"] = tiles_of(task);
     if (run.tasks[j].stealing) json["tasks"].back()["work_stealing"] = fleet::stealing_json(run.tasks[j].stealing);
     if (simulated.empty()) continue;
     json["tasks"].back()["simulated"] = nullptr;

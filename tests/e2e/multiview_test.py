@@ -58,9 +58,9 @@ class Multiview(unittest.TestCase):
         models = [{"name": "views", "file": "ddnn.onnx", "config": "ddnn.yaml"} | (model or {})]
         self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": models, "tasks": [TASK | task]})
 
-    def start_nodes(self):
-        site = subprocess.Popen([BINARY, "local", "up", "site.yaml", "--links", "none", "--out", "up.yaml"], cwd=self.folder,
-                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    def start_nodes(self, *options):
+        site = subprocess.Popen([BINARY, "local", "up", "site.yaml", "--links", "none", "--out", "up.yaml", *options],
+                                cwd=self.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.addCleanup(site.wait)
         self.addCleanup(site.terminate)
         deadline = time.monotonic() + 120
@@ -89,6 +89,28 @@ class Multiview(unittest.TestCase):
         self.assertIn("camera-2/0.npy", events[0]["missing"][0]["why"])
         classes = [event["answer"]["classes"][0]["class"] for event in events]
         self.assertEqual(classes, [one["class"] for one in report["answers"]])
+
+    @unittest.skipUnless(shutil.which("ffmpeg") and os.path.exists(BINARY + "-camera"), "needs cameras")
+    def test_the_source_publishes_the_same_events_as_the_coordinator(self):
+        subprocess.run("ffmpeg -v error -f lavfi -i testsrc=size=32x32:rate=2 -t 120 door.mp4".split(), cwd=self.folder, check=True)
+        self.write("cameras.yaml", {"door": "door.mp4"})
+        self.write("sinks.yaml", {"log": {"command": "cat >> node.jsonl"}})
+        self.start_nodes("--cameras", "cameras.yaml", "--sinks", "sinks.yaml")
+        shutil.copy(self.folder / "up.yaml", self.folder / "site.yaml")
+        self.write_fleet({"devices": DEVICES, "rate": "4/s", "events": [{"node_sink": "log"}, {"file": "site.jsonl"}]})
+        fleet = subprocess.Popen([BINARY, *"fleet up fleet.yaml --dashboard off --profile-time 0.1".split()], cwd=self.folder)
+        self.addCleanup(fleet.wait)
+        self.addCleanup(fleet.kill)
+        published = self.events("site.jsonl", 3)
+        fleet.kill()
+        self.assertEqual(self.events("node.jsonl", len(published) + 4)[:len(published)], published)
+
+    def events(self, name, count):
+        deadline, file = time.monotonic() + 120, self.folder / name
+        while not file.exists() or len(lines := file.read_text().split("\n")[:-1]) < count:
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.05)
+        return [json.loads(line) for line in lines]
 
     def test_other_commands_name_the_right_one(self):
         for command in ("run ddnn.onnx --cluster site.yaml", "local run ddnn.onnx --cluster site.yaml"):

@@ -201,7 +201,6 @@ class NodeSinks(unittest.TestCase):
         self.assertIn("only in a fleet file",
                       self.refusal("run", "detector.onnx", "--cluster", "site.yaml", "--events", "{node_sink: a}"))
         self.assertIn("needs a camera that a node reads", refusal_of(frames="clip.mp4", answers=[ALARM]))
-        self.assertIn("cannot be used with `devices`", refusal_of(devices=["server"], answers=[ALARM]))
         self.assertIn("topic", refusal_of(answers=[{**ALARM, "topic": "elsewhere"}]))
         write_json(self.folder / "site.yaml", {**json.loads((self.folder / "site.yaml").read_text()), "result_to": "server"})
         self.assertIn("result_to: server", refusal_of())

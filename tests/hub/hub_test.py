@@ -100,6 +100,19 @@ class Hub(unittest.TestCase):
         (self.folder / "colours.onnx").write_bytes(classifier(2))
         self.assertIn("no model.yaml given", self.tideline("inspect hf:acme/colours --input green.jpg"))
 
+    def test_a_fleet_finds_the_leakage_file_beside_the_cached_model(self):
+        fleet = {"version": 1, "models": [{"name": "m", "file": "hf:acme/colours", "input": "green.jpg"}],
+                 "tasks": [{"name": "t", "model": "m", "rate": 1, "deadline": "30s", "limit": "leakage=0.5"}]}
+        (self.folder / "fleet.yaml").write_text(json.dumps(fleet))
+        self.assertIn("tideline privacy hf:acme/colours", self.tideline("fleet plan fleet.yaml", 3))
+        self.tideline("profile hf:acme/colours --input green.jpg --time 0.05s --codecs none --out p.json")
+        profile = json.loads((self.folder / "p.json").read_text())
+        next(self.cache.rglob("model.onnx")).with_suffix(".leakage.json").write_text(json.dumps({
+            "format": "tideline-leakage", "version": 1, **{key: profile[key] for key in profile if "sha256" in key},
+            "cuts": [{"cut": cut, "leakage": int(cut < 4)} for cut in range(len(profile["cuts"]))]}))
+        self.assertRegex(self.tideline("config validate fleet.yaml -o json"), r'"keep_on_source": ?4')
+        self.tideline("local fleet fleet.yaml --profile-time 0.1 --duration 1s --dashboard off --links none")
+
     def test_a_cached_model_needs_no_hub_under_any_of_its_names(self):
         self.assertIn("HF_HUB_OFFLINE", self.tideline("inspect hf:acme/colours", 3, HF_HUB_OFFLINE="1"))
         self.assertEqual(self.hub.api.requests, [])

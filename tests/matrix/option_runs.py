@@ -44,6 +44,8 @@ def pairs(options):
 def write_fleet(site, task, source):
     keys = {"name": "task", "model": task.model, "source": "gateway", "rate": 5, "deadline": "30s"}
     keys |= {"frames": source} if source else {}
+    if "private" in task.options:  # a request takes half a second
+        keys["rate"] = 0.5
     models = [{"name": task.model, "file": f"{task.model}.onnx", "input": "frame.jpg"}]
     if task.config:
         models[0]["config"] = f"{task.model}.yaml"

@@ -76,6 +76,11 @@ RECIPES = [
     Recipe({"tiles": "2x2"}, cluster="tiled", effect=lambda seen: abs(seen.sent - TILE_BYTES) < 100),
     Recipe({"split": True}, cluster="fast", effect=lambda seen: seen.sent),
     Recipe({"codec": "fp16"}, effect=cut_behind("a", 0.5)),
+    Recipe({"codec": "fp16", "adapt": True}, effect=cut_behind("a", 0.5)),
+    Recipe({"codec": "fp16,fp16", "adapt": True}, error="one codec for all hops"),
+    Recipe({"codec": "fp16", "tiles": "2x2"}, cluster="tiled", effect=lambda seen: abs(seen.sent - TILE_BYTES / 2) < 200),
+    Recipe({"codec": "fp16", "tiles": "strips"}, cluster="tiled", error="errors would add up", at=(RUN, LIBRARY, FLEET)),
+    Recipe({"codec": "jpeg:75", "tiles": "2x2"}, cluster="tiled", error="encodes images", at=(RUN, FLEET)),
     Recipe({"keep-on-source": 5}, effect=cut_behind("b")),
     Recipe({"limit": "leakage=0.5"}, effect=cut_behind("c")),
     Recipe({"limit": "leakage=0.5", "leakage-file": "net-b.leakage.json"}, effect=cut_behind("b")),
@@ -278,7 +283,7 @@ def dependent_cells():
         if row["Needs"] and entry != FLEET and (entry, row["Needs"]) != (WATCH, "--events"):
             yield cell("needs", check_refusal, entry, Task(option, cluster=None),
                        [(3, spelled(f"--{name} needs {row['Needs']}", entry))])
-        if not row["With --private"] and ("private", entry) in PRESENT:
+        if not row["With --private"] and ("private", entry) in PRESENT and (entry, row["Needs"]) != (FLEET, "--then"):
             yield cell("conflict", check_refusal, entry, Task({"private": True} | option),
                        [(3, spelled(f"--{name} cannot be used with --private", entry))])
 

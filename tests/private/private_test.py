@@ -25,7 +25,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 
 import tap
 from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service
+from processes import TIMEOUT_S, Service, wait_for
 
 BINARY = os.environ["TIDELINE_BINARY"]
 HOST = own_loopback_address()
@@ -209,6 +209,52 @@ class Private(unittest.TestCase):
         self.assertGreaterEqual(report["private"]["retries"], 3)
         self.check_results()
         self.check_material_is_used_once()
+
+    def write_fleet(self, *tasks):
+        common = {"model": "net", "source": "device", "rate": 2, "deadline": "30s", "private": True}
+        models = [{"name": "net", "file": "net.public", "config": "net.yaml", "input": "images"}]
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": models, "tasks": [
+            common | {"name": f"task{i}"} | task for i, task in enumerate(tasks)], "events": [{"file": "fleet.jsonl"}]})
+
+    def test_a_fleet_runs_a_public_file_and_outlasts_its_dealer(self):
+        def events():
+            return [json.loads(line) for line in (self.folder / "fleet.jsonl").read_text().split("\n")[:-1]]
+
+        def wait_for_both_tasks():
+            before = len(events())
+            wait_for(lambda: "\n".join(log), lambda: len({event["task"] for event in events()[before + 2:]}) == 2)
+
+        self.start_node("device", "device")
+        self.write_fleet({}, {})
+        (self.folder / "fleet.jsonl").touch()
+        log, command = [], [BINARY, *"fleet up fleet.yaml --dashboard off --profile-time 0.1".split()]
+        with contextlib.closing(Service("fleet", command, "", lambda *words: log.append(str(words)), self.folder)) as fleet:
+            fleet.start()
+            wait_for_both_tasks()
+            self.starter.submit(self.nodes["dealer"].close).result()
+            try:
+                wait_for(lambda: "\n".join(log), lambda: any("down" in line and "task0" in line for line in log))
+            finally:
+                self.starter.submit(self.nodes["dealer"].start).result()
+            wait_for_both_tasks()
+        for event in events():
+            self.assertAlmostEqual(event["answer"]["classes"][0]["score"], expected(SAMPLES[event["number"] % INPUTS]).max(), 2)
+        seen = b"".join(frame.meta + frame.payload for each in self.taps.values() for frame in each.frames)
+        self.assertFalse([trace for values in SAMPLES for trace in (*traces_of(values), b"\x89PNG") if trace in seen])
+
+    def test_admission_adds_the_times_of_private_tasks_that_share_nodes(self):
+        def plan(*tasks):
+            self.write_fleet(*tasks)
+            return json.loads(self.tideline(*"fleet plan fleet.yaml --profile-time 0.1 -o json".split()).stdout)["tasks"]
+
+        first, second = plan({}, {})
+        self.assertGreater(first["predicted_ms"], self.plan["rounds"])
+        self.assertGreaterEqual(first["bound_ms"], first["predicted_ms"] + second["predicted_ms"])
+        # Each round takes a millisecond.
+        crowd = plan({"count": 500 // self.plan["rounds"] + 1})
+        self.assertEqual({task["admitted"] for task in crowd}, {True, False})
+        self.write_fleet({}, {"private": False})
+        self.refused("all tasks of model 'net' need `private`", "fleet", "plan", "fleet.yaml")
 
     def test_device_is_killed_within_a_request(self):
         device = Service("device", [BINARY, *self.run_arguments()], "", lambda *_: None, self.folder)

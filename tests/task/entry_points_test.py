@@ -13,6 +13,7 @@ import wave
 import numpy
 import onnx
 import onnx.parser
+from PIL import Image
 
 sys.path.extend(str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("cascade", "chaos"))
 
@@ -103,6 +104,27 @@ class Routes(Task):
                 self.server.stop(signal.SIGKILL)
                 self.assertNotEqual(self.request("edge/ready")[0], 200)
             service.stop(signal.SIGTERM)
+
+    def test_exits_and_feature_caches_need_no_cluster(self):
+        """The exit is sure of a bright image, and calls it `early`."""
+        gates = [{"exit": "first", "entropy": 0.1}, {"cache": "features", "at": "h"}]
+        self.model("gated", """(float[1, 3, 8, 8] x) => (float[1, 2] first, float[1, 2] last)
+            <float[3, 2] a = {9.0, 0.0, 9.0, 0.0, 9.0, 0.0}, float[3, 2] b = {0.0, 1.0, 0.0, 1.0, 0.0, 1.0}> {
+            p = GlobalAveragePool(x)  f = Flatten(p)  first = MatMul(f, a)  h = Exp(f)  last = MatMul(h, b) }""",
+                   {"input": {"size": [8, 8]}, "gates": gates,
+                    "output": {"tensors": ["last"], "steps": [{"topk": {"k": 1}}], "labels": ["early", "late"]}})
+        (self.folder / "shades").mkdir()
+        for name, shade in (("a", 255), ("b", 0), ("c", 0)):
+            Image.new("RGB", (8, 8), (shade,) * 3).save(self.folder / f"shades/{name}.png")
+        self.tideline("run", "gated.onnx", "--input", "shades", "-n", 3, "--warmup", 0, "--verify", "--events", "events.jsonl")
+        self.assertEqual([(event["answer"]["classes"][0]["label"], "repeated" in event) for event in self.events()],
+                         [("early", False), ("late", False), ("late", True)])
+        self.serve("gated.onnx")
+        for name, label in (("a", "early"), ("b", "late")):
+            shutil.copy(self.folder / f"shades/{name}.png", self.folder / "both.png")
+            self.assertEqual(json.loads(self.library({}, "gated").stdout)["labels"], [label])
+            result = self.request("gated/infer", (self.folder / "both.png").read_bytes())[1]["result"]
+            self.assertEqual(result["classes"][0]["label"], label)
 
     def test_a_conflict_is_spelled_as_it_was_written(self):
         reason = "cannot be used with {}: tiles send parts of the frame"

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Three boards around a hub cut their own cameras' frames into tiles. The boxes of the unsplit model are known for each frame."""
+import contextlib
 import json
 import signal
 import sys
@@ -18,6 +19,7 @@ PORTS = {name: 27421 + index for index, name in enumerate((*BOARDS, "hub"))}
 CAMERAS = {"cam1": 5, "cam2": 6}  # each is a task on the board of its name
 # One row of a white cell, as a tile has it.
 TILE_BYTES = np.ones(frames.CELL, np.float32).tobytes()
+ENCODED = b"TLC\x01"  # how a tensor in a codec begins
 
 
 class NodeTiles(SiteTest):
@@ -114,6 +116,26 @@ class NodeTiles(SiteTest):
         thief.start()
         self.expect_thief("cam3")
         self.assert_results_are_right()
+
+    def test_results_go_to_the_gateway_by_a_direct_link_or_through_the_source(self):
+        site = self.site
+        cluster = json.loads((self.folder / "site.yaml").read_text())
+        direct = self.enterContext(contextlib.closing(Relay(f"{site.host}:{PORTS['hub']}")))
+        cluster["links"] = [cluster["links"][0] | {"from": start, "to": end, "address": relay.address} for start, end, relay in (
+            *(("cam1", end, self.from_nodes[end]) for end in ("cam2", "cam3", "hub")), ("cam2", "hub", direct))]
+        site.write("site.yaml", cluster)
+        site.run(*"profile detector.onnx --config model.yaml --input sample.jpg --codecs raw+lz4 --time 0.05s --out lz4.json".split())
+        site.models[0]["profiles"] = "lz4.json"
+        site.services["hub"].command += ["--results", "results"]
+        self.tasks = {"cam1": self.tasks["cam1"] | {"codec": "raw+lz4"}}
+        self.start()
+        self.expect_thief("cam2")
+        self.assertIn("cam2 -> hub", site.run("fleet", "plan", "fleet.yaml"))
+        site.coordinator.stop(signal.SIGKILL)
+        self.expect_thief("cam3")
+        self.assert_results_are_right()
+        self.assertTrue(direct.has_seen(ENCODED))
+        self.assertEqual(list((self.folder / "results").iterdir()), [])
 
     def test_admission_refuses_strips_and_sources_of_both_kinds(self):
         site = self.site

@@ -8,6 +8,10 @@
 namespace tideline {
 namespace {
 
+EngineOptions engine_of(const TaskSpec& spec) {
+  return spec.engine.value_or(EngineOptions{.threads = spec.inputs.model.threads});
+}
+
 TaskHostOptions host_options(const Task& task, const Hosting& hosting) {
   const PlanAnswer& chosen = hosting.fixed != nullptr ? *hosting.fixed : task.chosen;
   // Whoever waits a second for a result waits no longer for a node that says nothing.
@@ -38,21 +42,39 @@ Result<ModelRoute> HostedTask::route_of(const Task& task, const Hosting& hosting
     return ModelRoute(PrivateRoute{task.two_party});
   }
   if (hosting.fixed != nullptr) return ModelRoute(PlanRoute{hosting.fixed->plan});
-  if (spec.cluster.empty())
-    return ModelRoute(LocalRoute{spec.engine.value_or(EngineOptions{.threads = spec.inputs.model.threads})});
+  if (spec.cluster.empty()) return ModelRoute(LocalRoute{engine_of(spec)});
   if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline});
   if (!spec.adapts) return ModelRoute(PlanRoute{task.chosen.plan});
-  return ModelRoute(
-      AdaptiveRoute{&task.chosen, spec.switch_interval.value_or(adapt::kSwitchIntervalDefault), spec.choice.rate_per_s});
+  return ModelRoute(AdaptiveRoute{&task.chosen, spec.switch_interval.value_or(adapt::kSwitchIntervalDefault),
+                                  spec.choice.rate_per_s, spec.choice.codecs});
+}
+
+Result<DeployReport> HostedTask::deploy(const Task& task, const Hosting& hosting, const TaskHostOptions& options,
+                                        const Control& control, std::unique_ptr<TaskHost>& host) {
+  TIDELINE_TRY(const ModelRoute route, route_of(task, hosting));
+  if (!std::holds_alternative<LocalRoute>(route) || !features_of(task.loaded).has(Feature::kNodeGates)) {
+    host = std::make_unique<TaskHost>(task.loaded, *transport_, options);
+    return host->apply({route}, hosting.nodes, control);
+  }
+  TIDELINE_TRY(embedded_.emplace_back(), EmbeddedNode::start(engine_of(task.spec)));
+  const EmbeddedNode& node = *embedded_.back();
+  const Chain& chain = task.loaded.chain;
+  Plan plan = task.chosen.plan;
+  plan.model_sha256 = chain.model_sha256;
+  plan.chain_sha256 = chain.sha256;
+  plan.route = {node.cluster().nodes.front().name};
+  plan.segments = {{.node = plan.route.front(), .last_block = chain.block_count() - 1}};
+  host = std::make_unique<TaskHost>(task.loaded, node.transport(), options);
+  TIDELINE_CHECK_OK(host->apply({PlanRoute{plan}}, node.cluster(), {.cancel = control.cancel}));
+  return DeployReport();
 }
 
 Result<cascade::Cascade> HostedTask::host_second(const Task& first, const Cluster& nodes, const Control& control) {
   TaskHostOptions options = host_options(*first.second, {});
   options.model.source = {Feature::kCrops};
   options.model.is_unattended = first.spec.is_shared;
-  second_ = std::make_unique<TaskHost>(first.second->loaded, *transport_, options);
-  TIDELINE_TRY(const ModelRoute route, route_of(*first.second, {}));
-  if (const auto applied = second_->apply({route}, nodes, control); !applied) return with_context(applied.error(), "--then");
+  if (const auto applied = deploy(*first.second, {.nodes = nodes}, options, control, second_); !applied)
+    return with_context(applied.error(), "--then");
   const auto current = [this, model = second_->as_second()]() -> Result<cascade::SecondModel> {
     cascade::SecondModel now = model;
     now.takes_pixels = second_->takes_pixels();
@@ -64,9 +86,7 @@ Result<cascade::Cascade> HostedTask::host_second(const Task& first, const Cluste
 Result<std::unique_ptr<HostedTask>> HostedTask::open(const Task& task, const Hosting& hosting, const Control& control) {
   auto hosted = std::make_unique<HostedTask>();
   hosted->transport_ = make_node_transport(task.credentials);
-  hosted->first_ = std::make_unique<TaskHost>(task.loaded, *hosted->transport_, host_options(task, hosting));
-  TIDELINE_TRY(const ModelRoute route, hosted->route_of(task, hosting));
-  TIDELINE_TRY(hosted->deployed_, hosted->first_->apply({route}, hosting.nodes, control));
+  TIDELINE_TRY(hosted->deployed_, hosted->deploy(task, hosting, host_options(task, hosting), control, hosted->first_));
   std::optional<cascade::Cascade> second;
   if (task.second) {
     TIDELINE_TRY(const cascade::Cascade cascade, hosted->host_second(task, hosting.nodes, control));

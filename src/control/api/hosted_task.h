@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "control/api/embedded_node.h"
 #include "control/api/task.h"
 #include "core/base/limits.h"
 #include "runtime/deploy/task_host.h"
@@ -38,11 +39,14 @@ class HostedTask {
 
  private:
   Result<ModelRoute> route_of(const Task& task, const Hosting& hosting);
+  Result<DeployReport> deploy(const Task& task, const Hosting& hosting, const TaskHostOptions& options, const Control& control,
+                              std::unique_ptr<TaskHost>& host);
   Result<cascade::Cascade> host_second(const Task& first, const Cluster& nodes, const Control& control);
 
   // Each uses those above it. The pool has the crops in flight.
   std::unique_ptr<Transport> transport_;
   std::vector<std::unique_ptr<Transport>> shaped_;
+  std::vector<std::unique_ptr<EmbeddedNode>> embedded_;
   std::unique_ptr<TaskHost> first_, second_;
   ThreadPool pool_;
   std::shared_ptr<Executor> executor_;

@@ -58,6 +58,20 @@ Result<std::string> exit_of_local_plan(const std::string& file, const LoadedMode
   return plan.exit.value_or("");
 }
 
+// Re-planning compares predictions. A service that has none for its codec keeps its first plan.
+Status check_codec_is_measured(Task& task, const TaskCaller& caller) {
+  TaskSpec& spec = task.spec;
+  if (!spec.adapts || spec.choice.codecs.empty()) return {};
+  const std::string& codec = spec.choice.codecs.front();
+  const auto has_codec = [&](const Profile* profile) { return codec_profile(*profile, codec) != nullptr; };
+  if (codec == "raw" || std::ranges::all_of(task.chosen.inputs.by_node, has_codec)) return {};
+  const std::string why = "re-planning needs profiles with the codec: run `tideline profile --codecs " + codec + "`";
+  if ((spec.entry & (kAtServe | kAtDetector)) == 0) return Error{ErrorCode::kInvalidArgument, why};
+  caller.note(why);
+  spec.adapts = false;
+  return {};
+}
+
 Status plan_model(Task& task, const TaskCaller& caller) {
   const TaskSpec& spec = task.spec;
   if (spec.is_private || spec.cluster.empty()) {
@@ -92,7 +106,7 @@ Status plan_model(Task& task, const TaskCaller& caller) {
     return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};
   // It has the power that was measured with the profiles.
   if (spec.profile_source != ProfileSource::kEmulation) task.cluster = std::move(planned);
-  return {};
+  return check_codec_is_measured(task, caller);
 }
 
 // For a model that takes no JPEG.

@@ -109,13 +109,15 @@ Status check_private_task(const TaskSpec& spec, const Cluster& cluster, Features
   if (peek_private_file(spec.inputs.model.model)) {
     if (known.has(Feature::kVerify))
       return Error{ErrorCode::kInvalidArgument, "--verify needs the ONNX model: a public file has no weights"};
-    if (is_local) return Error{ErrorCode::kInvalidArgument, "`local run` starts the server too, so it needs the ONNX model"};
+    if (is_local) return Error{ErrorCode::kInvalidArgument, "`local` starts the server too, so it needs the ONNX model"};
   }
-  if (const ModelArguments& model = spec.inputs.model; spec.entry == kAtServe && model.input.empty())
+  if (const ModelArguments& model = spec.inputs.model; (spec.entry & (kAtServe | kAtFleet)) != 0 && model.input.empty())
     if (const auto configured = configure(model); configured && configured->section)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("--private needs a sample image: put one beside the model, as {}.sample.jpg",
-                               printable(std::filesystem::path(model.model).stem().string()))};
+                   spec.entry == kAtFleet
+                       ? "--private needs a sample image: name one as the model's `input`"
+                       : fmt::format("--private needs a sample image: put one beside the model, as {}.sample.jpg",
+                                     printable(std::filesystem::path(model.model).stem().string()))};
   TIDELINE_TRY(const PrivateRoles roles, private_roles(cluster, spec.server, spec.dealer));
   return is_local ? Status() : check_private_links(caller, roles);
 }

@@ -307,9 +307,10 @@ class Run {
 };
 
 // Sets what counts as equal. With RunSettings::verify it loads the unsplit models, and computes the requests' references.
-Result<UnsplitModels> prepare_verification(const RunSettings& settings, const LoadedModel& loaded, const PlanAnswer& chosen,
+Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Task& task, const PlanAnswer& chosen,
                                            const HostedTask& hosted, const Cluster& nodes, std::vector<Request>& requests,
                                            Verification& verification, const Control& control) {
+  const LoadedModel& loaded = task.loaded;
   const RouteReporters& route = hosted.model().reporters();
   TIDELINE_TRY(const LoadedModel* planned, variant_of(loaded, chosen.plan.variant));
   verification.narrowest = narrowest_float(planned->model.graph());
@@ -320,6 +321,8 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Lo
     for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
     verification.lossy_codecs = lossy_codecs(any);
   }
+  if (route.adaptive && !task.spec.choice.codecs.empty())
+    verification.lossy_codecs = lossy_codecs({.codecs = task.spec.choice.codecs});
   if (std::ranges::any_of(verification.lossy_codecs, is_jpeg_codec) && loaded.exit_gates.empty())
     verification.box_threshold = box_threshold(loaded.chain.output_steps);
   if (route.two_party) verification.lossy_codecs = {"fixed-point arithmetic"};
@@ -447,7 +450,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
   ModelExecutor& model = hosted->model();
   report.deployed = hosted->deployed();
   TIDELINE_TRY(UnsplitModels unsplit,
-               prepare_verification(settings, loaded, chosen, *hosted, cluster, requests, report.verification, control));
+               prepare_verification(settings, task, chosen, *hosted, cluster, requests, report.verification, control));
   if (chosen.plan.tiling && settings.in_flight > 1)
     report.notes.emplace_back("tiles and strips run one request at a time: --in-flight has no effect");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);

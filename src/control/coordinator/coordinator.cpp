@@ -403,7 +403,7 @@ Status Coordinator::watch(const FleetTask& task) {
     for (const SitePath& path : paths_of(setup_.fleet, task, i))
       TIDELINE_CHECK_OK(watch_path(task.sources[i].node, path.gateway, path.cloud));
   // Those of other tasks are watched once they are in tiles.
-  return task.forced_tiling ? watch_tile_nodes(task) : Status();
+  return task.may_cut() ? Status() : watch_tile_nodes(task);
 }
 
 void Coordinator::work() {

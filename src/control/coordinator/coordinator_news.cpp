@@ -130,7 +130,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   view.cut = task.plan.cut;
   view.variant = task.plan.variant;
   if (!task.variant_note.empty()) view.notes.push_back(task.variant_note);
-  if (task.plan.tiled) view.tiles = tiles_word(task.plan.tiled->tiling);
+  if (task.plan.tiled) view.tiles = tiles_word(*task.plan.tiled);
   for (const std::size_t node : task.plan.nodes) view.nodes.push_back(setup_.fleet.cluster.nodes[node].name);
   const auto name_of = [&](std::size_t node) { return setup_.fleet.cluster.nodes[node].name; };
   if (task.plan.tiled) view.gateways = {name_of(task.task.sources.front().node)};

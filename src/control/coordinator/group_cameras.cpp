@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/stream_sinks.h"
 #include "core/base/backoff.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
@@ -73,7 +74,8 @@ Status GroupCameras::deploy(std::size_t /*source*/, const Plan& plan, const Node
   Status kept_up = keep_up(plan, shares, seen, cancel);
   is_kept_up_ = kept_up.has_value();
   stop_asking();
-  if (kept_up || cancel.cancelled()) return kept_up;
+  // Only the node can publish to its sinks.
+  if (kept_up || cancel.cancelled() || !setup_.task.node_sinks.empty()) return kept_up;
   // An older node does not learn it; a site of which nothing answers may do so soon.
   is_passing_ = is_offline(kept_up.error());
   log(LogLevel::kInfo,
@@ -114,12 +116,16 @@ Status GroupCameras::keep_up(const Plan& plan, const NodeShares& shares, const C
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience_for(task)).count());
   stream.moment_age_ms =
       static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::milliseconds>(chosen.age_max).count());
+  TIDELINE_TRY(const auto peer, client.peer(node_, {deadline_in(limits::kForwardTimeout), cancel}));
+  TIDELINE_TRY(const std::string format, add_node_sinks(task, news_->format(), *peer, seen.nodes[node_].name, stream));
+  std::vector<std::span<const std::byte>> payload;
+  if (!format.empty()) payload.push_back(std::as_bytes(std::span(format)));
   news_->set_kept_by_node(true);
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);
   stream.endings = std::move(parts.endings);
-  Status started = setup_.streams.start(node_, stream, {}, cancel);
+  Status started = setup_.streams.start(node_, stream, payload, cancel);
   if (!started) news_->set_kept_by_node(false);
   return started;
 }

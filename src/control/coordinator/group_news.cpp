@@ -101,7 +101,7 @@ Status GroupNews::take(std::uint64_t run, const wire::StreamAnswer& answer, std:
     return {};
   }
   Result<InferResponse> read = [&]() -> Result<InferResponse> {
-    TIDELINE_TRY(const StoredResult stored, read_stored_result(answer, payload, format_));
+    TIDELINE_TRY(const StoredResult stored, read_stored_outputs(answer, payload, format_));
     const RunAnswer& came = stored.response;
     TIDELINE_TRY(GroupResult result, read_group_answer(setup_.model, setup_.behind, devices_, came));
     return group_response(setup_.model, std::move(result), came.latency);

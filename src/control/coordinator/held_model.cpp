@@ -20,6 +20,8 @@ constexpr std::uint64_t kFingerprintedBytesMax = std::uint64_t{1} << 31;
 std::string fingerprint_of(const FleetModel& model, const HeldModel& held) {
   const LoadedModel& loaded = *held.inputs.loaded;
   std::vector<std::string> files{model.config};
+  // The stand-in of a public file is the same for all weights.
+  if (model.is_private) files.push_back(model.file);
   if (held.group != nullptr) files.insert(files.end(), {held.group->config, held.group->device.model});
   for (const GateSection& gate : loaded.gates)
     if (const auto* filter = std::get_if<ModelGate>(&gate)) files.insert(files.end(), {filter->file, filter->config});

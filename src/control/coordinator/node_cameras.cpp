@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/result_format.h"
+#include "control/coordinator/stream_sinks.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -16,11 +17,9 @@
 #include "models/load/variants.h"
 #include "net/client/stage_cache.h"
 #include "net/wire/string_tensors.h"
-#include "net/wire/zone_stays.h"
 #include "planning/choose/source_policy.h"
 #include "planning/fleet/second_task.h"
 #include "runtime/events/event_publisher.h"
-#include "runtime/events/stream_format.h"
 #include "runtime/events/task_program.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/gate_tally.h"
@@ -43,14 +42,6 @@ std::vector<std::string> unused_settings(const FleetTask& task, const LoadedMode
     for (std::string& note : unknown_classes(sink.name, sink.filter.classes, class_names(signature_of(loaded))))
       notes.push_back(std::move(note));
   return notes;
-}
-
-StreamFormat stream_format_of(const FleetTask& task, const ModelSignature& signature, bool node_tracks) {
-  StreamFormat format{.signature = signature};
-  if (!node_tracks) return format;
-  format.zones = task.zones.items();
-  for (const answers::NodeSink& sink : task.node_sinks) format.filters.push_back(sink.filter);
-  return format;
 }
 
 TaskProgram task_program_of(const NodeCameras::Setup& setup, const ModelSignature& signature) {
@@ -93,6 +84,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
 
   std::size_t node() const { return node_; }
   Sha256 id;                                   // set by make()
+  std::string tiles_note;                      // of the deploying thread
   std::atomic<bool> knows_variants = true;     // its node, when it was last asked
   std::atomic<bool> knows_every_frame = true;  // the same
   std::atomic<bool> runs_filters = true;       // the same
@@ -277,6 +269,7 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
     started = start(source, way.with_video ? plan : as_jpegs, shares, seen, way.gates, cancel);
     if (started) {
       std::vector<std::string> notes = notes_;
+      if (!sources_[source]->tiles_note.empty()) notes.push_back(sources_[source]->tiles_note);
       if (way.gates == kPrivate) notes.push_back("the cache is private: " + no_gates);
       if (way.gates == kAll && is_shared)
         for (std::string& note : sharing_notes(gates->caches(kAll), setup_.loaded.chain, plan, seen))
@@ -329,10 +322,12 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     TIDELINE_TRY(PushedTiles pushed, push_tiles(setup_.loaded, seen, client, plan, gateway, cancel));
     parts = std::move(pushed.before);
     program.tiles = std::move(pushed.tiles);
+    own.tiles_note = std::move(pushed.note);
   }
   // To its camera and its gates, a task in tiles is one that runs on the source.
   Plan untiled = plan;
   untiled.tiling.reset();
+  if (plan.tiling) untiled.codecs.clear();
   const std::string program_bytes = write_task_program(program);
   if (!program_bytes.empty() && !peer->knows(wire::kCapTaskPrograms))
     return Error{
@@ -368,26 +363,10 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   }
   stream.program_bytes = static_cast<std::uint32_t>(program_bytes.size());
   if (!program_bytes.empty()) inputs.push_back(std::as_bytes(std::span(program_bytes)));
-  for (const answers::NodeSink& sink : task.node_sinks)
-    stream.sinks.push_back(
-        {.name = sink.name, .classes = sink.filter.classes, .score = sink.filter.score, .changes = sink.filter.changes});
-  const bool node_tracks = !task.node_sinks.empty() &&
-                           (!task.zones.empty() ||
-                            std::ranges::any_of(task.node_sinks, [](const auto& sink) { return sink.filter.needs_tracking(); }));
-  const std::string format = stream.sinks.empty() ? "" : write_stream_format(stream_format_of(task, *format_, node_tracks));
-  stream.format_bytes = static_cast<std::uint32_t>(format.size());
+  TIDELINE_TRY(const std::string format, add_node_sinks(task, *format_, *peer, seen.nodes[own.node()].name, stream));
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(untiled, seen, use, !program.filters.empty()));
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
-  if (node_tracks && !peer->knows(wire::kCapStreamVisits))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] node '{}' is too old for `zones` and `visits` with a `node_sink`: update it",
-                             seen.nodes[own.node()].name)};
-  if (node_tracks && !peer->knows(wire::kCapZoneStays) &&
-      std::ranges::any_of(task.zones.items(), [](const Zone& zone) { return zone.min_stay_ms > 0; }))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] node '{}' is too old for a zone's `min_stay` with a `node_sink`: update it",
-                             seen.nodes[own.node()].name)};
   own.knows_variants = peer->knows(wire::kCapStreamVariants);
   if (const auto fallback = setup_.fallback(plan, seen, own.knows_variants); fallback && peer->knows(wire::kCapStreamFallback)) {
     // It has no shares, so it takes nothing that is reserved for other tasks.

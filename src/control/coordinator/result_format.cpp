@@ -16,10 +16,6 @@ Result<ResultFormat> format_in(const nlohmann::json& json) {
   TIDELINE_TRY(static_cast<ModelSignature&>(format), signature_in(json));
   json.at("with_pictures").get_to(format.with_pictures);
   format.is_of_crops = json.value("crops", false);
-  json.at("devices").get_to(format.devices);
-  json.at("is_probability").get_to(format.is_probability);
-  if (format.is_probability.size() != (format.devices.empty() ? 0 : format.endings.size()))
-    return Error{ErrorCode::kInvalidArgument, "[fleet] the stored result format has an incomplete ending"};
   return format;
 }
 
@@ -35,6 +31,7 @@ std::string write_result_format(const ResultFormat& format) {
   nlohmann::json json = signature_json(format);
   json["with_pictures"] = format.with_pictures;
   if (format.is_of_crops) json["crops"] = true;
+  // Earlier releases require these keys.
   json["devices"] = format.devices;
   json["is_probability"] = format.is_probability;
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
@@ -53,7 +50,7 @@ Result<ResultFormat> parse_result_format(std::string_view text) {
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
                                         const ResultFormat& format) {
   if (format.is_of_crops) return StoredResult{{}, InferResponse(stored_times(answer))};
-  return tideline::read_stored_result(answer, payload, format, format.devices.empty());
+  return read_event_result(answer, payload, format);
 }
 
 }  // namespace tideline::fleet

@@ -18,9 +18,6 @@ namespace tideline::fleet {
 struct ResultFormat : ModelSignature {
   bool with_pictures = false;  // results have their whole frame, and not only its size
   bool is_of_crops = false;    // results have no outputs, which are in those of the first task
-  // Of a group. Its results are the scores of an exit, to which `steps` are still to be applied.
-  std::vector<std::string> devices;
-  std::vector<bool> is_probability;  // by ending
   bool operator==(const ResultFormat&) const = default;
 };
 
@@ -31,7 +28,7 @@ ResultFormat result_format_of(const LoadedModel& loaded);
 std::string write_result_format(const ResultFormat& format);
 Result<ResultFormat> parse_result_format(std::string_view text);
 
-// As in runtime/events/stored_result.h, also for a group's results.
+// As in runtime/events/stored_result.h, also for the results of crops.
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
                                         const ResultFormat& format);
 

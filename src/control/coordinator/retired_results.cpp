@@ -7,9 +7,6 @@
 #include <sys/stat.h>
 
 #include "control/coordinator/result_format.h"
-#include "models/output/output_steps.h"
-#include "runtime/multiview/group_model.h"
-#include "runtime/multiview/group_program.h"
 
 namespace tideline::fleet {
 namespace {
@@ -17,41 +14,16 @@ namespace {
 // The files of a site that was copied are all new, in any order.
 constexpr std::int64_t kCopySeconds = 5;
 
-// What GroupAnswers computes from an exit's scores, without the model.
-Result<std::vector<Tensor>> group_outputs(const ResultFormat& format, const RunAnswer& result) {
-  const GroupExit exit{.output = "", .rule = std::nullopt, .has_softmax = format.is_probability[result.ending]};
-  TIDELINE_TRY(const std::vector<double> probabilities, class_probabilities(exit, view(result.outputs.front())));
-  const std::vector<float> row(probabilities.begin(), probabilities.end());
-  Buffer numbers = Buffer::copy_of(std::as_bytes(std::span(row)));
-  std::vector<Tensor> tensors;
-  tensors.push_back({{"probabilities", DType::kFloat32, {1, static_cast<std::int64_t>(row.size())}}, std::move(numbers)});
-  for (const OutputStep& step : format.steps) {
-    std::vector<TensorView> views;
-    for (const Tensor& tensor : tensors) views.push_back(view(tensor));
-    TIDELINE_TRY(tensors, run_output_step(step, views));
-    for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].spec.name = output_name(step.kind, i);
-  }
-  return tensors;
-}
-
 class RetiredResults final : public SiteStreams::Listener {
  public:
   RetiredResults(EventSource events, ResultFormat format, std::shared_ptr<EventPublisher> publisher, RequestSink sink)
       : events_(std::move(events)), format_(std::move(format)), publisher_(std::move(publisher)), sink_(std::move(sink)) {}
 
   Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
-    const bool is_group = !format_.devices.empty();
-    if (!is_group) count_unanswered(answer, sink_);
+    if (format_.devices.empty()) count_unanswered(answer, sink_);
     if (answer.failed > 0) return {};
     TIDELINE_TRY(StoredResult stored, read_stored_result(answer, payload, format_));
     InferResponse& result = stored.response;
-    if (is_group) {
-      TIDELINE_TRY(result.outputs, group_outputs(format_, result));
-      std::erase_if(result.stages, [](const StageReport& stage) { return stage.compute.count() <= 0; });
-      for (const wire::Absent& one : result.absent)
-        if (one.gate <= kFetchesFeatures && std::count(format_.devices.begin(), format_.devices.end(), one.node) > 0)
-          result.missing.push_back({one.node, one.message});
-    }
     if (publisher_) publisher_->publish(events_, stored.request, result, result.latency, event_id_of(run, answer));
     sink_.answered(result.latency, result, true);
     return {};

@@ -97,7 +97,7 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
       }
       json["cut"] = task.cut;
       if (!task.variant.empty()) json["variant"] = task.variant;
-      if (task.tiled) json["tiles"] = fleet::tiles_word(task.tiled->tiling);
+      if (task.tiled) json["tiles"] = fleet::tiles_word(*task.tiled);
       json["nodes"] = Json::array();
       for (const std::size_t node : task.nodes) json["nodes"].push_back(fleet.cluster.nodes[node].name);
       if (task.bound) json["bound_ms"] = std::round(10 * task.bound->count()) / 10;

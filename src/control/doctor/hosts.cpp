@@ -12,6 +12,7 @@
 #include "core/version/version.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/private_messages.h"
+#include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
 #include "net/wire/stream_messages.h"
 #include "net/wire/string_tensors.h"
@@ -33,7 +34,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapStrings, "string tensors"},
+    std::to_array<Feature>({{wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
+                            {wire::kCapStrings, "string tensors"},
                             {wire::kCapStrings, "revocations in read-only folders"},
                             {wire::kCapResultTypes, "caches that compare magnitudes"},
                             {wire::kCapStrings, "the `channel` of sound"},

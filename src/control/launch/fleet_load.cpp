@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "control/launch/fleet_devices.h"
+#include "control/launch/fleet_private.h"
 #include "control/tasks/camera_loads.h"
 #include "control/tasks/fleet_models.h"
 #include "control/tasks/frame_profiles.h"
@@ -29,7 +30,7 @@ Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& 
   std::vector<FoundConfig> found;
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
     FleetModel& model = fleet.models[m];
-    if (!model.config.empty()) continue;
+    if (!model.config.empty() || model.is_private) continue;
     if (const Status used = check_noise_is_used(model.file, model.config); !used)
       return with_context(used.error(), fmt::format("model '{}'", model.name));
     const std::string photo = first_image(model.input);
@@ -61,6 +62,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   TIDELINE_CHECK_OK(fetch_fleet_models(caller, fleet));
   TIDELINE_TRY(FleetGroups groups, take_groups(caller, fleet, profiling == Profiling::kLocal, profile_seconds));
   TIDELINE_TRY(auto found, infer_configs(caller, fleet));
+  TIDELINE_CHECK_OK(load_private_parts(caller, fleet, profiling == Profiling::kLocal));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(caller, fleet, profiling, profile_seconds));
   // Tasks that wait for a node's profile are checked by the coordinator.
   Fleet measured = fleet;
@@ -95,6 +97,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   TIDELINE_CHECK_OK(fetch_fleet_models(caller, fleet));
   TIDELINE_CHECK_OK(take_groups(caller, fleet, false, profile_seconds));
   TIDELINE_TRY(const auto found, infer_configs(caller, fleet));
+  TIDELINE_CHECK_OK(load_private_parts(caller, fleet, false));
   TIDELINE_TRY(AddedProfiles added,
                add_missing_profiles(caller, fleet, fleet.is_local ? Profiling::kLocal : Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));

@@ -85,13 +85,14 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       TIDELINE_CHECK_OK(check_variant(*full, loaded));
     std::vector<std::size_t> nodes(missing.needed.begin(), missing.needed.end());
     nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
-    const SiteProfileOptions options{.folder = folder,
-                                     .time = Millis{seconds * 1e3},
-                                     .codecs = {missing.codecs.begin(), missing.codecs.end()},
-                                     .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax,
-                                     .policy = sample_policy_of(fleet, m)};
+    const SiteProfileOptions options{
+        .folder = folder,
+        .time = Millis{seconds * 1e3},
+        .codecs = {missing.codecs.begin(), missing.codecs.end()},
+        .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax && !model.is_private,
+        .policy = sample_policy_of(fleet, m)};
     TIDELINE_TRY(const std::vector<SiteProfile> found,
-                 profiling == Profiling::kLocal
+                 profiling == Profiling::kLocal || model.is_private
                      ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
                      : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, options,
                                      announced(caller, model.name)));
@@ -116,7 +117,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       }
     }
     note_profiles(caller, found, folder, model.name, options.may_be_short);
-    if (profiling == Profiling::kToStart) added.pending.push_back(std::move(pending));
+    if (profiling == Profiling::kToStart && !model.is_private) added.pending.push_back(std::move(pending));
   }
   return added;
 }

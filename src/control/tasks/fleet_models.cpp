@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/private_task.h"
 #include "core/base/text.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
@@ -15,7 +16,7 @@ namespace tideline::fleet {
 namespace {
 
 bool keeps_input(const Fleet& fleet, const FleetTask& task) {
-  if (task.keep_on_source > 0) return true;
+  if (task.keep_on_source > 0 || task.parties) return true;
   if (task.frames.kind != FrameOrigin::Kind::kCrops) return false;
   // The crops of a model with noise stay too, but through the second task's pin.
   const auto first = std::ranges::find(fleet.tasks, task.frames.text, &FleetTask::name);
@@ -29,6 +30,10 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   const FleetModel& model = fleet.models[number];
   // A folder's first picture says what the others are like. A model whose pictures come from cameras needs none.
   ModelArguments arguments = arguments_of(model);
+  if (model.is_private) {
+    TIDELINE_TRY(LoadedPrivateModel split, load_private_model({.control = control}, arguments, {}));
+    return std::move(split.loaded);
+  }
   // Cut as it was when it was measured.
   for (const Profile* profile : profiles)
     if (profile != nullptr)
@@ -95,7 +100,7 @@ SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
 Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
   const Chain& chain = loaded.chain;
   if (const LeakageSubject subject{chain.model_sha256, chain.sha256, chain.structure_sha256, chain.cuts.size()}; task.max_leakage)
-    if (const auto measured = read_leakage_of(&subject, arguments_of(fleet.models[task.model]), ""); !measured)
+    if (const auto measured = read_leakage_of(&subject, arguments_of(fleet.models[task.model]), task.leakage_file); !measured)
       return with_context(respelled(measured.error(), kAtFleet), fmt::format("[fleet] task '{}'", task.name));
   // No input bypasses the noise, and the inputs behind a group's devices are features.
   if (loaded.chain.noise || !task.devices.empty()) return {};

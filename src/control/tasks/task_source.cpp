@@ -16,9 +16,11 @@
 #include "models/load/variants.h"
 #include "models/load/verdict.h"
 #include "planning/choose/gated_exits.h"
+#include "planning/fleet/private_admission.h"
 #include "planning/fleet/site.h"
 #include "planning/plan/program.h"
 #include "planning/schedule/random.h"
+#include "runtime/executors/private_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/stored_feed.h"
@@ -151,6 +153,7 @@ bool ModelInputs::is_answer(std::uint64_t number, const RunAnswer& answer, doubl
 
 Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& loaded, bool verify, const Control& control) {
   ModelInputs inputs{.values = {}, .references = {}, .narrowest = narrowest_float(loaded.model.graph()), .loaded = &loaded};
+  inputs.private_parts = model.private_parts;
   std::vector<std::string> files{""};
   if (!model.input.empty()) {
     std::vector<UnreadFile> unread;
@@ -242,6 +245,7 @@ TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& lo
       inputs_(inputs),
       feed_(std::move(feed)),
       crops_(std::move(crops)),
+      transport_(transport),
       host_(loaded, transport, host_options(task_, inputs, fails_over, std::move(tile_pool))),
       events_(inputs.publisher ? event_source_of(task_, "", signature_of(loaded)) : EventSource()) {}
 
@@ -253,7 +257,13 @@ Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, 
     if (cluster.result_to != ResultTo::kSource.place) {
       TIDELINE_TRY(replica.plan, deliver_to(replica.plan, *seen, {cluster.result_to}));
     }
-  TIDELINE_CHECK_OK(host_.apply({plans.begin(), plans.end()}, *seen, {.cancel = cancel}));
+  std::vector<ModelRoute> routes(plans.begin(), plans.end());
+  if (task_.parties) {
+    TIDELINE_TRY(const PrivateRoles roles, roles_of(cluster, task_));
+    routes = {
+        PrivateRoute{std::make_shared<PrivateRun>(PrivateRun{inputs_.private_parts->model, roles, &transport_, &transport_})}};
+  }
+  TIDELINE_CHECK_OK(host_.apply(routes, *seen, {.cancel = cancel}));
   const MutexLock lock(mutex_);
   cluster_ = std::move(seen);
   return {};

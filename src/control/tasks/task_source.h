@@ -42,6 +42,7 @@ struct ModelInputs {
   std::shared_ptr<FramePipe> frames;          // of a model whose frames come on standard input; `values` are what they are like
   std::string left_out;                       // for people: which files of its folder are not sent, and why; empty: all are
   bool other_engine = false;                  // as compare() takes it
+  std::shared_ptr<const PrivateParts> private_parts = nullptr;  // as FleetModel has them
   // Whether that is the answer to request `number` by the exit that it names, or, for a codec that loses something, as near to it
   // as `tolerance` of its largest number; true without references.
   bool is_answer(std::uint64_t number, const RunAnswer& answer, double tolerance = 0) const;
@@ -121,6 +122,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   const ModelInputs& inputs_;
   const std::shared_ptr<FrameFeed> feed_;
   const std::shared_ptr<CropFeed> crops_;
+  Transport& transport_;
   TaskHost host_;
   const std::shared_ptr<std::atomic<double>> rate_share_ = std::make_shared<std::atomic<double>>(1);
   EventSource events_;  // the first deploy() sets its source

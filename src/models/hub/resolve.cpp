@@ -160,6 +160,15 @@ Result<ResolvedModel> resolve_weights(const std::string& weights, const Control&
   return resolve_name(weights, Content::kWeights, control);
 }
 
+std::string cached_model(const std::string& model) {
+  auto reference = parse_reference(model);
+  if (!is_reference(model) || !reference) return model;
+  if (reference->revision.empty()) reference->revision = kDefaultBranch;
+  const auto cache = Cache::of(*reference);
+  const auto snapshot = cache ? cache->find(*reference) : std::nullopt;
+  return snapshot ? cache->path_of(snapshot->commit, snapshot->files.front()) : "";
+}
+
 Status resolve_in_place(std::string& model, const Control& control) {
   TIDELINE_TRY(ResolvedModel resolved, resolve_model(model, control));
   model = std::move(resolved.file);

@@ -22,6 +22,8 @@ struct ResolvedModel {
 // Any other name is returned as it is. The hub is contacted only if the model is not cached, or if the revision is a branch or a
 // tag; when that fails, a cached copy is used with a warning in the log. Progress counts kilobytes, one piece of work per file.
 Result<ResolvedModel> resolve_model(const std::string& model, const Control& control);
+// The same from the cache alone. Empty if it has no copy.
+std::string cached_model(const std::string& model);
 // Replaces `model` with its file.
 Status resolve_in_place(std::string& model, const Control& control);
 

@@ -38,8 +38,12 @@ struct TileCrew::Job {
     return overlap_inputs(*overlapping, turn.assignment.reuses ? *tile.sharing : tile.alone, picture.data.span(),
                           {turn.from[0].get(), turn.from[1].get(), turn.from[2].get(), turn.from[3].get()});
   }
-  Status place(std::size_t tile, const std::vector<Tensor>& outputs) {
+  Status place(std::size_t tile, std::vector<Tensor>& outputs) {
     if (outputs.empty()) return Error{ErrorCode::kCorrupt, "[tiles] a worker returned no result"};
+    if (!answer.results.empty()) {
+      answer.results[tile].swap(outputs);
+      return {};
+    }
     const Tensor& made = outputs.front();
     const std::span<std::byte> whole = answer.output.data.span();
     if (overlapping) return place_overlap_tile(*overlapping, overlapping->tiles[tile], made, whole);
@@ -108,6 +112,14 @@ Result<TileCrew::Answer> TileCrew::run(std::shared_ptr<const OverlapTiles> part,
                                        .picture = std::move(picture),
                                        .answer = {.output = {.spec = output, .data = Buffer(bytes)}, .shares = {}}}),
              deadline, cancel);
+}
+
+Result<TileCrew::Answer> TileCrew::collect(std::shared_ptr<const TiledPart> part, Tensor picture, SteadyTime deadline,
+                                           const CancelToken& cancel) {
+  const auto job =
+      std::make_shared<Job>(Job{.part = std::move(part), .overlapping = nullptr, .picture = std::move(picture), .answer = {}});
+  job->answer.results.resize(job->part->tiles.size());
+  return run(job, deadline, cancel);
 }
 
 Result<TileCrew::Answer> TileCrew::run(const std::shared_ptr<Job>& job, SteadyTime deadline, const CancelToken& cancel) {

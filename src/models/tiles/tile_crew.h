@@ -61,14 +61,17 @@ class TileCrew {
   struct Answer {
     Tensor output;  // of the part
     std::vector<Share> shares;
-    std::size_t taken_over = 0;  // tiles that a second worker began
-    std::size_t shared = 0;      // tiles that took their neighbours' overlaps
-    double work = 0;             // what all workers have computed until then, over what the whole part takes
+    std::size_t taken_over = 0;                     // tiles that a second worker began
+    std::size_t shared = 0;                         // tiles that took their neighbours' overlaps
+    double work = 0;                                // what all workers have computed until then, over what the whole part takes
+    std::vector<std::vector<Tensor>> results = {};  // of collect(), by tile
   };
   // `picture` has the type and shape of part->input. The last failure when all workers have failed, kDeadlineExceeded,
   // kCancelled.
   Result<Answer> run(std::shared_ptr<const TiledPart> part, Tensor picture, SteadyTime deadline, const CancelToken& cancel);
   Result<Answer> run(std::shared_ptr<const OverlapTiles> part, Tensor picture, SteadyTime deadline, const CancelToken& cancel);
+  // As run(), but merges nothing: each tile's first outputs are returned as they are.
+  Result<Answer> collect(std::shared_ptr<const TiledPart> part, Tensor picture, SteadyTime deadline, const CancelToken& cancel);
   // The home worker does not steal while its source is busy with the blocks before or behind the tiles.
   void set_busy(bool is_busy);
 

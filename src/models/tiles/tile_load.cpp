@@ -46,9 +46,14 @@ class TileSimulation {
   static Nanos nanos(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 
   static void add_phases(const TileLoad::Step& step, std::vector<Phase>& phases) {
-    for (const TileLoad::Hop& hop : step.hops)
-      phases.insert(phases.end(), {{std::pair(Kind::kForward, hop.link), hop.forward}, {std::nullopt, hop.rtt / 2}});
+    const auto add_forward = [&](bool is_delivery) {
+      for (const TileLoad::Hop& hop : step.hops)
+        if (hop.is_delivery == is_delivery)
+          phases.insert(phases.end(), {{std::pair(Kind::kForward, hop.link), hop.forward}, {std::nullopt, hop.rtt / 2}});
+    };
+    add_forward(false);
     phases.push_back({step.node ? std::optional(std::pair(Kind::kEngine, *step.node)) : std::nullopt, step.compute});
+    add_forward(true);
     for (std::size_t i = step.hops.size(); i-- > 0;) {
       const TileLoad::Hop& hop = step.hops[i];
       phases.insert(phases.end(), {{std::pair(Kind::kBack, hop.link), hop.back}, {std::nullopt, hop.rtt / 2}});

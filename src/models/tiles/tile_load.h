@@ -16,6 +16,7 @@ struct TileLoad {
     Millis forward{0};  // that the request's bytes occupy the link
     Millis back{0};     // the same of the result
     Millis rtt{0};
+    bool is_delivery = false;  // it takes the result to a gateway, so it follows the computing
   };
   // One request: along `hops` to a node, and back.
   struct Step {

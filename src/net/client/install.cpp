@@ -322,7 +322,7 @@ Result<PlanParts> ClusterClient::push(const Model& model, const Chain& chain, co
                                       const std::vector<GatedCache>& caches) {
   DeployReport report;
   TIDELINE_TRY(const auto ready, prepare(model, chain, plan, exits, caches, cancel, {}, shares, report));
-  if (ready->keeper || ready->outputs.empty())
+  if (ready->outputs.empty())
     return Error{ErrorCode::kUnsupported, "[client] this plan does not return its results to its source"};
   PlanParts parts{
       .parts = {}, .roots = ready->roots, .outputs = ready->outputs, .endings = ready->endings, .variant = ready->variant};

@@ -129,7 +129,6 @@ void visit_stream_settings(Codec& codec, Ref<Codec, StartStream> message) {
     codec.list(message.sinks, limits::kAnswerSinksMax, visit_stream_sink<Codec>);
     codec.number(message.format_bytes);
     codec.require(!message.sinks.empty(), "has the sink flag but no sink");
-    codec.require(message.moment_age_ms == 0, "has sinks for a multi-view stream");
   }
   codec.require(message.sinks.empty() == (message.format_bytes == 0), "has sinks without a result format, or the reverse");
   if ((flags & 16) != 0) visit_claim<Codec>(codec, present_value<Codec>(message.claim));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 
@@ -18,6 +19,15 @@ namespace tideline {
 namespace {
 
 namespace fs = std::filesystem;
+
+// Whole results are counted from 1, and never reach this.
+constexpr std::uint64_t kFirstPartNumber = std::uint64_t{1} << 62U;
+
+std::uint64_t random_part_number() {
+  std::uint64_t number = 0;
+  std::memcpy(&number, wire::random_session_id().bytes.data(), sizeof(number));
+  return kFirstPartNumber + number % kFirstPartNumber;
+}
 
 Bytes folder_size(const fs::path& folder) {
   Bytes bytes = 0;
@@ -146,7 +156,7 @@ Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSe
   wire::Receipt receipt{.is_written = is_whole && !folder_.empty()};
   {
     const std::lock_guard lock(mutex_);
-    receipt.number = ++last_;
+    receipt.number = is_whole ? ++last_ : random_part_number();
   }
   if (receipt.is_written) TIDELINE_CHECK_OK(write(receipt.number, *kept, owner));
   // What goes is freed after the lock.
@@ -192,6 +202,16 @@ void KeptAnswers::erase(Which which) {
     gone.push_back(std::move(entry));
     return true;
   });
+}
+
+std::shared_ptr<const TensorSet> KeptAnswers::take_part(const std::string& owner, std::uint64_t number) {
+  std::shared_ptr<const TensorSet> part;
+  erase([&](const Entry& entry) {
+    const bool is_wanted = number >= kFirstPartNumber && entry.number == number && entry.owner == owner;
+    if (is_wanted) part = entry.answer;
+    return is_wanted;
+  });
+  return part;
 }
 
 void KeptAnswers::forget(const wire::SessionId& session, std::uint64_t number) {

@@ -39,6 +39,9 @@ class KeptAnswers {
                              const std::string& owner = {});
   // Of that session only; null when it is gone.
   std::shared_ptr<const TensorSet> find(const wire::SessionId& session, std::uint64_t number) const;
+  // Removes and returns a part that any session of that owner has stored; null when it is gone. The numbers of parts are random,
+  // so only the holder of a receipt can take one.
+  std::shared_ptr<const TensorSet> take_part(const std::string& owner, std::uint64_t number);
   // Nobody asks for it any more.
   void forget(const wire::SessionId& session, std::uint64_t number);
   // The session is gone, and with it who could fetch them.

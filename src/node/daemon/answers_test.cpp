@@ -10,7 +10,9 @@
 
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
+#include "net/wire/stored_tiles.h"
 #include "node/daemon/kept_event.h"
+#include "node/daemon/merge_tiles.h"
 #include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
@@ -38,6 +40,28 @@ class KeptAnswersTest : public testing::Test {
   BufferPool pool_;
   const wire::SessionId session_ = wire::random_session_id();
 };
+
+TEST_F(KeptAnswersTest, TilesOfSeveralSessionsAreMergedOnceAndOnlyForTheirOwner) {
+  const auto answers = KeptAnswers::open("", 1 << 20).value();
+  const auto store = [&](float value, std::int64_t width = 2) {
+    TensorSet tile = answer_of(pool_, static_cast<std::size_t>(width), value);
+    tile.about[0].spec.shape = {1, 1, 1, width};
+    return static_cast<std::int64_t>(answers->keep(wire::random_session_id(), std::move(tile), false, "alice")->number);
+  };
+  const auto merge = [&](const std::vector<wire::StoredTile>& tiles, const std::string& owner = "alice") {
+    const Tensor list = wire::tile_list(tiles);
+    return merge_tiles(view(list), *answers, owner);
+  };
+  const std::vector<wire::StoredTile> tiles{{store(1), 0, 0}, {store(2), 0, 1}, {store(3), 1, 0}, {store(4), 1, 1}, {store(5)}};
+  EXPECT_TRUE(wire::has_lost_tiles(merge(tiles, "bob").error()));
+  const Tensor whole = merge(tiles).value();
+  ASSERT_EQ(whole.spec.shape, (std::vector<std::int64_t>{1, 1, 2, 3}));
+  const auto* const numbers = reinterpret_cast<const float*>(whole.data.data());
+  EXPECT_EQ(std::vector<float>(numbers, numbers + 6), (std::vector<float>{1, 2, 2, 3, 4, 4}));
+  for (const wire::StoredTile& tile : tiles) EXPECT_TRUE(wire::has_lost_tiles(merge({{tile.receipt, 0, 0}}).error()));
+  EXPECT_FALSE(merge({{store(1), 0, 0}, {store(1, 3), 1, 0}}));
+  for (const std::int64_t column : std::vector<std::int64_t>{-1, 1, INT64_MAX}) EXPECT_FALSE(merge({{store(1), 0, column}}));
+}
 
 TEST_F(KeptAnswersTest, AreWrittenWholeAndTheOldestGo) {
   {

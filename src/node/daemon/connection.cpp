@@ -15,6 +15,8 @@
 #include "core/version/version.h"
 #include "net/transport/silence.h"
 #include "net/trust/names.h"
+#include "net/wire/group_sinks.h"
+#include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
 #include "net/wire/string_tensors.h"
 #include "net/wire/zone_stays.h"
@@ -148,7 +150,9 @@ Status NodeConnection::greet() {
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms;
   ours.capabilities |= wire::kCapResultTypes;
   ours.role = wire::Role::kNode;
-  ours.capabilities |= wire::kCapStrings | (core_.options.streams != nullptr ? wire::kCapZoneStays : 0);
+  ours.capabilities |=
+      wire::kCapStrings |
+      (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);
   ours.kind = hello_.kind;
   ours.session = hello_.session;
   ours.name = core_.options.name;

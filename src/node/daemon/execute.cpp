@@ -11,6 +11,7 @@
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
 #include "node/daemon/gates.h"
+#include "node/daemon/merge_tiles.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/request.h"
 #include "node/daemon/upstream.h"
@@ -58,6 +59,14 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
   TensorSet& inputs = request.tensors;
   std::vector<std::uint64_t> done;
   for (std::size_t i = inputs.size() - stage.kept_inputs(); i < inputs.size(); ++i) {
+    if (inputs.about[i].spec.shape.size() == 2) {
+      TIDELINE_TRY(Tensor merged, merge_tiles({&inputs.about[i].spec, inputs.bytes[i]}, *core.answers,
+                                              request.from()->caller().principal().name));
+      const auto data = std::make_shared<Buffer>(std::move(merged.data));
+      inputs.about[i] = {.spec = std::move(merged.spec), .owner = data};
+      inputs.bytes[i] = data->span();
+      continue;
+    }
     std::array<std::int64_t, 3> numbers{};
     const std::string& name = stage.inputs()[i];
     if (inputs.about[i].spec != wire::KeptInput::spec(name))

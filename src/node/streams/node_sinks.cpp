@@ -143,8 +143,7 @@ void NodeSinks::count_subscriber(const std::string& task, bool is_added) {
 
 void NodeSinks::publish(const EventSource& from, const KeptAnswer& stored, const std::shared_ptr<const std::string>& image) {
   const auto publish = [&]() -> Status {
-    TIDELINE_TRY(StoredResult result,
-                 read_stored_result(stored.answer, std::as_bytes(std::span(stored.payload)), from.signature, true));
+    TIDELINE_TRY(StoredResult result, read_event_result(stored.answer, std::as_bytes(std::span(stored.payload)), from.signature));
     if (image && publisher_->wants_pictures(from.sinks)) result.request.frame.snapshot = image;
     publisher_->publish(from, result.request, result.response, result.response.latency, event_id_of(stored.run, stored.answer));
     return {};

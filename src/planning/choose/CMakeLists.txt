@@ -2,12 +2,12 @@
 tideline_library(choose ONCE
   SOURCES ask_plan.cpp choose.cpp choose_table.cpp correction.cpp divided_cost.cpp exit_curve.cpp gated_exits.cpp host_now.cpp
           image_cost.cpp leakage_limit.cpp source_policy.cpp
-          measure_model.cpp node_caches.cpp op_cuts.cpp plan_inputs.cpp plan_json.cpp plan_words.cpp read_inputs.cpp
+          manual_codecs.cpp measure_model.cpp node_caches.cpp op_cuts.cpp plan_inputs.cpp plan_json.cpp plan_words.cpp read_inputs.cpp
           neuron_offer.cpp strip_offer.cpp tile_demand.cpp tile_offer.cpp tile_shape.cpp tiled_choice.cpp
   DEPENDS tideline_base tideline_cluster tideline_codec tideline_cost tideline_load tideline_measure tideline_model
           tideline_plan tideline_planner tideline_platform tideline_profile tideline_tiles
   # explain defines the text and JSON functions of plan_answer.h, so the two libraries link each other.
-  PRIVATE tideline_neurons fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_hub tideline_neurons fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(choose_test
   SOURCES ask_plan_test.cpp exit_curve_test.cpp host_now_test.cpp tile_offer_test.cpp
   DEPENDS tideline_choose tideline_executors tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

@@ -16,10 +16,10 @@
 #include "models/load/variants.h"
 #include "planning/choose/exit_curve.h"
 #include "planning/choose/leakage_limit.h"
+#include "planning/choose/manual_codecs.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/op_cuts.h"
 #include "planning/choose/tiled_choice.h"
-#include "planning/plan/image_cuts.h"
 #include "planning/plan/program.h"
 #include "planning/plan/tiling.h"
 #include "planning/planner/ties.h"
@@ -75,29 +75,6 @@ Result<std::optional<Plan>> given_plan(const PlanChoice& choice, const LoadedMod
   TIDELINE_TRY(const std::string json, read_source(choice.plan, limits::kConfigFileBytesMax));
   TIDELINE_TRY(Plan plan, parse_plan(json, source_name(choice.plan)));
   return std::optional(std::move(plan));
-}
-
-Status put_codecs(const std::vector<std::string>& names, Plan& plan) {
-  if (names.empty()) return {};
-  for (const std::string& name : names)
-    if (const auto known = find_codec(name); !known)
-      return Error{ErrorCode::kInvalidArgument, "--codec: " + known.error().message};
-  const std::size_t moves = plan.route.size() - 1;
-  const std::size_t up = plan.segments.back().at;
-  plan.codecs.assign(moves, "raw");
-  // The tolerance belonged to the old codecs.
-  plan.tolerance.reset();
-  if (moves == 0) return {};
-  if (names.size() == 1) {
-    std::fill_n(plan.codecs.begin(), up, names.front());
-  } else if (names.size() == up || names.size() == moves) {
-    std::copy(names.begin(), names.end(), plan.codecs.begin());
-  } else {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("--codec: {} codecs given, but the plan has {} hops up to its last "
-                                                          "block and {} in total; give one codec for all, or one per hop",
-                                                          names.size(), up, moves)};
-  }
-  return {};
 }
 
 // A codec of the plan that a node's profile says nothing of.
@@ -243,20 +220,16 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
     TIDELINE_TRY(result, keep_up(request, std::move(*result), choice.rate_per_s, answer.inputs.notes));
   }
   take(std::move(*result), answer);
-  if (choice.codecs.empty()) return {};
-  // The JPEG codec stands for "resize, then JPEG": a plan that would send the camera's file resizes first.
-  if (is_jpeg_codec(choice.codecs.front()) && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
-    resize_on_source(answer.plan);
-  TIDELINE_CHECK_OK(put_codecs(choice.codecs, answer.plan));
+  // With forced tiles the codec is theirs.
+  if (choice.codecs.empty() || parse_tile_grid(choice.tiles)) return {};
+  TIDELINE_CHECK_OK(put_codecs(choice.codecs, answer.profile(), answer.plan));
   return estimate_given(answer);
 }
 
 // A plan file's tiling with the rest of the choice.
-Status check_given_tiling(const Plan& plan, const PlanChoice& choice, const TilesMode& tiles, const LoadedModel& loaded,
-                          const Cluster& cluster) {
-  if (tiles.is_off || !choice.codecs.empty())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("the plan file has {}: leave out {}", describe(*plan.tiling),
-                                                          tiles.is_off ? "--tiles off" : "--codec")};
+Status check_given_tiling(const Plan& plan, const TilesMode& tiles, const LoadedModel& loaded, const Cluster& cluster) {
+  if (tiles.is_off)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the plan file has {}: leave out --tiles off", describe(*plan.tiling))};
   return check_tiled_plan(plan, cluster, shape_of(loaded.chain));
 }
 
@@ -451,8 +424,8 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     if (choice.result_to.empty()) wanted.result_to = given->result_to.place;
     TIDELINE_TRY(const ResultTo result_to, result_to_in(cluster, wanted.result_to));
     TIDELINE_TRY(given, deliver_to(std::move(*given), cluster, result_to));
-    TIDELINE_CHECK_OK(given->tiling ? check_given_tiling(*given, choice, tiles, *loaded, cluster)
-                                    : put_codecs(choice.codecs, *given));
+    TIDELINE_CHECK_OK(put_codecs(choice.codecs, *given));
+    if (given->tiling) TIDELINE_CHECK_OK(check_given_tiling(*given, tiles, *loaded, cluster));
   }
   PlanAnswer answer;
   // With a plan in hand nothing needs to be measured; without profiles there is then nothing to predict from.

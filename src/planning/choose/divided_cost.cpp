@@ -27,6 +27,18 @@ Profile with_groups(const Profile& profile, const Profile& of_source, const std:
   return grouped;
 }
 
+CodecProfile with_groups(const CodecProfile& codec, const std::vector<std::uint32_t>& last_blocks) {
+  CodecProfile grouped;
+  for (std::size_t group = 0; group <= last_blocks.size(); ++group) {
+    const std::uint32_t cut = group == 0 ? 0 : last_blocks[group - 1] + 1;
+    grouped.bytes.push_back(codec.bytes[cut]);
+    grouped.encode.push_back(codec.encode[cut]);
+    grouped.decode.push_back(codec.decode[cut]);
+    grouped.max_rel_error.push_back(codec.max_rel_error[cut]);
+  }
+  return grouped;
+}
+
 }  // namespace
 
 // Errors of the plan or its estimate leave a node out.
@@ -60,20 +72,21 @@ std::vector<DividedCost::Worker> reachable_workers(const CostInput& cost, const 
 DividedCost::DividedCost(const CostInput& cost, const TileConstraints& constraints)
     : cost_(cost), source_(static_cast<std::size_t>(cost.cluster->source)) {
   if (std::ranges::none_of(cost.profiles[source_]->blocks, has_reach)) return;
-  group_blocks();
+  group_blocks(constraints.codec);
   const Profile& here = of_source();
   for (std::uint32_t last = first_; last < here.blocks.size() && has_reach(here.blocks[last]); ++last) {
     const bool is_furthest = last + 1 == here.blocks.size() || !has_reach(here.blocks[last + 1]);
     // Where less crosses than before: behind a pool, and at the end.
     const bool is_wanted = constraints.last_block ? last_blocks_[last] == *constraints.last_block
                                                   : is_furthest || here.cuts[last + 1].bytes < here.cuts[last].bytes;
-    if (is_wanted && can_hold(source_, 0, last)) ends_.push_back(last);
+    const double error = here.codecs.empty() ? 0 : here.codecs[0].max_rel_error[first_] + here.codecs[0].max_rel_error[last + 1];
+    if (is_wanted && error <= constraints.tolerance.value_or(error) && can_hold(source_, 0, last)) ends_.push_back(last);
   }
   workers_ = reachable_workers(cost, constraints.nodes);
 }
 
 // Between the first and the last block with a reach, a block without one belongs to the group of the next.
-void DividedCost::group_blocks() {
+void DividedCost::group_blocks(const std::string& codec) {
   const Profile& here = *cost_.profiles[source_];
   first_ = static_cast<std::uint32_t>(std::ranges::find_if(here.blocks, has_reach) - here.blocks.begin());
   const auto end = here.blocks.rend() - std::find_if(here.blocks.rbegin(), here.blocks.rend(), has_reach);
@@ -81,6 +94,24 @@ void DividedCost::group_blocks() {
     if (block < first_ || block >= end || has_reach(here.blocks[block])) last_blocks_.push_back(block);
   for (const Profile* of_node : cost_.profiles)
     if (!grouped_.contains(of_node)) grouped_.emplace(of_node, with_groups(*of_node, here, last_blocks_));
+  for (auto& [whole, grouped] : grouped_)
+    if (const CodecProfile* measured = codec_profile(*whole, codec)) grouped.codecs = {with_groups(*measured, last_blocks_)};
+}
+
+double DividedCost::coded_bytes(std::uint32_t cut, double bytes) const {
+  const Profile& here = of_source();
+  return here.codecs.empty() ? bytes
+                             : bytes * static_cast<double>(here.codecs[0].bytes[cut]) / static_cast<double>(here.cuts[cut].bytes);
+}
+
+Millis DividedCost::coding_time(std::size_t from, std::size_t to, std::uint32_t cut, double bytes) const {
+  if (from == to || profile(from).codecs.empty() || profile(to).codecs.empty()) return Millis(0);
+  const Millis whole = slowdown(from) * profile(from).codecs[0].encode[cut] + slowdown(to) * profile(to).codecs[0].decode[cut];
+  return whole * bytes / static_cast<double>(of_source().cuts[cut].bytes);
+}
+
+Millis DividedCost::coding_time(std::size_t node, std::uint32_t last, const TileShape& shape) const {
+  return coding_time(source_, node, first_, shape.sent_bytes) + coding_time(node, source_, last + 1, shape.back_bytes);
 }
 
 Millis DividedCost::time_before() const {

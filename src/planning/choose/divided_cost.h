@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "planning/choose/tile_offer.h"
+#include "planning/choose/tile_shape.h"
 
 namespace tideline {
 
@@ -46,13 +47,18 @@ class DividedCost {
   const Profile& of_source() const { return profile(source_); }
   double slowdown(std::size_t node) const { return cost_.cluster->nodes[node].slowdown; }
   bool can_hold(std::size_t node, Bytes bytes, std::uint32_t last) const;
+  // Of `bytes` of the tensor at a cut, in the constraints' codec: their size, and the time to encode and decode them.
+  double coded_bytes(std::uint32_t cut, double bytes) const;
+  Millis coding_time(std::size_t from, std::size_t to, std::uint32_t cut, double bytes) const;
+  // The same for a tile's region and result, if that node computes it.
+  Millis coding_time(std::size_t node, std::uint32_t last, const TileShape& shape) const;
   // What the source computes alone.
   Millis time_alone(std::uint32_t last) const { return time_before() + time_behind(last); }
   // All but the mode and the grid.
   TileOffer offer(std::uint32_t last, Millis divided, Bytes bytes_each, const Loads& loads) const;
 
  private:
-  void group_blocks();
+  void group_blocks(const std::string& codec);
   Millis time_before() const;
   Millis time_behind(std::uint32_t last) const;
   Bytes bytes_behind(std::uint32_t last) const;

@@ -9,6 +9,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "models/hub/resolve.h"
 #include "planning/choose/plan_inputs.h"
 #include "planning/planner/question.h"
 
@@ -85,7 +86,10 @@ Result<CutLeakages> read_leakage_of(const LeakageSubject* subject, const ModelAr
   };
   if (given.empty() && (model.model.empty() || model.model == "-"))
     return refused(ErrorCode::kInvalidArgument, "without a MODEL file, name the measurement with --leakage-file");
-  const std::string file = given.empty() ? leakage_file_beside(model.model) : given, shown = printable(file, 400);
+  const std::string onnx = given.empty() ? hub::cached_model(model.model) : "";
+  if (given.empty() && onnx.empty())
+    return refused(ErrorCode::kNotFound, "the model is not in the hub's cache, nor is its measurement");
+  const std::string file = given.empty() ? leakage_file_beside(onnx) : given, shown = printable(file, 400);
   const auto text = read_file(file, limits::kConfigFileBytesMax);
   if (!text) return refused(text.error().code, text.error().message);
   auto read = parse_leakage(*text, file);

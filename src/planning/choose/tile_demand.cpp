@@ -7,12 +7,15 @@
 
 namespace tideline {
 
-std::vector<TileDemand> tile_demands(const CostInput& cost, const TileGrid& grid, std::optional<std::uint32_t> last_block) {
+std::vector<TileDemand> tile_demands(const CostInput& cost, const TileGrid& grid, std::optional<std::uint32_t> last_block,
+                                     const std::string& codec, double tolerance) {
   Cluster unlimited{.nodes = cost.cluster->nodes, .links = {}, .source = cost.cluster->source};
   for (Node& node : unlimited.nodes) node.memory_bytes.reset();
   const CostInput input{.cluster = &unlimited, .profiles = cost.profiles};
-  const DividedCost divided(
-      input, {.last_block = last_block, .nodes = {unlimited.nodes[static_cast<std::size_t>(unlimited.source)].name}});
+  const DividedCost divided(input, {.last_block = last_block,
+                                    .nodes = {unlimited.nodes[static_cast<std::size_t>(unlimited.source)].name},
+                                    .codec = codec,
+                                    .tolerance = tolerance});
   const auto on_each_node = [&](const auto& time_by) {
     std::vector<Millis> times;
     for (std::size_t node = 0; node < unlimited.nodes.size(); ++node)
@@ -23,7 +26,7 @@ std::vector<TileDemand> tile_demands(const CostInput& cost, const TileGrid& grid
     const Profile& profile = divided.of_source();
     return TileDemand::Part{.time = on_each_node([&](const Profile& own) { return segment_time(own, first, last); }),
                             .memory_bytes = segment_memory_bytes(profile, first, last),
-                            .input_bytes = static_cast<double>(profile.cuts[first].bytes),
+                            .input_bytes = divided.coded_bytes(first, static_cast<double>(profile.cuts[first].bytes)),
                             .output_bytes = static_cast<double>(profile.cuts[last + 1].bytes)};
   };
   std::vector<TileDemand> demands;
@@ -37,8 +40,11 @@ std::vector<TileDemand> tile_demands(const CostInput& cost, const TileGrid& grid
     demand.tiles = shape.count;
     demand.tile = {.time = on_each_node([&](const Profile& own) { return tile_time(own, divided.first(), shape); }),
                    .memory_bytes = shapes->parameter_bytes + shapes->activation_bytes,
-                   .input_bytes = shape.sent_bytes,
-                   .output_bytes = shape.back_bytes};
+                   .input_bytes = divided.coded_bytes(divided.first(), shape.sent_bytes),
+                   .output_bytes = divided.coded_bytes(last + 1, shape.back_bytes)};
+    for (std::size_t node = 0; node < unlimited.nodes.size(); ++node)
+      demand.tile.time[node] += divided.coding_time(node, last, shape);
+    demand.merged_bytes = static_cast<Bytes>(static_cast<double>(shape.count) * shape.back_bytes);
     const auto blocks = static_cast<std::uint32_t>(divided.of_source().blocks.size());
     if (divided.first() > 0) demand.before = undivided(0, divided.first() - 1);
     if (last + 1 < blocks) demand.behind = undivided(last + 1, blocks - 1);

@@ -135,14 +135,14 @@ class Search {
   }
 
   Crew crew_for(const TileShape& shape, Bytes each, std::uint32_t last) const {
-    Crew crew(shape.sent_bytes, shape.back_bytes);
+    Crew crew(cost_.coded_bytes(cost_.first(), shape.sent_bytes), cost_.coded_bytes(last + 1, shape.back_bytes));
     std::map<const Profile*, double> computed;
     for (const Worker& worker : cost_.workers()) {
       if (!cost_.can_hold(worker.node, each, last)) continue;
       const Profile& profile = cost_.profile(worker.node);
       const auto [time, is_new] = computed.try_emplace(&profile, 0);
       if (is_new) time->second = tile_time(profile, cost_.first(), shape).count();
-      crew.add(worker, time->second * cost_.slowdown(worker.node));
+      crew.add(worker, time->second * cost_.slowdown(worker.node) + cost_.coding_time(worker.node, last, shape).count());
     }
     crew.sort();
     return crew;

@@ -46,6 +46,8 @@ struct TileConstraints {
   std::vector<std::string> nodes = {};  // to choose from; empty: all
   // Divide fully connected layers: behind the strips, or else alone. REQUIRES: no shares, or one for each of `nodes`.
   std::optional<PlanNeurons> neurons = {};
+  std::string codec = "raw";             // of a grid's regions and results; predicted as raw unless the profiles have it
+  std::optional<double> tolerance = {};  // for the codec's measured errors at both ends of the tiles
 };
 // All that the tiling says.
 TileConstraints constraints_of(const PlanTiling& tiling);

@@ -39,7 +39,6 @@ std::string answer_conflict(const PlanAnswer& answer) {
 std::string choice_conflict(const PlanChoice& choice) {
   if (!choice.plan.empty()) return "--plan";
   if (!choice.cuts.empty()) return "--cuts";
-  if (!choice.codecs.empty()) return "--codec";
   if (!choice.exit.empty()) return "--exit";
   if (choice.split) return "--split";
   if (choice.video_bytes > 0) return "--video";
@@ -85,6 +84,10 @@ class TiledChoice {
       return Error{ErrorCode::kInfeasible, fmt::format("--tiles {} would take {}, which is above the limit", choice_.tiles,
                                                        format_millis(offer.latency))};
     adopt(offer);
+    answer_.plan.codecs = choice_.codecs;
+    if (constraints.codec != "raw" && codec_profile(answer_.profile(), constraints.codec) == nullptr)
+      answer_.inputs.notes.push_back(
+          fmt::format("the prediction is of raw tiles: the profile has no data for codec {}", constraints.codec));
     return {};
   }
 
@@ -205,7 +208,7 @@ std::optional<TileGrid> parse_tile_grid(std::string_view text) {
 Result<TilesMode> tiles_mode_of(const PlanChoice& choice) {
   if (choice.tiles == "auto" || choice.tiles == "off") return TilesMode{.is_off = choice.tiles == "off"};
   const std::optional<PlanTiling> named = tiling_named(choice.tiles);
-  const TileConstraints forced = named ? constraints_of(*named) : TileConstraints{.grid = parse_tile_grid(choice.tiles)};
+  TileConstraints forced = named ? constraints_of(*named) : TileConstraints{.grid = parse_tile_grid(choice.tiles)};
   if (!named && !forced.grid)
     return Error{
         ErrorCode::kInvalidArgument,
@@ -214,6 +217,10 @@ Result<TilesMode> tiles_mode_of(const PlanChoice& choice) {
             kTileGridMax, printable(choice.tiles))};
   for (const std::string& other : {choice_conflict(choice), question_conflict(choice.question)})
     if (!other.empty()) return tiles_conflict(other);
+  if (const std::string why = codec_conflict(named.value_or(PlanTiling{}), choice.codecs); !why.empty())
+    return tiles_conflict("--codec: " + why);
+  if (!choice.codecs.empty()) forced.codec = choice.codecs.front();
+  if (forced.codec != "raw") forced.reuse = false;
   return TilesMode{.forced = forced};
 }
 
@@ -229,7 +236,9 @@ void predict_given_tiling(const LoadedModel& loaded, PlanAnswer& answer) {
     answer.inputs.notes.push_back("no prediction: " + offer.error().message);
     return;
   }
-  if (const auto offer = is_settled ? offer_tiles(cost, constraints_of(tiling)) : std::nullopt) return take_offer(*offer, answer);
+  TileConstraints constraints = constraints_of(tiling);
+  constraints.codec = tile_codec(answer.plan);
+  if (const auto offer = is_settled ? offer_tiles(cost, constraints) : std::nullopt) return take_offer(*offer, answer);
   answer.inputs.notes.emplace_back(
       "no prediction: the tiling has no last_block, exceeds the nodes' memory, or needs a profile of this release");
 }
@@ -238,7 +247,7 @@ Status consider_tiles(const TilesMode& mode, const PlanChoice& choice, const Sta
                       const LoadedModel* loaded, const Control& control, PlanAnswer& answer) {
   TiledChoice tiled(choice, planned, model, loaded, control, answer);
   if (mode.forced) return tiled.force(*mode.forced);
-  const std::optional<TileOffer> offer = tiled.prefer(!mode.is_off && choice_conflict(choice).empty());
+  const std::optional<TileOffer> offer = tiled.prefer(!mode.is_off && choice.codecs.empty() && choice_conflict(choice).empty());
   TIDELINE_CHECK_OK(control.check());
   if (planned || answer.plan.tiling) return {};
   const Error& error = planned.error();

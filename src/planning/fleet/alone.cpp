@@ -155,16 +155,17 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
     return Error{cut.error().code,
                  fmt::format("{}; alone it meets its deadline at up to {:.3g}/s", cut.error().message, fits_hz)};
   };
-  for (std::size_t i = 0; i < task.sources.size() && cut && !task.forced_tiling; ++i)
+  for (std::size_t i = 0; i < task.sources.size() && cut && task.may_cut(); ++i)
     cut = check_source(fleet, profiles, task, i, limit_hz);
-  if (!task.forced_tiling && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet, profiles, task)))
+  if (task.may_cut() && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet, profiles, task)))
     return with_rate();
   const auto tiled = find_tiles_alone(fleet, profiles, task);
   if (tiled) return {};
-  if (!task.forced_tiling && !fleet.power_budget_w.empty() && has_tiles_without_budgets(fleet, profiles, task))
+  if (task.may_cut() && !fleet.power_budget_w.empty() && has_tiles_without_budgets(fleet, profiles, task))
     cut = Error{cut.error().code, cut.error().message + "; tiles would fit, but cannot use nodes with a `power_budget`"};
-  if (!task.forced_tiling) return with_rate();
-  return impossible("task '{}' cannot run in tiles even without other tasks: {}", task.name, tiled.error().message);
+  if (task.may_cut()) return with_rate();
+  return impossible("task '{}' cannot run {} even without other tasks: {}", task.name, task.parties ? "privately" : "in tiles",
+                    tiled.error().message);
 }
 
 Status check_alone(const Fleet& fleet, const FleetProfiles& profiles) {

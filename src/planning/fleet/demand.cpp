@@ -125,7 +125,7 @@ Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles) : fleet_(fle
   if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
   std::map<std::pair<TaskKind, bool>, std::uint32_t> kinds;
   for (const FleetTask& task : fleet.tasks) {
-    const bool has_no_cuts = task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, {}));
+    const bool has_no_cuts = task.tiled || !task.may_cut() || (reserved_ && reserved_->conflict(task, {}));
     const auto [entry, is_new] = kinds.try_emplace({kind_of(task), has_no_cuts}, static_cast<std::uint32_t>(cuts_.size()));
     kind_of_.push_back(entry->second);
     if (is_new) cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
@@ -177,7 +177,7 @@ std::optional<std::uint32_t> Demands::with_routes(std::size_t task, const TaskPl
   for (std::uint32_t c = 0; c < cuts.size(); ++c)
     if (cuts[c].routes == routes) return c;
   const FleetTask& own = fleet_.tasks[task];
-  if (own.tiled || own.forced_tiling || !is_valid(fleet_, profiles_, own, routes)) return std::nullopt;
+  if (own.tiled || !own.may_cut() || !is_valid(fleet_, profiles_, own, routes)) return std::nullopt;
   std::optional<Cut> added = cut(own, routes);
   if (!added) return std::nullopt;
   cuts.push_back(std::move(*added));

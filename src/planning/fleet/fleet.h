@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -38,6 +39,8 @@
 
 namespace tideline::fleet {
 
+struct PrivateParts;  // private_admission.h
+
 struct FleetModel {
   std::string name;      // as in core/base/name.h, unique
   std::string file;      // an .onnx file
@@ -53,6 +56,8 @@ struct FleetModel {
   std::size_t full_model = 0;    // of a variant
   std::string untrackable = {};  // why it cannot have zones and visits; empty: it can. Set by load_fleet()
   double window_hz = 0;          // windows a second from one source of sound or readings; 0: model.yaml does not say
+  bool is_private = false;       // its tasks have `private`
+  std::shared_ptr<const PrivateParts> private_parts = nullptr;  // of such a model, once it is loaded
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -72,12 +77,13 @@ struct SiteResource {
   auto operator<=>(const SiteResource&) const = default;
 };
 
-// Where a task runs in tiles or strips (tile_admission.h).
+// Where a task runs in tiles or strips (tile_admission.h), or between two parties (private_admission.h).
 struct TiledPlacement {
   PlanTiling tiling = {};
   std::vector<SiteResource> resources = {};  // that no other task may use, unless both have `work_stealing`
   Millis predicted{0};
-  Millis bound{0};  // with the wait for the task's earlier requests
+  Millis bound{0};          // with the wait for the task's earlier requests
+  bool is_private = false;  // `tiling` then has only its nodes
   bool operator==(const TiledPlacement&) const = default;
 };
 
@@ -86,6 +92,13 @@ struct WorkStealing {
   std::vector<std::string> nodes = {};  // that may steal its tiles
   std::string gateway = {};             // runs the blocks behind the tiles; empty: the source
   bool operator==(const WorkStealing&) const = default;
+};
+
+// Of a task with `private`, by name as in WorkStealing.
+struct PrivateParties {
+  std::string server = {};
+  std::string dealer = {};
+  bool operator==(const PrivateParties&) const = default;
 };
 
 // What has been measured of a task's camera.
@@ -138,6 +151,11 @@ struct FleetTask {
   std::optional<std::string> via = {};
   std::optional<double> max_leakage = {};  // below 1. Loading the fleet raises `keep_on_source` to the first cut within it
   std::vector<std::size_t> avoided = {};   // nodes that have turned out to be too old for it; used only if no path is left
+  std::string leakage_file = {};           // empty: beside the model
+  std::optional<PrivateParties> parties = {};
+
+  // Whether admission looks for cuts. Otherwise the task runs only as `tiled` says.
+  bool may_cut() const { return !forced_tiling && !parties; }
 
   // From one request of a sensor to its next. Without `window_hz` all of the task's requests may be one sensor's.
   Millis period() const { return Millis(1e3 / (window_hz > 0 ? std::min(window_hz, rate_hz) : rate_hz)); }
@@ -185,6 +203,8 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty = false);
 
 // As `tiles:` of a task has it: "2x3", "strips".
 std::string tiles_word(const PlanTiling& tiling);
+// Empty for two parties.
+inline std::string tiles_word(const TiledPlacement& tiled) { return tiled.is_private ? "" : tiles_word(tiled.tiling); }
 
 // The links of a site that a source's data take.
 struct SitePath {

@@ -73,6 +73,7 @@ void read_model_traits(Fleet& fleet, std::size_t number) {
   model.untrackable = why_untrackable(config->input, config->output ? config->output->steps : std::vector<OutputStep>());
   model.accuracy = config->accuracy.value_or(1);
   const std::filesystem::path folder = std::filesystem::path(model.config).parent_path();
+  if (model.is_private) return;
   for (const VariantSection& variant : config->variants)
     add_variant(fleet, number, variant.name, (folder / variant.model).string(), variant.accuracy);
 }
@@ -107,6 +108,7 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
   resolve(fleet.answers);
   for (FleetTask& task : fleet.tasks) {
     resolve(task.answers);
+    task.leakage_file = beside(task.leakage_file);
     if (task.frames.kind == FrameOrigin::Kind::kReadings) series::resolve_paths(task.frames.readings, fleet.folder);
     if (task.frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(task.frames.text))
       task.frames.text = beside(task.frames.text);

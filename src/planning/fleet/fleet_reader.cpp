@@ -21,6 +21,7 @@
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/fleet/power_budget.h"
+#include "planning/fleet/private_admission.h"
 #include "planning/fleet/second_task.h"
 #include "planning/fleet/task_check.h"
 #include "planning/fleet/task_routes.h"
@@ -326,6 +327,7 @@ TaskSpec read_options(YamlMap& map, EntryPoint part, ErrorList& errors) {
     if (!value.present()) continue;
     const TaskOption* option = find_option(key, part);
     if (option == nullptr) option = find_option("then_" + key, part);
+    if (option->read != nullptr) spec.given.push_back(option);
     // Sinks, zones and `then` are maps in a file.
     if (option->read == nullptr || option->form == OptionForm::kRepeated || option->feature == Feature::kThen) continue;
     const auto list = value.list();
@@ -346,6 +348,8 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
   task.min_accuracy = limits.by[static_cast<std::size_t>(Objective::kAccuracy)];
   if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
   task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
+  task.leakage_file = limits.leakage_file;
+  if (spec.is_private) task.parties = {spec.server, spec.dealer};
   if (!choice.codecs.empty()) task.codec = choice.codecs.front();
   if (!spec.drop.empty()) task.drop = spec.drop;
   task.forced_tiling = tiling_named(choice.tiles);
@@ -357,8 +361,24 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
 void refuse_absent_options(YamlMap& map, ErrorList& errors) {
   for (const auto& [key, value] : map.entries()) {
     std::string_view why = why_absent(key, kAtFleet);
-    if (why.empty() && (key == "limits" || key.find("leakage") != std::string::npos)) why = "write `limit: leakage=0.5`";
+    if (why.empty() && key != "leakage_file" && (key == "limits" || key.find("leakage") != std::string::npos))
+      why = "write `limit: leakage=0.5`";
     if (!why.empty()) errors.add(map.optional(key).error(fmt::format("does not apply here: {}", why)));
+  }
+}
+
+// A fleet's syntax implies what its other keys need.
+void check_dependent_keys(YamlMap& map, const TaskSpec& spec, ErrorList& errors) {
+  for (const TaskOption* option : spec.given) {
+    const auto refuse = [&](std::string_view why) {
+      errors.add(map.optional(option->key()).error(fmt::format("`{}` {}", option->key(), why)));
+    };
+    if (spec.is_private && !option->is_private_safe)
+      refuse("cannot be used with `private`");
+    else if (!spec.is_private && option->needs == Feature::kPrivate)
+      refuse("needs `private`");
+    else if (option->flag == "--leakage-file" && !spec.choice.question.limits.leakage)
+      refuse("needs a limit, as in `limit: leakage=0.5`");
   }
 }
 
@@ -405,6 +425,8 @@ Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet,
         if (respelled(feature_name(feature), kAtFleet) == fmt::format("`{}`", key)) place = value;
     errors.add(place.error(respelled(conflict.error().message, kAtFleet)));
   }
+  if (const std::string why = task.forced_tiling ? codec_conflict(*task.forced_tiling, {task.codec}) : ""; !why.empty())
+    errors.add(entry.error("`tiles` cannot be used with `codec`: " + why));
   if (task.frames.is_on_node() && task.forced_tiling && task.forced_tiling->kind != PlanTiling::Kind::kTiles)
     errors.add(
         entry.error(fmt::format("`tiles: {}` cannot be used with a camera that a node reads: use a grid such as 3x3, or give the "
@@ -453,6 +475,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   if (kind == FrameOrigin::Kind::kListen) task.deadline = kListenDeadline;
   const TaskSpec spec = read_demand(map, kAtFleet, fleet, task, errors);
   refuse_absent_options(map, errors);
+  check_dependent_keys(map, spec, errors);
   task.frames.every_frame = spec.drop == "none" && (kind == FrameOrigin::Kind::kAddress || kind == FrameOrigin::Kind::kCamera);
   if (const YamlNode zones = map.optional("zones"); zones.present())
     if (auto polygons = read_zones(zones); errors.add(polygons)) task.zones = SharedList(std::move(*polygons));
@@ -485,6 +508,11 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
     return count.error(fmt::format("expected 1 to {} tasks, found {}", limits::kFleetTasksMax, number));
   TIDELINE_CHECK_OK(check_keys(entry, map, fleet, task));
   TIDELINE_CHECK_OK(check_node_camera(entry, fleet.cluster, task));
+  if (task.parties) {
+    const auto roles = roles_of(fleet.cluster, task);
+    if (!roles) return entry.error(respelled(roles.error().message, kAtFleet));
+    task.parties = {roles->server.name, roles->dealer.name};
+  }
   if (const std::string conflict = budget_conflict(fleet, task, task.forced_tiling.has_value()); !conflict.empty())
     return entry.error(conflict);
   const auto sends_frames = [&](const FleetTask& other) { return other.model == task.model; };
@@ -538,6 +566,8 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   std::vector<FleetTask> tasks;
   ErrorList errors;
   for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks));
+  for (const FleetTask& task : tasks)
+    if (task.parties) fleet.models[task.model].is_private = true;
   fleet.tasks = std::move(tasks);
   return errors.status();
 }
@@ -621,6 +651,8 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
         return root.error("a submitted task uses the sinks of the fleet file: remove `answers` or `events`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
+    if (task.parties || !task.leakage_file.empty())
+      return root.error("add a task with `private` or `leakage_file` to the fleet file, and run `tideline fleet reload`");
     if (task.frames.kind == FrameOrigin::Kind::kModel || task.frames.kind == FrameOrigin::Kind::kCamera) continue;
     if (task.frames.kind == FrameOrigin::Kind::kCrops) continue;
     if (task.frames.kind == FrameOrigin::Kind::kReadings)

@@ -106,7 +106,7 @@ bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanO
   for (const std::size_t j : order) {
     const FleetTask& task = fleet.tasks[j];
     auto key = std::tuple(kind_of(task), task.priority, task.min_accuracy);
-    if (placement[j] || task.forced_tiling || refused.contains(key) || options.cancel.cancelled()) continue;
+    if (placement[j] || !task.may_cut() || refused.contains(key) || options.cancel.cancelled()) continue;
     if (auto in = readmit_with_variants(fleet, profiles, placement, j, kLimits, options); in && in->admitted) {
       placement = std::move(in->placement);
       has_changed = true;
@@ -137,11 +137,10 @@ Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& prof
 // For the models and policies that know cuts only.
 Result<SiteInstance> site_without_tiles(Fleet fleet, const FleetProfiles& profiles) {
   for (FleetTask& task : fleet.tasks) {
-    if (task.forced_tiling)
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] task '{}': tiles require `model: queueing` and a policy other than all-edge and all-cloud",
-                      task.name)};
+    if (!task.may_cut())
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[fleet] task '{}': {} `model: queueing` and a policy other than all-edge and all-cloud",
+                               task.name, task.parties ? "`private` requires" : "tiles require")};
     if (task.min_accuracy)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("[fleet] task '{}': `min_accuracy` requires `model: queueing` and a policy other than all-edge "

@@ -277,7 +277,7 @@ class Replanning {
     std::vector<FleetTask*> running;
     for (std::size_t j = 0; j < placement_.size(); ++j) {
       FleetTask& task = site_.tasks[j];
-      if (!task.stealing) continue;
+      if (!task.stealing && !task.parties) continue;
       // The plan has the reason: no cut was tried.
       reasons_.erase(j);
       if (std::exchange(task.tiled, std::nullopt)) running.push_back(&task);
@@ -292,10 +292,10 @@ class Replanning {
     place_shared_tiles();
     for (std::size_t j = 0; j < placement_.size(); ++j) {
       FleetTask& task = site_.tasks[j];
-      if (!task.tiled || task.stealing) continue;
+      if (!task.tiled || task.stealing || task.parties) continue;
       // Its own nodes are free for it, and those of other tiles are not.
       task.tiled.reset();
-      if (!task.forced_tiling)
+      if (task.may_cut())
         if (const auto cut = readmit(site_, profiles_, placement_, j, {.may_tile = false}, unexplained()); cut && cut->admitted) {
           placement_ = cut->placement;
           continue;

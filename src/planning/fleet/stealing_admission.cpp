@@ -17,6 +17,8 @@ namespace {
 
 // The scheduler knows each worker's speed after two frames.
 constexpr std::size_t kLoneFrames = 3;
+// What stands for a tile that its gateway has stored.
+constexpr double kReceiptBytes = 24;
 
 // By node: the bytes of each part that it holds. Tasks with the same model and tiling use the same parts.
 enum class HeldPart : std::uint8_t { kBefore, kTile, kBehind, kFrame };
@@ -42,11 +44,11 @@ class StealingSite {
   std::size_t gateway() const { return gateway_; }
   bool reaches(std::size_t node) const { return paths_.contains(node); }
 
-  // The node's engine and the links to it. REQUIRES: reaches(node), as all below.
+  // The node's engine and the links of its tiles. REQUIRES: reaches(node), as all below.
   std::vector<SiteResource> resources_to(std::size_t node) const {
-    const std::vector<std::size_t>& path = paths_.at(node);
     std::vector<SiteResource> resources{SiteResource::engine(node)};
-    for (std::size_t at = 0; at + 1 < path.size(); ++at) resources.push_back({path[at], path[at + 1]});
+    for (const auto& path : {paths_.at(node), merges_on_gateway() ? delivery_from(node) : std::vector<std::size_t>()})
+      for (std::size_t at = 0; at + 1 < path.size(); ++at) resources.push_back({path[at], path[at + 1]});
     return resources;
   }
 
@@ -57,7 +59,8 @@ class StealingSite {
       cluster.nodes.push_back(fleet_.cluster.nodes[node]);
       cost.profiles.push_back(profiles_.of_task(task_)[node]);
     }
-    return tile_demands(cost, {task_.forced_tiling->rows, task_.forced_tiling->columns}, last_block);
+    return tile_demands(cost, {task_.forced_tiling->rows, task_.forced_tiling->columns}, last_block, task_.codec,
+                        task_.tolerance);
   }
 
   TileLoad load(const TileDemand& demand, const std::vector<std::size_t>& workers) const {
@@ -65,21 +68,27 @@ class StealingSite {
       return step_along(fleet_.cluster, paths_.at(node), part.time[position_of(node)], part.input_bytes, part.output_bytes);
     };
     TileLoad load{.tiles = demand.tiles};
+    const bool delivers = merges_on_gateway() && demand.behind;
     for (const std::size_t node : workers) {
       if (node == source_) load.home = load.workers.size();
-      load.workers.push_back(step(demand.tile, node));
+      load.workers.push_back(delivers ? delivering_step(demand.tile, node) : step(demand.tile, node));
     }
     if (demand.before) load.before.push_back(step(*demand.before, source_));
-    if (demand.behind) load.behind.push_back(step(*demand.behind, gateway_));
+    if (std::optional<TileDemand::Part> behind = demand.behind) {
+      if (delivers) behind->input_bytes = kReceiptBytes * static_cast<double>(demand.tiles);
+      load.behind.push_back(step(*behind, gateway_));
+    }
     return load;
   }
 
   void hold(const TileDemand& demand, const std::vector<std::size_t>& workers, HeldParts& held) const {
     const PlanTiling& grid = *task_.forced_tiling;
     if (demand.before) held[source_][{HeldPart::kBefore, task_.model, 0, 0, 0}] = demand.before->memory_bytes;
-    if (demand.before && task_.frames.is_on_node())
-      held[source_][{HeldPart::kFrame, task_.model, demand.last_block, grid.rows, grid.columns}] +=
-          static_cast<Bytes>(demand.before->output_bytes + static_cast<double>(demand.tiles) * demand.tile.output_bytes);
+    if (demand.before && task_.frames.is_on_node()) {
+      const HeldKey frame{HeldPart::kFrame, task_.model, demand.last_block, grid.rows, grid.columns};
+      held[source_][frame] += static_cast<Bytes>(demand.before->output_bytes);
+      held[merges_on_gateway() && demand.behind ? gateway_ : source_][frame] += demand.merged_bytes;
+    }
     if (demand.behind) held[gateway_][{HeldPart::kBehind, task_.model, demand.last_block, 0, 0}] = demand.behind->memory_bytes;
     for (const std::size_t node : workers)
       held[node][{HeldPart::kTile, task_.model, demand.last_block, grid.rows, grid.columns}] = demand.tile.memory_bytes;
@@ -97,6 +106,26 @@ class StealingSite {
   }
 
  private:
+  bool merges_on_gateway() const {
+    const PlanTiling& grid = *task_.forced_tiling;
+    return task_.frames.is_on_node() && gateway_ != source_ && std::size_t{grid.rows} * grid.columns <= kGatewayTilesMax;
+  }
+
+  std::vector<std::size_t> delivery_from(std::size_t node) const {
+    return delivery_path(fleet_.cluster, paths_.at(node), paths_.at(gateway_));
+  }
+
+  // The result returns as far as its delivery begins, and only a receipt from there on.
+  TileLoad::Step delivering_step(const TileDemand::Part& tile, std::size_t node) const {
+    const std::vector<std::size_t>& path = paths_.at(node);
+    const std::vector<std::size_t> delivery = delivery_from(node);
+    TileLoad::Step step = step_along(fleet_.cluster, path, tile.time[position_of(node)], tile.input_bytes, tile.output_bytes);
+    for (std::size_t at = 0; path[at] != delivery.front(); ++at) step.hops[at].back *= kReceiptBytes / tile.output_bytes;
+    for (const TileLoad::Hop& hop : step_along(fleet_.cluster, delivery, Millis(0), tile.output_bytes, kReceiptBytes).hops)
+      step.hops.emplace_back(hop).is_delivery = true;
+    return step;
+  }
+
   std::size_t position_of(std::size_t node) const {
     return static_cast<std::size_t>(std::distance(paths_.begin(), paths_.find(node)));
   }
@@ -174,7 +203,8 @@ class StealingSearch {
       if (tiled && (!best || tiled->predicted < best->predicted)) best = std::move(*tiled);
     }
     if (best) return std::move(*best);
-    return why.value_or(refusal(fmt::format("the model does not divide into {} tiles", tiles_word(*task_.forced_tiling))));
+    return why.value_or(refusal(fmt::format("the model does not divide into {} tiles{}", tiles_word(*task_.forced_tiling),
+                                            task_.codec == "raw" ? "" : " within the codec's `tolerance`")));
   }
 
  private:

@@ -69,11 +69,16 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     features = features | second_features(fleet.models[second->model].features, !stays);
   }
   TIDELINE_CHECK_OK(check_features(features));
+  if (model.is_private != task.parties.has_value())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("all tasks of model '{}' need --private, or none: list the model a second time in the fleet file",
+                             model.name)};
   for (const std::string& conflict : {min_accuracy_conflict(fleet, task), sound_conflict(model, task)})
     if (!conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
   if (task.max_leakage) {
     // check_kept_inputs() compares the file with the loaded model.
-    TIDELINE_TRY(const CutLeakages measured, read_leakage_of(nullptr, {.model = model.file, .config = model.config}, ""));
+    TIDELINE_TRY(const CutLeakages measured,
+                 read_leakage_of(nullptr, {.model = model.file, .config = model.config}, task.leakage_file));
     const std::span<const double> cuts(measured.by_cut);
     task.keep_on_source = std::max(
         task.keep_on_source, std::min(first_cut_within(cuts, *task.max_leakage), static_cast<std::uint32_t>(cuts.size() - 1)));
@@ -96,7 +101,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   Features features = fleet.models[task.model].features;
   features.set(kFleetTask).set(kThen, task.then.has_value()).set(kNodeSinks, !task.node_sinks.empty());
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
-  features.set(kLeakageLimit, task.max_leakage.has_value());
+  features.set(kLeakageLimit, task.max_leakage.has_value()).set(kPrivate, task.parties.has_value());
   features.set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
   features.set(kKeepOnSource, task.keep_on_source > 0 && !task.max_leakage).set(kMinAccuracy, task.min_accuracy.has_value());
   features.set(kResultElsewhere, fleet.cluster.result_to != "source").set(kResultNowhere, fleet.cluster.result_to == "nowhere");

@@ -138,6 +138,7 @@ Result<SitePath> site_path_of(const Cluster& cluster, std::size_t source) {
 std::vector<SitePath> paths_of(const Fleet& fleet, const FleetTask& task, std::size_t source) {
   const std::size_t node = task.sources[source].node;
   if (std::ranges::find(fleet.down, SiteResource::engine(node)) != fleet.down.end()) return {};
+  if (task.parties) return {ending_at(node, kNoLink)};
   if (task.node) return paths_to_pin(fleet.cluster, task, node);
   const auto lists = fleet.cluster.nodes[node].tier == Tier::kDevice ? paths_of_device(fleet, node)
                                                                      : paths_of_gateway(fleet.cluster, task, node);
@@ -277,6 +278,7 @@ TaskKind kind_of(const FleetTask& task) {
                 .avoided = task.avoided,
                 .is_on_node = task.frames.is_on_node()};
   if (task.forced_tiling) kind.tiles = tiles_word(*task.forced_tiling);
+  if (task.parties) kind.tiles = "private " + task.parties->server + " " + task.parties->dealer;
   if (task.stealing) {
     kind.tiles += " to " + task.stealing->gateway;
     for (const std::string& node : task.stealing->nodes) kind.tiles += " " + node;

@@ -12,6 +12,7 @@
 #include "planning/choose/tile_offer.h"
 #include "planning/cluster/routes.h"
 #include "planning/fleet/power_budget.h"
+#include "planning/fleet/private_admission.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/stealing_admission.h"
@@ -79,6 +80,7 @@ class TileSearch {
     });
     if (!fleet_.power_budget_w.empty()) busy += "; tiles cannot use nodes with a `power_budget`";
     const std::optional<TiledPlacement> fastest = fastest_on(routes);
+    if (task_.codec != "raw") busy += "; the codec must also keep its `tolerance`";
     if (!fastest) return refusal("the model does not divide into tiles that fit the memory of the free nodes" + busy);
     if (!is_in_time(fastest->predicted)) return refusal(why_late(*fastest) + busy);
     return with_fewer_workers(*fastest, std::move(routes));
@@ -170,6 +172,8 @@ class TileSearch {
     TileConstraints constraints = how_;
     // Profiles do not show whether a model's overlaps can be reused.
     constraints.reuse = false;
+    constraints.codec = task_.codec;
+    constraints.tolerance = task_.tolerance;
     constraints.nodes = {name_of(source_)};
     for (const TileRoute& route : routes) constraints.nodes.push_back(name_of(route.node));
     const std::optional<TileOffer> offer = offer_tiles(cost, constraints);
@@ -232,7 +236,8 @@ FleetTaskPlan tiled_task_plan(const Fleet& fleet, const FleetProfiles& profiles,
                     .predicted = task.tiled->predicted,
                     .bound = task.tiled->bound,
                     .tiled = task.tiled};
-  own.cut = cut_name(profile, own.blocks);
+  own.cut = task.parties ? "private" : cut_name(profile, own.blocks);
+  if (task.parties) own.bound = private_bound(fleet, task);
   FleetShare& share = own.shares.emplace_back(FleetShare{.gateway = source, .uplink = SitePath::kNoLink});
   for (const SiteResource& resource : task.tiled->resources) {
     (resource.is_link() ? share.mbit_s : share.cores) += reserve_whole(fleet, profiles, resource, plan);
@@ -257,7 +262,9 @@ Millis queueing_bound(Millis service, double rate_hz, bool periodic) {
 }
 
 bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
-  if (task.forced_tiling) return true;
+  if (!task.may_cut()) return true;
+  // Its codec was chosen for a cut.
+  if (task.codec != "raw") return false;
   // Its node may be too old for tiles, and would have no fall-back plan.
   if (task.frames.is_on_node()) return false;
   const std::size_t source = task.sources.front().node;
@@ -287,6 +294,7 @@ std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& prof
 
 Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use,
                                   const std::vector<std::string>& workers) {
+  if (task.parties) return place_private(fleet, profiles, task, use);
   if (task.forced_tiling) return TileSearch(fleet, profiles, task, constraints_of(*task.forced_tiling)).run(use, workers);
   auto tiled = TileSearch(fleet, profiles, task, {}).run(use, workers);
   if (tiled) return tiled;
@@ -331,15 +339,14 @@ void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::
     std::optional<SiteResource> taken;
     // All blocks in the cloud, and all on the gateway: between them they need everything that a cut does.
     for (const std::uint32_t blocks : {task.keep_on_source, std::numeric_limits<std::uint32_t>::max()})
-      if (reserved && !taken && !task.forced_tiling)
-        taken = reserved->conflict(task, first_routes(fleet, profiles, task, blocks));
+      if (reserved && !taken && task.may_cut()) taken = reserved->conflict(task, first_routes(fleet, profiles, task, blocks));
     if (taken) why = fmt::format("{} for its tiles{}", reserved->user_of(*taken), has_cut[j] ? "; otherwise " + why : "");
     if (has_cut[j] || taken || !may_tile(fleet, profiles, task)) continue;
     // Neurons are a last resort, and why they fail says less than why the cuts do.
-    if (!task.forced_tiling && !has_reach(profiles.of_task(task)[task.sources.front().node])) continue;
+    if (task.may_cut() && !has_reach(profiles.of_task(task)[task.sources.front().node])) continue;
     if (!use) use.emplace(fleet, placement);
     if (const auto tiled = find_tiles(fleet, profiles, task, *use); !tiled)
-      why = (task.forced_tiling ? "" : "no cut fits its nodes and meets its deadline; ") + tiled.error().message;
+      why = (!task.may_cut() ? "" : "no cut fits its nodes and meets its deadline; ") + tiled.error().message;
   }
 }
 

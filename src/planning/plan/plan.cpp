@@ -267,7 +267,7 @@ Result<Plan> parse_plan(std::string_view json, std::string_view name) {
     TIDELINE_CHECK_OK(check_route(map, plan.route));
     if (map.has("codecs")) {
       TIDELINE_TRY(plan.codecs, read_names(map, "codecs", limits::kPlanStagesMax, limits::kCodecNameBytesMax));
-      if (!plan.codecs.empty() && plan.codecs.size() + 1 != plan.route.size())
+      if (!plan.codecs.empty() && plan.codecs.size() + 1 != plan.route.size() && version != kTilingVersion)
         return map.error("codecs", fmt::format("one for each of the {} moves of the route, or none; found {}",
                                                plan.route.size() - 1, plan.codecs.size()));
       for (const std::string& codec : plan.codecs)

@@ -1,5 +1,7 @@
 #include "planning/plan/tiling.h"
 
+#include "core/codec/codec.h"
+
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -34,12 +36,36 @@ std::string neurons_conflict(const PlanTiling& tiling) {
 
 }  // namespace
 
+std::string codec_conflict(const PlanTiling& tiling, const std::vector<std::string>& codecs) {
+  if (codecs.size() > 1) return "tiles take one codec for all links";
+  if (codecs.empty() || codecs.front() == "raw") return "";
+  if (tiling.kind != PlanTiling::Kind::kTiles || tiling.reuse)
+    return "strips, neurons and reused overlaps exchange values at every layer, where a codec's errors would add up; use a grid "
+           "of tiles";
+  const auto is_named = [&](const NamedCodec& codec) { return codec.name == codecs.front(); };
+  return std::ranges::any_of(tideline::codecs(), is_named) ? ""
+                                                           : codecs.front() + " encodes images, but tiles are normalised numbers";
+}
+
+std::vector<std::size_t> delivery_path(const Cluster& cluster, const std::vector<std::size_t>& to_worker,
+                                       const std::vector<std::size_t>& to_gateway) {
+  const std::size_t worker = to_worker.back(), gateway = to_gateway.back();
+  if (std::ranges::count(to_worker, gateway) > 0) return {gateway};
+  const auto is_direct = [&](const Link& link) {
+    return link.from == static_cast<NodeId>(worker) && link.to == static_cast<NodeId>(gateway);
+  };
+  if (std::ranges::any_of(cluster.links, is_direct)) return {worker, gateway};
+  return {std::find_first_of(to_gateway.rbegin(), to_gateway.rend(), to_worker.begin(), to_worker.end()).base() - 1,
+          to_gateway.end()};
+}
+
 std::string tiling_conflict(const Plan& plan) {
   if (!plan.tiling) return "";
   if (plan.route.size() > 1 || plan.segments.size() != 1) return "a tiled plan has one segment, and the source as its route";
   if (plan.exit || !plan.inner_cuts.empty()) return "a tiled plan has no exit and no inner_cuts";
   if (plan.result_to != ResultTo::kSource) return "a tiled plan returns its result at the source";
   if (std::string conflict = neurons_conflict(*plan.tiling); !conflict.empty()) return conflict;
+  if (std::string conflict = codec_conflict(*plan.tiling, plan.codecs); !conflict.empty()) return conflict;
   const std::uint32_t last = plan.segments.front().last_block;
   if (plan.tiling->last_block.value_or(0) > last)
     return fmt::format("the last block in {} must be 0 to {}, not {}", kind_name(*plan.tiling), last, *plan.tiling->last_block);
@@ -54,6 +80,7 @@ Status check_tiled_plan(const Plan& plan, const Cluster& cluster, const ProgramS
                  "[plan] tiles and strips send parts of the input to other nodes, and cannot be used with `noise` in model.yaml"};
   Plan undivided = plan;
   undivided.tiling.reset();
+  undivided.codecs.clear();
   undivided.route = {plan.segments.front().node};
   TIDELINE_TRY([[maybe_unused]] const Program program, lower(undivided, cluster, shape));
   return {};

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "planning/plan/program.h"
 
@@ -12,6 +13,18 @@ namespace tideline {
 
 // Rows or columns of tiles. Finer grids have more overlap than result.
 inline constexpr std::uint32_t kTileGridMax = 64;
+
+// A tiled plan has at most one entry in Plan::codecs, for all links that its tiles cross.
+inline std::string tile_codec(const Plan& plan) { return plan.codecs.empty() ? "raw" : plan.codecs.front(); }
+// Why the tiling cannot have these codecs; empty: it can.
+std::string codec_conflict(const PlanTiling& tiling, const std::vector<std::string>& codecs);
+
+// A gateway merges at most so many tiles. It stores as many again for a session, which leaves room for repeated ones.
+inline constexpr std::size_t kGatewayTilesMax = limits::kAnswersKeptPerSession / 2;
+// Nodes by their index, along links. `to_worker` and `to_gateway` begin at the source. Returns the path on which a tile's result
+// goes to the gateway: it begins at the worker, or at the node of `to_worker` to which the result returns first.
+std::vector<std::size_t> delivery_path(const Cluster& cluster, const std::vector<std::size_t>& to_worker,
+                                       const std::vector<std::size_t>& to_gateway);
 
 // What in the plan does not combine with its tiling; empty: nothing, or it has none.
 std::string tiling_conflict(const Plan& plan);

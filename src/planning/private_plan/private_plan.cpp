@@ -37,34 +37,6 @@ twoparty::Weights zero_weights(const twoparty::Circuit& circuit) {
   return weights;
 }
 
-Result<PrivateTimes> time_parties(const twoparty::Circuit& circuit) {
-  const twoparty::Weights weights = zero_weights(circuit);
-  std::vector<std::vector<std::byte>> zeros;
-  std::vector<TensorView> inputs;
-  for (const TensorSpec& spec : circuit.inputs) {
-    TIDELINE_TRY(const Bytes bytes, byte_size(spec.dtype, spec.shape));
-    inputs.push_back({&spec, zeros.emplace_back(bytes)});
-  }
-  PrivateTimes times;
-  Nanos last = thread_cpu_time();
-  const auto charge = [&](Millis& party) {
-    const Nanos now = thread_cpu_time();
-    party += now - std::exchange(last, now);
-  };
-  TIDELINE_TRY(twoparty::Deal deal, twoparty::deal(circuit));
-  charge(times.dealer);
-  TIDELINE_TRY(auto device, twoparty::DeviceParty::start(circuit, std::move(deal.device), inputs));
-  charge(times.device);
-  TIDELINE_TRY(auto server, twoparty::ServerParty::start(circuit, weights, std::move(deal.server)));
-  while (!device.done()) {
-    TIDELINE_TRY(const std::string response, server.respond(device.request()));
-    charge(times.server);
-    TIDELINE_CHECK_OK(device.receive(response));
-    charge(times.device);
-  }
-  return times;
-}
-
 Millis time_on(const Link& link, std::size_t round_trips, Bytes there, Bytes back) {
   return link.rtt * static_cast<double>(round_trips) +
          std::chrono::duration<double>(static_cast<double>(there) / link.bytes_per_s +
@@ -106,8 +78,40 @@ Result<PrivateRoles> private_roles(const Cluster& cluster, std::string server, s
   return roles;
 }
 
+Result<PrivateTimes> time_parties(const twoparty::Circuit& circuit) {
+  const twoparty::Weights weights = zero_weights(circuit);
+  std::vector<std::vector<std::byte>> zeros;
+  std::vector<TensorView> inputs;
+  for (const TensorSpec& spec : circuit.inputs) {
+    TIDELINE_TRY(const Bytes bytes, byte_size(spec.dtype, spec.shape));
+    inputs.push_back({&spec, zeros.emplace_back(bytes)});
+  }
+  PrivateTimes times;
+  Nanos last = thread_cpu_time();
+  const auto charge = [&](Millis& party) {
+    const Nanos now = thread_cpu_time();
+    party += now - std::exchange(last, now);
+  };
+  TIDELINE_TRY(twoparty::Deal deal, twoparty::deal(circuit));
+  charge(times.dealer);
+  TIDELINE_TRY(auto device, twoparty::DeviceParty::start(circuit, std::move(deal.device), inputs));
+  charge(times.device);
+  TIDELINE_TRY(auto server, twoparty::ServerParty::start(circuit, weights, std::move(deal.server)));
+  while (!device.done()) {
+    TIDELINE_TRY(const std::string response, server.respond(device.request()));
+    charge(times.server);
+    TIDELINE_CHECK_OK(device.receive(response));
+    charge(times.device);
+  }
+  return times;
+}
+
 Result<PrivateTimes> predict_private(const twoparty::Circuit& circuit, const PrivateRoles& roles) {
-  TIDELINE_TRY(PrivateTimes times, time_parties(circuit));
+  TIDELINE_TRY(const PrivateTimes times, time_parties(circuit));
+  return predict_private(circuit, roles, times);
+}
+
+PrivateTimes predict_private(const twoparty::Circuit& circuit, const PrivateRoles& roles, PrivateTimes times) {
   times.device *= roles.device.slowdown;
   times.server *= roles.server.slowdown;
   times.dealer *= roles.dealer.slowdown;

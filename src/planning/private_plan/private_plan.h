@@ -42,6 +42,10 @@ struct PrivateTimes {
 };
 
 // Times the protocol on this host, with zeros as input and weights: its work does not depend on their values.
+Result<PrivateTimes> time_parties(const twoparty::Circuit& circuit);
+// `times`: of time_parties().
+PrivateTimes predict_private(const twoparty::Circuit& circuit, const PrivateRoles& roles, PrivateTimes times);
+// Both steps.
 Result<PrivateTimes> predict_private(const twoparty::Circuit& circuit, const PrivateRoles& roles);
 
 }  // namespace tideline

@@ -197,7 +197,7 @@ Rows goal_rows() {
        "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
        "memory",
        read_limit, kLimit, kCluster, false, "", "limits"},
-      {"--leakage-file", kSingle, kWord, "FILE",
+      {"--leakage-file", kSingle | kAtWatch | kAtFleet, kWord, "FILE",
        "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)",
        [](Spec spec, Text text) { return store(spec.choice.question.limits.leakage_file, text); }, kNone, kCluster},
       {"--min-accuracy", kSingle | kAtWatch | kTask | kAtThen, kSetting, "SHARE",
@@ -206,8 +206,10 @@ Rows goal_rows() {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
          return set_limit(spec, Objective::kAccuracy, accuracy);
        }, kMinAccuracy, kCluster},
-      {"--deadline", kServices | kTask | kAtThen, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
+      {"--deadline", kServices, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},
+      {"--deadline", kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",
+       read_deadline, kLatency, kCluster, kPrivateSafe},
       {"--deadline", kAtRun, kSetting, "DURATION",
        "Latency limit per request, such as 200ms. Each request takes the most accurate exit of model.yaml that is predicted to "
        "meet it on the current links", read_exit_deadline, kExitDeadline, kCluster, false, "--exit-deadline"},
@@ -219,14 +221,15 @@ Rows goal_rows() {
       {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
        read_kept_blocks, kKeepOnSource, kCluster},
-      {"--private", kButDetector | kAtPlan, kSwitch, "",
+      {"--private", kButDetector | kAtPlan | kAtFleet, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
        "parties and an independent dealer (docs/guides/private-inference.md)",
        [](Spec spec, Text text) { return store(spec.is_private, text); }, kPrivate, kCluster, kPrivateSafe},
-      {"--server", kButDetector | kAtPlan, kWord, "NODE",
+      {"--server", kButDetector | kAtPlan | kAtFleet, kWord, "NODE",
        "With --private: the node with the weights (default: the only one beside source and dealer)",
        [](Spec spec, Text text) { return store(spec.server, text); }, kNone, kPrivate, kPrivateSafe},
-      {"--dealer", kButDetector | kAtPlan, kWord, "NODE", "With --private: the node that deals the randomness (default: dealer)",
+      {"--dealer", kButDetector | kAtPlan | kAtFleet, kWord, "NODE",
+       "With --private: the node that deals the randomness (default: dealer)",
        [](Spec spec, Text text) { return store(spec.dealer, text); }, kNone, kPrivate, kPrivateSafe},
   };
 }

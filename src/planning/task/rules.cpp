@@ -18,10 +18,12 @@ std::span<const TaskRule> task_rules() {
       {kPlan, {kCuts, kExit, kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage,
        "a plan file leaves nothing to choose"},
       {kCuts, {kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage, "manual cuts are not planned"},
-      {kAdapt, {kPlan, kPlanner, kSplit, kCodec, kExitDeadline}, kUsage, "re-planning makes its own plans"},
+      {kAdapt, {kPlan, kPlanner, kExitDeadline}, kUsage, "re-planning makes its own plans"},
+      {kAdapt, {kSplit}, kUsage, "its last resort is the whole model on the source"},
       {kAdapt, {kTiles}, kUnsupported, "tiles have no cut to move, and fail over by themselves"},
-      {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kCodec, kMinAccuracy, kLatency}, kUsage,
+      {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kMinAccuracy, kLatency}, kUsage,
        "it chooses a plan for each request"},
+      {kExitDeadline, {kCodec}, kUsage, "it ranks exits by their accuracy without loss, and picks lossless codecs itself"},
       {kExitDeadline, {kCostLimit, kTiles}, kInvalid, "it chooses an exit and cuts for each request"},
       {kExitDeadline, {kNodeGates}, kUnsupported, "it chooses the exit itself; remove these gates from model.yaml"},
       {kExitDeadline, {kResultElsewhere}, kUnsupported, "it counts until the result is at the source"},
@@ -31,7 +33,6 @@ std::span<const TaskRule> task_rules() {
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
       {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
       {kTiles, {kPlan, kCuts, kExit, kSplit}, kInvalid, "that asks for another plan"},
-      {kTiles, {kCodec}, kInvalid, "tiles are sent uncompressed"},
       {kTiles, {kResultElsewhere}, kInvalid, "tiles return their result at the source"},
       {kTiles, {kCameraVideo}, kInvalid, "the source decodes the frames that it cuts"},
       {kTiles, {kSound, kSeries, kState}, kInvalid, "a node cuts only single images", kNodeCamera},
@@ -42,7 +43,6 @@ std::span<const TaskRule> task_rules() {
       {kMotionGate, {kMixedSources, kCrops}, kGateOff, "they have no previous frame"},
       {kSilenceGate, {kMixedSources}, kGateOff, "they have no previous window"},
       {kNodeGates, {kTiles}, kGateOff, "these gates need a plan with cuts"},
-      {kNodeGates, {kLocal}, kGateOff, "these gates run on nodes, and need a cluster"},
       {kNodeGates, {kResultElsewhere}, kGateOff, "gates return results at the source"},
       {kSourceGates, {kResultElsewhere}, kGateOff, "gates return results at the source"},
       // State and sound
@@ -68,9 +68,10 @@ std::span<const TaskRule> task_rules() {
       {kLeakageLimit, {kSharedCache, kResultElsewhere, kMinAccuracy, kDevices}, kInvalid,
        "the measurement covers only the cuts of the full model", kFleetTask},
       {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
+      {kPrivate, {kPin, kSeveralSources}, kInvalid, "its route is one source, --server and --dealer", kFleetTask},
+      {kPrivate, {kNodeCamera}, kInvalid, "the coordinator is the device; give the camera's address under `frames`", kFleetTask},
       // Results
       {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
-      {kNodeSinks, {kDevices}, kInvalid, "the coordinator builds a group's events; give this task other sinks"},
   };
   // clang-format on
   return kRules;
@@ -93,9 +94,8 @@ std::span<const AbsentOptions> absent_options() {
       {{"--adapt"}, kServers | kSites, "it re-plans by itself"},
       {{"--tiles"}, kAtWatch, "a grid reserves whole nodes for one source; set `tiles` in the saved fleet"},
       {{"--codec"}, kAtWatch, "a fleet admits a lossy codec only with a `tolerance`; set both in the saved fleet"},
-      {{"--leakage-file"}, kSites, "it reads NAME.leakage.json beside each model"},
       {{"--deadline", "--drop"}, kAtWatch, "it runs in real time, at a pace that it chooses; edit the saved fleet"},
-      {{"--private"}, kSites, "admission has no cost model for two-party inference"},
+      {{"--private"}, kAtWatch, "it sets its pace by timing the plain model; set `private` in the saved fleet"},
       {{"--private"}, kAtDetector, "its local fallback needs the weights"},
       {{"--timeout", "--in-flight"}, kSites, "it follows from the rate and the deadline"},
       {{"--in-flight", "--camera-timeout", "--hwaccel", "--drop"}, kServers | kAtLibrary, "the caller sends the inputs"},

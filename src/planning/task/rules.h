@@ -44,7 +44,7 @@ std::string_view why_absent(std::string_view name, unsigned entry);
 struct Conflict {
   const TaskRule* rule = nullptr;
   Feature other = Feature::kNone;
-  // "--tiles cannot be used with --codec: tiles are sent uncompressed".
+  // "--tiles cannot be used with --cuts: that asks for another plan".
   Error error() const;
 };
 // In the order of the table.

@@ -4,6 +4,7 @@
 #include <array>
 #include <cmath>
 
+#include "planning/choose/manual_codecs.h"
 #include "planning/choose/placement_text.h"
 
 namespace tideline::adapt {
@@ -81,8 +82,8 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
   return samples;
 }
 
-ModelReplanner::ModelReplanner(const PlanRequest& request, double rate_per_s)
-    : cluster_(*request.cost.cluster), request_(request), rate_per_s_(rate_per_s) {
+ModelReplanner::ModelReplanner(const PlanRequest& request, double rate_per_s, std::vector<std::string> codecs)
+    : cluster_(*request.cost.cluster), request_(request), rate_per_s_(rate_per_s), codecs_(std::move(codecs)) {
   request_.cancel = CancelToken::none();
   request_.cost.cluster = &cluster_;
   for (const Profile*& profile : request_.cost.profiles) {
@@ -142,7 +143,7 @@ std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
     }
     if (faster) result = std::move(faster);
   }
-  if (!result) return std::nullopt;
+  if (!result || !put_codecs(codecs_, profiles_.front(), result->plan)) return std::nullopt;
   const auto id = add(result->plan);
   return id ? std::optional(*id) : std::nullopt;
 }

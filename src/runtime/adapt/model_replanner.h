@@ -36,8 +36,8 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
 class ModelReplanner final : public Replanner {
  public:
   // Copies the cluster and the profiles. All plans compute the same output: exits are not traded. `rate_per_s`: of the stream; 0:
-  // unknown.
-  ModelReplanner(const PlanRequest& request, double rate_per_s);
+  // unknown. `codecs`: as put_codecs() takes them, for each plan that it proposes.
+  ModelReplanner(const PlanRequest& request, double rate_per_s, std::vector<std::string> codecs = {});
 
   // Errors of estimate().
   Result<PlanId> add(const Plan& plan);
@@ -56,6 +56,7 @@ class ModelReplanner final : public Replanner {
   std::deque<Profile> profiles_;
   PlanRequest request_;  // refers to these two; constant after construction
   const double rate_per_s_;
+  const std::vector<std::string> codecs_;
   mutable std::mutex mutex_;
   std::deque<KnownPlan> plans_;  // guarded by mutex_
 };

@@ -261,7 +261,7 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
   TIDELINE_TRY(const ActiveGates active, gates_for(route_features(chosen.plan).set(Feature::kAdapt)));
   if (!chosen.is_predicted)
     return Error{ErrorCode::kInvalidArgument, "--adapt needs a profile to re-plan with: give --profile, or leave out --cuts"};
-  const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), route.rate_per_s);
+  const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), route.rate_per_s, route.codecs);
   TIDELINE_TRY(const adapt::PlanId first, plans->add(chosen.plan));
   const auto installations = std::make_shared<Installations>(control);
   adapt::AdaptiveOptions options{.cluster = cluster_,

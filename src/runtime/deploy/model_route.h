@@ -14,7 +14,7 @@ struct GroupChoice;
 struct GroupModel;
 struct PrivateRun;
 
-// The whole model in this process.
+// The whole model in this process. REQUIRES: it has no exit gates or feature caches, which need a node.
 struct LocalRoute {
   EngineOptions engine = {};
 };
@@ -29,7 +29,8 @@ struct PlanRoute {
 struct AdaptiveRoute {
   const PlanAnswer* chosen = nullptr;
   Millis switch_interval{0};
-  double rate_per_s = 0;  // that plans should keep up with; 0: unknown
+  double rate_per_s = 0;                 // that plans should keep up with; 0: unknown
+  std::vector<std::string> codecs = {};  // of --codec
 };
 
 // Each request takes the most accurate exit that is predicted to meet the deadline.

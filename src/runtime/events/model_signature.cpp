@@ -59,6 +59,10 @@ Result<ModelSignature> read_signature(const nlohmann::json& json) {
   if (std::any_of(signature.endings.begin(), signature.endings.end(), [](const auto& ending) { return ending.empty(); }))
     return damaged_signature("an exit has no outputs");
   if (signature.exits.size() + 1 != signature.endings.size()) return damaged_signature("its exits do not match its outputs");
+  signature.devices = json.value("devices", signature.devices);
+  signature.is_probability = json.value("is_probability", signature.is_probability);
+  if (signature.is_probability.size() != (signature.devices.empty() ? 0 : signature.endings.size()))
+    return damaged_signature("a group has an incomplete ending");
   return signature;
 }
 
@@ -109,6 +113,7 @@ nlohmann::json signature_json(const ModelSignature& signature) {
   if (signature.image_input > 0) json["image_input"] = signature.image_input;
   if (!signature.steps.empty()) json["steps"] = write_output_steps(signature.steps);
   if (!signature.named_values.empty()) json["values"] = write_value_sections(signature.named_values);
+  if (!signature.devices.empty()) json.update({{"devices", signature.devices}, {"is_probability", signature.is_probability}});
   return json;
 }
 

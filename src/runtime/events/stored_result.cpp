@@ -1,5 +1,6 @@
 #include "runtime/events/stored_result.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -11,6 +12,9 @@
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
 #include "runtime/events/result_details.h"
+#include "runtime/multiview/group_model.h"
+#include "runtime/multiview/group_program.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -51,16 +55,33 @@ void note_source_gate(const std::vector<wire::CacheWord>& words, const ModelSign
     if (gate.starts_with("filter ") && !is_stream_gate(gate) && number++ == words.back().cache) origin.gate = gate;
 }
 
+// What GroupAnswers computes from an exit's scores, without the model.
+Result<std::vector<Tensor>> group_outputs(const ModelSignature& signature, const RunAnswer& result) {
+  const GroupExit exit{.output = "", .rule = std::nullopt, .has_softmax = signature.is_probability[result.ending]};
+  TIDELINE_TRY(const std::vector<double> probabilities, class_probabilities(exit, view(result.outputs.front())));
+  const std::vector<float> row(probabilities.begin(), probabilities.end());
+  Buffer numbers = Buffer::copy_of(std::as_bytes(std::span(row)));
+  std::vector<Tensor> tensors;
+  tensors.push_back({{"probabilities", DType::kFloat32, {1, static_cast<std::int64_t>(row.size())}}, std::move(numbers)});
+  for (const OutputStep& step : signature.steps) {
+    std::vector<TensorView> views;
+    for (const Tensor& tensor : tensors) views.push_back(view(tensor));
+    TIDELINE_TRY(tensors, run_output_step(step, views));
+    for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].spec.name = output_name(step.kind, i);
+  }
+  return tensors;
+}
+
 }  // namespace
 
-Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                        const ModelSignature& signature, bool has_run_steps) {
+Result<StoredResult> read_stored_outputs(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+                                         const ModelSignature& signature) {
   if (answer.ending >= signature.endings.size()) return unexpected_result("is from an exit that its model does not have");
   const std::vector<ModelSignature::Output>& expected = signature.endings[answer.ending];
   const bool has_details = !answer.tensors.empty() && answer.tensors.back().index == kDetailsTensor;
   if (answer.tensors.size() != expected.size() + (has_details ? 1 : 0))
     return unexpected_result(fmt::format("has {} outputs, and its model has {}", answer.tensors.size(), expected.size()));
-  const bool has_steps = has_run_steps && !signature.steps.empty();
+  const bool has_steps = signature.devices.empty() && !signature.steps.empty();
   const std::int64_t width = has_steps ? row_width_of(signature.steps.back().kind) : 0;
   InferResponse made(stored_times(answer));
   made.ending = answer.ending;
@@ -88,6 +109,19 @@ Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::s
   frame.snapshot = std::make_shared<const std::string>(reinterpret_cast<const char*>(image.data()), image.size());
   if (has_details) TIDELINE_CHECK_OK(read_result_details(payload.first(answer.tensors.back().bytes), frame, made));
   return StoredResult{{.inputs = nullptr, .frame = std::move(frame)}, std::move(made)};
+}
+
+Result<StoredResult> read_event_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+                                       const ModelSignature& signature) {
+  TIDELINE_TRY(StoredResult stored, read_stored_outputs(answer, payload, signature));
+  if (signature.devices.empty()) return stored;
+  InferResponse& result = stored.response;
+  TIDELINE_TRY(result.outputs, group_outputs(signature, result));
+  std::erase_if(result.stages, [](const StageReport& stage) { return stage.compute.count() <= 0; });
+  for (const wire::Absent& one : result.absent)
+    if (one.gate <= kFetchesFeatures && std::ranges::count(signature.devices, one.node) > 0)
+      result.missing.push_back({one.node, explain_zero_features(one.message)});
+  return stored;
 }
 
 RunAnswer stored_times(const wire::StreamAnswer& answer) {

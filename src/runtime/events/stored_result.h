@@ -20,10 +20,13 @@ struct StoredResult {
   InferResponse response;
 };
 
-// `payload`: of this result, whose frame follows its tensors. `has_run_steps`: false where the output steps are still to be
-// applied. kCorrupt when it does not fit the signature. REQUIRES: answer.failed == 0.
-Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                        const ModelSignature& signature, bool has_run_steps);
+// `payload`: of this result, whose frame follows its tensors. kCorrupt when it does not fit the signature.
+// REQUIRES: answer.failed == 0.
+Result<StoredResult> read_stored_outputs(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+                                         const ModelSignature& signature);
+// The same with a group's output steps applied, and its missing devices named.
+Result<StoredResult> read_event_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+                                       const ModelSignature& signature);
 // Only its latency and stages, which is all that the result of a crop has.
 RunAnswer stored_times(const wire::StreamAnswer& answer);
 // The event's id, which is the same each time that the result is read.

@@ -97,6 +97,7 @@ void write_tiles(const HostedTiles& tiles, proto::TaskProgram::Tiles& message) {
   for (const wire::StartStream& plan : tiles.workers) message.add_workers(encoded(plan));
   if (tiles.behind) message.set_behind(encoded(*tiles.behind));
   message.set_is_stealing(tiles.is_stealing);
+  message.set_merges_on_gateway(tiles.merges_on_gateway);
 }
 
 Result<wire::StartStream> read_tile_plan(const std::string& bytes) {
@@ -110,7 +111,10 @@ Result<HostedTiles> read_tiles(const proto::TaskProgram::Tiles& message) {
   if (rows.starts_size() != columns.starts_size() || rows.starts_size() > static_cast<int>(kTileGridMax * kTileGridMax) ||
       static_cast<std::size_t>(message.workers_size()) > HostedTiles::kWorkersMax)
     return damaged_program("has an invalid number of tiles or workers");
-  HostedTiles tiles{.height = rows.length(), .width = columns.length(), .is_stealing = message.is_stealing()};
+  HostedTiles tiles{.height = rows.length(),
+                    .width = columns.length(),
+                    .is_stealing = message.is_stealing(),
+                    .merges_on_gateway = message.merges_on_gateway()};
   tiles.input = {message.input(), DType::kFloat32, {message.input_shape().begin(), message.input_shape().end()}};
   tiles.output = {message.output(), DType::kFloat32, {message.output_shape().begin(), message.output_shape().end()}};
   tiles.rows = {rows.scale(), rows.before(), rows.region()};
@@ -136,6 +140,7 @@ std::vector<std::string> TaskProgram::needs() const {
   if (!crops_key.empty()) features.emplace_back("second model");
   if (!filters.empty()) features.emplace_back(kFilterFeature);
   if (tiles) features.emplace_back("tiles");
+  if (tiles && tiles->merges_on_gateway) features.emplace_back("merging on a gateway");
   return features;
 }
 

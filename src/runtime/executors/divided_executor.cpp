@@ -12,16 +12,24 @@
 #include "models/load/local_blocks.h"
 #include "models/neurons/dense_layer.h"
 #include "models/tiles/receipt.h"
+#include "net/wire/stored_tiles.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/profile/profile.h"
 
 namespace tideline {
 namespace {
 
+const wire::StartStream::Part& computing_part(const wire::StartStream& plan) {
+  for (const wire::StartStream::Part& part : plan.parts)
+    for (const wire::ProgramStage& stage : part.program.stages)
+      if (stage.segment) return part;
+  return plan.parts.back();
+}
+
 // From the host to the node that computes, and back.
 std::vector<std::string> hosted_route(const TileHost& host, const wire::StartStream& plan) {
   std::vector<std::string> there{host.node};
-  for (const wire::Forward::Hop& hop : plan.parts.back().way) there.push_back(hop.node);
+  for (const wire::Forward::Hop& hop : computing_part(plan).way) there.push_back(hop.node);
   std::vector<std::string> route = there;
   route.insert(route.end(), there.rbegin() + 1, there.rend());
   return route;
@@ -36,8 +44,12 @@ Cluster hosted_cluster(const TileHost& host, const HostedTiles& tiles) {
     cluster.nodes.push_back({.name = name, .host = host.address.host, .port = host.address.port});
     if (index > 0) cluster.links.push_back({.from = cluster.source, .to = static_cast<NodeId>(index), .bytes_per_s = 1});
   };
-  for (const wire::StartStream& plan : tiles.workers) std::ranges::for_each(hosted_route(host, plan), add);
-  if (tiles.behind) std::ranges::for_each(hosted_route(host, *tiles.behind), add);
+  const auto add_all = [&](const wire::StartStream& plan) {
+    for (const wire::StartStream::Part& part : plan.parts) std::ranges::for_each(part.way, add, &wire::Forward::Hop::node);
+  };
+  add(host.node);
+  std::ranges::for_each(tiles.workers, add_all);
+  if (tiles.behind) add_all(*tiles.behind);
   return cluster;
 }
 
@@ -117,7 +129,8 @@ DividedExecutor::DividedExecutor(const TileHost& host, const HostedTiles& tiles)
 
 DividedExecutor::~DividedExecutor() = default;
 
-NodePart DividedExecutor::blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last) {
+NodePart DividedExecutor::blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last,
+                                         const std::string& codec) {
   const Chain& whole = loaded.chain;
   Chain part = whole;
   part.blocks.assign(whole.blocks.begin() + first, whole.blocks.begin() + last + 1);
@@ -125,7 +138,8 @@ NodePart DividedExecutor::blocks_as_part(const LoadedModel& loaded, std::uint32_
   if (first > 0) part.input.reset();
   if (last + 1 < whole.block_count()) part.output_steps.clear();
   return {.model = std::shared_ptr<const Model>(std::shared_ptr<const Model>(), &loaded.model),
-          .chain = std::make_shared<const Chain>(std::move(part))};
+          .chain = std::make_shared<const Chain>(std::move(part)),
+          .codec = codec};
 }
 
 bool DividedExecutor::lacks_segment() const {
@@ -185,7 +199,7 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
       return Undivided{.here = std::move(session)};
     }
     return add_part(gateway.empty() ? source : gateway, gateway.empty() ? cluster_ : from_origin_,
-                    blocks_as_part(loaded, first, last));
+                    blocks_as_part(loaded, first, last, site.codec));
   };
   if (first_block_ > 0) {
     TIDELINE_TRY(before_, place(0, first_block_ - 1, ""));
@@ -372,11 +386,15 @@ Result<InferResponse> DividedExecutor::execute(const InferRequest& request) {
   };
   set_busy(true);
   const Busy busy{*this};
-  return run_blocks(request);
+  const SteadyTime began = std::chrono::steady_clock::now();
+  Result<InferResponse> response = run_blocks(request, began);
+  // A gateway drops the tiles of a worker whose session ends.
+  for (std::size_t lost = 0; lost < worker_count_ && !response && wire::has_lost_tiles(response.error()); ++lost)
+    response = run_blocks(request, began);
+  return response;
 }
 
-Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request) {
-  const SteadyTime began = std::chrono::steady_clock::now();
+Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request, SteadyTime began) {
   const SteadyTime deadline = began + std::min<Nanos>(request.timeout, limits::kRequestDeadlineMax);
   if (request.frame.is_video) return Error{ErrorCode::kUnsupported, "[tiles] a tiled plan takes images, not compressed video"};
   if (request.inputs->size() != input_count_)

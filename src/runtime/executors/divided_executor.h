@@ -26,6 +26,7 @@ class DividedExecutor : public BlockingExecutor {
     std::vector<std::string> nodes;  // the workers: nodes of the cluster, each once
     const TilingOptions& options;
     std::optional<PlanNeurons> neurons = {};
+    std::string codec = "raw";
   };
 
   ~DividedExecutor() override;
@@ -35,7 +36,8 @@ class DividedExecutor : public BlockingExecutor {
   static Result<NodePart> make_part(const LoadedModel& loaded, const std::string& onnx, const std::string& name,
                                     const std::vector<Tensor>& sample, const Control& control);
   // Blocks first..last of `loaded`, which must outlive the part. REQUIRES: all input steps or none, and the same of output steps.
-  static NodePart blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last);
+  static NodePart blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last,
+                                 const std::string& codec = "raw");
   // A node cannot take part until its segment is pushed again.
   bool lacks_segment() const;
 
@@ -53,7 +55,7 @@ class DividedExecutor : public BlockingExecutor {
   Status install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel);
 
   struct Merged {
-    Tensor output;
+    Tensor output;                      // or the list of the tiles that the gateway merges
     TilingDetails details;              // `nodes` has an entry for each worker; names and bytes are filled in afterwards
     std::vector<std::string> failures;  // by worker; empty: none
   };
@@ -88,7 +90,7 @@ class DividedExecutor : public BlockingExecutor {
   };
 
   Result<InferResponse> execute(const InferRequest& request) final;
-  Result<InferResponse> run_blocks(const InferRequest& request);
+  Result<InferResponse> run_blocks(const InferRequest& request, SteadyTime began);
   Status deploy_nodes(const Control& control, DeployReport& report);
   // Starts the recovery of failed nodes, and waits for it only if no worker is left.
   Status recover_workers(SteadyTime deadline, const CancelToken& cancel);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/log.h"
+#include "net/wire/stored_tiles.h"
 #include "planning/plan/tiling.h"
 #include "runtime/executors/tile_executor.h"
 
@@ -18,8 +19,8 @@ namespace {
 constexpr std::int64_t kHostedSideMax = 1 << 16;
 // Of the image, the merged result and one region for each worker. A 4K image takes 100 MB.
 constexpr Bytes kHostedTileBytesMax = 512'000'000;
-// Admission uses no node that is further from the source.
-constexpr std::size_t kHostedHopsMax = 2;
+// Workers and gateway are at most two links from the source, and a worker may call the gateway.
+constexpr std::size_t kHostedHopsMax = 3, kHostedPartsMax = 5;
 // Sources do not know of each other. With next to no share, a stolen tile runs only while the thief has no work of its own, and
 // is preempted by it (node/daemon/shares.h).
 constexpr wire::Share kThiefShare{.compute_ppm = 100, .burst_ms = 1};
@@ -66,13 +67,95 @@ bool is_part_plan(const wire::StartStream& plan) {
   const auto is_valid = [](const wire::StartStream::Part& part) {
     return part.way.size() <= kHostedHopsMax && !part.program.stages.empty();
   };
-  return !plan.parts.empty() && plan.parts.size() <= kHostedHopsMax + 1 && std::ranges::all_of(plan.parts, is_valid) &&
+  return !plan.parts.empty() && plan.parts.size() <= kHostedPartsMax && std::ranges::all_of(plan.parts, is_valid) &&
          plan.fallback_parts.empty() && plan.endings.empty();
 }
 
 wire::StartStream as_message(const PlanParts& plan) {
   return {.task = "tiles", .camera = "tiles", .parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs};
 }
+
+bool returns_receipt(const wire::StartStream& plan) {
+  if (plan.outputs.empty()) return false;
+  return plan.outputs.back().dtype == DType::kInt64 && plan.outputs.back().shape == wire::Receipt::spec().shape;
+}
+
+// Pushes the parts of one task.
+class TilePusher {
+ public:
+  TilePusher(const Cluster& cluster, ClusterClient& client, const CancelToken& cancel)
+      : cluster_(cluster), client_(client), cancel_(cancel) {}
+
+  // Its outputs return to the source.
+  Result<PlanParts> push(const NodePart& part, const std::string& node, const NodeShares& shares = {}) const {
+    TIDELINE_TRY(const Plan plan, plan_on(part, node));
+    return client_.push(*part.model, *part.chain, plan, cancel_, shares);
+  }
+
+  // Its output is stored on `gateway`. The tile's origin returns with the receipt, which makes the output a part of a result:
+  // whole results would go into the gateway's result folder.
+  Result<PlanParts> push_delivering(const NodePart& tile, const std::string& node, const std::string& gateway,
+                                    const NodeShares& shares) const {
+    TIDELINE_TRY(const Plan plan, delivering_plan(tile, node, gateway));
+    TIDELINE_TRY(PlanParts pushed, client_.push(*tile.model, *tile.chain, plan, cancel_, shares));
+    const TensorSpec& origin = tile.chain->cuts.front().tensors.back();
+    for (wire::StartStream::Part& part : pushed.parts)
+      for (wire::ProgramStage& stage : part.program.stages) {
+        if (stage.id > plan.segments.front().at) stage.inputs.insert(stage.inputs.begin(), origin.name);
+        if (stage.id >= plan.segments.front().at) stage.outputs.insert(stage.outputs.begin(), origin.name);
+        if (stage.keeps_answer) stage.sent_outputs = 1;
+      }
+    pushed.outputs.insert(pushed.outputs.begin(), origin);
+    return pushed;
+  }
+
+  // Its input is merged from stored tiles. kUnsupported if the source or the gateway is too old for that.
+  Result<PlanParts> push_merging(const NodePart& behind, const std::string& gateway) const {
+    const auto too_old = [](const std::string& node) {
+      return Error{ErrorCode::kUnsupported, fmt::format("node '{}' is too old; update it", node)};
+    };
+    const auto source = static_cast<std::size_t>(cluster_.source);
+    TIDELINE_TRY(const auto peer, client_.peer(source, {deadline_in(limits::kForwardTimeout), cancel_}));
+    if (!peer->knows(wire::kCapGatewayMerge)) return too_old(cluster_.nodes[source].name);
+    TIDELINE_TRY(PlanParts pushed, push(behind, gateway));
+    pushed.parts.back().program.stages.front().kept_inputs = 1;
+    // A node behind others does not show its capabilities, so it is asked to merge a tile that it lacks.
+    TIDELINE_CHECK_OK(client_.deploy(pushed, cancel_));
+    const Tensor list = wire::tile_list(std::vector<wire::StoredTile>{{.row = 0}});
+    const Result<RunAnswer> reply = client_.run({view(list)}, {.cancel = cancel_});
+    if (!reply && wire::has_lost_tiles(reply.error())) return pushed;
+    return reply || reply.error().code == ErrorCode::kInvalidArgument ? too_old(gateway) : reply.error();
+  }
+
+ private:
+  Result<Plan> plan_on(const NodePart& part, const std::string& node) const {
+    TIDELINE_TRY(const Plan routed, complete_plan({.segments = {{.node = node}}}, cluster_));
+    return part.plan_along(routed.route);
+  }
+
+  std::vector<std::size_t> path_of(const Plan& plan) const {
+    std::vector<std::size_t> path;
+    for (std::size_t at = 0; at <= plan.segments.front().at; ++at) path.push_back(node_index(cluster_, plan.route[at]));
+    return path;
+  }
+
+  // On its way back, the route makes a detour to the gateway.
+  Result<Plan> delivering_plan(const NodePart& tile, const std::string& node, const std::string& gateway) const {
+    TIDELINE_TRY(Plan plan, plan_on(tile, node));
+    TIDELINE_TRY(const Plan to_gateway, plan_on(tile, gateway));
+    const std::vector<std::size_t> path = delivery_path(cluster_, path_of(plan), path_of(to_gateway));
+    auto at = std::find(plan.route.begin() + plan.segments.front().at, plan.route.end(), cluster_.nodes[path.front()].name);
+    for (std::size_t i = 1; i < path.size(); ++i)
+      at = plan.route.insert(at + 1, {cluster_.nodes[path[i]].name, cluster_.nodes[path[i - 1]].name});
+    plan.codecs.assign(plan.route.size() - 1, tile.codec);
+    plan.result_to = {gateway};
+    return plan;
+  }
+
+  const Cluster& cluster_;
+  ClusterClient& client_;
+  const CancelToken& cancel_;
+};
 
 }  // namespace
 
@@ -84,6 +167,9 @@ Status check_hosted_tiles(const HostedTiles& tiles) {
   if (!is_feature_map(tiles.input) || !is_feature_map(tiles.output) || !is_tile_span(tiles.rows) ||
       !is_tile_span(tiles.columns) || !is_side(tiles.height) || !is_side(tiles.width))
     return invalid_tiles("have an invalid size");
+  if (tiles.merges_on_gateway &&
+      (!tiles.behind || tiles.tiles.size() > kGatewayTilesMax || !std::ranges::all_of(tiles.workers, returns_receipt)))
+    return invalid_tiles("cannot be merged on a gateway");
   if (!covers_output(tiles)) return invalid_tiles("do not cover their result");
   const auto values = [](const TensorSpec& spec) { return spec.shape[1] * spec.shape[2] * spec.shape[3]; };
   const std::int64_t regions = std::ssize(tiles.workers) * tiles.input.shape[1] * tiles.rows.length * tiles.columns.length;
@@ -100,12 +186,9 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
     return invalid_tiles("must be a grid on an image, without overlap reuse, for a node to cut them");
   TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, {planned.rows, planned.columns}, planned.last_block,
                                                 planned.nodes.size()));
-  const auto push = [&](const NodePart& part, const std::string& node, const NodeShares& shares) -> Result<PlanParts> {
-    TIDELINE_TRY(const Plan routed, complete_plan({.segments = {{.node = node}}}, cluster));
-    return client.push(*part.model, *part.chain, part.plan_along(routed.route), cancel, shares);
-  };
+  const TilePusher pusher(cluster, client, cancel);
   const std::string& source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
-  TIDELINE_TRY(PlanParts before, push(DividedExecutor::blocks_as_part(loaded, 0, tiling.first_block - 1), source, {}));
+  TIDELINE_TRY(PlanParts before, pusher.push(DividedExecutor::blocks_as_part(loaded, 0, tiling.first_block - 1), source));
   before.outputs = loaded.chain.cuts.back().tensors;
   const TiledPart& part = tiling.part;
   HostedTiles tiles{.input = part.input,
@@ -116,14 +199,28 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
                     .width = part.width,
                     .tiles = part.tiles,
                     .is_stealing = gateway.has_value()};
-  if (const std::uint32_t last = loaded.chain.block_count() - 1; tiling.last_block < last) {
-    TIDELINE_TRY(const PlanParts behind, push(DividedExecutor::blocks_as_part(loaded, tiling.last_block + 1, last),
-                                              gateway && !gateway->empty() ? *gateway : source, {}));
+  const std::string& last_node = gateway && !gateway->empty() ? *gateway : source;
+  const std::uint32_t first = tiling.last_block + 1, last = loaded.chain.block_count() - 1;
+  std::string note;
+  if (first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax) {
+    const auto merging = pusher.push_merging(DividedExecutor::blocks_as_part(loaded, first, last), last_node);
+    if (!merging && merging.error().code != ErrorCode::kUnsupported) return merging.error();
+    tiles.merges_on_gateway = merging.has_value();
+    if (merging)
+      tiles.behind = as_message(*merging);
+    else
+      note = "its source merges the tiles, which takes more bandwidth than planned: " + merging.error().message;
+  }
+  if (first <= last && !tiles.behind) {
+    TIDELINE_TRY(const PlanParts behind,
+                 pusher.push(DividedExecutor::blocks_as_part(loaded, first, last, tile_codec(plan)), last_node));
     tiles.behind = as_message(behind);
   }
-  TIDELINE_TRY(const NodePart step, TileExecutor::make_step(loaded, part, nullptr, {.cancel = cancel}));
+  TIDELINE_TRY(const NodePart step, TileExecutor::make_step(loaded, part, nullptr, tile_codec(plan), {.cancel = cancel}));
   for (const std::string& node : planned.nodes) {
-    const auto pushed = push(step, node, gateway && node != source ? NodeShares{{node, kThiefShare}} : NodeShares());
+    const NodeShares shares = gateway && node != source ? NodeShares{{node, kThiefShare}} : NodeShares();
+    const auto pushed =
+        tiles.merges_on_gateway ? pusher.push_delivering(step, node, last_node, shares) : pusher.push(step, node, shares);
     if (pushed)
       tiles.workers.push_back(as_message(*pushed));
     else if (node == source || cancel.cancelled() || (tiles.workers.empty() && node == planned.nodes.back()))
@@ -132,7 +229,7 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
       log(LogLevel::kWarning, fmt::format("[tiles] node '{}' is left out until the next plan: {}", node, pushed.error().message));
   }
   TIDELINE_CHECK_OK(check_hosted_tiles(tiles));
-  return PushedTiles{std::move(before), std::move(tiles)};
+  return PushedTiles{std::move(before), std::move(tiles), std::move(note)};
 }
 
 }  // namespace tideline

@@ -23,10 +23,12 @@ struct HostedTiles {
   std::int64_t height = 0, width = 0;
   std::vector<Tile> tiles = {};
 
-  // Only `parts`, `roots` and `outputs` count. Each plan computes on the node of its last part.
+  // Only `parts`, `roots` and `outputs` count. Each plan has one segment.
   std::vector<wire::StartStream> workers = {};
   std::optional<wire::StartStream> behind = {};
   bool is_stealing = false;  // the source computes its tiles first
+  // Workers store their results on the node of `behind`, which merges them. The source gets only receipts.
+  bool merges_on_gateway = false;
 
   bool operator==(const HostedTiles&) const = default;
 };
@@ -37,6 +39,7 @@ Status check_hosted_tiles(const HostedTiles& tiles);
 struct PushedTiles {
   PlanParts before;  // its `outputs` are the model's
   HostedTiles tiles;
+  std::string note = {};  // why the source merges tiles that were planned for the gateway
 };
 // Pushes the segments and installs nothing. A worker that fails is left out with a warning, unless it is the source.
 // `gateway`: of a task with work stealing, as in TileSharing. REQUIRES: plan.tiling, and `client` is of `cluster`.

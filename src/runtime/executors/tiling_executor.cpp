@@ -56,7 +56,8 @@ Result<std::shared_ptr<Executor>> open_tiling_executor(const LoadedModel& loaded
                                    .transport = transport,
                                    .nodes = std::move(nodes),
                                    .options = options,
-                                   .neurons = plan.tiling->neurons};
+                                   .neurons = plan.tiling->neurons,
+                                   .codec = tile_codec(plan)};
   if (plan.tiling->kind == PlanTiling::Kind::kNeurons) return NeuronExecutor::open(site, control, deployed);
   if (plan.tiling->kind == PlanTiling::Kind::kStrips) return StripExecutor::open(site, *plan.tiling, control, deployed);
   return TileExecutor::open(site, *plan.tiling, control, deployed);

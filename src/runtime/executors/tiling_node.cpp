@@ -12,10 +12,13 @@ namespace tideline {
 
 Plan NodePart::plan_along(const std::vector<std::string>& route) const {
   const auto top = static_cast<std::uint32_t>(route.size() / 2);
+  std::vector<std::string> codecs(top, codec);
+  codecs.resize(route.size() - 1, encodes_outputs ? codec : "raw");
   return {.planner = "tiles",
           .model_sha256 = chain->model_sha256,
           .chain_sha256 = chain->sha256,
           .route = route,
+          .codecs = std::move(codecs),
           .segments = {{.at = top, .node = route[top], .first_block = 0, .last_block = chain->block_count() - 1}}};
 }
 

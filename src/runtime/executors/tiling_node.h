@@ -19,6 +19,8 @@ struct NodePart {
   std::shared_ptr<const Model> model;
   std::shared_ptr<const Chain> chain;
   Staying staying = {};
+  std::string codec = "raw";     // of its inputs on links
+  bool encodes_outputs = false;  // in the same codec
 
   // `route`: from the source to that node and back.
   Plan plan_along(const std::vector<std::string>& route) const;

@@ -1,0 +1,26 @@
+// Admission of tasks with `private` (docs/internals/admission.md). They share their three nodes and three links only with each
+// other. Each has one request in flight, so a request takes at most as long as one of every task that it meets there. Pure
+// functions.
+#pragma once
+
+#include "models/private_model/split.h"
+#include "planning/fleet/profiles.h"
+#include "planning/fleet/site_use.h"
+#include "planning/private_plan/private_plan.h"
+
+namespace tideline::fleet {
+
+struct PrivateParts {
+  PrivateModel model;
+  PrivateTimes computing;  // of time_parties()
+};
+
+// Errors of private_roles(). REQUIRES: task.parties, as all below.
+Result<PrivateRoles> roles_of(Cluster cluster, const FleetTask& task);
+// kInfeasible with the reason, unless it and the tasks that it meets keep their deadlines and rates.
+Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
+                                     const SiteUse& use);
+// Beside all placed tasks of the fleet. REQUIRES: it is one of them.
+Millis private_bound(const Fleet& fleet, const FleetTask& task);
+
+}  // namespace tideline::fleet
