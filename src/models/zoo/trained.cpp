@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstring>
 #include <set>
 #include <utility>
@@ -41,6 +42,19 @@ Status copy_floats(const StoredTensor& stored, char* bytes) {
   return {};
 }
 
+// After the conversion, which may overflow. A negative variance would become NaN in the first run.
+Status check_numbers(const std::string& name, const StoredTensor& stored, const char* bytes) {
+  TIDELINE_TRY(const Bytes size, byte_size(DType::kFloat32, stored.shape));
+  const bool is_variance = name.ends_with(".running_var");
+  for (Bytes at = 0; at < size; at += sizeof(float)) {
+    float value = 0;
+    std::memcpy(&value, bytes + at, sizeof(value));
+    if (!std::isfinite(value) || (is_variance && value < 0))
+      return refused(fmt::format("'{}' has the value {}: the file is damaged, or its training diverged", name, value));
+  }
+  return {};
+}
+
 bool is_float(const StoredTensor& tensor) { return converts(tensor.dtype, DType::kFloat32); }
 
 }  // namespace
@@ -76,6 +90,7 @@ Result<std::string> finish_trained(const OnnxBuilder& network, const StoredTenso
       return refused(fmt::format("the weights' '{}' is {}[{}] where this network has float32[{}]", name, to_string(tensor.dtype),
                                  fmt::join(tensor.shape, ","), fmt::join(weight.shape, ",")));
     TIDELINE_CHECK_OK(copy_floats(tensor, bytes));
+    TIDELINE_CHECK_OK(check_numbers(name, tensor, bytes));
     used.insert(name);
     return {};
   };

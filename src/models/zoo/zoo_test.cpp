@@ -3,6 +3,7 @@
 
 #include <cmath>
 #include <cstring>
+#include <limits>
 #include <map>
 #include <set>
 
@@ -207,6 +208,15 @@ TEST_F(TrainedWeights, SayHowManyClassesThereAre) {
   EXPECT_EQ(made->counts.output_shape, (std::vector<std::int64_t>{1, 10}));
   EXPECT_EQ(made->counts.parameters, zoo_counts("resnet50")->parameters - std::uint64_t{990} * 2049);
   EXPECT_EQ(parse(made->onnx).graph().output(0).type().tensor_type().shape().dim(1).dim_value(), 10);
+}
+
+TEST_F(TrainedWeights, ThatWouldGiveNoNumbersAreRefused) {
+  std::vector<float> variances(64, 1);
+  stored_.at("bn1.running_var").bytes = {reinterpret_cast<const char*>(variances.data()), variances.size() * sizeof(float)};
+  for (const float bad : {std::numeric_limits<float>::quiet_NaN(), std::numeric_limits<float>::infinity(), -1.0F}) {
+    variances.back() = bad;
+    EXPECT_NE(refusal().find("'bn1.running_var' has the value"), std::string::npos) << bad;
+  }
 }
 
 TEST_F(TrainedWeights, OfAnotherNetworkAreRefused) {
