@@ -77,10 +77,11 @@ class DenseTest(unittest.TestCase):
     def train(self, options="", **keys):
         return self.finish(self.start(options, **keys))
 
-    def refusal(self, options="", **keys):
+    def refusal(self, options="", code=None, **keys):
         process = self.start(options, **keys)
         output = process.communicate(timeout=300)[0]
         self.assertGreater(process.returncode, 0, output)
+        self.assertIn(code, (None, process.returncode), output)
         return output
 
     def train_and_kill_a_worker(self, options="", node=None, **keys):
@@ -128,10 +129,10 @@ class Columns(DenseTest):
 
     def test_what_cannot_be_divided_is_refused(self):
         job = {"data": OWN, "strategy": self.STRATEGY}
-        self.assertIn("8 columns together, and the model takes 9", self.refusal(workers=2, **job))
+        self.assertIn("8 columns together, and the model takes 9", self.refusal(workers=2, code=3, **job))
         self.assertIn("compression: none", self.refusal(compression="fp16", **job))
         self.write_data("part2", x=self.x[1:, 8:])
-        self.assertIn("worker 2 has 49 rows", self.refusal(**job))
+        self.assertIn("worker 2 has 49 rows", self.refusal(code=3, **job))
         self.write_model("m", [9, 6, 3], first="Sigmoid")
         self.assertIn("is a Sigmoid", self.refusal(**job))
 
@@ -159,6 +160,12 @@ class StageMemory(DenseTest):
         links = [{"from": "n0", "to": node["name"], "bandwidth": "10Gbit/s", "rtt": "0ms"} for node in nodes[1:]]
         (self.folder / "site.yaml").write_text(json.dumps({"version": 2, "nodes": nodes, "links": links}))
         return "--emulate site.yaml"
+
+    def test_each_worker_with_columns_holds_the_whole_model(self):
+        self.write_model("m", [9, 500, 500, 3])
+        job = {"strategy": {"name": "column-parallel", "batch": 8}, "rounds": 1}
+        self.assertIn("on worker 1, which has 5", self.refusal(self.describe("11MB", "5MB", "11MB"), **job))
+        self.train(self.describe("11MB", "11MB", "11MB"), **job)
 
     def test_cuts_follow_the_memory_of_the_nodes(self):
         # Blocks 3, 5 and 7 have 1 MB of weights each, and with momentum need nine times that.

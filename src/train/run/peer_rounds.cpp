@@ -102,7 +102,7 @@ class PeerRun final : public TrainingRun {
       order(members, attempt, needs_model);
       needs_model = false;
       RoundRecord record;
-      const bool agreed = collect(members, record);
+      TIDELINE_TRY(const bool agreed, collect(members, record));
       if (agreed) {
         uncommitted_ = true;
         return record;
@@ -131,7 +131,7 @@ class PeerRun final : public TrainingRun {
   }
 
   // Whether all members have done their part.
-  bool collect(const std::vector<std::uint32_t>& members, RoundRecord& record) {
+  Result<bool> collect(const std::vector<std::uint32_t>& members, RoundRecord& record) {
     // Who waits for a frozen neighbour says so after the patience; the frozen one itself says nothing for twice as long.
     const SteadyTime deadline = deadline_in(2 * patience());
     std::set<std::uint32_t> pending(members.begin(), members.end()), digests;
@@ -141,6 +141,9 @@ class PeerRun final : public TrainingRun {
       auto answer = crew_.next_among(pending, deadline);
       if (!answer) return false;
       if (!answer->status) {
+        // No other worker has its columns, and they will be as wrong in the next attempt.
+        if (divides_columns(job_) && answer->status.error().code == ErrorCode::kInvalidArgument)
+          return with_context(answer->status.error(), fmt::format("worker {}", answer->worker));
         agreed = false;
         last_failure_ = answer->status.error().message;
         if (answer->status.error().code != ErrorCode::kDisconnected && !answer->is_lost) punish(*answer);

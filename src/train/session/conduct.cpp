@@ -25,12 +25,14 @@
 #include "train/engine/net_graph.h"
 #include "train/hire/hire.h"
 #include "train/hire/paced.h"
+#include "train/job/column_rules.h"
 #include "train/job/job_data.h"
 #include "train/job/job_models.h"
 #include "train/learn/net_blocks.h"
 #include "train/learn/net_learner.h"
 #include "train/protocol/members.h"
 #include "train/report/report.h"
+#include "train/run/stage_memory.h"
 
 namespace tideline::train {
 namespace {
@@ -188,6 +190,20 @@ Result<std::vector<Bytes>> memory_of_workers(const Job& job, const RunRequest& r
     for (std::uint32_t i = 0; i < share.count; ++i)
       memory.push_back(cluster.nodes[share.node].memory_bytes.value_or(UINT64_MAX) / share.count);
   return memory;
+}
+
+// Each worker holds the whole model, so that it can restore any other, but only the first runs all layers.
+Status check_column_memory(const Job& job, NetModel& model, std::span<const Bytes> memory) {
+  TIDELINE_TRY(std::vector<BlockForm> forms, block_forms(model));
+  for (std::size_t worker = 0; worker < memory.size(); ++worker) {
+    const Bytes needed = StageMemory(job, forms).of({0, static_cast<std::uint32_t>(forms.size())}, 1, 1);
+    if (needed > memory[worker])
+      return Error{ErrorCode::kInfeasible, fmt::format("[train] column-parallel needs about {} of memory on worker {}, which has "
+                                                       "{}: lower `batch`, or use a smaller model",
+                                                       format_bytes(needed), worker, format_bytes(memory[worker]))};
+    for (BlockForm& form : std::span(forms).subspan(least_first_blocks(forms))) form.held_bytes = 0;
+  }
+  return {};
 }
 
 // None where nothing is emulated.
@@ -389,6 +405,8 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   if (find_strategy_form(job.strategy.name)->has_stages) {
     TIDELINE_TRY(blocks, block_forms(*model));
   }
+  TIDELINE_TRY(const std::vector<Bytes> memory, memory_of_workers(job, request));
+  if (divides_columns(job) && !memory.empty()) TIDELINE_CHECK_OK(check_column_memory(job, *model, memory));
   DataSet test;
   if (!job.test_data.empty()) {
     TIDELINE_TRY(test, read_job_data(job, job.test_data, model->sample_form().shape));
@@ -428,7 +446,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                        .size = model->size(),
                        .cancel = control.cancel};
   options.blocks = std::move(blocks);
-  TIDELINE_TRY(options.memory, memory_of_workers(job, request));
+  options.memory = memory;
   if (request.credentials) options.nodes = workers.nodes;
   options.find_again = [&](std::uint32_t worker) {
     return workers.here ? workers.here->find_again(worker) : workers.elsewhere->find_again(worker);
