@@ -42,6 +42,15 @@ Status check_topic_filter(const std::string& topic) {
   return {};
 }
 
+// With a topic for each field no message is a whole reading, so skipping incomplete ones means joining them.
+Status join_field_topics(ReadingSource& source) {
+  if (source.topic.find("{field}") == std::string::npos) return {};
+  if (source.rules.on_invalid == OnInvalid::kSkip) source.rules.on_invalid = OnInvalid::kJoin;
+  if (source.rules.on_invalid != OnInvalid::kRestart) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               "no message of a topic for each field has all fields: set `invalid: join` or `invalid: repeat`"};
+}
+
 // A file, or mqtt://HOST[:PORT]/TOPIC.
 Result<ReadingSource> short_source(const std::string& text) {
   if (!scheme_of(text).starts_with("mqtt")) return ReadingSource{.target = text};
@@ -56,6 +65,7 @@ Result<ReadingSource> short_source(const std::string& text) {
   TIDELINE_CHECK_OK(check_topic_filter(source.topic));
   source.target = broker->target;
   source.broker = {.kind = broker->kind, .target = broker->target, .is_mqtt5 = true};
+  TIDELINE_CHECK_OK(join_field_topics(source));
   return source;
 }
 
@@ -115,8 +125,10 @@ Result<ReadingSource> read_reading_source(const YamlNode& node) {
   if (const YamlNode fields = map.optional("fields"); fields.present()) {
     TIDELINE_TRY(source.format.fields, read_field_names(fields));
   }
-  if (source.topic.find("{field}") != std::string::npos) source.rules.on_invalid = OnInvalid::kJoin;
+  // Before the keys too, because `max_age` depends on the rule.
+  TIDELINE_CHECK_OK(join_field_topics(source));
   TIDELINE_CHECK_OK(read_reading_keys(map, source.format, source.rules));
+  if (const Status joined = join_field_topics(source); !joined) return node.error(joined.error().message);
   if (source.kind != ReadingSource::Kind::kFile) {
     TIDELINE_TRY(source.timeout, camera::read_timeout(map.optional("timeout")));
   }

@@ -53,8 +53,7 @@ BrokerReader::BrokerReader(const answers::AnswerSink& broker, std::vector<std::s
     : settings_{.config = broker,
                 .client_id = session.empty() ? answers::random_client_id() : "tideline" + session.substr(0, kSessionDigits),
                 .will_topic = {},
-                .on_accepted = [&listener](bool has_session) { listener.on_connected(has_session); },
-                .falls_back_to_mqtt3 = true},
+                .on_accepted = [&listener](bool has_session) { listener.on_connected(has_session); }},
       filters_(std::move(filters)),
       stale_(std::move(stale)),
       listener_(listener) {
@@ -72,20 +71,24 @@ BrokerReader::~BrokerReader() {
 }
 
 Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect() {
-  const auto is_ignored = [](const auto& opened) { return !opened && opened.error().message.ends_with("does not respond"); };
   auto opened = answers::MqttConnection::open(settings_, stop_);
-  if (!settings_.config.is_mqtt5 || !is_ignored(opened)) return opened;
-  // Some small brokers do not reply to a version that they lack. Others have only stalled, so MQTT 5 gets a second chance.
+  if (opened || !settings_.config.is_mqtt5) return opened;
+  // A broker refuses or ignores a version that it lacks. It may also have stalled or only just started, so MQTT 5 gets a second
+  // chance.
   answers::MqttConnection::Settings probe{.config = settings_.config, .client_id = answers::random_client_id(), .will_topic = {}};
   probe.config.is_mqtt5 = false;
   TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop_));
   older->disconnect();
   opened = answers::MqttConnection::open(settings_, stop_);
-  if (!is_ignored(opened) || stop_.cancelled()) return opened;
-  log(LogLevel::kWarning,
-      fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner", answers::shown(probe.config)));
-  settings_.config.is_mqtt5 = false;
-  return answers::MqttConnection::open(settings_, stop_);
+  if (opened || stop_.cancelled()) return opened;
+  answers::MqttConnection::Settings fallback = settings_;
+  fallback.config.is_mqtt5 = false;
+  if (opened.error().message.ends_with("does not respond")) {
+    log(LogLevel::kWarning,
+        fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner", answers::shown(probe.config)));
+    settings_ = fallback;
+  }
+  return answers::MqttConnection::open(fallback, stop_);
 }
 
 std::string BrokerReader::read_connection() {

@@ -84,12 +84,6 @@ Result<series::ReadingSource> fit_source(series::ReadingSource source, const Inp
                              fmt::join(signal->field_names, ", "))};
   if (source.kind == SourceKind::kFile && options.drop != DropRule::kNone)
     return Error{ErrorCode::kInvalidArgument, "a file of readings waits for the model and drops no window: remove the drop rule"};
-  if (has_field_topics(source.topic)) {
-    if (source.rules.on_invalid == series::OnInvalid::kRestart)
-      return Error{ErrorCode::kInvalidArgument,
-                   "no message of a topic for each field has all fields: set `invalid: join` or `invalid: repeat`"};
-    if (source.rules.on_invalid == series::OnInvalid::kSkip) source.rules.on_invalid = series::OnInvalid::kJoin;
-  }
   source.format.width = signal->fields;
   source.rules.rate_hz = signal->rate;
   source.rules.ranges.assign(signal->fields, {});

@@ -220,12 +220,6 @@ Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& set
   std::string failure;
   for (const std::string& host : hosts_to_try(address.host)) {
     std::unique_ptr<MqttConnection> connection = attempt(settings, host, {}, cancel);
-    if (settings.falls_back_to_mqtt3 && settings.config.is_mqtt5 && !connection->is_accepted_ &&
-        connection->was_closed_by_broker_) {
-      Settings older = settings;
-      older.config.is_mqtt5 = false;
-      connection = attempt(older, host, {}, cancel);
-    }
     if (failure.empty() || connection->was_closed_by_broker_ || !connection->tls_error_.empty()) failure = connection->failure_;
     // Only the will shows the broker which features are wanted.
     for (std::size_t i = 1; i < kFeatureFallbacks.size() && connection->may_lack_features_ && !settings.will_topic.empty(); ++i) {

@@ -57,7 +57,6 @@ class MqttConnection {
     // error ends the connection, and leaves them with the broker.
     std::function<Status()> before_ack = {};
     std::function<void(bool has_session)> on_accepted = {};  // before the first message
-    bool falls_back_to_mqtt3 = false;                        // if the broker refuses MQTT 5
   };
 
   // Checks the address, the password file and the certificates without connecting.
