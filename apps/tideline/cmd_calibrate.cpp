@@ -13,6 +13,7 @@
 #include "commands.h"
 #include "core/base/limits.h"
 #include "core/base/quantities.h"
+#include "core/base/statistics.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/report/table.h"
@@ -35,11 +36,6 @@ struct KindSummary {
   std::vector<double> times;
   std::map<std::string, std::size_t> kernels;  // what the engine made of them, how often
 };
-
-double middle(std::vector<double> values) {
-  std::nth_element(values.begin(), values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2), values.end());
-  return values[values.size() / 2];
-}
 
 double element_count(const std::vector<std::int64_t>& shape) {
   return std::accumulate(shape.begin(), shape.end(), 1.0,
@@ -85,14 +81,14 @@ report::Table kind_table(const Calibration& calibration) {
   for (const std::string& name : order) {
     const KindSummary& kind = kinds.at(name);
     const auto [shortest, longest] = std::minmax_element(kind.times.begin(), kind.times.end());
-    const double flops = middle(kind.gflop_per_s);
-    const double bytes = middle(kind.gbyte_per_s);
+    const double flops = median(kind.gflop_per_s);
+    const double bytes = median(kind.gbyte_per_s);
     const auto usual = std::max_element(kind.kernels.begin(), kind.kernels.end(),
                                         [](const auto& a, const auto& b) { return a.second < b.second; });
     table.add({{printable(name), name},
                kind.times.size(),
                cell(*shortest),
-               cell(middle(kind.times)),
+               cell(median(kind.times)),
                cell(*longest),
                {flops > 0 ? fmt::format("{:.3g}", flops) : "-", flops},
                {fmt::format("{:.3g}", bytes), bytes},

@@ -15,6 +15,7 @@
 #include "planning/choose/read_inputs.h"
 #include "run_session.h"
 #include "runtime/executors/private_executor.h"
+#include "trial_nodes.h"
 
 namespace tideline::app {
 namespace {
@@ -33,13 +34,6 @@ struct LocalArguments {
   std::vector<std::string> compare;
   std::string dealer;  // of --private
 };
-
-LinkEmulation emulation_of(const std::string& name) {
-  if (name == "namespaces") return LinkEmulation::kNamespaces;
-  if (name == "transport") return LinkEmulation::kTransport;
-  if (name == "none") return LinkEmulation::kNone;
-  return LinkEmulation::kAuto;
-}
 
 std::string describe(LinkEmulation emulation) {
   switch (emulation) {

@@ -62,12 +62,7 @@ std::vector<std::size_t> path_between(Cluster cluster, const std::string& from, 
   return path;
 }
 
-double bytes_at_cut(const Chain& chain, std::uint32_t cut) {
-  Bytes sum = 0;
-  for (const TensorSpec& spec : chain.cuts[cut].tensors)
-    if (const auto bytes = byte_size(spec.dtype, spec.shape)) sum += *bytes;
-  return static_cast<double>(sum);
-}
+double bytes_at_cut(const Chain& chain, std::uint32_t cut) { return static_cast<double>(chain.cuts[cut].bytes); }
 
 // With the links of the cluster file, and the mean compute times of this run. A node that computed nothing is left out.
 TileLoad measured_load(const TileSourceRun& run, const std::map<std::string, TileSourceRun::Work>& nodes, const Chain& chain,

@@ -65,8 +65,7 @@ class GroupStatusLine {
 struct GroupResults {
   GroupRun run;
   std::optional<GroupReference> reference = {};  // with --verify
-  std::optional<GroupAnswers> answers = {};      // with --events, as the next two
-  EventPublisher* publisher = nullptr;
+  EventPublisher* publisher = nullptr;           // with --events
   EventSource events = {};
 
   Status verify(const Moment& images, const Completion& done) {
@@ -77,12 +76,13 @@ struct GroupResults {
   }
   void add(const std::string& moment, std::uint64_t number, Completion& done) {
     run.add(moment, *done.response, done.latency());
-    if (!answers) return;
-    if (const Status applied = answers->apply(*done.response, done.request.cancel); applied)
-      publisher->publish(events, {.inputs = nullptr, .frame = {.number = number}}, *done.response, done.latency());
-    else if (applied.error().code != ErrorCode::kCancelled)
-      fmt::print(stderr, "tideline: no event for {}: {}\n", printable(moment),
-                 printable(applied.error().message, kMessageBytesMax));
+    if (publisher == nullptr) return;
+    auto outputs = group_outputs(events.signature.steps, group_result(*done.response).probabilities);
+    if (!outputs)
+      return fmt::print(stderr, "tideline: no event for {}: {}\n", printable(moment),
+                        printable(outputs.error().message, kMessageBytesMax));
+    done.response->outputs = std::move(*outputs);
+    publisher->publish(events, {.inputs = nullptr, .frame = {.number = number}}, *done.response, done.latency());
   }
 };
 
@@ -231,11 +231,11 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
     TIDELINE_TRY(results.reference, GroupReference::load(model));
   }
   if (sinks.publisher() != nullptr) {
-    TIDELINE_TRY(results.answers, GroupAnswers::load(model, arguments.config, StepBar(context).control()));
+    TIDELINE_TRY(const LoadedModel output, load_group_output(model, arguments.config, StepBar(context).control()));
     results.publisher = sinks.publisher();
     results.events = {.task = task_name_of(arguments.model),
                       .source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name,
-                      .signature = signature_of(results.answers->loaded()),
+                      .signature = signature_of(output),
                       .sinks = sinks.publisher()->sinks()};
   }
   if (!arguments.plan.empty()) {

@@ -69,10 +69,7 @@ Result<LocalOptions> trial_node_options(const Context& context, const fleet::Fle
   }
   // Of every source whose requests go on to the cloud there are three connections from its gateway, all from one address.
   options.connections = limits::kNodeConnectionsMax + 4 * std::min(sources, limits::kCoordinatedTasksMax);
-  options.emulation = arguments.links == "namespaces"  ? LinkEmulation::kNamespaces
-                      : arguments.links == "transport" ? LinkEmulation::kTransport
-                      : arguments.links == "none"      ? LinkEmulation::kNone
-                                                       : LinkEmulation::kAuto;
+  options.emulation = emulation_of(arguments.links);
   if ((has_network_cameras || !arguments.sinks.empty()) && options.emulation != LinkEmulation::kNone) {
     if (options.emulation == LinkEmulation::kNamespaces)
       print_note(context, "using --links transport: a node in a network namespace cannot reach network cameras or sinks");

@@ -16,6 +16,13 @@ struct TrialNodeArguments {
   std::string sinks;    // ... of `node --sinks`
 };
 
+// The value of --links.
+inline LinkEmulation emulation_of(const std::string& name) {
+  if (name == "namespaces") return LinkEmulation::kNamespaces;
+  if (name == "transport") return LinkEmulation::kTransport;
+  return name == "none" ? LinkEmulation::kNone : LinkEmulation::kAuto;
+}
+
 // `folder`: for the nodes' stores. An error names a task whose camera or node sink the arguments lack.
 Result<LocalOptions> trial_node_options(const Context& context, const fleet::Fleet& fleet, const fleet::FleetPlan& plan,
                                         const TrialNodeArguments& arguments, const std::string& folder);

@@ -31,7 +31,7 @@ GroupCameras::GroupCameras(Setup setup, std::shared_ptr<GroupNews> news, const S
     : setup_(std::move(setup)), node_(setup_.task.sources.front().node), id_(id), news_(std::move(news)) {}
 
 Result<std::shared_ptr<GroupCameras>> GroupCameras::make(Setup setup) {
-  TIDELINE_TRY(GroupAnswers answers, GroupAnswers::load(*setup.group.model, setup.group.config, {}));
+  TIDELINE_TRY(const LoadedModel output, load_group_output(*setup.group.model, setup.group.config, {}));
   // Only the fleet's default sinks get here with this setting, and other tasks may use it.
   for (const answers::AnswerSink& sink : setup.task.answers)
     if (sink.wants_pictures())
@@ -43,7 +43,7 @@ Result<std::shared_ptr<GroupCameras>> GroupCameras::make(Setup setup) {
                                                            .inputs = setup.inputs,
                                                            .cluster = setup.cluster,
                                                            .sink = setup.sink},
-                                          std::move(answers));
+                                          output);
   TIDELINE_TRY(const Sha256 id, setup.streams.listen({.task = setup.task.name,
                                                       .node = setup.task.sources.front().node,
                                                       .format = write_result_format(news->format()),

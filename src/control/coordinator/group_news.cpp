@@ -50,13 +50,11 @@ ResultFormat format_of_group(const GroupModel& model, const LoadedModel& behind,
 
 }  // namespace
 
-GroupNews::GroupNews(Setup setup, GroupAnswers answers)
+GroupNews::GroupNews(Setup setup, const LoadedModel& output)
     : setup_(std::move(setup)),
       devices_(names_of_devices(setup_.task, setup_.cluster)),
-      answers_(std::move(answers)),
-      format_(format_of_group(setup_.model, setup_.behind, answers_.loaded(), devices_)),
-      events_(
-          event_source_of(setup_.task, setup_.cluster.nodes[setup_.task.sources[0].node].name, signature_of(answers_.loaded()))),
+      format_(format_of_group(setup_.model, setup_.behind, output, devices_)),
+      events_(event_source_of(setup_.task, setup_.cluster.nodes[setup_.task.sources[0].node].name, signature_of(output))),
       left_by_(setup_.model.exits.size()) {}
 
 Status GroupNews::answered(const FrameInfo& frame, InferResponse& response, Millis latency, const std::string& id) {
@@ -66,11 +64,13 @@ Status GroupNews::answered(const FrameInfo& frame, InferResponse& response, Mill
     const std::lock_guard lock(mutex_);
     ++left_by_[answer.exit];
   }
-  const std::lock_guard answering(answers_mutex_);
-  if (Status applied = answers_.apply(response, {}); !applied) {
-    setup_.sink.failed(applied.error());
-    return applied;
+  auto outputs = group_outputs(format_.steps, answer.probabilities);
+  if (!outputs) {
+    setup_.sink.failed(outputs.error());
+    return outputs.error();
   }
+  response.outputs = std::move(*outputs);
+  const std::lock_guard publishing(publishing_);
   if (setup_.inputs.publisher)
     setup_.inputs.publisher->publish(events_, {.inputs = nullptr, .frame = frame}, response, latency, id);
   setup_.sink.answered(latency, response, true);

@@ -26,8 +26,8 @@ class GroupNews final : public SiteStreams::Listener {
     const Cluster& cluster;
     RequestSink sink;
   };
-  // What `setup` refers to must outlive it.
-  GroupNews(Setup setup, GroupAnswers answers);
+  // What `setup` refers to must outlive it. `output`: of load_group_output().
+  GroupNews(Setup setup, const LoadedModel& output);
 
   // `response`: a group_response(). `id`: of the event, when it has one already.
   Status answered(const FrameInfo& frame, InferResponse& response, Millis latency, const std::string& id = "");
@@ -54,10 +54,9 @@ class GroupNews final : public SiteStreams::Listener {
 
   const Setup setup_;
   const std::vector<std::string> devices_;
-  std::mutex answers_mutex_;
-  GroupAnswers answers_;  // guarded by answers_mutex_
   const ResultFormat format_;
   const EventSource events_;
+  std::mutex publishing_;  // a source has one event at a time
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;

@@ -21,6 +21,7 @@
 #include "planning/fleet/second_task.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/task_program.h"
+#include "runtime/executors/stateful_executor.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/gate_tally.h"
 #include "runtime/pipeline/scaled_input.h"
@@ -47,7 +48,7 @@ std::vector<std::string> unused_settings(const FleetTask& task, const LoadedMode
 TaskProgram task_program_of(const NodeCameras::Setup& setup, const ModelSignature& signature) {
   const FleetTask& task = setup.task;
   TaskProgram program{.signal = setup.loaded.chain.signal, .drop = task.drop, .signature = signature, .fleet = setup.owner};
-  for (const StateLink& link : state_links(setup.loaded.chain)) program.state.push_back(static_cast<std::uint32_t>(link.input));
+  program.state = state_positions(setup.loaded);
   for (const GateSection& gate : setup.loaded.gates)
     if (const auto* silence = std::get_if<SilenceGate>(&gate)) program.silence = *silence;
   if (task.frames.is_cropped_on_node) program.crops_key = setup.owner + " " + task.name;

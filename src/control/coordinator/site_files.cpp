@@ -3,10 +3,8 @@
 #include <filesystem>
 #include <set>
 
-#include <fmt/format.h>
-#include <sys/stat.h>
-
 #include "core/base/hash.h"
+#include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 
 namespace tideline::fleet {
@@ -14,12 +12,6 @@ namespace {
 
 // A status request must not hash a model's weights.
 constexpr std::uint64_t kHashedBytesMax = 1 << 20;
-
-std::string file_stamp(const std::string& path) {
-  struct stat file {};
-  if (::stat(path.c_str(), &file) != 0) return {};
-  return fmt::format("{} {} {}.{}", file.st_ino, file.st_size, file.st_mtim.tv_sec, file.st_mtim.tv_nsec);
-}
 
 std::string small_file_hash(const std::string& path) {
   std::error_code error;

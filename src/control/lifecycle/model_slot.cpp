@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 #include "models/model/data_files.h"
 
@@ -29,17 +29,9 @@ std::string config_text(const WatchedFiles& files) {
 }  // namespace
 
 std::string WatchedFiles::stamp() const {
-  std::vector<std::string> paths = others;
-  paths.push_back(model);
   std::string text;
-  for (const std::string& path : paths) {
-    struct stat file {};
-    // The change time, which a copy cannot preserve.
-    if (::stat(path.c_str(), &file) == 0)
-      text += fmt::format("{} {} {}.{}", file.st_ino, file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec);
-    text += '\n';
-  }
-  return text;
+  for (const std::string& path : others) text += file_stamp(path) + '\n';
+  return text + file_stamp(model) + '\n';
 }
 
 std::vector<std::string> WatchedFiles::weights() const {

@@ -28,27 +28,24 @@ void Outbox::take_credit(const Outgoing& message) {
   credit_bytes_ -= std::min(*bytes, credit_bytes_);
 }
 
+void Outbox::send(std::unique_ptr<Outgoing> message) {
+  take_credit(*message);
+  sending_ = true;
+  sending_since_ = std::chrono::steady_clock::now();
+  bool is_sent = false;
+  {
+    const MutexPause pause(mutex_);
+    guarded("sending a message", [&] { is_sent = message->write(channel_).has_value(); });
+    message.reset();
+  }
+  if (!is_sent) channel_.shutdown();  // close() waits for us
+  sending_ = false;
+  wake();
+}
+
 void Outbox::post(std::unique_ptr<Outgoing> message) {
   MutexLock lock(mutex_);
-  if (!closed_ && !sending_ && queue_.empty() && may_send(*message) && !message->held_until()) {
-    take_credit(*message);
-    sending_ = true;
-    sending_since_ = std::chrono::steady_clock::now();
-    lock.unlock();
-    Status sent;
-    try {
-      sent = message->write(channel_);
-    } catch (const std::exception&) {
-      report_exception("sending a message");
-      sent = Error{ErrorCode::kInternal, "[node] out of memory while sending"};
-    }
-    message.reset();
-    lock.lock();
-    if (!sent) channel_.shutdown();  // close() waits for us
-    sending_ = false;
-    wake();
-    return;
-  }
+  if (!closed_ && !sending_ && queue_.empty() && may_send(*message) && !message->held_until()) return send(std::move(message));
   if (!closed_) {
     try {
       if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
@@ -76,22 +73,7 @@ void Outbox::run() {
     }
     std::unique_ptr<Outgoing> message = std::move(queue_.front());
     queue_.pop_front();
-    take_credit(*message);
-    sending_ = true;
-    sending_since_ = std::chrono::steady_clock::now();
-    lock.unlock();
-    Status sent;
-    try {
-      sent = message->write(channel_);
-    } catch (const std::exception&) {
-      report_exception("sending a message");
-      sent = Error{ErrorCode::kInternal, "[node] out of memory while sending"};
-    }
-    message.reset();
-    lock.lock();
-    if (!sent) channel_.shutdown();  // close() waits for us
-    sending_ = false;
-    wake();
+    send(std::move(message));
   }
 }
 

@@ -59,6 +59,8 @@ class Outbox {
  private:
   bool may_send(const Outgoing& message) const TIDELINE_REQUIRES(mutex_);
   void take_credit(const Outgoing& message) TIDELINE_REQUIRES(mutex_);
+  // Releases the mutex while it writes.
+  void send(std::unique_ptr<Outgoing> message) TIDELINE_REQUIRES(mutex_);
   void run();
   // Something has changed that somebody may wait for.
   void wake() TIDELINE_REQUIRES(mutex_);

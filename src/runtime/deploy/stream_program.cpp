@@ -71,18 +71,13 @@ Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wir
 std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
                                                      const std::shared_ptr<CropFeed>& crops, Millis period,
                                                      std::shared_ptr<RecurrentStates> states) const {
-  std::vector<StateSlot> state;
-  for (const std::size_t input : task.state) {
-    const Tensor& initial = (*inputs.values)[input];
-    Buffer data = Buffer::copy_of(initial.data.span());
-    state.push_back({input, {initial.spec, std::move(data)}});
-  }
   std::optional<cascade::Cascade> second;
   if (task.then)
     second.emplace(pool, cascade::CascadeOptions{.crops = *task.then,
                                                  .deadline = std::chrono::duration_cast<Nanos>(task.then_deadline),
                                                  .second = [crops, period] { return crops->model_at(0, period); }});
-  return stream_over(std::move(routes), std::move(state), task.signature, std::move(second), std::move(states));
+  return stream_over(std::move(routes), state_slots(*inputs.values, task.state), task.signature, std::move(second),
+                     std::move(states));
 }
 
 }  // namespace tideline::streams

@@ -12,6 +12,7 @@
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
 #include "runtime/events/result_details.h"
+#include "runtime/multiview/group_answers.h"
 #include "runtime/multiview/group_model.h"
 #include "runtime/multiview/group_program.h"
 #include "runtime/multiview/zero_features.h"
@@ -53,23 +54,6 @@ void note_source_gate(const std::vector<wire::CacheWord>& words, const ModelSign
   if (words.back().what != wire::CacheWord::What::kAnswered) return;
   for (const std::string& gate : signature.gates)
     if (gate.starts_with("filter ") && !is_stream_gate(gate) && number++ == words.back().cache) origin.gate = gate;
-}
-
-// What GroupAnswers computes from an exit's scores, without the model.
-Result<std::vector<Tensor>> group_outputs(const ModelSignature& signature, const RunAnswer& result) {
-  const GroupExit exit{.output = "", .rule = std::nullopt, .has_softmax = signature.is_probability[result.ending]};
-  TIDELINE_TRY(const std::vector<double> probabilities, class_probabilities(exit, view(result.outputs.front())));
-  const std::vector<float> row(probabilities.begin(), probabilities.end());
-  Buffer numbers = Buffer::copy_of(std::as_bytes(std::span(row)));
-  std::vector<Tensor> tensors;
-  tensors.push_back({{"probabilities", DType::kFloat32, {1, static_cast<std::int64_t>(row.size())}}, std::move(numbers)});
-  for (const OutputStep& step : signature.steps) {
-    std::vector<TensorView> views;
-    for (const Tensor& tensor : tensors) views.push_back(view(tensor));
-    TIDELINE_TRY(tensors, run_output_step(step, views));
-    for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].spec.name = output_name(step.kind, i);
-  }
-  return tensors;
 }
 
 }  // namespace
@@ -116,7 +100,9 @@ Result<StoredResult> read_event_result(const wire::StreamAnswer& answer, std::sp
   TIDELINE_TRY(StoredResult stored, read_stored_outputs(answer, payload, signature));
   if (signature.devices.empty()) return stored;
   InferResponse& result = stored.response;
-  TIDELINE_TRY(result.outputs, group_outputs(signature, result));
+  const GroupExit exit{.output = "", .rule = std::nullopt, .has_softmax = signature.is_probability[result.ending]};
+  TIDELINE_TRY(const std::vector<double> probabilities, class_probabilities(exit, view(result.outputs.front())));
+  TIDELINE_TRY(result.outputs, group_outputs(signature.steps, probabilities));
   std::erase_if(result.stages, [](const StageReport& stage) { return stage.compute.count() <= 0; });
   for (const wire::Absent& one : result.absent)
     if (one.gate <= kFetchesFeatures && std::ranges::count(signature.devices, one.node) > 0)

@@ -36,15 +36,22 @@ bool holds_nan(const Tensor& tensor) {
 
 }  // namespace
 
-std::vector<StateSlot> state_slots(const LoadedModel& loaded) {
+std::vector<StateSlot> state_slots(const std::vector<Tensor>& inputs, const std::vector<std::uint32_t>& positions) {
   std::vector<StateSlot> slots;
-  for (const StateLink& link : state_links(loaded.chain)) {
-    const Tensor& value = loaded.sample[link.input];
-    Buffer data = Buffer::copy_of(value.data.span());
-    slots.push_back({link.input, Tensor{value.spec, std::move(data)}});
+  for (const std::uint32_t position : positions) {
+    Buffer data = Buffer::copy_of(inputs[position].data.span());
+    slots.push_back({position, Tensor{inputs[position].spec, std::move(data)}});
   }
   return slots;
 }
+
+std::vector<std::uint32_t> state_positions(const LoadedModel& loaded) {
+  std::vector<std::uint32_t> positions;
+  for (const StateLink& link : state_links(loaded.chain)) positions.push_back(static_cast<std::uint32_t>(link.input));
+  return positions;
+}
+
+std::vector<StateSlot> state_slots(const LoadedModel& loaded) { return state_slots(loaded.sample, state_positions(loaded)); }
 
 class StatefulExecutor::Turn final : public Executor::Pending {
  public:

@@ -29,6 +29,9 @@ struct StateSlot {
 };
 // Empty for a model without state.
 std::vector<StateSlot> state_slots(const LoadedModel& loaded);
+// The same for a node, which has no model: the positions of the state among the inputs, and the slots of those.
+std::vector<std::uint32_t> state_positions(const LoadedModel& loaded);
+std::vector<StateSlot> state_slots(const std::vector<Tensor>& inputs, const std::vector<std::uint32_t>& positions);
 
 // Whether nothing is missing between the frame with sequence `previous` and this one. Frames that are no windows always continue.
 inline bool continues(const FrameInfo& frame, std::uint64_t previous) {

@@ -6,12 +6,14 @@
 
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "core/tensor/lists.h"
 #include "models/load/configured.h"
+#include "models/output/output_steps.h"
 #include "runtime/multiview/copy_model.h"
 
 namespace tideline {
 
-Result<GroupAnswers> GroupAnswers::load(const GroupModel& model, const std::string& config, const Control& control) {
+Result<LoadedModel> load_group_output(const GroupModel& model, const std::string& config, const Control& control) {
   Configured told;
   if (!config.empty()) {
     TIDELINE_TRY(Configured given, configure({.config = config}));
@@ -27,15 +29,19 @@ Result<GroupAnswers> GroupAnswers::load(const GroupModel& model, const std::stri
   const std::string file = folder.path() + "/answer.onnx";
   const std::int64_t classes = model.parts.devices.front().scores.shape.back();
   TIDELINE_CHECK_OK(write_file_atomic(file, copy_model({"probabilities", DType::kFloat32, {1, classes}}, "answer")));
-  TIDELINE_TRY(LoadedModel loaded, load_configured(std::move(told), {.model = file}, control));
-  auto kept = std::make_unique<LoadedModel>(std::move(loaded));
-  TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*kept));
-  return GroupAnswers(std::move(kept), std::move(unsplit));
+  return load_configured(std::move(told), {.model = file}, control);
 }
 
-Status GroupAnswers::apply(InferResponse& response, const CancelToken& cancel) {
-  TIDELINE_TRY(response.outputs, steps_.run(response.outputs, cancel));
-  return {};
+Result<std::vector<Tensor>> group_outputs(const std::vector<OutputStep>& steps, const std::vector<double>& probabilities) {
+  const std::vector<float> row(probabilities.begin(), probabilities.end());
+  Buffer numbers = Buffer::copy_of(std::as_bytes(std::span(row)));
+  std::vector<Tensor> tensors;
+  tensors.push_back({{"probabilities", DType::kFloat32, {1, std::ssize(row)}}, std::move(numbers)});
+  for (const OutputStep& step : steps) {
+    TIDELINE_TRY(tensors, run_output_step(step, views_of(tensors)));
+    for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].spec.name = output_name(step.kind, i);
+  }
+  return tensors;
 }
 
 }  // namespace tideline

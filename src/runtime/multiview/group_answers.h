@@ -1,33 +1,18 @@
-// GroupAnswers: applies the output section of model.yaml to a group's probabilities, so that its events are those of any other
-// classifier. Not thread-safe.
-//
-//   TIDELINE_TRY(GroupAnswers answers, GroupAnswers::load(model, "ddnn.yaml", control));
-//   TIDELINE_CHECK_OK(answers.apply(response, control.cancel));
+// Applies the output section of model.yaml to a group's probabilities, so that its events are those of any other classifier.
 #pragma once
 
-#include <memory>
 #include <string>
+#include <vector>
 
 #include "models/load/load.h"
-#include "models/load/unsplit.h"
 #include "runtime/multiview/group_result.h"
 
 namespace tideline {
 
-class GroupAnswers {
- public:
-  // Without an output section the best class is told. `config`: as GroupArguments has it.
-  static Result<GroupAnswers> load(const GroupModel& model, const std::string& config, const Control& control);
-
-  // The model that the answers are of: it reads probabilities.
-  const LoadedModel& loaded() const { return *loaded_; }
-  // Replaces the outputs of a group_response() by those of loaded().
-  Status apply(InferResponse& response, const CancelToken& cancel);
-
- private:
-  GroupAnswers(std::unique_ptr<LoadedModel> loaded, Unsplit steps) : loaded_(std::move(loaded)), steps_(std::move(steps)) {}
-  std::unique_ptr<LoadedModel> loaded_;
-  Unsplit steps_;
-};
+// A model that reads probabilities, with the group's output steps and labels. Without an output section it gives the best class.
+// `config`: as GroupArguments has it.
+Result<LoadedModel> load_group_output(const GroupModel& model, const std::string& config, const Control& control);
+// The outputs of that model's `steps`.
+Result<std::vector<Tensor>> group_outputs(const std::vector<OutputStep>& steps, const std::vector<double>& probabilities);
 
 }  // namespace tideline

@@ -67,12 +67,6 @@ void BitWriter::write(std::uint64_t bits, unsigned count) {
   count_ -= 32;
 }
 
-void BitWriter::write_gamma(std::uint32_t n) {
-  const unsigned low = log2_of(n);
-  write(std::uint64_t{1} << low, low + 1);
-  write(n - (std::uint64_t{1} << low), low);
-}
-
 void BitWriter::write_omega(std::uint32_t n) {
   if (n < kShortCodes.size()) return write(kShortCodes[n].bits, kShortCodes[n].length);
   const OmegaCode code = omega_code(n);
@@ -126,14 +120,6 @@ std::optional<std::uint32_t> BitReader::read_zeros(std::uint32_t max) {
   return {};
 }
 
-std::optional<std::uint32_t> BitReader::read_gamma() {
-  const auto low = read_zeros(31);
-  if (!low) return {};
-  const auto rest = read(*low);
-  if (!rest) return {};
-  return (std::uint32_t{1} << *low) | *rest;
-}
-
 std::optional<std::uint32_t> BitReader::read_omega() {
   const Decoded code = kShortDecoded[peek() & (kShortDecoded.size() - 1)];
   if (code.length != 0 && code.length <= bits_left()) {
@@ -167,8 +153,6 @@ std::optional<std::size_t> BitReader::finish() const {
   if (used != 0 && (peek() & ((1U << (8 - used)) - 1)) != 0) return {};
   return static_cast<std::size_t>((at_ + 7) / 8);
 }
-
-unsigned gamma_bits(std::uint32_t n) { return 2 * log2_of(n) + 1; }
 
 unsigned omega_bits(std::uint32_t n) {
   if (n < kShortCodes.size()) return kShortCodes[n].length;

@@ -1,6 +1,5 @@
 // Whole numbers as bits: plain ones, unary ones, and the codes of Elias and Rice. The first bit of a byte is its lowest.
 //
-//   Elias gamma of n >= 1: floor(log2 n) zeros, a one, then the bits of n below its highest one. 2 floor(log2 n) + 1 bits.
 //   Elias omega of n >= 1 (Elias 1975, "recursive"): a zero stands at the end; before it n in binary, highest bit first, before
 //   that
 //     the number of n's bits less one, and so on down to 1. 1 bit for 1, 3 for 2 and 3, 6 for 4 to 7, 7 for 8 to 15.
@@ -24,7 +23,6 @@ class BitWriter {
   // The lowest `count` bits. REQUIRES: count <= 32, no higher bits set.
   void write(std::uint64_t bits, unsigned count);
   // REQUIRES: n >= 1.
-  void write_gamma(std::uint32_t n);
   void write_omega(std::uint32_t n);
   void write_rice(std::uint32_t n, unsigned parameter);
   // Zeros up to the end of a byte. Nothing is in `out` for sure before.
@@ -43,7 +41,6 @@ class BitReader {
   std::optional<std::uint32_t> read(unsigned count);
   // How many zeros there are before the next one, which is read too; nothing when there are more than `max`.
   std::optional<std::uint32_t> read_zeros(std::uint32_t max);
-  std::optional<std::uint32_t> read_gamma();
   std::optional<std::uint32_t> read_omega();
   // Nothing for numbers above `max`.
   std::optional<std::uint32_t> read_rice(unsigned parameter, std::uint32_t max);
@@ -61,7 +58,6 @@ class BitReader {
 };
 
 // REQUIRES: n >= 1.
-unsigned gamma_bits(std::uint32_t n);
 unsigned omega_bits(std::uint32_t n);
 
 }  // namespace tideline::compress

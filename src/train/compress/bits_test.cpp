@@ -37,7 +37,6 @@ std::string omega_by_definition(std::uint32_t n) {
 }
 
 TEST(Bits, CodesAreThePublishedOnes) {
-  EXPECT_EQ(text_of([](BitWriter& bits) { bits.write_gamma(1); }), padded("1"));
   EXPECT_EQ(text_of([](BitWriter& bits) { bits.write_omega(1); }), padded("0"));
   EXPECT_EQ(text_of([](BitWriter& bits) { bits.write_omega(2); }), padded("100"));
   EXPECT_EQ(text_of([](BitWriter& bits) { bits.write_omega(7); }), padded("101110"));
@@ -48,8 +47,6 @@ TEST(Bits, CodesAreThePublishedOnes) {
     const std::string omega = omega_by_definition(n);
     EXPECT_EQ(omega_bits(n), omega.size()) << n;
     EXPECT_EQ(text_of([&](BitWriter& bits) { bits.write_omega(n); }), padded(omega)) << n;
-    const auto low = static_cast<unsigned>(std::floor(std::log2(n)));
-    EXPECT_EQ(gamma_bits(n), 2 * low + 1) << n;
   }
 }
 
@@ -63,17 +60,15 @@ TEST(Bits, EveryCodeComesBackFromOneStream) {
   BitWriter writer(out);
   std::size_t expected = 0;
   for (const std::uint32_t n : numbers) {
-    writer.write_gamma(n);
     writer.write_omega(n);
     writer.write_rice(n, 21);
     writer.write(n & 0x1ff, 9);
-    expected += gamma_bits(n) + omega_bits(n) + (n >> 21) + 1 + 21 + 9;
+    expected += omega_bits(n) + (n >> 21) + 1 + 21 + 9;
   }
   writer.finish();
   EXPECT_EQ(out.size(), (expected + 7) / 8);
   BitReader reader(out);
   for (const std::uint32_t n : numbers) {
-    ASSERT_EQ(reader.read_gamma(), n);
     ASSERT_EQ(reader.read_omega(), n);
     ASSERT_EQ(reader.read_rice(21, UINT32_MAX), n);
     ASSERT_EQ(reader.read(9), n & 0x1ff);
@@ -83,7 +78,6 @@ TEST(Bits, EveryCodeComesBackFromOneStream) {
 
 TEST(Bits, AReaderStopsAtTheEndAndAtItsMost) {
   const std::vector<std::byte> zeros(20), ones(20, std::byte{0xff});
-  EXPECT_FALSE(BitReader(zeros).read_gamma());
   EXPECT_FALSE(BitReader(zeros).read_zeros(UINT32_MAX));
   EXPECT_FALSE(BitReader(ones).read_omega());  // 11 -> 3, 1111 -> 15, 16 ones -> a group of more than 31 bits
   EXPECT_FALSE(BitReader({}).read(1));
