@@ -122,7 +122,7 @@ class Routes(Task):
         self.serve("gated.onnx")
         for name, label in (("a", "early"), ("b", "late")):
             shutil.copy(self.folder / f"shades/{name}.png", self.folder / "both.png")
-            self.assertEqual(json.loads(self.library({}, "gated").stdout)["labels"], [label])
+            self.assertEqual(json.loads(self.library({}, "gated").stdout)["answer"]["classes"][0]["class"], ["early", "late"].index(label))
             result = self.request("gated/infer", (self.folder / "both.png").read_bytes())[1]["result"]
             self.assertEqual(result["classes"][0]["label"], label)
 

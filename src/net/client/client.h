@@ -92,7 +92,7 @@ class ClusterClient {
   Result<std::uint32_t> deploy_beside(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                                       const Progress& progress, DeployReport& report, const Staying& staying = {},
                                       const NodeShares& shares = {});
-  // Only the first half: the segments are on the nodes, and nothing is installed. kUnsupported when the answer stays elsewhere.
+  // Only the first half: the segments are on the nodes, and nothing is installed. kUnsupported when the answer goes nowhere.
   Result<PlanParts> push(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                          const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},
                          const std::vector<GatedCache>& caches = {});
