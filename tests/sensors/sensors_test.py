@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -218,6 +219,22 @@ class Sensors(unittest.TestCase):
             publish("attic/sensor/a/state", ["nan", a])
             publish("attic/sensor/b/state", [b])
         self.assertEqual(results(self.wait_for_events(1, "rooms", "attic")), expected(more))
+
+    def test_a_broker_that_refuses_mqtt_5_is_read_with_3_1_1(self):
+        connack, unknown_version, subscribe = b"\x20\x02\x00", b"\x01", b"\x82"
+        broker = self.enterContext(socket.create_server((HOST, 0)))
+        broker.settimeout(TIMEOUT_S)
+        self.write_fleet(hall={"frames": {"mqtt": f"{HOST}:{broker.getsockname()[1]}", "topic": "hall"}})
+        self.fleet_up()
+
+        def next_client_subscribes():
+            with broker.accept()[0] as client:
+                client.settimeout(TIMEOUT_S)
+                is_old = b"MQTT\x04" in client.recv(1024)
+                client.sendall(connack + (b"\x00" if is_old else unknown_version))
+                return is_old and client.recv(1024).startswith(subscribe)
+
+        wait_for("no subscription", next_client_subscribes)
 
     def test_a_session_on_a_default_broker_keeps_bursts_and_outlasts_edits(self):
         host, port = BROKER.split(":")
