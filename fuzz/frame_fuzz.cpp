@@ -5,6 +5,7 @@
 
 #include "net/transport/channel.h"
 #include "net/wire/codec.h"
+#include "net/wire/link_messages.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/stream_messages.h"
 #include "stranger.h"
@@ -63,6 +64,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
               MeasureModel, GetProfile, ProfilePiece>(*frame);
     check_all<PrivateOpen, PrivateCircuit, PrivateReady, PrivateDeal, PrivateFetch, PrivateMaterial, PrivateBegin, PrivateRound>(
         *frame);
+    check_all<SessionControl, WatchStatus>(*frame);
     const auto run = decode<Run>(*frame);
     if (run) {
       std::size_t used = 0;

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <fstream>
 
+#include "net/wire/link_messages.h"
 #include "net/wire/samples.h"
 
 using namespace tideline;
@@ -95,6 +96,8 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/RESULT-cached", result);
   result.absent = {{.gate = 0, .node = "camera", .message = "did not answer in time"}};
   write_message(folder + "/frame/RESULT-absent", result);
+  write_message(folder + "/frame/SESSION", SessionControl{});
+  write_message(folder + "/frame/WATCH_STATUS", WatchStatus{250});
   NodeStatus status{.name = "server", .version = "0.1.0", .engine = "ONNX Runtime"};
   add_sample_health(status);
   write_message(folder + "/frame/NODE_STATUS-health", status);

@@ -128,6 +128,8 @@ class ClusterClient {
   Result<std::shared_ptr<Peer>> peer(std::size_t node, const Patience& patience = kNoDeadline);
   // The status of node i, by the shortest route.
   Result<wire::NodeStatus> status(std::size_t node, SteadyTime deadline);
+  // As Peer::watch_status(), by the same way.
+  Result<wire::NodeStatus> watch_status(std::size_t node, std::chrono::milliseconds hold, const Patience& patience);
   // Models that node i measures (docs/internals/protocol.md), by the same way. Errors as of Peer.
   Result<Peer::Measured> measure(std::size_t node, const wire::MeasureModel& question, const Patience& patience);
   Result<Peer::Measured> profile(std::size_t node, const wire::GetProfile& question, const Patience& patience);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstring>
 #include <optional>
-#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,8 +11,9 @@
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/units.h"
+#include "net/client/control_link.h"
 #include "net/client/stage_cache.h"
-#include "net/transport/silence.h"
+#include "net/client/uploads.h"
 #include "net/trust/names.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/denials.h"
@@ -23,10 +23,12 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// For a heartbeat to leave this host.
-constexpr std::chrono::milliseconds kBeatLeaves = limits::kHeartbeatPeriod * limits::kHeartbeatsMissedMax;
-// Of a CANCEL: a control connection that takes none for so long is dead.
-constexpr std::chrono::milliseconds kCancelGrace{1000};
+// Management connections are closed so long after a deployment's last message.
+constexpr std::chrono::milliseconds kDeploymentLinger{500};
+
+bool ends_deployment(wire::FrameType type) {
+  return type == wire::FrameType::kInstall || type == wire::FrameType::kInstallProgram || type == wire::FrameType::kUninstall;
+}
 
 Error interrupted() { return {ErrorCode::kCancelled, "[peer] interrupted"}; }
 
@@ -89,28 +91,61 @@ class Peer::Lease {
   std::unique_ptr<Channel> channel_;
 };
 
+class Peer::Member final : public ControlLink::Session {
+ public:
+  explicit Member(Peer& peer) : peer_(peer) {}
+  const wire::SessionId& id() const override { return peer_.options_.session; }
+  void on_lost() override { peer_.declare_dead(); }
+  void on_tick(SteadyTime now) override {
+    const std::lock_guard lock(peer_.mutex_);
+    if (now < peer_.close_idle_at_) return;
+    for (const auto& channel : peer_.idle_) std::erase(peer_.open_, channel.get());
+    peer_.idle_.clear();
+  }
+  void visit_connections(const std::function<void(const Connection&)>& visit) override {
+    const std::lock_guard lock(peer_.mutex_);
+    for (Channel* channel : peer_.open_) visit(channel->connection());
+  }
+
+ private:
+  Peer& peer_;
+};
+
+Peer::Peer(PeerOptions options) : options_(std::move(options)), member_(std::make_unique<Member>(*this)) {}
+
 Result<std::unique_ptr<Peer>> Peer::connect(const PeerOptions& options, const Patience& patience) {
   std::unique_ptr<Peer> peer(new Peer(options));
   peer->name_ = options.peer_name.empty() ? to_string(options.address) : options.peer_name;
-  auto control = peer->open(wire::ConnectionKind::kControl, patience);
-  if (!control) return peer->explain(std::move(control).error());
-  peer->control_ = std::move(*control);
-  try {
-    peer->heartbeat_thread_ = std::thread([raw = peer.get()] { raw->heartbeat(); });
-  } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[peer] cannot start a heartbeat thread for node '{}'", peer->name_)};
-  }
+  if (Status joined = peer->join_link(patience); !joined) return peer->explain(std::move(joined).error());
+  peer->capabilities_ = peer->control_->capabilities();
   return peer;
 }
 
-Peer::~Peer() {
-  {
-    const std::lock_guard lock(mutex_);
-    stop_ = true;
+Status Peer::join_link(const Patience& patience) {
+  ControlLinks& links = options_.transport->shared<ControlLinks>();
+  if (const auto known = links.find_or_add(options_, nullptr)) {
+    Status attached = known->attach(*member_, patience);
+    if (attached) control_ = known;
+    if (attached || !known->has_ended()) return attached;
   }
-  stop_changed_.notify_all();
-  if (control_) control_->shutdown();
-  if (heartbeat_thread_.joinable()) heartbeat_thread_.join();
+  TIDELINE_TRY(auto channel, open(wire::ConnectionKind::kControl, patience));
+  TIDELINE_TRY(control_, ControlLink::start(std::move(channel), capabilities_, *member_));
+  if (!control_->is_shared()) return {};
+  // Sessions do not wait for each other to connect. The link that was ready first stays.
+  const auto first = links.find_or_add(options_, control_);
+  if (first != control_ && first->attach(*member_, patience)) std::exchange(control_, first)->detach(*member_);
+  return {};
+}
+
+Peer::~Peer() {
+  if (control_) control_->detach(*member_);
+}
+
+void Peer::EndWait::operator()(ControlLink* link) const { link->end_wait(); }
+
+Peer::Waiting Peer::begin_wait() {
+  control_->begin_wait();
+  return Waiting(control_.get());
 }
 
 Error Peer::explain(Error error) const {
@@ -144,6 +179,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   wire::Hello hello;
   hello.capabilities |= wire::kCapSharedCaches | wire::kCapHealth | wire::kCapStreamVariants | wire::kCapTaskPrograms;
   hello.role = options_.role;
+  hello.capabilities |= wire::kCapSharedControl;
   hello.kind = kind;
   hello.session = options_.session;
   hello.name = options_.own_name;
@@ -152,6 +188,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   const auto theirs = channel->greet(hello, std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout)));
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;
+  channel->connection().rely_on_heartbeats();
   if (!options_.peer_name.empty() && theirs->name != options_.peer_name)
     return Error{ErrorCode::kNotFound,
                  fmt::format("[peer] expected node '{}' at {}, found '{}'; check the addresses in the cluster file",
@@ -186,7 +223,7 @@ Result<std::unique_ptr<Peer::Lease>> Peer::lease(const Patience& patience, bool 
 }
 
 bool Peer::still_there() {
-  if (alive() && !control_->connection().ended()) return true;
+  if (alive() && !control_->has_ended()) return true;
   // What would be opened now would belong to a node that has started anew, and end with this peer.
   declare_dead();
   return false;
@@ -201,47 +238,7 @@ void Peer::declare_dead() {
   idle_.clear();
 }
 
-std::uint64_t Peer::moved_bytes() {
-  const std::lock_guard lock(mutex_);
-  std::uint64_t bytes = 0;
-  for (Channel* channel : open_) bytes += channel->connection().arrived_bytes() + channel->connection().counters().received_bytes;
-  return bytes;
-}
-
-void Peer::heartbeat() {
-  // The first at once: a caller that beats is not taken for one of those who connect and say nothing.
-  for (std::uint64_t beat = 1;; ++beat) {
-    if (beat > 1) {
-      std::unique_lock lock(mutex_);
-      if (stop_changed_.wait_for(lock, limits::kHeartbeatPeriod, [this] { return stop_; })) return;
-    }
-    const std::uint64_t moved = moved_bytes();
-    Status sent;
-    {
-      const std::lock_guard lock(control_send_mutex_);
-      sent = control_->send(beat, wire::Ping{}, deadline_in(kBeatLeaves));
-    }
-    if (!sent) return declare_dead();
-    Silence silence(control_->connection(), limits::kHeartbeatPeriod, limits::kHeartbeatsMissedMax, moved);
-    // The answer to this beat; anything else that a control connection may carry is read on the way.
-    while (true) {
-      auto frame = control_->receive(deadline_in(limits::kHeartbeatPeriod));
-      if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded) {
-        // On a slow link both may wait behind a tensor: as long as its bytes move, the peer is there.
-        if (silence.is_over(moved_bytes())) return declare_dead();
-        continue;
-      }
-      if (!frame || !control_->skip_payload(*frame, deadline_in(kBeatLeaves))) return declare_dead();
-      if (frame->header.type == wire::FrameType::kPong && frame->header.request_id == beat) break;
-      if (frame->header.type != wire::FrameType::kPong && frame->header.type != wire::FrameType::kGoodbye) return declare_dead();
-    }
-  }
-}
-
-void Peer::send_cancel(std::uint64_t request_id) {
-  const std::lock_guard lock(control_send_mutex_);
-  (void)control_->send(request_id, wire::Cancel{}, deadline_in(kCancelGrace));
-}
+void Peer::send_cancel(std::uint64_t request_id) { control_->cancel(options_.session, request_id); }
 
 template <class Attempt>
 auto Peer::with_connection(const Patience& patience, Attempt attempt) -> decltype(attempt(std::declval<Lease&>())) {
@@ -256,9 +253,15 @@ auto Peer::with_connection(const Patience& patience, Attempt attempt) -> decltyp
 
 Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte> meta, ConstPieces payload,
                                  const Patience& patience) {
+  return exchange(type, type, meta, payload, patience);
+}
+
+Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpose, std::span<const std::byte> meta,
+                                    ConstPieces payload, const Patience& patience) {
   if (!knows(wire::capabilities_for(type)))
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old {}; update it", name_, what_for(type))};
   const SteadyTime deadline = patience.deadline;
+  const Waiting waiting = purpose == wire::FrameType::kWatchStatus ? nullptr : begin_wait();
   auto answer = with_connection(patience, [&](Lease& connection) -> Result<Answer> {
     Channel& channel = connection.channel();
     const EndsWith ending(channel, patience);
@@ -288,6 +291,8 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
     if (frame->header.request_id != id)
       return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' responded to an unknown request", name_)};
     connection.broken = false;
+    const std::lock_guard lock(mutex_);
+    close_idle_at_ = ends_deployment(purpose) ? deadline_in(kDeploymentLinger) : kNoDeadline;
     return made;
   });
   if (!answer && patience.cancelled()) return interrupted();
@@ -297,12 +302,12 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
 
 Result<Peer::Answer> Peer::relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience) {
   // Who does not know these messages does not pass them on either.
-  if (!knows(wire::capabilities_for(forward.inner) & wire::kCapMeasures))
+  if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl)))
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[peer] node '{}' is too old {}; update it", name_, what_for(forward.inner))};
   std::vector<std::byte> meta;
   TIDELINE_CHECK_OK(wire::encode(forward, meta));
-  return relay(wire::FrameType::kForward, meta, payload, patience);
+  return exchange(wire::FrameType::kForward, forward.inner, meta, payload, patience);
 }
 
 template <class Message, class Question>
@@ -340,11 +345,12 @@ Status Peer::push_segment(const Sha256& hash, std::string_view bytes, std::uint6
                           const std::function<void(std::uint64_t)>& progress, const Path& via) {
   std::uint64_t offset = from_byte;
   int restarts = 0;
+  Uploads::Transfer transfer(options_.transport->shared<Uploads>(), via.empty() ? name_ : via.back().node, offset, bytes.size());
   while (true) {
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
     if (offset >= bytes.size())
       return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' reports more bytes than the segment has", name_)};
-    const std::string_view piece = bytes.substr(offset, limits::kSegmentPieceBytes);
+    const std::string_view piece = bytes.substr(offset, transfer.piece_bytes_max());
     const std::span<const std::byte> payload[] = {std::as_bytes(std::span(piece.data(), piece.size()))};
     auto answer = ask<wire::SegmentProgress>(wire::PutSegment{hash, bytes.size(), offset}, payload,
                                              Patience(transfer_deadline(piece.size()), cancel), via);
@@ -357,6 +363,7 @@ Status Peer::push_segment(const Sha256& hash, std::string_view bytes, std::uint6
     if (answer->have_bytes <= offset && ++restarts > 3)
       return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' does not store the chunks of a segment", name_)};
     offset = answer->have_bytes;
+    transfer.advance(offset);
     if (progress) progress(offset);
   }
 }
@@ -375,6 +382,11 @@ Result<wire::Uninstalled> Peer::uninstall(std::uint64_t epoch, SteadyTime deadli
 
 Result<wire::NodeStatus> Peer::status(SteadyTime deadline, const Path& via) {
   return ask<wire::NodeStatus>(wire::GetStatus{}, {}, deadline, via);
+}
+
+Result<wire::NodeStatus> Peer::watch_status(std::chrono::milliseconds hold, const Patience& patience, const Path& via) {
+  const Waiting waiting = hold.count() == 0 ? begin_wait() : nullptr;
+  return ask<wire::NodeStatus>(wire::WatchStatus{static_cast<std::uint32_t>(hold.count())}, {}, patience, via);
 }
 
 Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& patience, const Path& via) {
@@ -474,6 +486,7 @@ Peer::Pending::~Pending() {
 
 Result<Peer::Line> Peer::open_line(SteadyTime deadline) {
   if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
+  const Waiting waiting = begin_wait();
   auto opened = open(wire::ConnectionKind::kData, deadline);
   if (!opened) return explain(std::move(opened).error());
   const std::lock_guard lock(mutex_);
@@ -488,7 +501,7 @@ void Peer::forget(Channel& channel) {
 }
 
 void Peer::shut_down() {
-  control_->shutdown();
+  control_->detach(*member_);
   declare_dead();
 }
 
@@ -530,6 +543,7 @@ Result<std::unique_ptr<Peer::Pending>> Peer::start(const wire::Run& run, ConstPi
 
 Result<wire::RunResult> Peer::finish(Pending& pending, CallTiming* timing) {
   auto result = pending.line_->wait(pending.call_);
+  if (!result && !pending.call_->answered) control_->check();
   if (!result) return explain(std::move(result).error());
   if (timing != nullptr) *timing = pending.call_->timing;
   return result;

@@ -1,7 +1,8 @@
 // Peer: the calling end of one node; what a caller has of the first node and a node of the next one along the chain.
 //
-// Holds one control connection with a heartbeat, one data connection that all RUNs share (net/client/run_line.h), and as many
-// others as there are management calls at once. A peer that is gone, frozen or lying ends every call with a typed error before
+// One session at that node. Its heartbeat is a ControlLink, which it shares with other sessions. It has no thread, one data
+// connection for all its RUNs (net/client/run_line.h), and as many others as there are management calls at once.
+// A peer that is gone, frozen or lying ends every call with a typed error before
 // its deadline: kDisconnected when heartbeats stop, kDeadlineExceeded, kCorrupt when its bytes make no sense. After kDisconnected
 // the Peer stays dead; connect another. A resource; thread-safe. The transport must outlive it.
 //
@@ -30,6 +31,8 @@
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
+
+class ControlLink;
 
 struct PeerOptions {
   Transport* transport = nullptr;
@@ -66,7 +69,7 @@ class Peer {
 
   const std::string& name() const { return name_; }
   bool alive() const { return alive_.load(std::memory_order_acquire); }
-  // The same, but looks: the next heartbeat may be a quarter of a second away. One system call.
+  // The same, but asks the socket. One system call.
   bool still_there();
 
   // Management, of the peer or of the node at the end of `via`, to which the nodes in between pass it on. An empty path is the
@@ -82,6 +85,8 @@ class Peer {
   // Forgets the session's stages there up to and with `epoch`.
   Result<wire::Uninstalled> uninstall(std::uint64_t epoch, SteadyTime deadline, const Path& via = {});
   Result<wire::NodeStatus> status(SteadyTime deadline, const Path& via = {});
+  // The same as a long poll: the node responds when its status changes, or after `hold`. kUnsupported if a node is too old.
+  Result<wire::NodeStatus> watch_status(std::chrono::milliseconds hold, const Patience& patience, const Path& via = {});
   // The tensors of an answer that it keeps, without their names.
   Result<std::vector<Tensor>> answer(std::uint64_t receipt, const Patience& patience, const Path& via = {});
   // Of a model that it measures (wire::MeasureModel): how far it is, and a part of the profile's file.
@@ -152,6 +157,12 @@ class Peer {
   Result<Line> open_line(SteadyTime deadline);
   void forget(Channel& channel);
   void send_cancel(std::uint64_t request_id);
+  // While one lives a response is awaited, and heartbeats have their full rate. The peer must outlive it.
+  struct EndWait {
+    void operator()(ControlLink* link) const;
+  };
+  using Waiting = std::unique_ptr<ControlLink, EndWait>;
+  Waiting begin_wait();
   Error explain(Error error) const;
   struct Answer {
     wire::FrameType type = wire::FrameType::kError;
@@ -167,17 +178,20 @@ class Peer {
  private:
   // A data connection; back to the idle ones when it goes out of scope unbroken.
   class Lease;
+  // What the control link sees of this peer.
+  class Member;
 
-  explicit Peer(PeerOptions options) : options_(std::move(options)) {}
+  explicit Peer(PeerOptions options);
+  Status join_link(const Patience& patience);
   Result<std::unique_ptr<Channel>> open(wire::ConnectionKind kind, const Patience& patience);
   // A new connection, or one that was used before and has not ended since.
   Result<std::unique_ptr<Lease>> lease(const Patience& patience, bool fresh = false);
   // Calls `attempt` with a connection; once more with a fresh one when a used one had ended before it answered anything.
   template <class Attempt>
   auto with_connection(const Patience& patience, Attempt attempt) -> decltype(attempt(std::declval<Lease&>()));
-  void heartbeat();
-  // On its data connections, in both directions: what they are does not matter, only whether they change.
-  std::uint64_t moved_bytes();
+  // `purpose`: the type of the frame, or of the one that it forwards.
+  Result<Answer> exchange(wire::FrameType type, wire::FrameType purpose, std::span<const std::byte> meta, ConstPieces payload,
+                          const Patience& patience);
   void declare_dead();
   template <class Message, class Question>
   Result<Message> ask(const Question& question, ConstPieces payload, const Patience& patience, const Path& via,
@@ -195,14 +209,12 @@ class Peer {
   std::atomic<std::uint64_t> next_request_{1};
 
   std::uint64_t capabilities_ = 0;  // as its first HELLO said
-  std::unique_ptr<Channel> control_;
-  std::mutex control_send_mutex_;
-  std::thread heartbeat_thread_;
+  const std::unique_ptr<Member> member_;
+  std::shared_ptr<ControlLink> control_;
 
   std::mutex mutex_;
   // Guarded by mutex_:
-  std::condition_variable stop_changed_;
-  bool stop_ = false;
+  SteadyTime close_idle_at_ = kNoDeadline;
   std::vector<std::unique_ptr<Channel>> idle_;
   std::vector<Channel*> open_;
   std::shared_ptr<RunLine> run_line_;
@@ -220,6 +232,7 @@ class Peer::Pending {
  private:
   friend class Peer;
   Peer& peer_;
+  const Waiting waiting_ = peer_.begin_wait();
   std::shared_ptr<RunLine> line_;
   bool line_used_before_ = false;
   const std::shared_ptr<RunLine::Call> call_;

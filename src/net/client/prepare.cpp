@@ -10,6 +10,7 @@
 #include "net/client/reach.h"
 #include "net/client/shared_results.h"
 #include "net/client/stage_cache.h"
+#include "net/client/uploads.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/string_tensors.h"
 #include "planning/plan/program.h"
@@ -226,16 +227,37 @@ class ClusterClient::Preparation {
   // once, and the segment knows which of them only a run tells.
   Result<Sha256> place(const Way& at, const Chain& chain, std::uint32_t first, std::uint32_t last,
                        std::vector<TensorSpec>& answer) {
-    // One segment in memory at a time: each may be hundreds of megabytes.
-    TIDELINE_TRY(const Segment segment, extract_segment(model_, chain, first, last));
+    TIDELINE_TRY(const Uploads::Extracted segment, provide(at, chain, first, last));
     for (const TensorSpec& made : segment.outputs)
       for (TensorSpec& output : answer)
         if (output.name == made.name) output = made;
     ++report_.segments;
+    return segment.hash;
+  }
+
+  // Of the clients that need the same segment on a node, one extracts and uploads it.
+  Result<Uploads::Extracted> provide(const Way& at, const Chain& chain, std::uint32_t first, std::uint32_t last) {
+    Uploads& uploads = client_.transport_.shared<Uploads>();
+    const std::string key =
+        fmt::format("{} {} {} {} {} ", fmt::ptr(&chain), model_.sha256().hex(), chain.sha256.hex(), first, last);
+    std::shared_ptr<void> claim;
+    while (!claim) {
+      if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+      if (auto known = uploads.find(key)) {
+        TIDELINE_TRY(const auto missing, client_.reach(at, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) {
+          return target.missing_segments({known->hash}, {deadline_in(client_.timeout_), cancel_}, via);
+        }));
+        if (missing.empty()) return std::move(*known);
+      }
+      claim = uploads.claim_or_wait(key + client_.cluster_.nodes[at.destination()].name, cancel_);
+    }
+    // One segment in memory at a time: each may be hundreds of megabytes.
+    TIDELINE_TRY(const Segment segment, extract_segment(model_, chain, first, last));
+    uploads.remember(key, {segment.hash, segment.outputs});
     TIDELINE_TRY(const Bytes pushed, client_.bring(at, segment.hash, segment.bytes, cancel_, progress_));
     report_.segments_pushed += pushed > 0 ? 1 : 0;
     report_.bytes_pushed += pushed;
-    return segment.hash;
+    return Uploads::Extracted{segment.hash, segment.outputs};
   }
 
   ClusterClient& client_;

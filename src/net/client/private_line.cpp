@@ -28,6 +28,7 @@ PrivateLine::~PrivateLine() { peer_->forget(*channel_); }
 
 Result<std::string> PrivateLine::exchange(wire::FrameType type, wire::FrameType reply_type, std::vector<std::byte>& meta,
                                           std::string_view payload, std::uint64_t reply_bytes, const Patience& patience) {
+  const Peer::Waiting waiting = peer_->begin_wait();
   std::optional<CancelToken::Watch> watch;
   if (patience.cancel != nullptr) watch.emplace(patience.cancel->source(), [this] { channel_->shutdown(); });
   const auto failure = [&](const Error& error) {

@@ -173,6 +173,11 @@ Result<wire::NodeStatus> ClusterClient::status(std::size_t node, SteadyTime dead
   return reach(ways_[node], deadline, [&](Peer& target, const Peer::Path& via) { return target.status(deadline, via); });
 }
 
+Result<wire::NodeStatus> ClusterClient::watch_status(std::size_t node, std::chrono::milliseconds hold, const Patience& patience) {
+  return reach(ways_[node], patience,
+               [&](Peer& target, const Peer::Path& via) { return target.watch_status(hold, patience, via); });
+}
+
 Result<Peer::Measured> ClusterClient::measure(std::size_t node, const wire::MeasureModel& question, const Patience& patience) {
   return reach(ways_[node], patience,
                [&](Peer& target, const Peer::Path& via) { return target.measure(question, patience, via); });

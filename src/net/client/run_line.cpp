@@ -6,6 +6,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "net/client/send_batch.h"
 
 namespace tideline {
 namespace {
@@ -166,6 +167,10 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
   call->began = Clock::now();
   {
     MutexLock lock(mutex_);
+    if (!has_room(call->bytes)) {
+      const MutexPause pause(mutex_);
+      SendBatch::flush();
+    }
     while (!has_room(call->bytes) && !ended_ && !call->cancel.cancelled() && Clock::now() < call->deadline)
       serve(lock, std::min(call->deadline, deadline_in(kAnswerGrace / 5)),
             [&]() TIDELINE_REQUIRES(mutex_) { return has_room(call->bytes); });
@@ -181,6 +186,7 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
   Status sent;
   {
     const MutexLock lock(send_mutex_);
+    channel_->cork(SendBatch::add(*this));
     sent = channel_->send(call->id, run, payload, call->deadline);
   }
   const MutexLock lock(mutex_);
@@ -190,7 +196,14 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
   return sent;
 }
 
+void RunLine::flush() {
+  const MutexLock lock(send_mutex_);
+  // A failure shuts the connection down, which the waiting calls then see.
+  (void)channel_->flush(transfer_deadline(0));
+}
+
 bool RunLine::abandon(const std::shared_ptr<Call>& call) {
+  SendBatch::flush();
   MutexLock lock(mutex_);
   while (call->receiving) changed_.wait(lock);
   if (calls_.erase(call->id) == 0) return false;
@@ -200,6 +213,7 @@ bool RunLine::abandon(const std::shared_ptr<Call>& call) {
 }
 
 Result<wire::RunResult> RunLine::wait(const std::shared_ptr<Call>& call) {
+  SendBatch::flush();
   MutexLock lock(mutex_);
   SteadyTime until = call->deadline;
   bool given_up = false;

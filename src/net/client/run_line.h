@@ -26,7 +26,7 @@ struct CallTiming {
   Nanos total{0};
 };
 
-class RunLine {
+class RunLine : public std::enable_shared_from_this<RunLine> {
  public:
   struct Call {
     std::uint64_t id = 0;
@@ -49,6 +49,8 @@ class RunLine {
 
   // Waits until the peer has room, at most until the call's deadline, and sends. After an error nothing of it will come.
   Status send(const std::shared_ptr<Call>& call, const wire::Run& run, ConstPieces payload);
+  // Sends what a SendBatch has collected.
+  void flush();
   // The answer; kCancelled or kDeadlineExceeded when it did not come before. Once per call that was sent.
   Result<wire::RunResult> wait(const std::shared_ptr<Call>& call);
 

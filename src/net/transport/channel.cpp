@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "net/transport/tls/session.h"
+#include "net/wire/link_messages.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
@@ -14,6 +15,8 @@ namespace {
 // Enough for any usual meta and for a whole small RESULT, so that one read gets it; little enough that copying what of a large
 // payload comes with it costs nothing to speak of.
 constexpr std::size_t kReadAheadBytes = 8192;
+// Beyond this, copying costs more than the system call that it saves.
+constexpr std::size_t kCollectedBytesMax = 32768;
 // 100 kbit/s: the slowest link that a tensor is ever sent over.
 constexpr std::uint64_t kSlowestLinkBytesPerS = 12'500;
 constexpr std::chrono::milliseconds kTlsClientLeaves{200};
@@ -134,10 +137,31 @@ Status Channel::send_encoded(wire::FrameHeader header, ConstPieces payload, Stea
   }
   const auto bytes = wire::encode_frame_header(header);
   std::memcpy(head_.data(), bytes.data(), bytes.size());
+  if (is_corked_ && collected_.size() + head_.size() + header.payload_bytes <= kCollectedBytesMax) {
+    collected_.insert(collected_.end(), head_.begin(), head_.end());
+    for (const auto& piece : payload) collected_.insert(collected_.end(), piece.begin(), piece.end());
+    return {};
+  }
+  head_.insert(head_.begin(), collected_.begin(), collected_.end());
+  collected_.clear();
   gather_.assign(1, head_);
   if (pace != nullptr && header.payload_bytes > pace->bytes) return send_at_pace(payload, deadline, *pace);
   gather_.insert(gather_.end(), payload.begin(), payload.end());
   return connection_->send(gather_, deadline);
+}
+
+Status Channel::flush(SteadyTime deadline) {
+  if (collected_.empty()) return {};
+  const std::span<const std::byte> piece(collected_);
+  Status sent = connection_->send({&piece, 1}, deadline);
+  collected_.clear();
+  return sent;
+}
+
+bool Channel::has_frame() const {
+  if (payload_left_ > 0 || read_ahead() < wire::kFrameHeaderBytes) return false;
+  const auto header = wire::decode_frame_header(buffer_.span().subspan(begin_).first<wire::kFrameHeaderBytes>());
+  return header && wire::frame_head_bytes(header->meta_bytes) + header->payload_bytes <= read_ahead();
 }
 
 Status Channel::send_at_pace(ConstPieces payload, SteadyTime deadline, const Pace& pace) {
@@ -277,6 +301,8 @@ TIDELINE_CHANNEL_MESSAGE(ErrorMessage);
 TIDELINE_CHANNEL_MESSAGE(Ping);
 TIDELINE_CHANNEL_MESSAGE(Pong);
 TIDELINE_CHANNEL_MESSAGE(Goodbye);
+TIDELINE_CHANNEL_MESSAGE(SessionControl);
+TIDELINE_CHANNEL_MESSAGE(WatchStatus);
 TIDELINE_CHANNEL_MESSAGE(HasSegments);
 TIDELINE_CHANNEL_MESSAGE(SegmentsMissing);
 TIDELINE_CHANNEL_MESSAGE(PutSegment);

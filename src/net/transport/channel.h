@@ -9,6 +9,7 @@
 //   TIDELINE_CHECK_OK(receive_tensors(channel, frame, run.tensors, allocate, deadline));
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <span>
@@ -67,6 +68,14 @@ class Channel {
   Status send_frame(std::uint64_t request_id, wire::FrameType type, std::span<const std::byte> meta, ConstPieces payload,
                     SteadyTime deadline);
 
+  // While it is corked, small frames are collected. They leave in one write with the next frame that is not, or with flush().
+  // Returns the previous setting. Any thread.
+  bool cork(bool on) { return is_corked_.exchange(on); }
+  // Counts as sending.
+  Status flush(SteadyTime deadline);
+  // Whether a whole further frame has been read ahead. Of the receiving thread.
+  bool has_frame() const;
+
   // The next frame's header and meta. The payload of the frame before must have been received or skipped (REQUIRES).
   // kDeadlineExceeded loses nothing: call again. Bytes that are no frame: kCorrupt, now and at every later call; one may still
   // say ERROR before the end.
@@ -94,7 +103,9 @@ class Channel {
   std::unique_ptr<Connection> connection_;
   std::uint16_t version_ = 0;
   bool checksum_payloads_ = false;
+  std::atomic<bool> is_corked_{false};
   // Of the sending thread.
+  std::vector<std::byte> collected_;
   std::vector<std::byte> head_;
   std::vector<std::span<const std::byte>> gather_;
   // Of the receiving thread: what was read ahead is buffer_[begin_, end_).

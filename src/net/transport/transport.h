@@ -13,10 +13,13 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
+#include <typeindex>
 
 #include "core/base/address.h"
 #include "core/base/cancel.h"
@@ -77,6 +80,11 @@ class Connection {
   // Whether the peer has closed its end or is known to be gone, whatever still waits to be read. Does not wait; any thread.
   virtual bool ended() const = 0;
 
+  // Heartbeats supervise the peer from now on, so the transport need only keep the mappings of NAT routers alive.
+  virtual void rely_on_heartbeats() {}
+  // After a receive has timed out, this descriptor becomes readable when another is worth trying. -1: there is none.
+  virtual int descriptor() const { return -1; }
+
   virtual std::string peer() const = 0;  // for people: "127.0.0.1:40312"
   virtual ConnectionCounters counters() const = 0;
   // Of what was sent, the bytes that the peer's host has, as far as that can be known: while there are others and these do not
@@ -114,6 +122,20 @@ class Transport {
                                                       const CancelToken* cancel = nullptr) = 0;
   // kInvalidArgument when the address is in use or not of this host.
   virtual Result<std::unique_ptr<Listener>> listen(const Address& address) = 0;
+
+  // The one object of that type that the users of this transport share, made on first use. A transport has one identity, so
+  // nothing is shared between identities.
+  template <class State>
+  State& shared() {
+    const std::lock_guard lock(shared_mutex_);
+    std::shared_ptr<void>& state = shared_[typeid(State)];
+    if (!state) state = std::make_shared<State>();
+    return *static_cast<State*>(state.get());
+  }
+
+ private:
+  std::mutex shared_mutex_;
+  std::map<std::type_index, std::shared_ptr<void>> shared_;
 };
 
 struct TcpOptions {

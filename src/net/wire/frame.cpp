@@ -118,6 +118,8 @@ std::string_view to_string(FrameType type) {
     case FrameType::kPing: return "PING";
     case FrameType::kPong: return "PONG";
     case FrameType::kGoodbye: return "GOODBYE";
+    case FrameType::kSession: return "SESSION";
+    case FrameType::kWatchStatus: return "WATCH_STATUS";
     case FrameType::kHasSegments: return "HAS_SEGMENTS";
     case FrameType::kSegmentsMissing: return "SEGMENTS_MISSING";
     case FrameType::kPutSegment: return "PUT_SEGMENT";

@@ -7,6 +7,7 @@
 
 #include "core/base/name.h"
 #include "net/wire/coding.h"
+#include "net/wire/link_messages.h"
 
 namespace tideline::wire {
 
@@ -363,6 +364,7 @@ bool is_forwardable(FrameType type) {
     case FrameType::kUninstall:
     case FrameType::kGetAnswer:
     case FrameType::kGetStatus:
+    case FrameType::kWatchStatus:
     case FrameType::kMeasureModel:
     case FrameType::kGetProfile:
     case FrameType::kPing: return true;
@@ -377,6 +379,8 @@ std::uint64_t capabilities_for(FrameType type) {
     case FrameType::kCredit:
     case FrameType::kHireWorkers: return kCapFlow;  // HIRE_WORKERS came with it and has no bit of its own
     case FrameType::kGetAnswer: return kCapAnswers;
+    case FrameType::kSession:
+    case FrameType::kWatchStatus: return kCapSharedControl;
     case FrameType::kMeasureModel:
     case FrameType::kGetProfile: return kCapMeasures;
     case FrameType::kStartStream:

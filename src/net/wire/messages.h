@@ -96,6 +96,8 @@ enum class FrameType : std::uint16_t {
   kPing = 2,
   kPong = 3,
   kGoodbye = 4,
+  kSession = 5,  // these two: net/wire/link_messages.h
+  kWatchStatus = 6,
   kHasSegments = 16,
   kSegmentsMissing = 17,
   kPutSegment = 18,

@@ -22,6 +22,8 @@ Error denied(const std::string& reason) { return {ErrorCode::kPermissionDenied, 
 Result<bool> is_open_to_observers(wire::FrameType type, std::span<const std::byte> meta) {
   switch (type) {
     case wire::FrameType::kGetStatus:
+    case wire::FrameType::kWatchStatus:
+    case wire::FrameType::kSession:
     case wire::FrameType::kGoodbye: return true;
     case wire::FrameType::kPing: {
       TIDELINE_TRY(const auto ping, wire::decode<wire::Ping>(meta, 0));

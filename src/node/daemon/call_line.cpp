@@ -12,6 +12,7 @@
 #include "core/base/log.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
+#include "node/daemon/idle_sockets.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/upstream.h"
 
@@ -120,7 +121,15 @@ CallLine::CallLine(NodeCore& core, std::shared_ptr<Peer> peer, Peer::Line line)
     : core_(core), peer_(std::move(peer)), line_(std::move(line)), outbox_(*line_.channel, true), awaits_credit_(line_.flow) {
   // A peer that grants nothing takes one request at a time, whatever its size.
   if (!line_.flow) outbox_.grant(1, limits::kFramePayloadBytesMax);
+  const MutexLock lock(mutex_);
+  start_reader();
+}
+
+void CallLine::start_reader() {
+  if (has_reader_) return;
+  if (reader_.joinable()) reader_.join();
   reader_ = std::thread([this] { read(); });
+  has_reader_ = true;
 }
 
 CallLine::~CallLine() {
@@ -130,7 +139,7 @@ CallLine::~CallLine() {
     changed_.notify_all();
   }
   shut_down();
-  reader_.join();
+  if (reader_.joinable()) reader_.join();
   outbox_.close();
   peer_->forget(*line_.channel);
 }
@@ -146,6 +155,7 @@ void CallLine::call(std::unique_ptr<Request> request) {
   TensorSet tensors = std::move(r.tensors);
   r.tensors = {};
   Entry entry;
+  entry.waiting = peer_->begin_wait();
   entry.bytes = tensors.total_bytes();
   std::uint64_t id = 0;
   {
@@ -167,6 +177,7 @@ void CallLine::call(std::unique_ptr<Request> request) {
   {
     const MutexLock lock(mutex_);
     ended = ended_;
+    start_reader();
     if (!ended) calls_.emplace(id, std::move(entry));
   }
   if (ended)
@@ -203,6 +214,7 @@ std::optional<CallLine::Entry> CallLine::take(std::uint64_t id) {
   if (found == calls_.end()) return std::nullopt;
   Entry entry = std::move(found->second);
   calls_.erase(found);
+  entry.waiting.reset();
   return entry;
 }
 
@@ -285,7 +297,11 @@ Status CallLine::read_one(SteadyTime deadline, bool reader) {
 void CallLine::read() {
   MutexLock lock(mutex_);
   while (true) {
-    while (reading_ || (!broken_ && !awaits_credit_ && calls_.empty())) changed_.wait(lock);
+    const auto has_work = [&]() TIDELINE_REQUIRES(mutex_) { return broken_ || awaits_credit_ || !calls_.empty(); };
+    while (reading_ || !has_work()) {
+      has_reader_ = changed_.wait_until(lock, deadline_in(kThreadIdleTime)) || reading_ || has_work();
+      if (!has_reader_) return;
+    }
     if (broken_) break;
     reading_ = true;
     lock.unlock();

@@ -42,12 +42,15 @@ class CallLine {
   friend class OutgoingCall;
   struct Entry {
     std::unique_ptr<Request> request;
+    Peer::Waiting waiting;  // while it is in the table
     std::uint64_t bytes = 0;
     std::unique_ptr<CancelToken::Watch> watch;
     SteadyTime began{}, sent{};  // of its sending; sent is 0 until it has left
     bool credited = false;
     std::optional<SteadyTime> cancelled;
   };
+  // Unless it is running. It ends when the line has been idle for a while.
+  void start_reader() TIDELINE_REQUIRES(mutex_);
   void read();
   // One frame; an Error ends the line. `reader`: on the reader's thread, which may wait for room in a queue.
   Status read_one(SteadyTime deadline, bool reader);
@@ -77,6 +80,7 @@ class CallLine {
   bool reading_ TIDELINE_GUARDED_BY(mutex_) = false;         // somebody has the right to read
   bool awaits_credit_ TIDELINE_GUARDED_BY(mutex_);           // the first frame of a peer that grants
   std::optional<Error> broken_ TIDELINE_GUARDED_BY(mutex_);  // why nobody may read any more
+  bool has_reader_ TIDELINE_GUARDED_BY(mutex_) = false;
   Condition changed_;
 
   std::thread reader_;

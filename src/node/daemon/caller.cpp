@@ -10,6 +10,7 @@ namespace tideline {
 
 void Caller::join(Channel& channel, wire::ConnectionKind kind) {
   const std::lock_guard lock(mutex_);
+  if (kind == wire::ConnectionKind::kControl && controls_ == 0) control_ended_ = CancelToken();
   if (kind == wire::ConnectionKind::kData)
     data_.insert(&channel);
   else
@@ -20,6 +21,7 @@ void Caller::leave(Channel& channel, wire::ConnectionKind kind) {
   std::map<StageKey, std::shared_ptr<Stage>> gone;
   std::map<std::string, std::shared_ptr<NextNode>> kept;
   bool last_control = false;
+  const CancelToken ended = control_ended();
   {
     const std::lock_guard lock(mutex_);
     if (kind == wire::ConnectionKind::kData) {
@@ -34,7 +36,19 @@ void Caller::leave(Channel& channel, wire::ConnectionKind kind) {
       kept.swap(kept_);
     }
   }
-  if (last_control) cancel_all();
+  if (!last_control) return;
+  ended.cancel();
+  cancel_all();
+}
+
+bool Caller::has_requests() const {
+  const std::lock_guard lock(mutex_);
+  return !running_.empty();
+}
+
+CancelToken Caller::control_ended() const {
+  const std::lock_guard lock(mutex_);
+  return control_ended_;
 }
 
 std::size_t Caller::connections() const {

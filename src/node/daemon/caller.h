@@ -52,6 +52,9 @@ class Caller {
   void has_beaten() { beats_.store(true, std::memory_order_relaxed); }
   // Bytes that came on its data connections: a heartbeat may wait behind them on a slow link.
   std::uint64_t received_bytes() const;
+  bool has_requests() const;
+  // Cancelled when its last control connection leaves.
+  CancelToken control_ended() const;
 
   // A request under way; `connection` is any address that is unique for as long as its requests last. kInvalidArgument for an id
   // that this connection uses already, kCancelled when its CANCEL came first, kOverloaded above the table's limit.
@@ -90,6 +93,7 @@ class Caller {
   // Guarded by mutex_:
   std::set<Channel*> data_;
   std::size_t controls_ = 0;
+  CancelToken control_ended_ = CancelToken::none();
   std::vector<Running> running_;  // few: looked through from the start
   struct EarlyCancel {
     std::uint64_t id;

@@ -105,6 +105,11 @@ double ComputeSlot::load() const {
   return shared_->load.at(std::chrono::steady_clock::now());
 }
 
+bool ComputeSlot::is_free() const {
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->free > 0 && shared_->waiting.empty();
+}
+
 std::size_t ComputeSlot::waiting() const {
   const std::lock_guard lock(shared_->mutex);
   return shared_->waiting.size();

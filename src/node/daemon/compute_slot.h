@@ -71,6 +71,8 @@ class ComputeSlot {
   // The utilisation of all workers together over the last seconds, 0 to 1.
   double load() const;
   std::size_t waiting() const;
+  // Whether a request would get a worker at once.
+  bool is_free() const;
 
  private:
   // Both with the mutex.

@@ -7,13 +7,13 @@
 #include <fmt/format.h>
 
 #include "core/base/error_kinds.h"
+#include "core/base/guard.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/host.h"
 #include "core/version/version.h"
-#include "net/transport/silence.h"
 #include "net/trust/names.h"
 #include "net/wire/stream_cursor.h"
 #include "net/wire/string_tensors.h"
@@ -27,10 +27,6 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kFarewell{200};
-// So late may a caller's beat be before it is asked whether it is there; when it says nothing then, it is taken for frozen after
-// kHeartbeatsMissedMax beats and the one that was due.
-constexpr std::chrono::milliseconds kBeatLate = limits::kHeartbeatPeriod * 2;
-constexpr int kSilentPeriods = limits::kHeartbeatsMissedMax + 1 - 2;
 
 std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
 
@@ -84,32 +80,33 @@ void NodeConnection::say_goodbye() {
   (void)channel_.send(0, wire::Goodbye{"the node is shutting down"}, deadline_in(kFarewell));
 }
 
-void NodeConnection::serve() {
+void NodeConnection::leave_sessions() {
+  while (!sessions_.empty()) guarded("ending a session", [&] { detach(sessions_.begin()->first); });
+  if (is_control_ || !caller_) return;
+  caller_->leave(channel_, hello_.kind);
+  if (!upstream_) return;
+  guarded("cancelling requests", [&] { caller_->cancel_all(upstream_.get()); });
+  upstream_->close();
+}
+
+NodeConnection::Outcome NodeConnection::serve() {
   try {
-    if (const Status greeted = greet(); !greeted) {
+    if (const Status greeted = caller_ ? Status() : greet(); !greeted) {
       static KeyedLogLimit refusals;
       refusals.log(greeted.error().message, LogLevel::kInfo,
                    fmt::format("refused {}: {}", channel_.connection().peer(), greeted.error().message));
     } else {
-      struct Leaving {
-        NodeConnection& self;
-        ~Leaving() {
-          self.caller_->leave(self.channel_, self.hello_.kind);
-          if (!self.upstream_) return;
-          self.caller_->cancel_all(self.upstream_.get());
-          self.upstream_->close();
-        }
-      } const leaving{*this};
-      if (hello_.kind == wire::ConnectionKind::kControl)
+      if (is_control_)
         serve_control();
-      else
-        serve_data();
+      else if (serve_data() == Outcome::kIdle)
+        return Outcome::kIdle;
       // An ERROR that ended the connection must arrive before the end of the stream does.
       if (!core_.stopping) channel_.connection().finish(deadline_in(kFarewell));
     }
   } catch (const std::exception& error) {
     log(LogLevel::kError, fmt::format("connection {} ended: {}", channel_.connection().peer(), error.what()));
   }
+  guarded("closing a connection", [&] { leave_sessions(); });
   channel_.shutdown();
   quota_.reset();
   hired_.reset();
@@ -120,6 +117,7 @@ void NodeConnection::serve() {
   const std::lock_guard lock(caller_mutex_);
   last.swap(caller_);
   requests.swap(upstream_);
+  return Outcome::kEnded;
 }
 
 Result<std::shared_ptr<Caller>> NodeConnection::join_caller() {
@@ -150,13 +148,19 @@ Status NodeConnection::greet() {
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapStrings | (core_.options.streams != nullptr ? wire::kCapZoneStays : 0);
   ours.kind = hello_.kind;
+  ours.capabilities |= wire::kCapSharedControl;
   ours.session = hello_.session;
   ours.name = core_.options.name;
   if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));
   auto caller = join_caller();
   if (!caller) return channel_.welcome(ours, hello_, &caller.error(), deadline);
   // Before the peer hears that it is in: what ends its other connections ends this one too.
+  if (hello_.kind == wire::ConnectionKind::kControl) {
+    add_session(*caller, nullptr);
+    *caller = std::make_shared<Caller>(SessionOrigin{{}, (*caller)->principal()}, hello_.role, hello_.name);
+  }
   (*caller)->join(channel_, hello_.kind);
+  if (shares_control()) channel_.connection().rely_on_heartbeats();
   if (const Status welcomed = channel_.welcome(ours, hello_, nullptr, deadline); !welcomed) {
     (*caller)->leave(channel_, hello_.kind);
     return welcomed;
@@ -210,6 +214,8 @@ Status NodeConnection::send_with(const std::function<Status(Channel&)>& write) {
 }
 
 Status NodeConnection::refuse(std::uint64_t request_id, const Error& error) {
+  if (error.code == ErrorCode::kOverloaded) ++core_.shortages;
+  channel_.cork(false);
   wire::ErrorMessage message = wire::to_message(error, core_.options.name);
   if (!knows_denials()) wire::downgrade_denials(message);
   return send(request_id, message, {}, deadline_in(limits::kTransferTimeout));
@@ -218,65 +224,6 @@ Status NodeConnection::refuse(std::uint64_t request_id, const Error& error) {
 Status NodeConnection::refuse(const Frame& frame, const Error& error) {
   if (channel_.owes_payload()) TIDELINE_CHECK_OK(channel_.skip_payload(frame, transfer_deadline(frame.header.payload_bytes)));
   return refuse(frame.header.request_id, error);
-}
-
-void NodeConnection::serve_control() {
-  std::optional<Silence> silence;
-  while (!core_.stopping) {
-    const bool beats = caller_->beats();
-    const std::chrono::milliseconds patience = silence ? limits::kHeartbeatPeriod : beats ? kBeatLate : limits::kHandshakeTimeout;
-    auto frame = channel_.receive(deadline_in(patience));
-    if (!frame) {
-      if (frame.error().code == ErrorCode::kCorrupt) (void)refuse(0, frame.error());
-      if (frame.error().code != ErrorCode::kDeadlineExceeded) return;
-      // Silence. A beat may wait behind bulk on a slow link; who has never beaten may be a plain program with requests elsewhere.
-      if (!beats && caller_->connections() > 1 && Clock::now() - heard_at_.load() < core_.options.idle_timeout) continue;
-      if (beats && !silence) {
-        // An answer that nobody asked for: whether it arrives tells a frozen caller from a link that is full.
-        if (!send(0, wire::Pong{}, {}, deadline_in(kFarewell))) return;
-        silence.emplace(channel_.connection(), limits::kHeartbeatPeriod, kSilentPeriods, caller_->received_bytes());
-        continue;
-      }
-      if (silence && !silence->is_over(caller_->received_bytes())) continue;
-      log(LogLevel::kInfo,
-          fmt::format("client '{}' at {} stopped sending heartbeats", caller_->name(), channel_.connection().peer()));
-      return;
-    }
-    heard(std::chrono::steady_clock::now());
-    silence.reset();
-    if (!dispatch(*frame, [&] { return handle_control(*frame); })) return;
-  }
-}
-
-Status NodeConnection::handle_control(const Frame& frame) {
-  const SteadyTime deadline = deadline_in(limits::kTransferTimeout);
-  const std::uint64_t id = frame.header.request_id;
-  switch (frame.header.type) {
-    case wire::FrameType::kPing: {
-      const auto ping = decode<wire::Ping>(frame);
-      if (!ping) return refuse(frame, ping.error());
-      if (frame.header.payload_bytes > 0 || ping->reply_bytes > 0)
-        return refuse(frame, Error{ErrorCode::kInvalidArgument,
-                                   "[node] a CONTROL connection carries only heartbeats: send bulk data on a DATA connection"});
-      caller_->has_beaten();
-      return send(id, wire::Pong{}, {}, deadline);
-    }
-    case wire::FrameType::kCancel: {
-      const auto cancel = decode<wire::Cancel>(frame);
-      if (!cancel) return refuse(frame, cancel.error());
-      caller_->cancel(id);
-      return {};
-    }
-    case wire::FrameType::kGetStatus: {
-      const auto question = decode<wire::GetStatus>(frame);
-      if (!question) return refuse(frame, question.error());
-      return send(id, status(), {}, deadline);
-    }
-    case wire::FrameType::kGoodbye: return channel_.skip_payload(frame, deadline);
-    default:
-      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] {} is not allowed on a CONTROL connection",
-                                                                          wire::to_string(frame.header.type))});
-  }
 }
 
 wire::NodeStatus NodeConnection::status() const {

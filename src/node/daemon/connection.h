@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -17,6 +18,7 @@
 #include "core/base/log.h"
 #include "net/transport/channel.h"
 #include "net/wire/denials.h"
+#include "net/wire/link_messages.h"
 #include "node/daemon/authorisation.h"
 #include "node/daemon/core.h"
 #include "node/daemon/hired_workers.h"
@@ -35,8 +37,13 @@ class NodeConnection {
   // Greets only to report that error. REQUIRES: before serve().
   void refuse_instead(Error error);
 
-  // Until either side ends it. Whatever a peer makes us throw ends this connection and nothing else.
-  void serve();
+  enum class Outcome : std::uint8_t {
+    kEnded,
+    kIdle,  // call serve() again, on any thread, when descriptor() is readable
+  };
+  // Whatever a peer makes us throw ends this connection and nothing else.
+  Outcome serve();
+  int descriptor() { return channel_.connection().descriptor(); }
   void shutdown() { channel_.shutdown(); }
   // The node drains: told to callers on their control connections.
   void say_goodbye();
@@ -54,7 +61,19 @@ class NodeConnection {
   // The party that hello_ joins, or why the connection is refused.
   Result<std::shared_ptr<Caller>> join_caller();
   void serve_control();
-  void serve_data();
+  Outcome serve_data();
+  void leave_sessions();
+  // Of a CONTROL connection (connection_control.cpp).
+  struct Activity;
+  Activity activity() const;
+  Status handle_session(const Frame& frame);
+  Status attach(const wire::SessionId& session);
+  void add_session(const std::shared_ptr<Caller>& caller, std::shared_ptr<void> quota);
+  void detach(const wire::SessionId& session);
+  bool shares_control() const { return (hello_.capabilities & wire::kCapSharedControl) != 0; }
+  // Sends the results that handle_run() has collected.
+  Status uncork();
+  Status handle_watch(const Frame& frame);
   // Errors of the request are answered; an Error from here means that the connection cannot go on.
   Status handle_control(const Frame& frame);
   // `pipelined`: the frame had come before the one before it was done with.
@@ -102,14 +121,21 @@ class NodeConnection {
   std::mutex send_mutex_;
   std::atomic<SteadyTime> heard_at_;
   std::atomic<bool> is_control_{false};
-  wire::Hello hello_;  // of the serving thread
+  // Of the serving thread:
+  wire::Hello hello_;
+  struct Attached {
+    std::shared_ptr<Caller> caller;
+    std::shared_ptr<void> quota;
+  };
+  std::multimap<wire::SessionId, Attached> sessions_;  // whose CONTROL connection this is
+  std::optional<wire::NodeStatus> watched_;            // the last response to WATCH_STATUS
   // For whoever trains over this connection; of the serving thread, which they end with. The flag is for any thread.
   std::unique_ptr<HiredWorkers> hired_;
   std::atomic<bool> has_hired_{false};
   std::unique_ptr<PrivateSession> private_;  // of the serving thread; null until the first message of private inference
   // Written by the serving thread under the mutex; others read them under it.
   mutable std::mutex caller_mutex_;
-  std::shared_ptr<Caller> caller_;
+  std::shared_ptr<Caller> caller_;      // of a CONTROL connection, which may outlive each of its sessions: one without a session
   std::shared_ptr<Upstream> upstream_;  // of a DATA connection
 };
 

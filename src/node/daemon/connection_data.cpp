@@ -4,6 +4,7 @@
 #include <functional>
 #include <new>
 #include <optional>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -14,6 +15,7 @@
 #include "node/daemon/coding.h"
 #include "node/daemon/connection.h"
 #include "node/daemon/gates.h"
+#include "node/daemon/idle_sockets.h"
 
 namespace tideline {
 namespace {
@@ -22,27 +24,43 @@ using Clock = std::chrono::steady_clock;
 
 // So many frames in a row that were there already are no chance: more than one request is under way.
 constexpr unsigned kAheadOfAnswers = 3;
+constexpr std::uint32_t kNotableLoadPpm = 50'000;
+
+// Counters and clocks change all the time, and do not end a long poll.
+bool differs_notably(const wire::NodeStatus& before, const wire::NodeStatus& now) {
+  const auto facts = [](const wire::NodeStatus& status) {
+    return std::tie(status.draining, status.segments_stored, status.segments_loaded, status.segments_dropped,
+                    status.segments_reloaded, status.streams, status.cameras_away, status.certificate_expiry_unix_s);
+  };
+  return facts(before) != facts(now) ||
+         std::max(before.load_ppm, now.load_ppm) - std::min(before.load_ppm, now.load_ppm) > kNotableLoadPpm;
+}
 
 }  // namespace
 
-void NodeConnection::serve_data() {
+NodeConnection::Outcome NodeConnection::serve_data() {
   // Frames in a row that were there already, which means that they were sent before the last one was answered, or by a caller
   // that is quick. On a slow link they come while an earlier one is under way.
   unsigned ahead = 0;
   while (!core_.stopping) {
     upstream_->wait_for_room();
+    const bool is_buffered = channel_.has_frame();
     auto frame = channel_.receive(Clock::now());
     ahead = frame ? std::min(ahead + 1, kAheadOfAnswers) : 0;
+    if ((!frame || frame->header.type != wire::FrameType::kRun || !is_buffered) && !uncork()) break;
+    // Child processes end with the thread that has started them.
+    const bool may_park = caller_->beats() && !has_hired_ && descriptor() >= 0;
     if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded)
-      frame = channel_.receive(deadline_in(core_.options.idle_timeout));
+      frame = channel_.receive(deadline_in(may_park ? kThreadIdleTime : core_.options.idle_timeout));
     const bool pipelined = ahead == kAheadOfAnswers || upstream_->has_more();
     if (!frame) {
+      if (frame.error().code == ErrorCode::kDeadlineExceeded && may_park && upstream_->release_threads()) return Outcome::kIdle;
       if (frame.error().code == ErrorCode::kDeadlineExceeded && (caller_->beats() || upstream_->busy() || has_hired_)) continue;
       if (frame.error().code == ErrorCode::kCorrupt) {
         log(LogLevel::kWarning, fmt::format("{}: {}", channel_.connection().peer(), frame.error().message));
         (void)refuse(0, frame.error());
       }
-      return;
+      break;
     }
     const SteadyTime arrived = Clock::now();
     heard(arrived);
@@ -50,11 +68,31 @@ void NodeConnection::serve_data() {
       // No more requests: those that are here are answered still.
       if (channel_.skip_payload(*frame, transfer_deadline(frame->header.payload_bytes)))
         upstream_->wait_until_answered(upstream_->patience(0));
-      return;
+      break;
     }
-    if (!dispatch(*frame, [&] { return handle(*frame, arrived, pipelined); })) return;
+    if (!dispatch(*frame, [&] { return handle(*frame, arrived, pipelined); })) break;
     heard(Clock::now());
   }
+  return Outcome::kEnded;
+}
+
+Status NodeConnection::uncork() {
+  if (!channel_.cork(false)) return {};
+  return send_with([&](Channel& channel) { return channel.flush(upstream_->patience(0)); });
+}
+
+Status NodeConnection::handle_watch(const Frame& frame) {
+  const auto request = decode<wire::WatchStatus>(frame);
+  if (!request) return refuse(frame, request.error());
+  const SteadyTime until = deadline_in(std::chrono::milliseconds(request->hold_ms));
+  wire::NodeStatus now = status();
+  for (; watched_ && !differs_notably(*watched_, now) && Clock::now() < until; now = status()) {
+    const auto next = channel_.receive(std::min(until, deadline_in(limits::kHeartbeatPeriod)));
+    if (next) return Error{ErrorCode::kCorrupt, "[node] a frame arrived during WATCH_STATUS"};
+    if (next.error().code != ErrorCode::kDeadlineExceeded) return next.error();
+  }
+  watched_ = std::move(now);
+  return send(frame.header.request_id, *watched_, {}, transfer_deadline(0));
 }
 
 Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipelined) {
@@ -77,6 +115,7 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
     case wire::FrameType::kPrivateCircuit:
     case wire::FrameType::kPrivateDeal:
     case wire::FrameType::kPrivateFetch: return handle_private(frame);
+    case wire::FrameType::kWatchStatus: return handle_watch(frame);
     case wire::FrameType::kGetStatus: {
       const auto question = decode<wire::GetStatus>(frame);
       if (!question) return refuse(frame, question.error());
@@ -247,8 +286,10 @@ Status NodeConnection::handle_forward(const Frame& frame) {
   forward->path.erase(forward->path.begin());
   const std::span<const std::byte> payload[] = {lent.bytes};
   const ConstPieces inner = lent.bytes.empty() ? ConstPieces{} : ConstPieces(payload);
-  auto answer = forward->path.empty() ? (*peer)->relay(forward->inner, forward->meta, inner, deadline_in(limits::kForwardTimeout))
-                                      : (*peer)->relay(*forward, inner, deadline_in(limits::kForwardTimeout));
+  const CancelToken abandoned = caller_->control_ended();
+  const Patience patience(deadline_in(limits::kForwardTimeout), abandoned);
+  auto answer = forward->path.empty() ? (*peer)->relay(forward->inner, forward->meta, inner, patience)
+                                      : (*peer)->relay(*forward, inner, patience);
   if (!answer) return refuse(id, answer.error());
   if (answer->type == wire::FrameType::kError && !knows_denials()) {
     auto error = wire::decode<wire::ErrorMessage>(answer->meta, answer->payload.size());
@@ -412,8 +453,13 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   ready.geometry = run->geometry;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);
+  // Tiny requests that have arrived together run on this thread, and their results leave in one write. Not while the node has
+  // other work, for which collected results would wait.
+  const bool is_batched = stage->is_tiny() && stage->next() == nullptr && core_.slot.is_free();
+  if (!is_batched) TIDELINE_CHECK_OK(uncork());
+  if (is_batched && channel_.has_frame()) channel_.cork(true);
   ready.stage = std::move(stage);
-  upstream_->post(std::move(*request), false, !pipelined);
+  upstream_->post(std::move(*request), false, !pipelined || is_batched);
   return {};
 }
 

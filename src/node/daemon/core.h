@@ -71,6 +71,9 @@ struct NodeCore {
   std::atomic<std::uint64_t> requests_failed{0};
   RequestMetrics request_metrics;
   std::atomic<std::uint32_t> connections{0};
+  std::atomic<std::uint32_t> sessions{0};  // on CONTROL connections
+  // Counts refusals for lack of room. Each makes the node probe its idle callers: a frozen one may hold that room.
+  std::atomic<std::uint32_t> shortages{0};
   std::atomic<std::uint32_t> worker_processes{0};  // of training
   std::atomic<std::uint32_t> asked_nodes{0};       // by stages that ask several, each counted for itself
   std::atomic<std::uint32_t> requests_running{0};

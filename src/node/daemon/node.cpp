@@ -5,10 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/platform/heap.h"
 #include "node/daemon/connection.h"
 #include "node/daemon/core.h"
+#include "node/daemon/idle_sockets.h"
 
 namespace tideline {
 namespace {
@@ -41,6 +43,7 @@ Result<std::unique_ptr<NodeServer>> NodeServer::start(const NodeOptions& options
   std::unique_ptr<NodeServer> node(
       new NodeServer(std::make_unique<NodeCore>(options, onward, engine, std::move(store), std::move(answers))));
   TIDELINE_TRY(node->listener_, transport.listen(options.listen));
+  TIDELINE_TRY(node->parked_, IdleSockets::start());
   node->accept_thread_ = std::thread([raw = node.get()] { raw->accept_loop(); });
   node->watch_thread_ = std::thread([raw = node.get()] { raw->watch_loop(); });
   return node;
@@ -61,6 +64,7 @@ void NodeServer::stop() {
   core_->measurements.stop();
   // First the next nodes, so that nobody waits for them; then the callers; then what those have left of the next nodes.
   core_->next_nodes.shut_down();
+  if (parked_) parked_->stop();
   reap(true);
   core_->next_nodes.stop();
 }
@@ -152,15 +156,31 @@ void NodeServer::admit(std::unique_ptr<Connection> connection) {
   try {
     entry.thread = std::thread([this, &entry] {
       ++core_->connections;
-      entry.connection.serve();
-      end_sessions();
-      --core_->connections;
-      entry.finished = true;
+      serve(entry);
     });
   } catch (...) {
     served_.pop_back();
     throw;
   }
+}
+
+void NodeServer::serve(Served& entry) {
+  while (entry.connection.serve() == NodeConnection::Outcome::kIdle)
+    if (parked_->add(entry.connection.descriptor(), [this, &entry] { resume(entry); })) return;
+  end_sessions();
+  --core_->connections;
+  entry.finished = true;
+}
+
+void NodeServer::resume(Served& entry) {
+  {
+    const MutexLock lock(mutex_);
+    entry.thread.join();
+    if (guarded("resuming a connection", [&] { entry.thread = std::thread([this, &entry] { serve(entry); }); })) return;
+  }
+  // The caller retries on a new connection.
+  entry.connection.shutdown();
+  serve(entry);
 }
 
 void NodeServer::reap(bool all) {
@@ -175,7 +195,11 @@ void NodeServer::reap(bool all) {
     }
   }
   if (all) core_->callers.cancel_all();
-  for (const auto& served : ended) served->thread.join();
+  for (const auto& served : ended) {
+    if (served->thread.joinable()) served->thread.join();
+    // It was parked.
+    if (!served->finished) serve(*served);
+  }
 }
 
 void NodeServer::end_sessions() {

@@ -1,10 +1,10 @@
 // NodeServer: the daemon of one host. Keeps segments, installs stages of plans, runs requests, and calls the next node of the
 // chain.
 //
-// Accepts connections and gives each a thread (node/daemon/connection.h). Nothing that a peer sends can make it allocate above
-// its limits, abort, run anything but a registered segment, or call anybody but the next node of an installed stage. What is
-// short (threads, memory, descriptors, places) is refused to one caller and does not end the others. A resource; start(), drain()
-// and stop() from one thread. Transports and engine must outlive it.
+// Accepts connections and gives each a thread while it is in use (node/daemon/connection.h). Nothing that a peer sends can make
+// it allocate above its limits, abort, run anything but a registered segment, or call anybody but the next node of an installed
+// stage. What is short (threads, memory, descriptors, places) is refused to one caller and does not end the others. A resource;
+// start(), drain() and stop() from one thread. Transports and engine must outlive it.
 //
 //   TIDELINE_TRY(const auto node, NodeServer::start(options, tcp, tcp, *engine));
 //   wait_for_sigterm();
@@ -29,6 +29,7 @@ class Exposition;
 
 namespace tideline {
 
+class IdleSockets;
 class NodeConnection;
 struct NodeCore;
 
@@ -59,6 +60,10 @@ class NodeServer {
   explicit NodeServer(std::unique_ptr<NodeCore> core);
   void accept_loop();
   void admit(std::unique_ptr<Connection> connection);
+  // On the connection's thread, until it ends or is parked.
+  void serve(Served& entry);
+  // Gives a parked connection a thread again.
+  void resume(Served& entry);
   // Of the connections with that authenticated name, the one that has been silent for longest, of that address or of any.
   Served* most_silent(const std::string& name, const std::string* address) TIDELINE_REQUIRES(mutex_);
   // Joins the threads of those that have ended.
@@ -71,6 +76,7 @@ class NodeServer {
 
   std::unique_ptr<NodeCore> core_;
   std::unique_ptr<Listener> listener_;
+  std::unique_ptr<IdleSockets> parked_;
   std::thread accept_thread_;
   std::thread watch_thread_;
   std::atomic<bool> session_ended_{false};  // since memory was last given back

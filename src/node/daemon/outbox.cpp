@@ -5,6 +5,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "node/daemon/idle_sockets.h"
 
 namespace tideline {
 namespace {
@@ -51,7 +52,11 @@ void Outbox::post(std::unique_ptr<Outgoing> message) {
   }
   if (!closed_) {
     try {
-      if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+      if (!is_running_) {
+        if (thread_.joinable()) thread_.join();
+        thread_ = std::thread([this] { run(); });
+        is_running_ = true;
+      }
       queue_.push_back(std::move(message));
       wake();
       return;
@@ -68,7 +73,10 @@ void Outbox::post(std::unique_ptr<Outgoing> message) {
 void Outbox::run() {
   MutexLock lock(mutex_);
   while (true) {
-    while (!closed_ && (sending_ || queue_.empty() || !may_send(*queue_.front()))) queued_.wait(lock);
+    while (!closed_ && (sending_ || queue_.empty() || !may_send(*queue_.front()))) {
+      is_running_ = queued_.wait_until(lock, deadline_in(kThreadIdleTime)) || !queue_.empty();
+      if (!is_running_) return;
+    }
     if (closed_) return;
     if (const auto until = queue_.front()->held_until()) {
       changed_.wait_until(lock, *until);

@@ -75,7 +75,8 @@ class Outbox {
   bool sending_ TIDELINE_GUARDED_BY(mutex_) = false;
   SteadyTime sending_since_ TIDELINE_GUARDED_BY(mutex_){};
   bool closed_ TIDELINE_GUARDED_BY(mutex_) = false;
-  std::thread thread_ TIDELINE_GUARDED_BY(mutex_);  // made when something waits for the first time
+  std::thread thread_ TIDELINE_GUARDED_BY(mutex_);  // started when something waits; ends when idle
+  bool is_running_ TIDELINE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace tideline

@@ -17,6 +17,7 @@ using Clock = std::chrono::steady_clock;
 
 // A hand-over between threads takes some tens of microseconds.
 constexpr double kBriefRunNs = 1e6;
+constexpr double kTinyRunNs = 2e5;
 
 std::size_t index_of(const std::vector<std::string>& names, const std::string& name) {
   return static_cast<std::size_t>(std::find(names.begin(), names.end(), name) - names.begin());
@@ -123,6 +124,8 @@ Leave Stage::leave(SteadyTime now, std::uint64_t bytes) const {
 }
 
 bool Stage::may_overlap() const { return gates_ ? !gates_->keeps_state() : segment_ != nullptr; }
+
+bool Stage::is_tiny() const { return is_brief() && last_run_ns_.load(std::memory_order_relaxed) < kTinyRunNs; }
 
 bool Stage::is_brief() const {
   const double last = last_run_ns_.load(std::memory_order_relaxed);

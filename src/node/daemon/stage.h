@@ -81,6 +81,8 @@ class Stage {
   bool may_overlap() const;
   // Whether its last run was so short that handing a request to another thread would add noticeably to it.
   bool is_brief() const;
+  // Whether a run takes about as long as a system call and a thread switch.
+  bool is_tiny() const;
   // What runs in place of compute(); null: nothing does.
   const StageGates* gates() const { return gates_.get(); }
   // The largest ending that an answer to its call may have.

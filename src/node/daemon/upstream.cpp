@@ -231,8 +231,8 @@ void Upstream::run_in_turn(std::unique_ptr<Request> request) {
 void Upstream::run() {
   MutexLock lock(mutex_);
   while (true) {
-    while (!closed_ && (queue_.empty() || !may_begin_turn())) queued_.wait(lock);
-    if (closed_) return;
+    while (!closed_ && !is_releasing_ && (queue_.empty() || !may_begin_turn())) queued_.wait(lock);
+    if (closed_ || is_releasing_) return;
     Waiting next = std::move(queue_.front());
     queue_.pop_front();
     if (next.answered) --answered_waiting_;
@@ -253,6 +253,25 @@ Status Upstream::open_video(Request& request) {
 void Upstream::wait_until_answered(SteadyTime deadline) {
   MutexLock lock(mutex_);
   while (!closed_ && unanswered_ > 0 && changed_.wait_until(lock, deadline)) continue;
+}
+
+bool Upstream::release_threads() {
+  if (busy()) return false;
+  {
+    // The decoder's process would end with the thread that has started it.
+    const MutexLock lock(video_mutex_);
+    if (video_) return false;
+  }
+  MutexLock lock(mutex_);
+  std::vector<std::thread> threads = std::exchange(threads_, {});
+  is_releasing_ = true;
+  queued_.notify_all();
+  lock.unlock();
+  for (std::thread& thread : threads) thread.join();
+  lock.lock();
+  is_releasing_ = false;
+  idle_threads_ = 0;
+  return true;
 }
 
 void Upstream::shut_down() {

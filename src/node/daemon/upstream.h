@@ -68,6 +68,8 @@ class Upstream {
   Status open_video(Request& request);
   // Until all requests are answered.
   void wait_until_answered(SteadyTime deadline);
+  // Ends its threads, unless it has requests or a video decoder. On the connection's own thread.
+  bool release_threads();
   void shut_down();  // any thread
   // The connection has ended: nothing is sent or computed any more. On the connection's own thread, once.
   void close();
@@ -131,6 +133,7 @@ class Upstream {
   std::uint64_t last_turn_ TIDELINE_GUARDED_BY(mutex_) = 0;
   std::uint64_t beginning_ TIDELINE_GUARDED_BY(mutex_) = 0;  // the turn that has not allowed the next yet; 0: none
   bool closed_ TIDELINE_GUARDED_BY(mutex_) = false;
+  bool is_releasing_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::vector<std::thread> threads_ TIDELINE_GUARDED_BY(mutex_);  // at most turns_max_
   std::size_t idle_threads_ TIDELINE_GUARDED_BY(mutex_) = 0;
 };

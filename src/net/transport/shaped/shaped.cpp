@@ -118,6 +118,7 @@ class ShapedConnection final : public Connection {
     shutdown();
   }
 
+  void rely_on_heartbeats() override { inner_->rely_on_heartbeats(); }
   bool ended() const override { return inner_->ended(); }
   std::string peer() const override { return inner_->peer(); }
   ConnectionCounters counters() const override {

@@ -25,6 +25,12 @@ namespace {
 constexpr std::chrono::milliseconds kTick{20};
 // How long a reader looks for bytes, giving way to others each time, before it sleeps.
 constexpr std::chrono::microseconds kSpin{50};
+// A reader that has last waited longer than this sleeps at once.
+constexpr std::chrono::microseconds kSpinAfterWaitMax{200};
+// NAT gateways commonly forget an idle connection after four minutes or more.
+constexpr int kNatRefreshSeconds = 200;
+// About 13 s at the kernel's least timeout.
+constexpr int kSupervisedRetransmits = 6;
 // More pieces than this go in several calls; the kernel's own limit is 1024.
 constexpr std::size_t kVectorMax = 128;
 // Of the kernel's own tries, at most (TCP_RTO_MAX).
@@ -136,7 +142,12 @@ class TcpConnection final : public Connection {
   }
 
   std::string peer() const override { return peer_; }
-  int descriptor() const { return socket_.get(); }
+  int descriptor() const override { return socket_.get(); }
+
+  void rely_on_heartbeats() override {
+    is_supervised_ = true;
+    (void)::setsockopt(socket_.get(), IPPROTO_TCP, TCP_KEEPIDLE, &kNatRefreshSeconds, sizeof(kNatRefreshSeconds));
+  }
 
   ConnectionCounters counters() const override {
     return {sent_bytes_.load(std::memory_order_relaxed), received_bytes_.load(std::memory_order_relaxed),
@@ -170,7 +181,9 @@ class TcpConnection final : public Connection {
   Result<std::size_t> transfer(short events, SteadyTime deadline, Call call) {
     const SteadyTime begin = Clock::now();
     bool may_block = deadline == kNoDeadline || deadline - begin > 2 * kTick;
-    if (events == POLLIN && may_block) {
+    const bool awaits_input = events == POLLIN && may_block;
+    if (awaits_input && last_wait_.load() > kTick) may_block = false;
+    if (awaits_input && last_wait_.load() <= kSpinAfterWaitMax) {
       // An answer from a near peer comes within microseconds, and waking a sleeping processor costs tens of them.
       for (unsigned look = 1;; ++look) {
         const ssize_t count = call(MSG_DONTWAIT);
@@ -184,6 +197,7 @@ class TcpConnection final : public Connection {
     }
     while (true) {
       const ssize_t count = call(may_block ? 0 : MSG_DONTWAIT);
+      if (awaits_input) last_wait_ = Clock::now() - begin;
       if (count >= 0) return static_cast<std::size_t>(count);
       if (errno == EINTR) continue;
       if (errno != EAGAIN && errno != EWOULDBLOCK) {
@@ -210,6 +224,8 @@ class TcpConnection final : public Connection {
     socklen_t size = sizeof(state);
     if (::getsockopt(socket_.get(), IPPROTO_TCP, TCP_INFO, &state, &size) != 0) return false;
     if (state.tcpi_retransmits == 0 && state.tcpi_probes == 0) return false;
+    // Its probes are rare, so a long silence means nothing by itself.
+    if (is_supervised_ && state.tcpi_retransmits < kSupervisedRetransmits) return false;
     // The kernel tries again ever more rarely. Only when more than the whole time between two tries has passed was one of them
     // left without an answer.
     using std::chrono::milliseconds;
@@ -229,6 +245,8 @@ class TcpConnection final : public Connection {
   const std::chrono::milliseconds peer_timeout_;
   const OpenCount count_;
   std::atomic<bool> shut_down_{false};
+  std::atomic<bool> is_supervised_{false};
+  std::atomic<Nanos> last_wait_{Nanos(0)};  // for input
   std::atomic<std::uint64_t> sent_bytes_{0}, received_bytes_{0}, send_calls_{0}, receive_calls_{0};
 };
 
@@ -262,8 +280,6 @@ Error error_of(int number, const std::string& what) {
     default: return {ErrorCode::kInternal, text};
   }
 }
-
-int descriptor_of(const Connection& connection) { return dynamic_cast<const TcpConnection&>(connection).descriptor(); }
 
 int poll_timeout(SteadyTime deadline) {
   if (deadline == kNoDeadline) return -1;

@@ -42,8 +42,6 @@ class OpenCount {
 Result<std::unique_ptr<Connection>> make_connection(Descriptor socket, std::string peer, const TcpOptions& options,
                                                     OpenCount count);
 
-// For poll(). REQUIRES: they were made by the TCP transport.
-int descriptor_of(const Connection& connection);
 std::vector<int> descriptors_of(const Listener& listener);
 
 }  // namespace tideline::tcp

@@ -28,6 +28,8 @@ class TlsConnection final : public Connection {
   Result<std::size_t> receive_some(std::span<std::byte> into, SteadyTime deadline) override;
   void shutdown() override { inner_->shutdown(); }
   void finish(SteadyTime deadline) override;
+  void rely_on_heartbeats() override { inner_->rely_on_heartbeats(); }
+  int descriptor() const override { return inner_->descriptor(); }
   bool ended() const override { return inner_->ended(); }
   std::string peer() const override { return inner_->peer(); }
   // Of the ciphertext, so that a record that crawls over a slow link counts as progress.

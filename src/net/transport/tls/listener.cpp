@@ -90,7 +90,7 @@ class TlsListener final : public Listener {
     std::vector<pollfd> waits;
     SteadyTime next = kNoDeadline;
     for (const Handshake& handshake : handshakes_) {
-      waits.push_back({tcp::descriptor_of(handshake.connection->socket()), POLLIN, 0});
+      waits.push_back({handshake.connection->descriptor(), POLLIN, 0});
       next = std::min(next, handshake.deadline);
     }
     for (const int socket : tcp::descriptors_of(*tcp_)) waits.push_back({socket, POLLIN, 0});

@@ -1,0 +1,212 @@
+#include "net/client/control_link.h"
+
+#include <algorithm>
+#include <system_error>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "net/transport/silence.h"
+
+namespace tideline {
+namespace {
+
+using SessionAction = wire::SessionControl::Action;
+
+// A control connection that cannot take one small frame for so long is dead.
+constexpr std::chrono::seconds kControlFrameTimeout{1};
+// TLS checks the peer's certificate at each receive.
+constexpr std::chrono::seconds kControlReceiveTimeout{1};
+
+}  // namespace
+
+Result<std::shared_ptr<ControlLink>> ControlLink::start(std::unique_ptr<Channel> channel, std::uint64_t capabilities,
+                                                        Session& first) {
+  std::shared_ptr<ControlLink> link(new ControlLink(std::move(channel), capabilities));
+  {
+    const MutexLock lock(link->mutex_);
+    link->sessions_.insert(&first);
+  }
+  const auto run = [raw = link.get()](void (ControlLink::*loop)()) {
+    guarded("supervising a node", [&] { (raw->*loop)(); });
+    raw->end();
+  };
+  try {
+    link->reader_ = std::thread(run, &ControlLink::read);
+    link->beater_ = std::thread(run, &ControlLink::beat);
+  } catch (const std::system_error&) {
+    return Error{ErrorCode::kOverloaded, "[peer] cannot start a heartbeat thread"};
+  }
+  return link;
+}
+
+ControlLink::~ControlLink() {
+  end();
+  if (reader_.joinable()) reader_.join();
+  if (beater_.joinable()) beater_.join();
+}
+
+void ControlLink::end() {
+  ended_.cancel();
+  channel_->shutdown();
+  const MutexLock lock(mutex_);
+  for (Session* session : sessions_) session->on_lost();
+  sessions_.clear();
+  replied_.notify_all();
+}
+
+template <class Message>
+void ControlLink::send(std::uint64_t id, const Message& message) {
+  const MutexLock lock(send_mutex_);
+  bool is_sent = false;
+  guarded("sending a control message",
+          [&] { is_sent = static_cast<bool>(channel_->send(id, message, deadline_in(kControlFrameTimeout))); });
+  if (!is_sent) channel_->shutdown();
+}
+
+Status ControlLink::attach(Session& session, const Patience& patience) {
+  const SteadyTime deadline = std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout));
+  std::optional<CancelToken::Watch> woken;
+  if (patience.cancel != nullptr)
+    woken.emplace(patience.cancel->source(), [this] {
+      const MutexLock lock(mutex_);
+      replied_.notify_all();
+    });
+  // Allocated first: once the node has accepted, nothing may throw.
+  std::set<Session*> added{&session};
+  begin_wait();
+  const Peer::Waiting waiting(this);
+  MutexLock lock(mutex_);
+  const std::uint64_t id = ++last_id_;
+  const auto awaited = replies_.try_emplace(id).first;
+  lock.unlock();
+  send(id, wire::SessionControl{SessionAction::kAttach, session.id()});
+  lock.lock();
+  while (!awaited->second && !ended_.cancelled() && !patience.cancelled() && replied_.wait_until(lock, deadline)) continue;
+  std::optional<Status> reply = std::move(awaited->second);
+  replies_.erase(awaited);
+  if (ended_.cancelled()) return Error{ErrorCode::kDisconnected, "it stopped responding"};
+  if (reply && *reply) sessions_.merge(added);
+  if (reply) return std::move(*reply);
+  lock.unlock();
+  send(0, wire::SessionControl{SessionAction::kDetach, session.id()});
+  check();
+  if (patience.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
+  return Error{ErrorCode::kDeadlineExceeded, "it did not respond before the deadline"};
+}
+
+void ControlLink::detach(Session& session) {
+  {
+    const MutexLock lock(mutex_);
+    if (sessions_.erase(&session) == 0) return;
+  }
+  if (is_shared())
+    send(0, wire::SessionControl{SessionAction::kDetach, session.id()});
+  else
+    end();
+}
+
+void ControlLink::cancel(const wire::SessionId& session, std::uint64_t request_id) {
+  if (!is_shared()) return send(request_id, wire::Cancel{});
+  send(request_id, wire::SessionControl{SessionAction::kCancel, session});
+  // Requests that are all cancelled early would otherwise hide a frozen node.
+  check();
+}
+
+void ControlLink::begin_wait() {
+  if (waiting_++ == 0) waiting_since_ = std::chrono::steady_clock::now();
+}
+
+void ControlLink::read() {
+  while (!ended_.cancelled()) {
+    const auto frame = channel_->receive(deadline_in(kControlReceiveTimeout));
+    if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded) continue;
+    if (!frame) return;
+    const auto pong = decode<wire::Pong>(*frame);
+    if (!channel_->skip_payload(*frame, deadline_in(kControlFrameTimeout))) return;
+    const std::uint64_t id = frame->header.request_id;
+    if (frame->header.type == wire::FrameType::kGoodbye) continue;
+    if (!pong && (frame->header.type != wire::FrameType::kError || id == 0)) return;
+    // The node asks whether this process is still there.
+    if (id == 0) check();
+    const MutexLock lock(mutex_);
+    if (const auto awaited = replies_.find(id); awaited != replies_.end()) {
+      awaited->second = pong ? Status() : Status(pong.error());
+      replied_.notify_all();
+    }
+  }
+}
+
+// The first at once: a node closes connections without heartbeats first.
+void ControlLink::beat() {
+  while (exchange_heartbeat() && sleep_until_due()) continue;
+}
+
+bool ControlLink::sleep_until_due() {
+  const SteadyTime latest = deadline_in(wire::kIdleHeartbeatPeriod);
+  for (Nanos pause = limits::kHeartbeatPeriod; !ended_.wait_for(pause);) {
+    const SteadyTime now = std::chrono::steady_clock::now();
+    const MutexLock lock(mutex_);
+    for (Session* session : sessions_) session->on_tick(now);
+    // A response that comes within one period needs no heartbeat.
+    pause = limits::kHeartbeatPeriod - (waiting_ > 0 ? now - waiting_since_.load() : Nanos(0));
+    if (is_check_due_.exchange(false) || !is_shared() || now >= latest || pause <= Nanos(0)) return true;
+  }
+  return false;
+}
+
+bool ControlLink::exchange_heartbeat() {
+  TrafficByConnection traffic;
+  MutexLock lock(mutex_);
+  const std::uint64_t id = ++last_id_;
+  const auto awaited = replies_.try_emplace(id).first;
+  lock.unlock();
+  send(id, wire::Ping{});
+  lock.lock();
+  (void)has_progressed(traffic);
+  std::uint64_t progress = 0;
+  Silence silence(channel_->connection(), limits::kHeartbeatPeriod, limits::kHeartbeatsMissedMax, progress);
+  while (true) {
+    const SteadyTime until = deadline_in(limits::kHeartbeatPeriod);
+    while (!awaited->second && !ended_.cancelled() && replied_.wait_until(lock, until)) continue;
+    if (awaited->second) return static_cast<bool>(*replies_.extract(awaited).mapped());
+    progress += has_progressed(traffic) ? 1 : 0;
+    if (ended_.cancelled() || silence.is_over(progress)) return false;
+  }
+}
+
+bool ControlLink::has_progressed(TrafficByConnection& last) {
+  const auto traffic_of = [](const Connection& connection) {
+    const ConnectionCounters counters = connection.counters();
+    const std::uint64_t acknowledged = connection.arrived_bytes();
+    return Traffic{counters.received_bytes, acknowledged, acknowledged < counters.sent_bytes};
+  };
+  const bool is_heartbeat_queued = traffic_of(channel_->connection()).has_backlog;
+  TrafficByConnection present;
+  for (Session* session : sessions_)
+    session->visit_connections([&](const Connection& connection) { present[&connection] = traffic_of(connection); });
+  const bool has_moved = std::ranges::any_of(present, [&](const auto& entry) {
+    const Traffic &now = entry.second, &before = last[entry.first];
+    // The host of a frozen node acknowledges new requests too, so those count only while the link is the bottleneck.
+    const bool is_link_full = is_heartbeat_queued || (before.has_backlog && now.has_backlog);
+    return now.received != before.received || (is_link_full && now.acknowledged != before.acknowledged);
+  });
+  last = std::move(present);
+  return has_moved;
+}
+
+std::shared_ptr<ControlLink> ControlLinks::find_or_add(const PeerOptions& options, std::shared_ptr<ControlLink> offered) {
+  const std::string key = fmt::format("{}\n{}\n{}\n{}\n{}", to_string(options.address), options.peer_name, options.own_name,
+                                      static_cast<int>(options.role), options.on_behalf_of);
+  std::shared_ptr<ControlLink> known;  // may be the last owner, so it is released after the lock
+  const MutexLock lock(mutex_);
+  std::erase_if(links_, [](const auto& entry) { return entry.second.expired(); });
+  known = links_[key].lock();
+  if (known && !known->has_ended()) return known;
+  links_[key] = offered;
+  return offered;
+}
+
+}  // namespace tideline

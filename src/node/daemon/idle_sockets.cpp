@@ -1,0 +1,55 @@
+#include "node/daemon/idle_sockets.h"
+
+#include <utility>
+
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+
+#include "core/base/guard.h"
+#include "core/platform/open_files.h"
+
+namespace tideline {
+
+IdleSockets::IdleSockets() : epoll_(::epoll_create1(EPOLL_CLOEXEC)), stop_(::eventfd(0, EFD_CLOEXEC)) {}
+
+Result<std::unique_ptr<IdleSockets>> IdleSockets::start() {
+  std::unique_ptr<IdleSockets> sockets(new IdleSockets());
+  if (!sockets->watch(sockets->stop_.get()))
+    return Error{ErrorCode::kOverloaded, "[node] cannot watch idle connections: " + open_file_limit_text()};
+  sockets->thread_ = std::thread([raw = sockets.get()] { raw->run(); });
+  return sockets;
+}
+
+bool IdleSockets::watch(int descriptor) const {
+  epoll_event event{.events = EPOLLIN, .data = {.fd = descriptor}};
+  return ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0;
+}
+
+bool IdleSockets::add(int socket, std::function<void()> on_ready) {
+  const MutexLock lock(mutex_);
+  if (guarded("parking a connection", [&] { callbacks_[socket] = std::move(on_ready); }) && watch(socket)) return true;
+  callbacks_.erase(socket);
+  return false;
+}
+
+void IdleSockets::stop() {
+  if (!thread_.joinable()) return;
+  ::eventfd_write(stop_.get(), 1);
+  thread_.join();
+}
+
+void IdleSockets::run() {
+  while (true) {
+    epoll_event event{};
+    if (::epoll_wait(epoll_.get(), &event, 1, -1) != 1) continue;
+    const int socket = event.data.fd;
+    if (socket == stop_.get()) return;
+    MutexLock lock(mutex_);
+    ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, socket, nullptr);
+    const auto ready = callbacks_.extract(socket);
+    lock.unlock();
+    guarded("resuming a connection", ready.mapped());
+  }
+}
+
+}  // namespace tideline
