@@ -22,6 +22,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/machine.h"
+#include "core/platform/thread_pool.h"
 #include "models/engine/devices.h"
 #include "models/model/quantised_groups.h"
 #include "net/client/client.h"
@@ -199,6 +200,9 @@ class Asking {
       TIDELINE_TRY(ProfileCache::Entry copy, cache.store(kind, profile, options_.anew));
       return site_profile(std::move(copy), true);
     }
+    // The refiner collects the full profile, for which the node may need the model again.
+    if (cached && options_.may_be_short && options_.upload_time_max.contains(nodes_[i]))
+      return site_profile(std::move(*cached), false);
     if (!options_.may_be_short) return measure(i, cache, options_.time);
     if (cached) return collect(i, cache, std::move(*cached));
     if (auto derived = cache.derive(kind)) return site_profile(std::move(*derived), true);
@@ -221,12 +225,12 @@ class Asking {
     TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
     return own->profile(question, patience);
   }
-  Status push(std::size_t i, const Sha256& hash, const std::string& bytes) {
-    if (is_direct_[i] == 0) return client_.push(nodes_[i], hash, bytes, cancel_, {});
+  Status push(std::size_t i, const Sha256& hash, const std::string& bytes, const CancelToken& cancel) {
+    if (is_direct_[i] == 0) return client_.push(nodes_[i], hash, bytes, cancel, {});
     const Patience patience(deadline_in(kNextWord), cancel_);
     TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
     TIDELINE_TRY(const auto missing, own->missing_segments({hash}, patience));
-    return missing.empty() ? Status() : own->push_segment(hash, bytes, missing.front().have_bytes, cancel_, {});
+    return missing.empty() ? Status() : own->push_segment(hash, bytes, missing.front().have_bytes, cancel, {});
   }
 
   ProfileSample sample_for(std::size_t i) const {
@@ -236,13 +240,33 @@ class Asking {
                                                                                     : ProfileSample::kSynthetic;
   }
 
+  Error defer(std::size_t i) {
+    found_[i].is_deferred = true;
+    return {ErrorCode::kDeadlineExceeded, fmt::format("the model has not reached node '{}' yet", node(i).name)};
+  }
+
+  // The node keeps what has arrived when the time is over.
+  Status upload(std::size_t i, const ModelFiles& files) {
+    const CancelToken over;
+    const auto interrupted = cancel_.watch([&] { over.cancel(); });
+    ThreadPool timer(1);
+    if (const auto most = options_.upload_time_max.find(nodes_[i]); most != options_.upload_time_max.end())
+      (void)timer.post([&] { over.cancel(); }, deadline_in(std::chrono::duration_cast<Nanos>(most->second)));
+    for (const auto& [hash, bytes] : files.bytes)
+      if (Status sent = push(i, hash, bytes, over); !sent) return over.cancelled() && !cancel_.cancelled() ? defer(i) : sent;
+    return {};
+  }
+
   Result<Peer::Measured> start(std::size_t i, Millis time) {
+    if (const auto most = options_.upload_time_max.find(nodes_[i]);
+        most != options_.upload_time_max.end() && most->second == Millis(0))
+      return defer(i);
     // Only now: most calls find all profiles cached, or the node offline.
     const ProfileSample sample = sample_for(i);
     LazyFiles& lazy = sample == ProfileSample::kGiven ? given_ : synthetic_;
     std::call_once(lazy.read, [&] { lazy.files = model_files(arguments_, loaded_, sample); });
     if (!lazy.files) return lazy.files.error();
-    for (const auto& [hash, bytes] : lazy.files->bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
+    TIDELINE_CHECK_OK(upload(i, *lazy.files));
     wire::MeasureModel question = lazy.files->question;
     question.codecs = codecs_to_measure(options_.codecs);
     question.time_ms = static_cast<std::uint32_t>(std::clamp<double>(time.count(), 1, wire::kMeasureTimeMsMax));

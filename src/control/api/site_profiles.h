@@ -8,6 +8,7 @@
 //   if (!found[0].error) use(found[0].file);
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -29,6 +30,8 @@ struct SiteProfileOptions {
   // the next call has the node start the full measurement, and a later call collects it. Not with `anew`.
   bool may_be_short = false;
   SourcePolicy policy = {};  // which nodes may get the sample
+  // Nodes for which the caller does not wait longer than this to upload the model.
+  std::map<std::size_t, Millis> upload_time_max = {};
 };
 
 struct SiteProfile {
@@ -38,6 +41,7 @@ struct SiteProfile {
   bool is_distorted = false;   // the full profile was discarded (planning/profile/host_load.h)
   std::string note;            // for people; empty: nothing is odd
   std::optional<Error> error;  // why there is no file
+  bool is_deferred = false;    // with an error: upload_time_max has passed
 };
 
 // The folder of a cluster file's profiles.

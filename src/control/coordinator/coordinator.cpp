@@ -13,11 +13,13 @@
 #include "control/coordinator/state_keys.h"
 #include "control/coordinator/stored_routes.h"
 #include "control/tasks/fleet_models.h"
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/platform/open_files.h"
 #include "models/tiles/tile_crew.h"
 #include "net/client/old_nodes.h"
+#include "net/client/uploads.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -74,6 +76,7 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
       started_(setup_.clock->now()),
       tile_pool_(std::make_shared<TilePool>()),
       deploying_(std::make_unique<ThreadPool>(setup_.is_stepped ? 0 : kDeploymentsAtOnce)),
+      uploading_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),
       ending_runners_(std::make_unique<ThreadPool>(setup_.is_stepped ? 0 : kEndingsAtOnce)),
       searching_(std::make_unique<ThreadPool>(setup_.is_stepped ? 0 : 1)) {}
 
@@ -121,6 +124,7 @@ std::vector<std::string> Coordinator::stop() {
     advance(*task);
   }
   deploying_.reset();
+  uploading_.reset();
   ending_runners_.reset();
   pool_.reset();
   probes_.reset();
@@ -194,6 +198,7 @@ Status Coordinator::open() {
   if (has_new_state) streams_->search_orphans();
   begin_streams();
   TIDELINE_CHECK_OK(adapt::check_switch_interval(setup_.switch_interval));
+  if (!setup_.trial) transport_.shared<Uploads>().run_in_background();
   make_controller();
   make_watch();
   for (const auto& task : tasks_) {
@@ -503,6 +508,7 @@ void Coordinator::let_go(std::shared_ptr<TaskRunner> runner, bool drains) {
 
 void Coordinator::advance(Task& task) {
   if (task.deployment) {
+    if (task.place && task.deployment->is_local_start) return;
     if (task.place && task.place->nodes == task.deployment->place.nodes) return;  // what has changed besides follows it
     (void)ending_runners_->post([unwanted = task.deployment] { unwanted->cancel.cancel(); });
     // A runner has one change at a time.
@@ -543,7 +549,13 @@ void Coordinator::begin(Task& task) {
   task.rests = false;
   task.traffic->expect({});
   const auto deployment = std::make_shared<Deployment>();
-  deployment->place = *task.place;
+  const bool uploads_slowly = has_slow_upload(task);
+  // A node that reads the camera may still be running the plan of an earlier coordinator.
+  const bool is_first = !task.runner && !task.predecessor && !(task.cameras && task.tally->counters().requests > 0);
+  const auto local =
+      uploads_slowly && is_first && !std::exchange(task.has_tried_local_start, true) ? local_place(task) : std::nullopt;
+  deployment->is_local_start = local.has_value();
+  deployment->place = local.value_or(*task.place);
   deployment->runner = task.runner;
   deployment->predecessor = std::move(task.predecessor);
   const TaskRunner::Setup setup{.task = task.task,
@@ -579,7 +591,9 @@ void Coordinator::begin(Task& task) {
       .cluster = task.place->cluster,
       .is_lost = std::exchange(task.is_lost, false),
       .is_down = crosses_outage(needed) || (task.runner_nodes != task.place->nodes && is_slow(needed))};
-  const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, change] {
+  // Tasks that wait for an upload must not hold up the start or the fail-over of others.
+  ThreadPool& pool = uploads_slowly && !local && !change.is_down ? *uploading_ : *deploying_;
+  const bool is_taken = pool.post([this, deployment, setup, timing, tally = task.tally, change] {
     Status done;
     // Also after a failure: the next attempt may need its shares.
     const auto end_predecessor = [&] {
@@ -631,10 +645,18 @@ bool Coordinator::take_results() {
       task->runner = deployment->runner;
       task->runner_nodes = deployment->place.nodes;
       task->installed = now;
+      task->runs_locally = deployment->is_local_start;
       if (!setup_.trial) expect_traffic(*task);
       task->state = TaskState::kRunning;
       task->why.clear();
       task->failing_since.reset();
+    } else if (deployment->is_local_start) {
+      log(LogLevel::kInfo, fmt::format("task '{}' cannot start on its gateway: {}", task->task.name, done.error().message));
+      let_go(std::move(deployment->runner));
+    } else if (task->runner && task->runs_locally && is_offline(done.error())) {
+      // The next attempt resumes the upload.
+      task->failing_since = now;
+      task->again = now + kRetryPeriod;
     } else if (task->runner && now - task->failing_since.value_or(now) < kRoomPatience) {
       // Its requests wait meanwhile. Shares may become free, or a probe finds the node dead and the task moves.
       task->failing_since = task->failing_since.value_or(now);

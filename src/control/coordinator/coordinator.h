@@ -154,6 +154,7 @@ class Coordinator {
     Place place;
     std::shared_ptr<TaskRunner> runner;       // that is changed, or has been started
     std::shared_ptr<TaskRunner> predecessor;  // taken from the task
+    bool is_local_start = false;
     CancelToken cancel;
     std::optional<Status> done;  // guarded by mutex_
   };
@@ -185,6 +186,8 @@ class Coordinator {
     std::shared_ptr<Deployment> deployment;   // what is under way to its place
     bool lacks_capacity = false;              // as TaskView has it
     bool is_lost = false;                     // a node has lost what was installed
+    bool has_tried_local_start = false;
+    bool runs_locally = false;                // until its servers have their segments
     SteadyTime installed{};                   // when it was last installed
     std::optional<SteadyTime> failing_since;  // its deployment has failed since then, as for want of shares
     SteadyTime again{};                       // when to try that again
@@ -314,6 +317,10 @@ class Coordinator {
   // Begins whatever brings the task to its place, unless that is under way.
   void advance(Task& task);
   void begin(Task& task);
+  // Whether the task's place has a server that would take long to receive the model.
+  bool has_slow_upload(const Task& task) const;
+  // The task's place without its servers, if the gateways can run the model in time.
+  std::optional<Place> local_place(const Task& task) const;
   // `drains`: its requests in flight are completed first.
   void let_go(std::shared_ptr<TaskRunner> runner, bool drains = false);
   // These say whether anything has changed.
@@ -450,7 +457,7 @@ class Coordinator {
   // Last, so that they end first: they use the others.
   std::unique_ptr<ThreadPool> pool_ = std::make_unique<ThreadPool>();
   std::unique_ptr<SiteStreams> streams_;
-  std::unique_ptr<ThreadPool> deploying_, ending_runners_, searching_;
+  std::unique_ptr<ThreadPool> deploying_, uploading_, ending_runners_, searching_;
   std::thread thread_;
 };
 

@@ -11,6 +11,7 @@
 #include "control/coordinator/coordinator.h"
 #include "core/base/guard.h"
 #include "core/platform/wall_time.h"
+#include "net/client/uploads.h"
 #include "planning/fleet/power_budget.h"
 
 namespace tideline::fleet {
@@ -124,6 +125,11 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   }
   if (view.frames && !view.frames->spool_error.empty())
     view.notes.push_back("its input cannot be stored: " + view.frames->spool_error);
+  std::set<std::size_t> awaited(task.task.avoided.begin(), task.task.avoided.end());
+  if (task.deployment) awaited.insert(task.nodes.begin(), task.nodes.end());
+  for (const std::size_t node : awaited)
+    std::ranges::move(transport_.shared<Uploads>().progress(setup_.fleet.cluster.nodes[node].name),
+                      std::back_inserter(view.notes));
   if (task.state != TaskState::kRunning) return view;
   view.rate_share = task.rate_share;
   if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);
@@ -147,6 +153,11 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
     if (task.task.frames.is_on_node() && !task.task.node && before_last != route.server &&
         setup_.fleet.cluster.nodes[before_last].tier != Tier::kDevice && has_power_budget(setup_.fleet, before_last))
       view.notes.push_back(fmt::format("it has no fall-back plan, because node '{}' has a `power_budget`", name_of(before_last)));
+  }
+  if (task.runs_locally) {
+    view.notes.push_back(fmt::format("it runs on its gateway until the model has reached {}", fmt::join(view.nodes, ", ")));
+    view.nodes = view.gateways;
+    view.bound.reset();
   }
   if (view.frames && view.frames->ended && view.frames->readings) {
     view.state = TaskState::kEnded;

@@ -143,7 +143,8 @@ Status Coordinator::first_plan() {
   Reachable now = reachable();
   // With nothing but impossible tasks there is nothing to supervise.
   const auto is_impossible = [](const auto& task) { return !task->removed && task->state == TaskState::kRefused; };
-  if (!setup_.leadership && !tasks_.empty() && std::ranges::all_of(tasks_, is_impossible))
+  const bool awaits_server = std::ranges::any_of(setup_.pending_profiles, &PendingProfiles::has_deferred_upload);
+  if (!setup_.leadership && !awaits_server && !tasks_.empty() && std::ranges::all_of(tasks_, is_impossible))
     return Error{tasks_.front()->why_code, tasks_.front()->why};
   if (!now.tasks.empty()) {
     TIDELINE_CHECK_OK(check_profiles(now.fleet, setup_.profiles));

@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kAskPeriod{250};
 constexpr std::chrono::milliseconds kAskTimeout{1500};
+// For a node that was up. Its link may only be slow, and heartbeats end the request sooner if it is dead.
+constexpr std::chrono::seconds kSlowLinkTimeout{30};
 // One broken connection is no dead node. Where this process came back from a question long after its deadline, it had no
 // processor time to read the answer, and asks again.
 constexpr int kAskedTimes = 2;
@@ -69,8 +71,9 @@ Status NodeWatch::add(const WatchedWay& way) {
     });
   auto watched = std::make_unique<Watched>();
   watched->client = std::make_unique<ClusterClient>(transport_, seen, kAskTimeout);
-  watched->monitor = std::make_unique<HealthMonitor>([this, &one = *watched, way](const CancelToken&) { return check(one, way); },
-                                                     HealthSchedule{kAskPeriod, kAskPeriod, kAskPeriod});
+  watched->monitor =
+      std::make_unique<HealthMonitor>([this, &one = *watched, way](const CancelToken& stop) { return check(one, way, stop); },
+                                      HealthSchedule{kAskPeriod, kAskPeriod, kAskPeriod});
   HealthMonitor& monitor = *watched_.emplace(way, std::move(watched)).first->second->monitor;
   if (is_stepped_ || monitor.check_now()) return {};
   watched_.erase(way);
@@ -78,16 +81,33 @@ Status NodeWatch::add(const WatchedWay& way) {
 }
 
 void NodeWatch::probe_all() {
-  for (auto& [way, watched] : watched_) (void)check(*watched, way);
+  for (auto& [way, watched] : watched_) (void)check(*watched, way, CancelToken::none());
 }
 
-Status NodeWatch::check(Watched& watched, const WatchedWay& way) {
+Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way, const CancelToken& stop) const {
+  if (probe_) return probe_(way.node);
+  if (!watched.is_up) {
+    watched.can_hold = true;
+    watched.hold.reset();
+  } else if (watched.can_hold) {
+    // Each probe of a source renews the coordinator's term.
+    const auto hold = way.node == way.source || is_stepped_ ? std::chrono::milliseconds(0) : watched.hold.next();
+    auto status = watched.client->watch_status(way.node, hold, {deadline_in(hold + kSlowLinkTimeout), stop});
+    watched.can_hold = status || status.error().code != ErrorCode::kUnsupported;
+    if (watched.can_hold) return status;
+  }
+  // This one cannot be cancelled, so it waits less.
+  return watched.client->status(way.node, deadline_in(watched.is_up ? kSlowLinkTimeout / 3 : kAskTimeout));
+}
+
+Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelToken& stop) {
   ClusterClient& client = *watched.client;
   const auto status_of = [&](std::size_t node) { return probe_ ? probe_(node) : client.status(node, deadline_in(kAskTimeout)); };
   bool was_late = false;
   const auto ask = [&](bool& restarted) {
     const SteadyTime asked = std::chrono::steady_clock::now();
-    const auto status = status_of(way.node);
+    const auto status = request_status(watched, way, stop);
+    watched.is_up = static_cast<bool>(status);
     was_late = std::chrono::steady_clock::now() - asked >= kAskTimeout + kAskPeriod;
     {
       const bool is_denied = !status && is_denial(status.error().code);
@@ -108,6 +128,7 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way) {
   Answers answers = true;
   try {
     answers = ask(restarted);
+    if (stop.cancelled()) return {};
     // A failure counts only if the gateway responds before and after it: one that has just come back was the cause itself.
     const bool is_gateway_silent = !*answers && !gateway_responds();
     for (int asked = 1; !*answers && !is_gateway_silent && (asked < kAskedTimes || was_late) && asked < kAskedTimesMax; ++asked)

@@ -1,7 +1,8 @@
-// NodeWatch: whether the nodes of a site answer, asked a few times a second by the ways that requests take, each way by a
+// NodeWatch: whether the nodes of a site answer, asked by the ways that requests take, each way by a
 // HealthMonitor. A node is dead when there are ways to it whose other nodes live and it answers on none of them: of a gateway
 // whose only camera does not answer nothing is known, nor of a cloud whose gateways do not. Nodes that have started anew are
-// noticed by how long they say they have been up.
+// noticed by how long they say they have been up. Sources are asked four times a second. Other nodes hold a long poll, which
+// costs an idle link almost nothing and ends with their connection or heartbeat.
 //
 // Thread-safe; nothing but settle() waits.
 //
@@ -103,10 +104,14 @@ class NodeWatch {
     std::optional<Error> denial;  // of the last probe
     // Of the checks:
     StartTime started;
+    bool is_up = false;
+    bool can_hold = true;  // no node on the way is known to be too old for long polls
+    Backoff hold{std::chrono::milliseconds(250), std::chrono::seconds(15)};
     std::unique_ptr<ClusterClient> client;
     std::unique_ptr<HealthMonitor> monitor;
   };
-  Status check(Watched& watched, const WatchedWay& way);
+  Status check(Watched& watched, const WatchedWay& way, const CancelToken& stop);
+  Result<wire::NodeStatus> request_status(Watched& watched, const WatchedWay& way, const CancelToken& stop) const;
   bool all_asked() const;  // with mutex_
 
   Transport& transport_;

@@ -10,6 +10,8 @@
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
 #include "models/load/variants.h"
+#include "models/load/weight_bytes.h"
+#include "net/client/uploads.h"
 #include "net/transport/tls.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -68,6 +70,29 @@ bool avoid(Fleet& fleet, std::size_t model, std::size_t node) {
   return !missing_of(fleet, model).needed.contains(node);
 }
 
+// A link may be slower than its cluster file says.
+constexpr Millis kUploadWaitMax{3000};
+
+// How long the start waits for the model to reach each server. Servers that a task cannot run without are not listed, nor those
+// on their gateway's host.
+std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t model, Bytes bytes) {
+  const Cluster& cluster = fleet.cluster;
+  std::map<std::size_t, Millis> times;
+  std::set<std::size_t> required;
+  for (const FleetTask& task : fleet.tasks)
+    for (std::size_t i = 0; i < task.sources.size() && may_run_model(fleet, task, model); ++i)
+      for (const SitePath& path : paths_of(fleet, task, i)) {
+        required.insert(path.gateway);
+        if (task.node || task.stealing || !path.gateway_computes ||
+            cluster.nodes[path.gateway].host == cluster.nodes[path.cloud].host)
+          required.insert(path.cloud);
+        else
+          times[path.cloud] = is_slow_upload(cluster, cluster.links[path.uplink], bytes) ? Millis(0) : kUploadWaitMax;
+      }
+  for (const std::size_t node : required) times.erase(node);
+  return times;
+}
+
 }  // namespace
 
 Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& fleet, Profiling profiling, double seconds) {
@@ -90,11 +115,13 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
                                      .codecs = {missing.codecs.begin(), missing.codecs.end()},
                                      .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax,
                                      .policy = sample_policy_of(fleet, m)};
-    TIDELINE_TRY(const std::vector<SiteProfile> found,
-                 profiling == Profiling::kLocal
-                     ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
-                     : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, options,
-                                     announced(caller, model.name)));
+    SiteProfileOptions first = options;
+    if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(fleet, m, weight_bytes_of(loaded));
+    TIDELINE_TRY(
+        const std::vector<SiteProfile> found,
+        profiling == Profiling::kLocal
+            ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
+            : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, first, announced(caller, model.name)));
     PendingProfiles pending{.model = m, .options = options};
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
@@ -103,6 +130,9 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
         if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
+      } else if (found[i].is_deferred && avoid(fleet, m, nodes[i])) {
+        caller.note(fmt::format("starting without node '{}', which gets {} in the background", name, model.name));
+        pending.has_deferred_upload = true;
       } else if (profiling == Profiling::kToStart && is_offline(*found[i].error)) {
         caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model.name));
         if (is_needed) pending.needed_nodes.push_back(nodes[i]);

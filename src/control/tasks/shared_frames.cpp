@@ -17,12 +17,6 @@
 #include "runtime/pipeline/command_output.h"
 
 namespace tideline::fleet {
-namespace {
-
-// How long it takes at most to see that this is to end, or that a camera has gone.
-constexpr std::chrono::milliseconds kWatchPeriod{200};
-
-}  // namespace
 
 Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& origin, double rate_hz,
                                                          const camera::FrameDemand& demand, bool defers_command) {
@@ -43,11 +37,15 @@ Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& orig
   }
   std::shared_ptr<SharedFrames> frames(
       new SharedFrames(is_camera ? "" : origin.text, std::move(camera), rate_hz, origin.timeout));
+  if (frames->camera_) {
+    frames->watch_camera();
+    return frames;
+  }
   try {
-    frames->thread_ = std::thread([raw = frames.get(), is_camera, is_video, defers_command, settings] {
+    frames->thread_ = std::thread([raw = frames.get(), is_camera, defers_command, settings] {
       if (!is_camera) {
         if (!defers_command || raw->await_start()) raw->watch_command();
-      } else if (!is_video || raw->start_video(settings)) {
+      } else if (raw->start_video(settings)) {
         raw->watch_camera();
       }
     });
@@ -60,6 +58,8 @@ Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& orig
 SharedFrames::~SharedFrames() {
   stop_.cancel();
   if (thread_.joinable()) thread_.join();
+  // Its thread uses the other members.
+  camera_.reset();
 }
 
 class SharedFrames::Reader final : public camera::FrameReader {
@@ -165,29 +165,22 @@ bool SharedFrames::start_video(const camera::CameraSettings& settings) {
 }
 
 void SharedFrames::watch_camera() {
-  bool has_ended = false;
-  std::uint64_t taken = 0;
-  while (!stop_.cancelled() && !has_ended) {
-    const bool is_done = guarded("taking a camera's frame", [&] {
-      auto frame = camera_->wait(std::chrono::steady_clock::now() + kWatchPeriod, stop_);
-      camera::CameraState seen = camera_->state();
-      // The last frame of a file may have arrived between the two calls.
-      if (seen.has_ended)
-        if (auto last = camera_->take()) frame = std::move(last);
-      // Frames that the camera replaced before this thread took them count as skipped.
-      if (frame) {
-        ++taken;
-        publish(std::move(*frame), std::max(seen.frames, taken) - taken + seen.skipped);
-      }
-      if (!seen.trouble.empty()) set_outage(camera::Outage{std::move(seen.trouble), seen.away_since});
-      const std::lock_guard lock(mutex_);
-      state_.bad = seen.bad;
-      state_.load.cores = seen.load.cores;
-      state_.has_ended = has_ended = seen.has_ended;
-      if (has_ended) changed_.notify_all();
-    });
-    if (!is_done) (void)stop_.wait_for(kWatchPeriod);
+  camera_->observe([this, &camera = *camera_] { take_from(camera); });
+}
+
+void SharedFrames::take_from(camera::Camera& camera) {
+  camera::CameraState seen = camera.state();
+  if (auto frame = camera.take()) {
+    ++taken_;
+    // Frames that were replaced before the camera was observed count as skipped.
+    publish(std::move(*frame), seen.frames - taken_ + seen.skipped);
   }
+  if (!seen.trouble.empty()) set_outage(camera::Outage{std::move(seen.trouble), seen.away_since});
+  const std::lock_guard lock(mutex_);
+  state_.bad = seen.bad;
+  state_.load.cores = seen.load.cores;
+  state_.has_ended = seen.has_ended;
+  if (seen.has_ended) changed_.notify_all();
 }
 
 void SharedFrames::watch_command() {

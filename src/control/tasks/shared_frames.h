@@ -2,7 +2,7 @@
 // that is the newest when it asks.
 //
 // A camera that is away is asked again for ever, and a command that ends is started again, with a growing delay. A command
-// that writes no frame for its timeout is away, but keeps running. Thread-safe. It has a thread of its own, and ends within a
+// that writes no frame for its timeout is away, but keeps running. Thread-safe. A command has a thread. It ends within a
 // second. A video file starts when a reader first waits, so that its beginning is not lost while a task is deployed.
 //
 //   TIDELINE_TRY(const auto frames, SharedFrames::open(task.frames, task.rate_hz));
@@ -63,6 +63,8 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   // Waits for a reader, then opens the file. False: that has failed, or this object is being destroyed.
   bool start_video(const camera::CameraSettings& settings);
   void watch_camera();
+  // On the camera's thread.
+  void take_from(camera::Camera& camera);
   void watch_command();
   // One life of the command; why it has ended.
   std::string run_command(camera::SourceHealth& health);
@@ -78,6 +80,7 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   std::unique_ptr<camera::Camera> camera_;  // of a video, set by thread_ with mutex_
   const double rate_hz_;
   const std::chrono::milliseconds timeout_;
+  std::uint64_t taken_ = 0;  // of the camera's thread
   CancelToken stop_;
   Listeners<Listener> listeners_;
   mutable std::mutex mutex_;

@@ -368,7 +368,8 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
                                                      .begin = start,
                                                      .cancel = cancel,
                                                      .on_result = std::move(on_result),
-                                                     .on_dropped = on_dropped}));
+                                                     .on_dropped = on_dropped,
+                                                     .may_batch = has_queue && !has_state && !task_.then}));
   if (posted != nullptr) posted->route_to(source_, task_.sources[source_].share, pipeline);
   // The pipeline keeps this alive.
   if (cropped != nullptr)

@@ -8,6 +8,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "net/client/uploads.h"
 #include "runtime/adapt/model_replanner.h"
 
 namespace tideline::adapt {
@@ -87,6 +88,16 @@ Result<std::shared_ptr<AdaptiveExecutor>> AdaptiveExecutor::open(Transport& tran
 
 Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   ControlState state(options_.cluster, options_.control);
+  // The controller installs the better plan as it does any other.
+  if (auto local = options_.meanwhile ? options_.install(*options_.meanwhile, cancel) : Error{}) {
+    log(LogLevel::kInfo, fmt::format("{}starting with '{}' while the model is uploaded", log_prefix(options_),
+                                     options_.planner->name(*options_.meanwhile)));
+    const InstallId id = state.adopt(*options_.meanwhile);
+    installed_[id] = std::make_shared<Route>(Route{.id = id, .plan = *options_.meanwhile, .executor = std::move(*local)});
+    switching_.set_routes({installed_[id]});
+    transport_.shared<Uploads>().run_in_background();
+    return pool_.post([this, state] { control(state); }) ? Status() : no_thread();
+  }
   auto first = options_.install(options_.first, cancel);
   const bool has_others = options_.control.keeps_all && !first && first.error().code == ErrorCode::kOverloaded;
   if (!first && !is_unreachable(first.error()) && !has_others) return std::move(first).error();
@@ -103,6 +114,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
     return Error{ErrorCode::kCancelled, "interrupted"};
   lock.unlock();
   if (!active() && !first) return std::move(first).error();
+  transport_.shared<Uploads>().run_in_background();
   return {};
 }
 

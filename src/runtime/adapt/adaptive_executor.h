@@ -43,6 +43,8 @@ struct AdaptiveOptions {
   // For warm-ups and trials. Null: the inputs of a recent request, and no warm-up before the first one.
   SharedInputs sample = {};
   std::string name = {};  // for the log: "task 'door'"
+  // Serves requests while `first` is uploaded, if that is expected to take long.
+  std::optional<PlanId> meanwhile = {};
 };
 
 class AdaptiveExecutor final : public Executor {

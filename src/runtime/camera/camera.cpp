@@ -139,7 +139,8 @@ class Camera::Reader {
     return reader;
   }
 
-  ~Reader() {
+  ~Reader() { stop(); }
+  void stop() {
     is_ending_ = true;
     ::eventfd_write(wake_.get(), 1);
     if (thread_.joinable()) thread_.join();
@@ -184,6 +185,12 @@ class Camera::Reader {
     if (std::exchange(demand_, demand) != demand) ::eventfd_write(wake_.get(), 1);
   }
 
+  void observe(std::function<void()> observer) {
+    observer_ = std::move(observer);
+    has_observer_ = true;
+    ::eventfd_write(wake_.get(), 1);
+  }
+
  private:
   Reader(CameraSettings settings, std::string shown, std::string program, Descriptor wake)
       : settings_(std::move(settings)),
@@ -216,13 +223,16 @@ class Camera::Reader {
       guarded("reading a camera", [&] {
         const std::uint64_t before = state().frames;
         read();
-        log_change();
+        report_change();
         if (state().frames > before) backoff.reset();
       });
       const SteadyTime again = std::chrono::steady_clock::now() + backoff.next();
       for (SteadyTime now; !has_stopped_ && !has_ended() && (now = std::chrono::steady_clock::now()) < again;)
         (void)is_readable(-1, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(again - now).count()));
     }
+    // A short file may end before it is observed.
+    while (!has_stopped_ && !has_observer_) (void)is_readable(-1, -1);
+    if (!has_stopped_) guarded("reading a camera", [&] { report_change(); });
   }
 
   bool has_ended() const {
@@ -230,7 +240,8 @@ class Camera::Reader {
     return state_.has_ended;
   }
 
-  void log_change() {
+  void report_change() {
+    if (has_observer_) guarded("taking a camera's frame", observer_);
     if (!settings_.logs) return;
     const std::string trouble = state().trouble;
     if (std::exchange(was_away_, !trouble.empty()) == !trouble.empty()) return;
@@ -248,7 +259,7 @@ class Camera::Reader {
     ::fcntl(child->output(), F_SETPIPE_SZ, kFramePipeBytes);
     life_ = {.child = child->id(), .unsent = settings_text(settings_) + '\n'};
     MessageReader reader;
-    for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; log_change()) {
+    for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; report_change()) {
       send_demand(child->input());
       if (must_wait_for_taker()) {
         (void)is_readable(-1, kHealthCheckMs);
@@ -428,6 +439,8 @@ class Camera::Reader {
   const std::string program_;
   const Descriptor wake_;
   std::atomic<bool> is_ending_ = false;
+  std::function<void()> observer_;  // constant once has_observer_ is set
+  std::atomic<bool> has_observer_ = false;
   SoundListener* listener_ = nullptr;
   bool has_stopped_ = false;  // of the thread alone, as the next three
   std::optional<SteadyTime> last_sound_;
@@ -446,7 +459,8 @@ class Camera::Reader {
 };
 
 Camera::Camera(std::unique_ptr<Reader> reader) : reader_(std::move(reader)) {}
-Camera::~Camera() = default;
+// An observer may call this object until the thread has ended.
+Camera::~Camera() { reader_->stop(); }
 
 Result<std::unique_ptr<Camera>> Camera::open(CameraSettings settings, SoundListener* listener) {
   TIDELINE_CHECK(settings.sound == (listener != nullptr));
@@ -457,6 +471,7 @@ std::optional<Frame> Camera::take() { return reader_->take(); }
 std::optional<Frame> Camera::wait(SteadyTime deadline, const CancelToken& cancel) { return reader_->wait(deadline, cancel); }
 CameraState Camera::state() const { return reader_->state(); }
 bool Camera::is_lossless() const { return reader_->is_lossless(); }
+void Camera::observe(std::function<void()> observer) { reader_->observe(std::move(observer)); }
 void Camera::begin_anew() { reader_->begin_anew(); }
 void Camera::want(const FrameDemand& demand) { reader_->want(demand); }
 

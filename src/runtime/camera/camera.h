@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -65,6 +66,8 @@ class Camera final : public FrameReader {
   bool is_lossless() const override;
   void begin_anew() override;
   void want(const FrameDemand& demand) override;
+  // Has the camera's thread call `observer` after each change, and at least once a second while the program runs. Once.
+  void observe(std::function<void()> observer);
 
  private:
   class Reader;

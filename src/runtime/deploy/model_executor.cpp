@@ -9,7 +9,9 @@
 #include "core/base/log.h"
 #include "core/platform/own_address.h"
 #include "models/load/variants.h"
+#include "models/load/weight_bytes.h"
 #include "net/client/stage_cache.h"
+#include "net/client/uploads.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "planning/task/options.h"
@@ -109,6 +111,17 @@ class Installations {
   mutable Mutex mutex_;
   DeployReport sum_ TIDELINE_GUARDED_BY(mutex_);
 };
+
+// The best plan that avoids the links over which the model would take long, if `first` crosses one.
+std::optional<adapt::PlanId> plan_without_slow_uploads(adapt::ModelReplanner& plans, adapt::PlanId first, const Cluster& cluster,
+                                                       Bytes bytes) {
+  adapt::Conditions conditions = adapt::nominal_conditions(cluster);
+  for (std::size_t i = 0; i < cluster.links.size(); ++i)
+    conditions.links[i].is_up = !is_slow_upload(cluster, cluster.links[i], bytes);
+  if (plans.outlook(first, conditions)) return std::nullopt;
+  const std::vector<adapt::PlanId> others = plans.propose(conditions);
+  return others.empty() ? std::nullopt : std::optional(others.front());
+}
 
 }  // namespace
 
@@ -270,6 +283,7 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
                                  .first = first,
                                  .sample = borrow_inputs(loaded_.sample),
                                  .name = fmt::format("model '{}'", loaded_.model.name())};
+  options.meanwhile = plan_without_slow_uploads(*plans, first, cluster_, weight_bytes_of(loaded_));
   options.install = [this, plans, installations, active, first](adapt::PlanId id,
                                                                 const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     const adapt::KnownPlan& known = plans->known(id);

@@ -10,8 +10,8 @@
 namespace tideline {
 namespace {
 
-// How long one poll blocks at most.
-constexpr std::chrono::milliseconds kLivePollMax{200};
+// One poll blocks for a camera's period, within these bounds.
+constexpr std::chrono::milliseconds kLivePollMin{200}, kLivePollMax{2000};
 // A reader that has stalled delivers its backlog within this time.
 constexpr std::chrono::seconds kBacklogTime{1};
 
@@ -38,6 +38,10 @@ bool LiveSource::has_ended(SteadyTime now) const {
 }
 
 Source::Poll LiveSource::poll(const CancelToken& stop) {
+  return poll_for(feed_->counts_every_frame() ? kLivePollMin : std::clamp<Nanos>(period(), kLivePollMin, kLivePollMax), stop);
+}
+
+Source::Poll LiveSource::poll_for(Nanos timeout, const CancelToken& stop) {
   SteadyTime now = std::chrono::steady_clock::now();
   if (has_ended(now)) return {.dropped = feed_->take_dropped()};
   if (!std::exchange(is_waiting_, true) && number_ > 0 && period() > Nanos(0) && now > opens_)
@@ -46,7 +50,7 @@ Source::Poll LiveSource::poll(const CancelToken& stop) {
 
   // A camera that keeps the rate has sent a newer frame by then.
   const auto held_until = [&] { return held_->arrived + period() + period() / 4; };
-  SteadyTime until = now + kLivePollMax;
+  SteadyTime until = now + timeout;
   if (held_) until = std::min(until, held_until());
   if (options_.duration > Nanos(0)) until = std::min(until, begin_ + options_.duration);
   // Read first: a feed that ends after this may still have a frame.

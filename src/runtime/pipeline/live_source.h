@@ -22,8 +22,10 @@ class LiveSource final : public Source {
   // `takes_pixels` is asked just before a scaled frame is sent; if it is empty or says no, the frame is sent as a JPEG.
   LiveSource(std::shared_ptr<FrameFeed> feed, SourceOptions options, SteadyTime begin, std::function<bool()> takes_pixels = {});
   Poll poll(const CancelToken& stop) override;
+  Poll poll_waiting(const CancelToken& stop) override { return poll_for(Nanos(0), stop); }
 
  private:
+  Poll poll_for(Nanos timeout, const CancelToken& stop);
   Nanos period() const;
   bool has_ended(SteadyTime now) const;
   // Takes the held frame, and opens the next slot.

@@ -8,6 +8,7 @@
 
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
+#include "net/client/send_batch.h"
 
 namespace tideline {
 namespace {
@@ -17,7 +18,25 @@ constexpr std::chrono::milliseconds kSourceRetryDelay{500};
 
 Error out_of_resources() { return {ErrorCode::kOverloaded, "[pipeline] out of memory or threads"}; }
 
+// Requests are batched if handing one to another thread costs about as much as running it.
+constexpr Millis kBatchedComputeMax{0.5};
+constexpr Bytes kBatchedBytesMax = 8192;
+
+bool is_brief(const Completion& done) {
+  if (!done.response) return false;
+  Millis compute{0};
+  for (const StageReport& stage : done.response->stages) compute += stage.compute;
+  Bytes bytes = 0;
+  for (const Tensor& input : *done.request.inputs) bytes += input.data.size();
+  return !done.response->stages.empty() && compute <= kBatchedComputeMax && bytes <= kBatchedBytesMax;
+}
+
 }  // namespace
+
+struct Pipeline::Started {
+  Completion completion;
+  std::unique_ptr<Executor::Pending> pending;
+};
 
 bool Completion::requeue() const {
   if (!ticket) return false;
@@ -40,11 +59,13 @@ Result<std::shared_ptr<Pipeline>> Pipeline::start(ThreadPool& pool, PipelineOpti
   return pipeline;
 }
 
-bool Pipeline::may_poll() const {
-  if (!due_ || !options_.source || is_posted_ || is_polling_) return false;
+bool Pipeline::may_poll() const { return due_ && options_.source && !is_posted_ && !is_polling_ && room() > 0; }
+
+std::uint64_t Pipeline::room() const {
   const std::uint64_t window = std::max(1U, std::min(options_.in_flight, options_.executor->max_in_flight()));
   const std::uint64_t undelivered_max = options_.is_sequential ? 1 : 2 * window + 2;
-  return in_flight_ < window && started_ - delivered_ < undelivered_max;
+  return std::min(window - std::min<std::uint64_t>(window, in_flight_),
+                  undelivered_max - std::min(undelivered_max, started_ - delivered_));
 }
 
 bool Pipeline::post_step() {
@@ -67,9 +88,10 @@ void Pipeline::advance(Lock& lock) {
   if (ends && options_.on_end) options_.on_end();
 }
 
-Source::Poll Pipeline::poll() {
+Source::Poll Pipeline::poll(bool may_block) {
   Source::Poll polled;
-  if (!guarded("taking a frame", [&] { polled = options_.source->poll(stop_); })) {
+  if (!guarded("taking a frame",
+               [&] { polled = may_block ? options_.source->poll(stop_) : options_.source->poll_waiting(stop_); })) {
     const SteadyTime now = std::chrono::steady_clock::now();
     polled = {.frame = SourceFrame{out_of_resources(), {.arrived = now}}, .again = now + kSourceRetryDelay};
   }
@@ -108,33 +130,44 @@ void Pipeline::finish(std::unique_ptr<Executor::Pending> pending, Completion& co
   if (!completion.response && options_.on_failure) options_.on_failure(completion.response.error());
 }
 
+std::optional<SteadyTime> Pipeline::start_frames(std::uint64_t count, std::vector<Started>& batch) {
+  if (!guarded("taking a frame", [&] { batch.reserve(count); })) return std::chrono::steady_clock::now() + kSourceRetryDelay;
+  std::optional<SendBatch> together;
+  if (count > 1) together.emplace();
+  while (true) {
+    Source::Poll polled = poll(batch.empty());
+    if (!polled.frame) return polled.again;
+    Started& started = batch.emplace_back();
+    started.pending = begin(std::move(*polled.frame), started.completion);
+    if (batch.size() == count || !polled.again || *polled.again > std::chrono::steady_clock::now() || stop_.cancelled())
+      return polled.again;
+  }
+}
+
 bool Pipeline::step() {
   Lock lock(mutex_);
   is_posted_ = false;
-  Source::Poll polled;
-  Completion completion;
-  std::unique_ptr<Executor::Pending> pending;
+  std::vector<Started> batch;
+  std::optional<SteadyTime> again;
   if (!stop_.cancelled()) {
+    const std::uint64_t count = is_brief_ ? std::max<std::uint64_t>(1, room()) : 1;
     is_polling_ = true;
     lock.unlock();
-    polled = poll();
-    if (polled.frame) pending = begin(std::move(*polled.frame), completion);
+    again = start_frames(count, batch);
     lock.lock();
     is_polling_ = false;
   }
-  due_ = polled.again;
-  if (!polled.frame) {
-    advance(lock);
-    return false;
-  }
-  const std::uint64_t position = started_++;
-  ++in_flight_;
+  due_ = again;
+  const std::uint64_t position = std::exchange(started_, started_ + batch.size());
+  in_flight_ += static_cast<std::uint32_t>(batch.size());
   advance(lock);
-  finish(std::move(pending), completion);
+  if (batch.empty()) return false;
+  for (Started& one : batch) finish(std::move(one.pending), one.completion);
 
   lock.lock();
-  --in_flight_;
-  results_.put(position, std::move(completion));
+  in_flight_ -= static_cast<std::uint32_t>(batch.size());
+  is_brief_ = options_.may_batch && std::ranges::any_of(batch, is_brief, &Started::completion);
+  for (std::size_t i = 0; i < batch.size(); ++i) results_.put(position + i, std::move(batch[i].completion));
   const bool delivers = position == delivered_ && !std::exchange(is_delivering_, true);
   // Taking the next frame here saves a thread switch, unless this thread is about to be busy with the sink.
   const bool goes_on = (!delivers || options_.deliver_on != nullptr) && may_poll() && due_ <= std::chrono::steady_clock::now();

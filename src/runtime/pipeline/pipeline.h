@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
@@ -53,6 +54,9 @@ struct PipelineOptions {
   std::function<void(const Error&)> on_failure = {};  // at once, without waiting for earlier results
   std::function<void()> on_end = {};                  // once, after the last result
   ThreadPool* deliver_on = nullptr;                   // runs on_result; null: the thread of a request does
+  // Frames that are waiting share one thread and one write while requests are small and brief. REQUIRES: no request waits for
+  // another.
+  bool may_batch = false;
 };
 
 class Pipeline : public std::enable_shared_from_this<Pipeline> {
@@ -74,12 +78,16 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
  private:
   using Lock = std::unique_lock<std::mutex>;
   Pipeline(ThreadPool& pool, PipelineOptions options);
-  // Polls the source once, and runs the frame that it has. True: the calling thread must do the next step too.
+  struct Started;
+  // Starts up to `count` frames, and waits only for the first. Returns when to poll again.
+  std::optional<SteadyTime> start_frames(std::uint64_t count, std::vector<Started>& batch);
+  // Polls the source, and runs the frames that it has. True: the calling thread must do the next step too.
   bool step();
-  // These two require mutex_.
+  // These three require mutex_.
+  std::uint64_t room() const;
   bool may_poll() const;
   bool post_step();
-  Source::Poll poll();
+  Source::Poll poll(bool may_block);
   // Posts the next step if there is capacity, and reports the end. Releases the lock.
   void advance(Lock& lock);
   std::unique_ptr<Executor::Pending> begin(SourceFrame frame, Completion& completion) const;
@@ -97,6 +105,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   std::uint64_t started_ = 0;
   std::uint64_t delivered_ = 0;
   std::uint32_t in_flight_ = 0;
+  bool is_brief_ = false;  // the last request was
   bool is_posted_ = false;
   bool is_polling_ = false;  // ... or starting the frame's request
   bool is_delivering_ = false;

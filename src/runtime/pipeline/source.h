@@ -31,6 +31,8 @@ class Source {
   virtual ~Source() = default;
   // May block for a frame, until `stop`. A source that knows the time of its next frame returns that and holds no thread.
   virtual Poll poll(const CancelToken& stop) = 0;
+  // The same without blocking, for a frame that is waiting already.
+  virtual Poll poll_waiting(const CancelToken& /*stop*/) { return {.again = SteadyTime{}}; }
 };
 
 // Frames by the clock, or as fast as they are taken: files, samples, a program's callback.

@@ -19,8 +19,11 @@ class ThinnedSource final : public Source {
   // Drops the next frame, whatever the share. Thread-safe.
   void skip_next() { skips_next_ = true; }
 
-  Poll poll(const CancelToken& stop) override {
-    Poll polled = inner_->poll(stop);
+  Poll poll(const CancelToken& stop) override { return thin(inner_->poll(stop)); }
+  Poll poll_waiting(const CancelToken& stop) override { return thin(inner_->poll_waiting(stop)); }
+
+ private:
+  Poll thin(Poll polled) {
     if (!polled.frame) return polled;
     FrameInfo& frame = polled.frame->info;
     const double share = *share_;
@@ -38,7 +41,6 @@ class ThinnedSource final : public Source {
     return polled;
   }
 
- private:
   const std::shared_ptr<Source> inner_;
   const std::shared_ptr<const std::atomic<double>> share_;
   const Millis max_age_;

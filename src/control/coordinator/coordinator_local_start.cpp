@@ -1,0 +1,47 @@
+// A task whose server would take long to receive the model starts on its gateway, without reservations, and moves afterwards.
+#include <algorithm>
+
+#include "control/coordinator/coordinator.h"
+#include "control/coordinator/fallback_plan.h"
+#include "models/load/weight_bytes.h"
+#include "net/client/uploads.h"
+#include "planning/fleet/site.h"
+
+namespace tideline::fleet {
+
+bool Coordinator::has_slow_upload(const Task& task) const {
+  if (setup_.trial || setup_.is_stepped) return false;
+  const Cluster& cluster = setup_.fleet.cluster;
+  return std::ranges::any_of(task.plan.routes, [&](const TaskRoute& route) {
+    const std::size_t link = link_between(cluster, route.gateway, route.server);
+    return link != SitePath::kNoLink &&
+           is_slow_upload(cluster, cluster.links[link], weight_bytes_of(*models_[task.task.model]->inputs.loaded));
+  });
+}
+
+std::optional<Coordinator::Place> Coordinator::local_place(const Task& task) const {
+  if (task.plan.tiled || !task.task.devices.empty()) return std::nullopt;
+  FleetTask asked = task.task;
+  if (task.cameras && !task.cameras->can_run_variants()) asked.min_accuracy.reset();
+  Place local{.ways = {}, .nodes = {}, .cluster = task.place->cluster};
+  for (std::size_t i = 0; i < task.place->ways.size(); ++i) {
+    const TaskRunner::SourcePlan& way = task.place->ways[i];
+    const TaskRoute& route = task.plan.routes[i];
+    if (way.replica > 0) continue;
+    const std::size_t source = asked.sources[way.source].node;
+    local.nodes.insert(local.nodes.end(), {source, route.gateway});
+    if (route.server == route.gateway) {
+      local.ways.push_back(way);
+      continue;
+    }
+    Cluster seen = *local.cluster;
+    seen.source = static_cast<NodeId>(source);
+    const auto fallback = fallback_plan(way.plan, setup_.fleet, asked, seen, setup_.profiles);
+    if (!fallback) return std::nullopt;
+    local.ways.push_back({.plan = *fallback, .shares = {}, .source = way.source});
+    local.ways.back().rate_share = way.rate_share;
+  }
+  return local;
+}
+
+}  // namespace tideline::fleet

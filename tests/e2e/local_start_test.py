@@ -1,0 +1,124 @@
+"""Results begin on the gateway while the model is on its way to the server. A proxy holds the upload, so nothing is timed."""
+import contextlib
+import json
+import os
+import pathlib
+import select
+import socket
+import socketserver
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+# Of one connection: less than the model, and more than a link probe.
+PASSED_BYTES = 150_000
+
+
+class Proxy(socketserver.ThreadingTCPServer):
+    daemon_threads = True
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            sent = 0
+            with contextlib.suppress(OSError), socket.create_connection(self.server.target) as node:
+                while data := (end := select.select([self.request, node], [], [])[0][0]).recv(65536):
+                    sent += len(data) * (end is self.request)
+                    if sent > PASSED_BYTES:
+                        self.server.released.wait()
+                    (node if end is self.request else self.request).sendall(data)
+
+    def __init__(self, port):
+        # Another host than the gateway's.
+        super().__init__(("127.0.0.2", 0), self.Handler)
+        self.target, self.released = ("127.0.0.1", port), threading.Event()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class LocalStart(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.tideline("zoo lenet5 -o m.onnx")
+        self.ports = {name: int(self.spawn(f"node --name {name} --listen 127.0.0.1:0 --store {name}", name).stdout.readline().split(":")[-1])
+                      for name in ("gateway", "server")}
+        self.proxy = self.enterContext(Proxy(self.ports["server"]))
+        self.addCleanup(self.proxy.shutdown)
+        self.addCleanup(self.proxy.released.set)
+        self.write_site("400kbit/s")
+
+    def write_site(self, bandwidth):
+        self.write("site.yaml", {"version": 2, "source": "gateway", "nodes": [
+            {"name": "gateway", "tier": "edge", "address": f"127.0.0.1:{self.ports['gateway']}", "workers": 1},
+            {"name": "server", "tier": "cloud", "address": "{}:{}".format(*self.proxy.server_address), "workers": 1}],
+            "links": [{"from": "gateway", "to": "server", "bandwidth": bandwidth, "rtt": "1ms"}]})
+
+    def write(self, name, content):
+        (self.folder / name).write_text(json.dumps(content))
+
+    def text(self, name):
+        return (self.folder / name).read_text() if (self.folder / name).exists() else ""
+
+    def tideline(self, arguments):
+        return subprocess.run([BINARY, *arguments.split()], cwd=self.folder, capture_output=True, text=True, timeout=120).stdout
+
+    def spawn(self, arguments, name):
+        with open(self.folder / f"{name}.log", "w") as log:
+            process = self.enterContext(subprocess.Popen([BINARY, *arguments.split()], cwd=self.folder, stdout=subprocess.PIPE,
+                                                         stderr=log, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 90
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, self.text("caller.log"))
+            time.sleep(0.3)
+
+    def write_profiles(self):
+        """The gateway meets the deadline, but not the rate."""
+        profile = json.loads(self.tideline("profile m.onnx --time 0.1s --codecs none -o json"))
+        for name, block_ms in ("server", 0.1), ("gateway", 600):
+            for block in profile["blocks"]:
+                block.update(time_ms=block_ms, spread_ms=0)
+            whole_ms = block_ms * len(profile["blocks"])
+            self.write(f"{name}.json", profile | {"whole_ms": whole_ms, "whole_wall_ms": whole_ms})
+
+    def task(self):
+        return json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
+
+    def start_fleet(self, **model):
+        self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", **model}],
+                                  "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "2/s", "deadline": "30s"}],
+                                  "events": [{"file": "events.jsonl"}]})
+        self.spawn("fleet up fleet.yaml --dashboard off", "caller")
+        self.wait_for(lambda: self.text("events.jsonl") and "uploading to node 'server'" in json.dumps(self.task()))
+        self.assertEqual(self.task()["nodes"], ["gateway"])
+        self.assertNotIn("cannot be reached", self.text("caller.log"))
+        self.proxy.released.set()
+
+    def test_a_server_is_profiled_in_the_background(self):
+        self.start_fleet()
+        self.wait_for(lambda: "node server has measured" in self.text("caller.log"))
+
+    def test_a_link_that_is_slower_than_declared_does_not_hold_the_start(self):
+        self.write_site("1Gbit/s")
+        self.start_fleet()
+
+    def test_a_task_moves_when_its_segment_has_arrived(self):
+        self.write_profiles()
+        self.start_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
+        self.wait_for(lambda: self.task()["nodes"] == ["server"])
+        self.assertEqual(self.task()["failed"], 0)
+
+    def test_run_adapt_starts_on_the_source(self):
+        self.write_profiles()
+        run = self.spawn("run m.onnx --cluster site.yaml --profile gateway=gateway.json --profile server=server.json --adapt "
+                         "--requests 5 --verify", "caller")
+        self.assertEqual(run.wait(90), 0, self.text("caller.log"))
+        self.assertIn("while the model is uploaded", self.text("caller.log"))
+
+
+if __name__ == "__main__":
+    unittest.main()
