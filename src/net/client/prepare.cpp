@@ -244,10 +244,15 @@ class ClusterClient::Preparation {
     while (!claim) {
       if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
       if (auto known = uploads.find(key)) {
-        TIDELINE_TRY(const auto missing, client_.reach(at, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) {
-          return target.missing_segments({known->hash}, {deadline_in(client_.timeout_), cancel_}, via);
-        }));
-        if (missing.empty()) return std::move(*known);
+        const auto missing = client_.reach(at, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) {
+          auto reply = target.missing_segments({known->hash}, {deadline_in(client_.timeout_), cancel_}, via);
+          if (!reply && !via.empty() && reply.error().code == ErrorCode::kDeadlineExceeded)
+            reply = with_context(reply.error(),
+                                 fmt::format("node '{}', or a node on the route to it, cannot be reached", via.back().node));
+          return reply;
+        });
+        TIDELINE_CHECK_OK(missing);
+        if (missing->empty()) return std::move(*known);
       }
       claim = uploads.claim_or_wait(key + client_.cluster_.nodes[at.destination()].name, cancel_);
     }

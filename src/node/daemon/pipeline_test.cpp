@@ -382,6 +382,8 @@ TEST_F(PipelineTest, WhatIsOverTheCreditIsRefused) {
   std::atomic<bool> all_read{false};
   engines_[0]->before_run = [&](const RunOptions&) {
     const bool first = runs++ < kFirst;
+    // Tiny runs would stay on the reading thread.
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
     EXPECT_TRUE(soon([&] { return first ? sent >= kSome : all_read.load(); }));
     return Status();
   };
