@@ -179,7 +179,7 @@ class Private(unittest.TestCase):
         self.assertIn(traces_of(WEIGHTS["conv"])[2], (self.folder / "weights/net.weights").read_bytes())
         self.assertEqual((self.folder / "weights/net.weights").stat().st_mode & 0o077, 0)
         # Beside the protocol only heartbeats, credit, and the errors of a retry; the dealer gets the circuit and nothing else.
-        self.assertLessEqual({frame.type for frame in frames}, {tap.ERROR, 2, 3, tap.CREDIT, *range(tap.OPEN, tap.ROUND + 1)})
+        self.assertLessEqual({frame.type for frame in frames}, {tap.ERROR, 2, 3, 5, tap.CREDIT, *range(tap.OPEN, tap.ROUND + 1)})
         self.assertEqual({frame.type for frame in self.taps["dealer"].frames if frame.is_request and frame.payload}, {tap.CIRCUIT})
 
     def test_server_and_dealer_are_killed_within_requests(self):

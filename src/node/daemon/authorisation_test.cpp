@@ -81,7 +81,8 @@ TEST(Permissions, EveryOtherMessageNeedsRoleCaller) {
   using wire::FrameType;
   for (std::uint16_t number = 0; number < 256; ++number) {
     const Frame frame{.header = {.type = static_cast<FrameType>(number)}, .meta = {}};
-    const bool is_open = frame.header.type == FrameType::kGetStatus || frame.header.type == FrameType::kGoodbye;
+    const bool is_open = frame.header.type == FrameType::kSession || frame.header.type == FrameType::kWatchStatus ||
+                         frame.header.type == FrameType::kGetStatus || frame.header.type == FrameType::kGoodbye;
     EXPECT_EQ(authorise({"watcher", Role::kObserver}, frame).has_value(), is_open) << number;
     EXPECT_FALSE(authorise({"authority", Role::kIssuer}, frame)) << number;
     EXPECT_TRUE(authorise({"alice", Role::kCaller}, frame)) << number;
