@@ -44,6 +44,8 @@ struct AdaptiveOptions {
   SharedInputs sample = {};
   std::string name = {};  // for the log: "task 'door'"
   std::optional<HedgePolicy> hedging = {};
+  // Serves requests while `first` is uploaded, if that is expected to take long.
+  std::optional<PlanId> meanwhile = {};
 };
 
 class AdaptiveExecutor final : public Executor {
