@@ -333,18 +333,33 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
     return Error{ErrorCode::kInvalidArgument, "--extract FIRST:LAST and --out FILE go together"};
   if (!arguments.extract.empty()) TIDELINE_CHECK_OK(parse_range(arguments.extract));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
+  // Scripts pass block numbers to --extract and --cuts, which count single-tensor cuts.
+  const bool reads_once = arguments.model.model == "-" || arguments.model.config == "-";
+  if ((!arguments.extract.empty() || (reads_once && !is_prose(context))) && !arguments.model.cut_width)
+    arguments.model.cut_width = 1;
   auto loaded = load_model(arguments.model, StepBar(context).control());
+  nlohmann::json planned;
+  if (loaded && !loaded->width_note.empty() && !is_prose(context)) {
+    planned = to_json(*loaded, std::nullopt, arguments);
+    planned["cut_width"] = loaded->cut_width;
+    arguments.model.cut_width = 1;
+    loaded = load_model(arguments.model, StepBar(context).control());
+  }
   if (!loaded) return as_bad_input(std::move(loaded).error());
   if (Status checked = load_variants(*loaded, arguments.model, 0, StepBar(context).control()); !checked)
     return as_bad_input(std::move(checked).error());
   TIDELINE_TRY(const std::optional<Extracted> extracted, extract(*loaded, arguments));
   note_made_up(context, loaded->made_up_inputs);
   if (context.output == Output::kJson) {
-    fmt::print("{}\n", to_json(*loaded, extracted, arguments).dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+    auto json = to_json(*loaded, extracted, arguments);
+    if (!planned.is_null()) json["planned"] = planned;
+    fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
     return {};
   }
   print_model(context, *loaded);
   if (const auto hint = width_hint(*loaded)) fmt::print("{}\n", *hint);
+  if (!loaded->width_note.empty())
+    fmt::print("add --cut-width {} to use these block numbers with --cuts or --extract\n", loaded->cut_width);
   if (extracted && !context.quiet) {
     fmt::print(stderr, "blocks {} to {} are in {} ({})\n", extracted->range.first, extracted->range.last,
                printable(arguments.out), format_bytes(extracted->bytes));
@@ -362,8 +377,6 @@ void add_inspect_command(CLI::App& app, Context& context) {
   auto arguments = std::make_shared<InspectArguments>();
   arguments->model.needs_sample = false;
   add_model_options(*command, arguments->model);
-  // Scripts know its blocks by their numbers.
-  arguments->model.cut_width = 1;
   add_ungrouped_option(*command, arguments->model);
   command->add_option("--extract", arguments->extract, "Write blocks FIRST to LAST as a separate ONNX model")
       ->type_name("FIRST:LAST");

@@ -20,6 +20,7 @@
 #include "core/codec/codec.h"
 #include "core/platform/background.h"
 #include "core/platform/files.h"
+#include "core/platform/host.h"
 #include "core/platform/power.h"
 #include "core/platform/source.h"
 #include "core/report/table.h"
@@ -62,6 +63,8 @@ struct ProfileArguments {
   std::string predictor;            // empty: kernels
   std::string device;
   bool background = false;
+  std::string memory;
+  Bytes memory_bytes = 0;          // parsed
   std::string cluster;             // its nodes measure; empty: this host does
   std::vector<std::string> nodes;  // of the cluster; empty: all
   std::string keep_on_source;
@@ -274,9 +277,11 @@ MeasureOptions measure_options(Context& context, const ProfileArguments& argumen
           .codecs = std::move(codecs),
           .all_answers = !arguments.codecs.empty(),
           .cancel = &context.interrupted,
-          .progress = [&progress](double done, std::string_view what) {
-            progress.advance_to(static_cast<std::size_t>(100 * std::clamp(done, 0.0, 1.0)), what);
-          }};
+          .progress =
+              [&progress](double done, std::string_view what) {
+                progress.advance_to(static_cast<std::size_t>(100 * std::clamp(done, 0.0, 1.0)), what);
+              },
+          .memory_bytes = arguments.memory_bytes};
 }
 
 // Of the time, what idling and computing take while power is measured, and their bounds.
@@ -285,9 +290,10 @@ constexpr Millis kPowerTimeMin{200};
 constexpr Millis kPowerTimeMax{5000};
 
 // Power at idle and under load, where the host measures it; where not, one line says so.
-Status add_power(Context& context, const LoadedModel& loaded, Millis time, Profile& profile) {
+Status add_power(Context& context, const LoadedModel& loaded, Millis time, Bytes memory, Profile& profile) {
   // The meter does not see an accelerator, and the load below runs on the CPU.
   if (device_of_engine(profile.engine) != "cpu") return {};
+  if (needs_pieces(loaded.model.graph(), loaded.chain, memory > 0 ? memory : memory_share_bytes())) return {};
   const auto meter = PowerMeter::find("/sys");
   if (!meter) {
     if (!context.quiet) fmt::print(stderr, "note: no power in the profile: {}\n", meter.error().message);
@@ -347,7 +353,7 @@ Status profile_in_background(Context& context, ProfileArguments arguments, Milli
   MeasureOptions options = measure_options(context, arguments, time, unseen, codecs);
   options.progress = told_in_lines();
   TIDELINE_TRY(Profile result, measure_model(*engine, loaded, options));
-  TIDELINE_CHECK_OK(add_power(context, loaded, time, result));
+  TIDELINE_CHECK_OK(add_power(context, loaded, time, arguments.memory_bytes, result));
   return write_file_atomic(arguments.out, write_profile(result));
 }
 
@@ -368,6 +374,11 @@ Status profile_on_nodes(Context& context, const ProfileArguments& arguments, Mil
 
 Status profile(Context& context, ProfileArguments arguments) {
   TIDELINE_TRY(const Millis time, parse_seconds(arguments.time));
+  if (!arguments.memory.empty()) {
+    if (!arguments.cluster.empty() || arguments.check || !arguments.predict.empty())
+      CLI::refuse("--memory", "cannot be combined with --cluster, --check or --predict");
+    TIDELINE_TRY(arguments.memory_bytes, parse_memory(arguments.memory));
+  }
   if (!arguments.cluster.empty()) TIDELINE_CHECK_OK(use_config_beside(caller_of(context), arguments.model));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
@@ -393,7 +404,9 @@ Status profile(Context& context, ProfileArguments arguments) {
     } else {
       Progress progress(context, model.variant.empty() ? "Measuring" : "Measuring " + model.variant, 100);
       TIDELINE_TRY(own, measure_model(*engine, model, measure_options(context, arguments, time, progress, codecs)));
-      if (model.variant.empty()) TIDELINE_CHECK_OK(add_power(context, model, time, own));
+      TIDELINE_CHECK_OK(
+          add_input_sizes(*engine, model, arguments.model.input, measure_options(context, arguments, time, progress), own));
+      if (model.variant.empty()) TIDELINE_CHECK_OK(add_power(context, model, time, arguments.memory_bytes, own));
     }
     add_reach(model, own);
     return own;
@@ -506,6 +519,10 @@ void add_profile_command(CLI::App& app, Context& context) {
                    "With --cluster: as for `run`. Only the source gets --input; the other nodes get a synthetic sample")
       ->type_name("BLOCKS");
   add_device_option(*command, arguments->device)->excludes("--cluster")->excludes("--predict");
+  command
+      ->add_option("--memory", arguments->memory,
+                   "Measure the model in pieces if it needs more than this (default: three quarters of the host's memory)")
+      ->type_name("SIZE");
   command->add_flag("--background", arguments->background,
                     "Run at the lowest CPU priority; print progress lines instead of tables");
   std::vector<std::string> predictors;

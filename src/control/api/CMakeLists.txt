@@ -1,7 +1,7 @@
 # What programs call: deploy a model, run it, profile a site.
 tideline_library(api
   SOURCES advice.cpp deployment.cpp deployment_options.cpp found_config.cpp hosted_task.cpp load_task.cpp missing_profiles.cpp
-          model_files.cpp node_settings.cpp plan_task.cpp private_task.cpp profile_cache.cpp regrouped_profile.cpp
+          model_files.cpp node_settings.cpp piece_profile.cpp plan_task.cpp private_task.cpp profile_cache.cpp regrouped_profile.cpp
           request_model.cpp run.cpp site_profiles.cpp task_events.cpp
           detector_accuracy.cpp window_samples.cpp
   DEPENDS tideline_base tideline_cascade tideline_choose tideline_client tideline_cluster tideline_cost tideline_deploy tideline_events tideline_executors

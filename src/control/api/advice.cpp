@@ -15,8 +15,8 @@ namespace {
 // A smaller difference from the prediction is the fixed cost of a request, whatever the ratio.
 constexpr double kLatencyDifferenceMinMs = 1;
 
-// Stages are predicted for a request that leaves by no gate.
-bool is_whole(const RunAnswer& answer) { return answer.ending == 0; }
+// Stages are predicted for a request of the planned size that leaves by no gate.
+bool is_whole(const RunAnswer& answer) { return answer.ending == 0 && !answer.is_other_size; }
 
 const StageReport* stage_of(const RunAnswer& answer, std::uint32_t stage) {
   for (const StageReport& report : answer.stages)

@@ -3,10 +3,12 @@
 #include "control/api/private_task.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
+#include "core/platform/byte_source.h"
 #include "models/engine/engine_rules.h"
 #include "models/hub/resolve.h"
 #include "models/load/config_lookup.h"
 #include "models/load/multi_view.h"
+#include "models/model/weight_file.h"
 #include "planning/choose/read_inputs.h"
 #include "runtime/adapt/controller.h"
 #include "runtime/readings/reading_feeds.h"
@@ -109,6 +111,11 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_CHECK_OK(check_task(spec, known | features_of(task.loaded)));
   // Only the warm-up has a synthetic window.
   if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
+  // These extract segments again later, when the user may have overwritten the files. A local session has its own copy.
+  const bool needs_weights_later = spec.entry == kAtLibrary || (!spec.cluster.empty() && (spec.adapts || spec.takes_requests()));
+  if (needs_weights_later && depends_on_its_files(task.loaded.model))
+    if (const Status moved = move_weights_to_file(task.loaded.model, large_files_folder()); !moved)
+      caller.note(moved.error().message + "; do not overwrite the model's files while it runs, or set TMPDIR to a larger disk");
   task.cluster = std::move(cluster);
   task.credentials = caller.credentials;
   task.live = std::move(live);

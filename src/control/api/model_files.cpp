@@ -6,6 +6,8 @@
 #include <filesystem>
 #include <numbers>
 
+#include <fmt/format.h>
+
 #include "core/base/limits.h"
 #include "core/image/image.h"
 #include "core/image/stored_png.h"
@@ -19,6 +21,7 @@
 #include "models/model/data_files.h"
 #include "models/model/explicit_size.h"
 #include "models/model/model_config.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -38,6 +41,21 @@ void overwrite_values(DType dtype, Buffer& data) {
   }
 }
 
+Status add_file(ModelFiles& files, FileKind kind, std::string name, const ByteSource& bytes) {
+  // Nobody can send an empty file, and none says anything.
+  if (bytes.size() == 0) return {};
+  TIDELINE_TRY(const Sha256 hash, bytes.hash());
+  files.question.files.push_back({kind, std::move(name), hash});
+  files.bytes.try_emplace(hash, bytes);
+  return {};
+}
+
+void add_bytes(ModelFiles& files, FileKind kind, std::string name, std::string bytes) {
+  ByteSource source;
+  source.append_bytes(std::move(bytes));
+  (void)add_file(files, kind, std::move(name), source);  // reading memory cannot fail
+}
+
 class Collecting {
  public:
   Collecting(const ModelArguments& arguments, const LoadedModel& loaded) : arguments_(arguments), loaded_(loaded) {}
@@ -46,12 +64,12 @@ class Collecting {
     files_.question.shapes = arguments_.shapes;
     add_open_shapes();
     files_.question.cut_width = loaded_.cut_width;
-    TIDELINE_TRY(std::string model, read_file(arguments_.model, limits::kModelFileBytesMax));
-    add(FileKind::kModel, std::filesystem::path(arguments_.model).filename().string(), std::move(model));
+    TIDELINE_TRY(const ByteSource model, ByteSource::open(arguments_.model, limits::kModelFileBytesMax));
+    TIDELINE_CHECK_OK(add_file(files_, FileKind::kModel, std::filesystem::path(arguments_.model).filename().string(), model));
     TIDELINE_TRY(const std::vector<DataFile> data, data_files(arguments_.model));
     for (const DataFile& file : data) {
-      TIDELINE_TRY(std::string bytes, read_file(file.path, limits::kSegmentBytesMax));
-      add(FileKind::kData, file.name, std::move(bytes));
+      TIDELINE_TRY(const ByteSource bytes, ByteSource::open(file.path, limits::kSegmentBytesMax));
+      TIDELINE_CHECK_OK(add_file(files_, FileKind::kData, file.name, bytes));
     }
     if (!arguments_.config.empty()) {
       TIDELINE_TRY(std::string config, read_file(arguments_.config, limits::kYamlFileBytesMax));
@@ -83,13 +101,7 @@ class Collecting {
       }
   }
 
-  void add(FileKind kind, std::string name, std::string&& bytes) {
-    // Nobody can send an empty file, and none says anything.
-    if (bytes.empty()) return;
-    const Sha256 hash = sha256(bytes);
-    files_.question.files.push_back({kind, std::move(name), hash});
-    files_.bytes.try_emplace(hash, std::move(bytes));
-  }
+  void add(FileKind kind, std::string name, std::string&& bytes) { add_bytes(files_, kind, std::move(name), std::move(bytes)); }
 
   // What is not made up: the node makes up the same numbers.
   Status add_sample() {
@@ -195,6 +207,26 @@ class Collecting {
 
 Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded, ProfileSample sample) {
   return Collecting(arguments, loaded).collect(sample);
+}
+
+Result<ModelFiles> piece_files(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block,
+                               const std::vector<Tensor>& values) {
+  ModelFiles files;
+  TIDELINE_TRY(const StreamedSegment segment, stream_segment(loaded.model, loaded.chain, first_block, last_block));
+  TIDELINE_TRY(const ByteSource onnx, stream_onnx(loaded.model, loaded.chain, first_block, last_block));
+  TIDELINE_CHECK_OK(add_file(files, FileKind::kModel, fmt::format("blocks-{}-{}.onnx", first_block, last_block), onnx));
+  for (const Tensor& value : values) {
+    if (std::ranges::count(segment.inputs, value.spec.name, &TensorSpec::name) == 0) continue;
+    TIDELINE_TRY(std::string npy, write_npy(view(value)));
+    add_bytes(files, FileKind::kValue, value.spec.name, std::move(npy));
+  }
+  files.question.cut_width = loaded.cut_width;
+  return files;
+}
+
+void make_synthetic(Tensor& tensor) {
+  if (tensor.spec.dtype == DType::kString) tensor.data = Buffer(least_byte_size(tensor.spec.dtype, tensor.spec.shape).value());
+  overwrite_values(tensor.spec.dtype, tensor.data);
 }
 
 }  // namespace tideline

@@ -7,6 +7,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/result.h"
+#include "core/platform/byte_source.h"
 #include "models/load/load.h"
 #include "net/wire/messages.h"
 
@@ -14,7 +15,7 @@ namespace tideline {
 
 struct ModelFiles {
   wire::MeasureModel question;  // without codecs and time
-  std::map<Sha256, std::string> bytes;
+  std::map<Sha256, ByteSource> bytes;
 };
 
 // kSynthetic has the sizes of the loaded model's sample, and of its values only the `constants` of model.yaml.
@@ -23,5 +24,12 @@ enum class ProfileSample : std::uint8_t { kGiven, kSynthetic };
 // Reads the files that `arguments` name once more; `loaded` is what became of them. Errors of reading.
 // REQUIRES: none of them was standard input.
 Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded, ProfileSample sample);
+
+// Some blocks as a model of their own, with those of `values` that they read.
+Result<ModelFiles> piece_files(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block,
+                               const std::vector<Tensor>& values);
+
+// Replaces the values by ones that reveal nothing of them.
+void make_synthetic(Tensor& tensor);
 
 }  // namespace tideline

@@ -26,9 +26,11 @@ constexpr std::size_t kMachineDigits = 8;
 // For one model and node; there is one for each size of image.
 constexpr std::size_t kCachedProfilesMax = 16;
 
-std::string image_size_of(const Chain& chain) {
-  // Resampling takes time by the size of the clip.
-  if (chain.signal && chain.signal->is_sound()) return fmt::format(".{}", chain.cuts[0].bytes);
+std::string image_size_of(const LoadedModel& loaded) {
+  const Chain& chain = loaded.chain;
+  // Resampling takes time by the size of the clip, and a text model by the length of the text.
+  if ((chain.signal && chain.signal->is_sound()) || takes_any_size(loaded.model.graph(), chain))
+    return fmt::format(".{}", chain.cuts[0].bytes);
   const auto image = picture_tensor(chain);
   if (!image) return "";
   const std::vector<std::int64_t>& shape = chain.cuts[1].tensors[*image].shape;
@@ -82,7 +84,7 @@ ProfileCache::ProfileCache(std::string folder, const LoadedModel& loaded, const 
       loaded_(loaded),
       is_remote_(!node.empty()),
       prefix_(fmt::format("{}/{}-{}{}", folder_, loaded.chain.sha256.hex().substr(0, 16), node, is_remote_ ? "-" : "")),
-      image_size_(image_size_of(loaded.chain)),
+      image_size_(image_size_of(loaded)),
       codecs_(std::move(codecs)) {}
 
 std::string ProfileCache::machine_of(const std::string& file) const { return file.substr(prefix_.size(), kMachineDigits); }

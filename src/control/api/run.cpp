@@ -13,6 +13,7 @@
 #include "core/base/statistics.h"
 #include "models/load/answer_checks.h"
 #include "models/load/inputs.h"
+#include "models/load/piecewise_session.h"
 #include "models/load/variants.h"
 #include "models/load/verdict.h"
 #include "models/output/same_answer.h"
@@ -450,6 +451,10 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
                prepare_verification(settings, loaded, chosen, *hosted, cluster, requests, report.verification, control));
   if (chosen.plan.tiling && settings.in_flight > 1)
     report.notes.emplace_back("tiles and strips run one request at a time: --in-flight has no effect");
+  if (settings.verify && is_too_large_to_load(loaded.model))
+    report.notes.emplace_back(
+        "the unsplit model is too large to load here: --verify compared with all its blocks, run in this process a few at a "
+        "time");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
   Run run(settings, task, *hosted, std::move(requests), std::move(events), report, control, unsplit);
   TIDELINE_CHECK_OK(run.warm_up());

@@ -14,6 +14,7 @@
 
 #include "control/api/model_files.h"
 #include "control/api/node_settings.h"
+#include "control/api/piece_profile.h"
 #include "control/api/profile_cache.h"
 #include "control/api/regrouped_profile.h"
 #include "core/base/error_kinds.h"
@@ -159,14 +160,21 @@ class Asking {
     say(i, 100, false);
   }
 
+  Result<wire::NodeStatus> status_of(std::size_t i) {
+    const SteadyTime deadline = deadline_in(kFirstWord);
+    if (is_direct_[i] == 0) return client_.status(nodes_[i], deadline);
+    TIDELINE_TRY(const auto own, client_.peer(nodes_[i], {deadline, cancel_}));
+    return own->status(deadline);
+  }
+
+  Bytes memory_of(std::size_t i) {
+    const auto status = status_of(i);
+    return status && status->memory_max_bytes > 0 ? status->memory_max_bytes : node(i).memory_bytes.value_or(~Bytes{0});
+  }
+
   // Times are of one run, so a change of the node's workers needs no new measurement.
   void compare_settings(std::size_t i) {
-    const SteadyTime deadline = deadline_in(kFirstWord);
-    const auto status = [&]() -> Result<wire::NodeStatus> {
-      if (is_direct_[i] == 0) return client_.status(nodes_[i], deadline);
-      TIDELINE_TRY(const auto own, client_.peer(nodes_[i], {deadline, cancel_}));
-      return own->status(deadline);
-    }();
+    const auto status = status_of(i);
     std::vector<std::string> notes = status ? setting_mismatches(node(i), *status) : std::vector<std::string>();
     if (const Status recorded = status ? record_workers(found_[i].file, node(i), *status) : Status(status.error()); !recorded)
       notes.push_back(fmt::format("cannot update the worker count of node '{}': {}", node(i).name, recorded.error().message));
@@ -199,6 +207,7 @@ class Asking {
       TIDELINE_TRY(ProfileCache::Entry copy, cache.store(kind, profile, options_.anew));
       return site_profile(std::move(copy), true);
     }
+    if (needs_pieces(loaded_.model.graph(), loaded_.chain, memory_of(i))) return measure_in_pieces(i, cache);
     if (!options_.may_be_short) return measure(i, cache, options_.time);
     if (cached) return collect(i, cache, std::move(*cached));
     if (auto derived = cache.derive(kind)) return site_profile(std::move(*derived), true);
@@ -221,14 +230,6 @@ class Asking {
     TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
     return own->profile(question, patience);
   }
-  Status push(std::size_t i, const Sha256& hash, const std::string& bytes) {
-    if (is_direct_[i] == 0) return client_.push(nodes_[i], hash, bytes, cancel_, {});
-    const Patience patience(deadline_in(kNextWord), cancel_);
-    TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
-    TIDELINE_TRY(const auto missing, own->missing_segments({hash}, patience));
-    return missing.empty() ? Status() : own->push_segment(hash, bytes, missing.front().have_bytes, cancel_, {});
-  }
-
   ProfileSample sample_for(std::size_t i) const {
     // The nodes that forward to a source would see its sample too.
     const bool is_forwarded = is_direct_[i] == 0 && options_.policy.kept_blocks > 0;
@@ -242,8 +243,13 @@ class Asking {
     LazyFiles& lazy = sample == ProfileSample::kGiven ? given_ : synthetic_;
     std::call_once(lazy.read, [&] { lazy.files = model_files(arguments_, loaded_, sample); });
     if (!lazy.files) return lazy.files.error();
-    for (const auto& [hash, bytes] : lazy.files->bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
-    wire::MeasureModel question = lazy.files->question;
+    return start(i, *lazy.files, time);
+  }
+
+  Result<Peer::Measured> start(std::size_t i, const ModelFiles& files, Millis time) {
+    for (const auto& [hash, bytes] : files.bytes)
+      TIDELINE_CHECK_OK(client_.push(nodes_[i], hash, bytes, cancel_, {}, is_direct_[i] != 0));
+    wire::MeasureModel question = files.question;
     question.codecs = codecs_to_measure(options_.codecs);
     question.time_ms = static_cast<std::uint32_t>(std::clamp<double>(time.count(), 1, wire::kMeasureTimeMsMax));
     return begin(i, question, kNextWord);
@@ -253,6 +259,19 @@ class Asking {
     say(i, 0);
     TIDELINE_TRY(Peer::Measured part, start(i, time));
     return finish(i, cache, std::move(part), time <= kShortProfileTime);
+  }
+
+  Result<SiteProfile> measure_in_pieces(std::size_t i, const ProfileCache& cache) {
+    say(i, 0);
+    const auto on_node = [&](const ModelFiles& files) -> Result<Profile> {
+      TIDELINE_TRY(Peer::Measured part, start(i, files, kShortProfileTime));
+      TIDELINE_TRY(const std::string text, fetch(i, std::move(part), kAskAgainShort));
+      return parse_profile(text, node(i).name);
+    };
+    TIDELINE_TRY(Profile profile, pieces_.measure(memory_of(i), sample_for(i), on_node));
+    add_reach(loaded_, profile);
+    TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], profile, options_.anew));
+    return site_profile(std::move(entry), true);
   }
 
   // The full profile if the node has finished it. Otherwise the node goes on measuring, and the short one serves.
@@ -269,6 +288,9 @@ class Asking {
     if (profile && sample_for(i) == ProfileSample::kSynthetic && profile->model_sha256 == loaded_.model.sha256() &&
         profile->structure_sha256 == loaded_.chain.structure_sha256)
       profile->chain_sha256 = loaded_.chain.sha256;
+    // Earlier releases find no cuts in a decoder.
+    if (profile && profile->blocks.size() < loaded_.chain.blocks.size() && has_many_ends(loaded_.model.graph()))
+      return measure_in_pieces(i, cache);
     if (profile && !cache.is_of_model(*profile) && profile->model_sha256 == loaded_.model.sha256() &&
         !QuantisedGroups(loaded_.model.graph()).empty()) {
       auto merged = loaded_.cut_width == 1 ? regrouped_profile(*profile, loaded_.chain) : std::nullopt;
@@ -354,6 +376,7 @@ class Asking {
   const SiteProfileOptions& options_;
   const CancelToken& cancel_;
   ClusterClient client_;
+  PieceProfiler pieces_{loaded_, cancel_};
   LazyFiles given_;
   LazyFiles synthetic_;
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`

@@ -80,7 +80,7 @@ Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet 
   // A coordinator needs weights only while it pushes segments. The folder for temporary files may be in memory itself.
   for (LoadedModel& model : loaded->models)
     if (const Status moved = move_weights_to_file(model.model, weights_folder); !moved)
-      log(LogLevel::kWarning, fmt::format("{}; they stay in memory", moved.error().message));
+      log(LogLevel::kWarning, fmt::format("{}; they stay in memory or in the model's files", moved.error().message));
   return CoordinatorSetup{.fleet = std::move(loaded->fleet),
                           .profiles = std::move(loaded->profiles),
                           .models = loaded->models,

@@ -202,7 +202,7 @@ inline constexpr std::size_t kForwardHopsMax = 16;
 inline constexpr std::uint32_t kCreditRequestsMax = 1u << 20;
 inline constexpr std::uint64_t kCreditBytesMax = std::uint64_t{1} << 40;
 // A segment travels in pieces, so that a receiver never allocates for more than it has received.
-inline constexpr std::uint64_t kSegmentBytesMax = std::uint64_t{1} << 32;
+inline constexpr std::uint64_t kSegmentBytesMax = std::uint64_t{1} << 40;
 inline constexpr std::uint32_t kSegmentPieceBytes = 1u << 20;
 // Enough for one round to fill a fast link for tens of milliseconds; read in pieces, never held whole.
 inline constexpr std::uint64_t kPingPayloadBytesMax = 16u << 20;
@@ -353,8 +353,7 @@ inline constexpr std::size_t kRoutesPlannedMax = 64;
 inline constexpr double kWhatIfPlansMax = 2'000;
 // Of a node that others use too: at 1 a request would wait for ever.
 inline constexpr double kLoadMax = 0.99;
-// Weights of segments that are measured in turns, and bytes of operators: all are in memory at the same time.
-inline constexpr std::uint64_t kMeasuredSegmentsBytesMax = std::uint64_t{1} << 30;
+// Bytes of operators that are measured in turns: all are in memory at the same time.
 inline constexpr std::uint64_t kMeasuredOperatorsBytesMax = std::uint64_t{256} << 20;
 // Kernels of a calibration that regressions learn from: with more they would take minutes, and know no more.
 inline constexpr std::size_t kRegressionPointsMax = 4000;

@@ -19,6 +19,7 @@
 #include "core/base/address_parts.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
+#include "core/platform/byte_source.h"
 #include "core/platform/descriptor.h"
 #include "core/platform/private_file.h"
 
@@ -104,16 +105,32 @@ Result<Descriptor> open_beneath(const std::string& folder, const std::string& re
                                                         printable(relative), reason())};
 }
 
-}  // namespace
-
-Result<std::string> read_file(const std::string& path, std::uint64_t bytes_max) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+Result<std::pair<Descriptor, std::uint64_t>> open_bounded(const std::string& path, std::uint64_t bytes_max) {
+  Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   if (!file) return Error{ErrorCode::kNotFound, fmt::format("[files] cannot open '{}': {}", shown_value(path), reason())};
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), path, false));
   if (size > bytes_max)
     return Error{ErrorCode::kInvalidArgument, fmt::format("[files] '{}' has {}, above the limit of {}", printable(path),
                                                           format_bytes(size), format_bytes(bytes_max))};
-  return read_exactly(file.get(), 0, size, path);
+  return std::pair(std::move(file), size);
+}
+
+}  // namespace
+
+Result<std::string> read_file(const std::string& path, std::uint64_t bytes_max) {
+  TIDELINE_TRY(const auto opened, open_bounded(path, bytes_max));
+  return read_exactly(opened.first.get(), 0, opened.second, path);
+}
+
+Result<ByteSource> ByteSource::open(const std::string& path, std::uint64_t bytes_max) {
+  TIDELINE_TRY(auto opened, open_bounded(path, bytes_max));
+  return of_file(std::move(opened.first), path);
+}
+
+Result<ByteSource> ByteSource::open_inside(const std::string& folder, const std::string& relative) {
+  TIDELINE_TRY(Descriptor file, open_beneath(folder, relative));
+  TIDELINE_CHECK_OK(regular_size(file.get(), relative, true));
+  return of_file(std::move(file), relative);
 }
 
 namespace {

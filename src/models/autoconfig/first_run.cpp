@@ -4,8 +4,10 @@
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "models/engine/load_streamed.h"
 #include "models/engine/probe.h"
 #include "models/input/input_steps.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -56,8 +58,8 @@ Result<std::vector<Tensor>> run_once(Engine& engine, const Model& model, const s
                                      const CancelToken& cancel) {
   TIDELINE_CHECK_OK(check_input_types(model));
   TIDELINE_TRY(const std::vector<Tensor> made_up, seeded_inputs(model, 1));
-  TIDELINE_TRY(const std::string onnx, model.onnx_bytes());
-  TIDELINE_TRY(const auto session, engine.load_onnx(onnx, {.cancel = &cancel}));
+  TIDELINE_TRY(const ByteSource onnx, stream_model(model));
+  TIDELINE_TRY(const auto session, load_streamed(engine, onnx, {.cancel = &cancel}));
   std::vector<TensorView> inputs;
   for (const TensorSpec& spec : session->inputs()) {
     const auto is_it = [&](const Tensor& value) { return value.spec.name == spec.name; };

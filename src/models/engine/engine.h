@@ -112,6 +112,9 @@ class Engine {
   virtual int threads() const = 0;
   // As --device names it. Only the sessions of "cpu" have kernel times and compute on the calling thread.
   virtual std::string device() const { return "cpu"; }
+  // A package or an ONNX model in a file. ONNX Runtime maps aligned weights (models/model/streamed.h), and has no limit of 2 GB
+  // then. The file may be deleted afterwards, but must not change.
+  virtual Result<std::unique_ptr<Session>> load_file(const std::string& path, const SessionOptions& options);
 };
 
 // ONNX Runtime keeps one environment per process: engines that live at the same time share one arena, and its limit is what

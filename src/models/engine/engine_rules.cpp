@@ -54,15 +54,17 @@ Status check_run_inputs(const Session& session, std::span<const TensorView> inpu
                                                   std::to_string(session.outputs().size()) + " outputs, given are " +
                                                   std::to_string(inputs.size()) + " and " + std::to_string(outputs.size())};
   }
-  for (std::size_t i = 0; i < inputs.size(); ++i) {
-    if (inputs[i].spec == nullptr || !fits_declared(declared[i], *inputs[i].spec)) {
-      return Error{ErrorCode::kInvalidArgument,
-                   "[engine] input " + printable(declared[i].name) + " must be " + describe(declared[i]) + ", not " +
-                       (inputs[i].spec == nullptr ? std::string("missing") : describe(*inputs[i].spec))};
-    }
-    if (Status data = check_tensor_data(inputs[i]); !data)
-      return with_context(std::move(data).error(), "input " + printable(declared[i].name));
-  }
+  for (std::size_t i = 0; i < inputs.size(); ++i) TIDELINE_CHECK_OK(check_run_input(declared[i], inputs[i]));
+  return {};
+}
+
+Status check_run_input(const TensorSpec& declared, const TensorView& input) {
+  if (input.spec == nullptr || !fits_declared(declared, *input.spec))
+    return Error{ErrorCode::kInvalidArgument, "[engine] input " + printable(declared.name) + " must be " + describe(declared) +
+                                                  ", not " +
+                                                  (input.spec == nullptr ? std::string("missing") : describe(*input.spec))};
+  if (Status data = check_tensor_data(input); !data)
+    return with_context(std::move(data).error(), "input " + printable(declared.name));
   return {};
 }
 

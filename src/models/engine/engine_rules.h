@@ -19,6 +19,8 @@ Error stopped_error(Watchdog::Reason reason, std::string_view doing);
 // That error if the token is cancelled or the deadline has passed.
 Status check_not_stopped(const std::optional<SteadyTime>& deadline, const CancelToken* cancel, std::string_view doing);
 
+// kInvalidArgument unless type, shape and size are as declared.
+Status check_run_input(const TensorSpec& declared, const TensorView& input);
 // kInvalidArgument unless the counts, types, shapes and sizes are those that `session` declares.
 Status check_run_inputs(const Session& session, std::span<const TensorView> inputs, std::span<const RunOutput> outputs);
 

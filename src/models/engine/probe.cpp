@@ -8,8 +8,13 @@
 
 #include "core/base/text.h"
 #include "core/platform/host.h"
+#include "core/tensor/lists.h"
 #include "core/tensor/strings.h"
+#include "models/engine/engine_rules.h"
+#include "models/engine/piecewise_run.h"
 #include "models/engine/sample_categories.h"
+#include "models/model/op_pieces.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -91,35 +96,74 @@ void fill(Tensor& tensor, std::uint64_t seed) {
   }
 }
 
-// What a first load already knows: where a dimension is left to the run, the file says so.
-Result<std::vector<Model::KnownShape>> run_all(Engine& engine, const Model& model, const std::vector<Tensor>& inputs,
-                                               const RunOptions& options) {
-  std::unique_ptr<Session> session;
-  {
-    TIDELINE_TRY(const std::string bytes, model.onnx_bytes(true));
-    TIDELINE_TRY(session, engine.load_onnx(bytes, {.optimize = false, .deadline = options.deadline, .cancel = options.cancel}));
-  }
-  std::unordered_map<std::string_view, const Tensor*> by_name;
-  for (const Tensor& input : inputs) by_name.emplace(input.spec.name, &input);
-  std::vector<TensorView> views;
+// Its inputs and outputs are all tensors, as far as the engine infers them.
+Result<std::unique_ptr<Session>> load_outline(Engine& engine, const Model& model, const RunOptions& options) {
+  TIDELINE_TRY(const std::string bytes, outline_onnx(model));
+  return engine.load_onnx(bytes, {.optimize = false, .deadline = options.deadline, .cancel = options.cancel});
+}
+
+Result<std::vector<Model::KnownShape>> find_shapes(Engine& engine, const Model& model, const std::vector<Tensor>& inputs,
+                                                   const RunOptions& options) {
+  const Graph& graph = model.graph();
+  TIDELINE_TRY(const auto outline, load_outline(engine, model, options));
+  std::unordered_map<std::string_view, TensorSpec> declared;
+  for (const std::vector<TensorSpec>* specs : {&outline->inputs(), &outline->outputs()})
+    for (const TensorSpec& spec : *specs) declared.emplace(spec.name, spec);
   std::vector<Model::KnownShape> shapes;
-  for (const TensorSpec& spec : session->inputs()) {
-    const auto found = by_name.find(spec.name);
-    if (found == by_name.end()) {
-      return Error{ErrorCode::kInvalidArgument, "[engine] no value given for the model's input " + printable(spec.name)};
-    }
-    views.push_back(view(*found->second));
-    shapes.push_back({spec.name, spec.dtype, spec.shape, found->second->spec.shape});
+  const auto add = [&](const TensorSpec& real) {
+    shapes.push_back({real.name, real.dtype, declared.at(real.name).shape, real.shape});
+  };
+  PiecewiseRun run{.declared = {}, .wanted = graph.outputs, .visit = [&](const TensorView& value) { add(*value.spec); }};
+  for (const GraphTensor& tensor : graph.tensors) run.declared.push_back(declared[tensor.spec.name]);
+  std::vector<TensorView> views;
+  for (const TensorId id : graph.inputs) {
+    const std::string& name = graph.tensor(id).spec.name;
+    const auto found = std::ranges::find_if(inputs, [&](const Tensor& input) { return input.spec.name == name; });
+    if (found == inputs.end())
+      return Error{ErrorCode::kInvalidArgument, "[engine] no value given for the model's input " + printable(name)};
+    views.push_back(view(*found));
+    TIDELINE_CHECK_OK(check_run_input(run.declared[index(id)], views.back()));
+    add(found->spec);
   }
-  std::vector<RunOutput> outputs(session->outputs().size());
-  TIDELINE_CHECK_OK(session->run(views, outputs, options));
-  for (std::size_t i = 0; i < outputs.size(); ++i) {
-    const RunOutput& output = outputs[i];
-    // Sequences and optionals have no place in a cut: they stay without a shape.
-    if (output.owner == nullptr) continue;
-    shapes.push_back({output.spec.name, output.spec.dtype, session->outputs()[i].shape, output.spec.shape});
+  // A small model runs in any case: that finds wrong declarations and bad inputs before anything is deployed.
+  const auto is_inferred = [](const TensorSpec& spec) { return static_cast<bool>(byte_size(spec.dtype, spec.shape)); };
+  if (graph.parameter_bytes >= kLargeModelBytes && std::ranges::all_of(outline->outputs(), is_inferred)) {
+    std::ranges::for_each(outline->outputs(), add);
+    return shapes;
   }
+  if (outline->inputs().size() == graph.inputs.size()) run.whole = outline.get();
+  TIDELINE_CHECK_OK(run_piecewise(engine, model, views, run, options));
   return shapes;
+}
+
+// An If counts the FLOPs of the branch that the sample takes. One that cannot run alone, as when it reads a sequence, is skipped.
+Status count_branches(Engine& engine, Model& model, const std::vector<Tensor>& inputs, const RunOptions& options) {
+  const Graph& graph = model.graph();
+  std::vector<OpId> branching;
+  std::set<std::string> names;
+  for (std::uint32_t i = 0; i < graph.ops.size(); ++i) {
+    if (!has_costly_branch(model, OpId{i})) continue;
+    branching.push_back(OpId{i});
+    for (const TensorId id : graph.ops[i].inputs)
+      if (!graph.tensor(id).is_constant || id == graph.ops[i].inputs.front()) names.insert(graph.tensor(id).spec.name);
+  }
+  if (branching.empty()) return {};
+  std::vector<TensorView> views = views_of(inputs);
+  std::erase_if(views, [&](const TensorView& value) {
+    return std::ranges::none_of(graph.inputs, [&](TensorId id) { return graph.tensor(id).spec.name == value.spec->name; });
+  });
+  TIDELINE_TRY(const std::vector<Tensor> values, tensor_values(engine, model, views, std::move(names), options));
+  for (const OpId op : branching) {
+    const std::string& name = graph.tensor(graph.op(op).inputs.front()).spec.name;
+    const auto condition = std::ranges::find_if(values, [&](const Tensor& value) { return value.spec.name == name; });
+    if (condition == values.end() || condition->data.empty()) continue;
+    auto branch = model.branch(op, *condition->data.data() != std::byte{0});
+    if (!branch || !probe_shapes(engine, *branch, values, options)) continue;
+    std::uint64_t flops = 0;
+    for (const Op& inner : branch->graph().ops) flops += inner.flops;
+    model.set_flops(op, flops);
+  }
+  return check_not_stopped(std::nullopt, options.cancel, "running");
 }
 
 // " --shape ids=1,128": one picture or one text of usual sizes.
@@ -199,9 +243,12 @@ Status probe_shapes(Engine& engine, Model& model, const RunOptions& options) {
 Status probe_shapes(Engine& engine, Model& model, const std::vector<Tensor>& inputs, const RunOptions& options) {
   TIDELINE_CHECK_OK(check_input_types(model));
   RunOptions limited = options;
-  if (!limited.deadline) limited.deadline = std::chrono::steady_clock::now() + limits::kProbeDeadline;
-  TIDELINE_TRY(const std::vector<Model::KnownShape> shapes, run_all(engine, model, inputs, limited));
-  return model.set_shapes(shapes);
+  if (!limited.deadline)
+    limited.deadline = std::chrono::steady_clock::now() +
+                       limits::kProbeDeadline * static_cast<int>(1 + model.graph().parameter_bytes / kLargeModelBytes);
+  TIDELINE_TRY(const std::vector<Model::KnownShape> shapes, find_shapes(engine, model, inputs, limited));
+  TIDELINE_CHECK_OK(model.set_shapes(shapes));
+  return count_branches(engine, model, inputs, limited);
 }
 
 Result<std::shared_ptr<Model::Closed>> open_shapes(Engine& engine, Model& model) {
@@ -211,8 +258,7 @@ Result<std::shared_ptr<Model::Closed>> open_shapes(Engine& engine, Model& model)
       known.emplace(tensor.spec.name, Model::KnownShape{tensor.spec.name, tensor.spec.dtype, {}, tensor.measured_shape});
   TIDELINE_TRY(auto closed, model.open_shapes());
   const auto declare = [&]() -> Status {
-    TIDELINE_TRY(const std::string bytes, model.onnx_bytes(true));
-    TIDELINE_TRY(const auto session, engine.load_onnx(bytes, {.optimize = false}));
+    TIDELINE_TRY(const auto session, load_outline(engine, model, {}));
     std::vector<Model::KnownShape> shapes;
     for (const std::vector<TensorSpec>* specs : {&session->inputs(), &session->outputs()})
       for (const TensorSpec& spec : *specs) {

@@ -1,5 +1,5 @@
-// Shapes by running: the model runs once with every intermediate tensor as an output, so that dynamic shapes and unknown ops are
-// no obstacle. Costs one run without optimisation and the memory of all activations.
+// Shapes by running: the model runs once, piece by piece (piecewise_run.h), so that dynamic shapes and unknown ops are no
+// obstacle. A large model whose shapes can all be inferred does not run.
 #pragma once
 
 #include <string_view>

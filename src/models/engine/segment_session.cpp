@@ -246,6 +246,10 @@ Result<std::unique_ptr<Session>> load_segment(std::string_view package, const Se
   if (!parts.onnx.empty()) {
     TIDELINE_TRY(graph, engine.load_onnx(parts.onnx, options));
   }
+  return connect_segment(parts, std::move(graph));
+}
+
+Result<std::unique_ptr<Session>> connect_segment(const SegmentParts& parts, std::unique_ptr<Session> graph) {
   auto session = std::make_unique<SegmentSession>();
   TIDELINE_CHECK_OK(session->connect(parts, std::move(graph)));
   return std::unique_ptr<Session>(std::move(session));

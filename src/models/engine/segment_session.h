@@ -13,4 +13,7 @@ namespace tideline {
 // kCorrupt when the package's lists of inputs and outputs are not those of its ONNX model.
 Result<std::unique_ptr<Session>> load_segment(std::string_view package, const SessionOptions& options, Engine& engine);
 
+// The same with the ONNX model already loaded; null if there is none.
+Result<std::unique_ptr<Session>> connect_segment(const SegmentParts& parts, std::unique_ptr<Session> graph);
+
 }  // namespace tideline

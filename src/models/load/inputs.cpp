@@ -1,7 +1,9 @@
 #include "models/load/inputs.h"
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
+#include <numeric>
 
 #include <fmt/ranges.h>
 
@@ -100,6 +102,8 @@ class Gathering {
   }
 
  private:
+  static constexpr std::size_t kHeaderBytes = 4096;  // of a .npy file
+
   const TensorSpec* find(std::string_view name) const {
     for (const std::vector<TensorSpec>* list : {&inputs_, &defaults_})
       for (const TensorSpec& spec : *list)
@@ -182,9 +186,33 @@ class Gathering {
     return take_requests(files, missing);
   }
 
-  // `requests`: each a file for the only one of `inputs`, or a folder with one for each. The first stands for all; one that is
+  // Nearest to the mean size first, so that a plan does not depend on the names of the files.
+  static std::vector<std::string> typical_first(const std::vector<std::string>& requests,
+                                                const std::vector<const TensorSpec*>& inputs) {
+    std::vector<std::pair<double, std::string>> sized;
+    double mean = 0;
+    for (const std::string& request : requests) {
+      double elements = 0;
+      for (const TensorSpec* spec : inputs) {
+        if (std::ranges::count(spec->shape, kUnknownDim) == 0) continue;
+        if (const auto found = npy_spec(first_bytes(file_of(request, *spec), kHeaderBytes)); found && *found)
+          elements += std::accumulate((*found)->shape.begin(), (*found)->shape.end(), 1.0, std::multiplies<>());
+      }
+      mean += elements;
+      sized.emplace_back(elements, request);
+    }
+    mean /= static_cast<double>(requests.size());
+    std::ranges::stable_sort(sized, {}, [&](const auto& one) { return std::pair(std::abs(one.first - mean), -one.first); });
+    std::vector<std::string> sorted;
+    sorted.reserve(sized.size());
+    for (auto& [elements, request] : sized) sorted.push_back(std::move(request));
+    return sorted;
+  }
+
+  // `all`: each a file for the only one of `inputs`, or a folder with one for each. A typical one stands for all; one that is
   // damaged is no reason to refuse the others.
-  Status take_requests(const std::vector<std::string>& requests, const std::vector<const TensorSpec*>& inputs) {
+  Status take_requests(const std::vector<std::string>& all, const std::vector<const TensorSpec*>& inputs) {
+    const std::vector<std::string> requests = typical_first(all, inputs);
     Status first;
     for (std::size_t i = 0; i < requests.size(); ++i) {
       Status taken;
@@ -208,7 +236,6 @@ class Gathering {
 
   // What the file leaves open and requests have in several sizes stays open.
   void leave_open(const std::vector<std::string>& requests, const TensorSpec& spec) {
-    constexpr std::size_t kHeaderBytes = 4096;
     if (!has_rank(spec.shape) || std::find(spec.shape.begin(), spec.shape.end(), kUnknownDim) == spec.shape.end()) return;
     std::vector<std::int64_t> shape = given_.values.at(spec.name).spec.shape;
     bool differs = false;

@@ -29,6 +29,7 @@
 #include "models/model/model_config.h"
 #include "models/model/own_label.h"
 #include "models/model/quantised_groups.h"
+#include "models/model/streamed.h"
 #include "models/signal/signal_steps.h"
 
 namespace tideline {
@@ -344,13 +345,21 @@ double largest_part(const Chain& chain) {
 }
 
 constexpr std::uint32_t kChosenWidthMax = 4;
+// A decoder also passes its mask, its lengths and its rotary tables from layer to layer.
+constexpr std::uint32_t kDecoderWidthMax = 8;
+
+std::uint32_t chosen_width_max(const Model& model, const ChainOptions& options) {
+  const bool may_be_decoder = has_many_ends(model.graph()) || model.graph().parameter_bytes >= kLargeModelBytes;
+  return may_be_decoder && !options.input ? kDecoderWidthMax : kChosenWidthMax;
+}
 
 // As one of the profiles and plans that are at hand has it. Where none fits: as wide as asked, or a single tensor.
 Result<Chain> cut_as_known(const Model& model, ChainOptions& options, const ModelArguments& arguments) {
   const std::vector<Sha256>& known = arguments.known_chains;
   const auto is_known = [&](const Sha256& hash) { return std::find(known.begin(), known.end(), hash) != known.end(); };
   std::optional<Chain> narrow;
-  const std::uint32_t first = arguments.cut_width.value_or(1), last = arguments.cut_width.value_or(kChosenWidthMax);
+  const std::uint32_t first = arguments.cut_width.value_or(1),
+                      last = arguments.cut_width.value_or(chosen_width_max(model, options));
   for (const auto make : {make_chain, make_ungrouped_chain})
     for (options.cut_width = first; options.cut_width <= last; ++options.cut_width) {
       TIDELINE_TRY(Chain chain, make(model.graph(), model.sha256(), options));
@@ -370,7 +379,9 @@ Result<Chain> cut_by_work(const Model& model, ChainOptions& options, std::string
   if (largest_part(chain) <= kFewPlaces) return chain;
   const std::size_t narrow = chain.blocks.size();
   std::uint32_t chosen = 1;
-  for (options.cut_width = 2; options.cut_width <= kChosenWidthMax && largest_part(chain) > kEnoughPlaces; ++options.cut_width) {
+  for (options.cut_width = 2; options.cut_width <= chosen_width_max(model, options) && largest_part(chain) > kEnoughPlaces;
+       ++options.cut_width) {
+    if (options.cut_width > kChosenWidthMax && largest_part(chain) <= kFewPlaces) break;
     TIDELINE_TRY(Chain wider, make_chain(model.graph(), model.sha256(), options));
     if (2 * largest_part(wider) > largest_part(chain)) continue;
     chain = std::move(wider);

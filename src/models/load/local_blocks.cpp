@@ -1,15 +1,16 @@
 #include "models/load/local_blocks.h"
 
+#include "models/engine/load_streamed.h"
 #include "models/load/inputs.h"
-#include "models/model/segment.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 
 Result<std::unique_ptr<Session>> load_here(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block) {
-  TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, loaded.chain, first_block, last_block));
+  TIDELINE_TRY(const StreamedSegment segment, stream_segment(loaded.model, loaded.chain, first_block, last_block));
   if (segment.inputs.size() != loaded.chain.cuts[first_block].tensors.size())
     return Error{ErrorCode::kUnsupported, "[tiles] the model has an input that its first blocks do not read"};
-  return loaded.engine->load(segment.bytes, {});
+  return load_streamed(*loaded.engine, segment.bytes, {});
 }
 
 Result<std::vector<Tensor>> run_here(Session& session, const std::vector<Tensor>& inputs, SteadyTime deadline,

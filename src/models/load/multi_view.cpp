@@ -25,9 +25,6 @@ bool is_multi_view(const std::string& file) {
   std::error_code unknown;
   const std::uintmax_t bytes = std::filesystem::file_size(file, unknown);
   if (unknown || bytes > kGroupFileBytesMax) return false;
-  // Names stand in the file as they are, so most models need not be parsed.
-  const auto text = read_file(file, kGroupFileBytesMax);
-  if (!text || text->find("device1.features") == std::string::npos) return false;
   const auto model = Model::load(file, {});
   return model && is_multi_view(model->graph());
 }

@@ -4,9 +4,11 @@
 #include <string_view>
 
 #include "core/base/text.h"
+#include "models/engine/load_streamed.h"
 #include "models/input/input_steps.h"
+#include "models/load/piecewise_session.h"
 #include "models/load/signal_input.h"
-#include "models/model/segment.h"
+#include "models/model/streamed.h"
 #include "models/output/output_steps.h"
 #include "models/signal/signal_steps.h"
 
@@ -34,12 +36,14 @@ Result<Unsplit> Unsplit::load(const LoadedModel& loaded, const SessionOptions& o
 }
 
 Result<Unsplit> Unsplit::load(const LoadedModel& loaded, const Chain& chain, const SessionOptions& options) {
+  if (is_too_large_to_load(loaded.model))
+    return Unsplit(chain, make_piecewise_session(*loaded.engine, loaded.model, chain, options.optimize));
   const std::uint32_t first = chain.input_cut();
   // The file's own ops; of a model with exits only those of the way that is taken.
   const bool has_exits = !loaded.exits.empty() || !loaded.exit_gates.empty();
-  TIDELINE_TRY(const std::string onnx,
-               has_exits ? extract_onnx(loaded.model, chain, first, chain.output_cut() - 1) : loaded.model.onnx_bytes());
-  TIDELINE_TRY(auto ops, loaded.engine->load_onnx(onnx, options));
+  TIDELINE_TRY(const ByteSource onnx,
+               has_exits ? stream_onnx(loaded.model, chain, first, chain.output_cut() - 1) : stream_model(loaded.model));
+  TIDELINE_TRY(auto ops, load_streamed(*loaded.engine, onnx, options));
   return Unsplit(chain, std::move(ops));
 }
 

@@ -1,5 +1,6 @@
 // Unsplit: what a split run must answer. Steps are computed one by one and the ops as one model in this process, without a
-// segment and without a buffer of anybody else. Loaded once, run for each input.
+// segment and without a buffer of anybody else. Loaded once, run for each input. A very large model runs in pieces
+// (piecewise_session.h).
 //
 //   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(loaded));
 //   TIDELINE_TRY(const std::vector<Tensor> outputs, unsplit.run(inputs, {}));

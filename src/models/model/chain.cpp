@@ -6,6 +6,7 @@
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -145,6 +146,36 @@ void for_each_cut(const Graph& graph, const QuantisedGroups& groups, const std::
   }
 }
 
+// The widest that is chosen for an ordinary model.
+constexpr std::uint32_t kUsualWidthMax = 4;
+
+struct Cutting {
+  std::vector<OpId> order;
+  std::vector<TensorId> uncounted;
+};
+
+Cutting cutting_of(const Graph& graph, const QuantisedGroups& groups, const ChainOptions& options, std::uint32_t width,
+                   bool counts_ends) {
+  if (counts_ends)
+    return {groups.gather(cutting_order(graph, width + static_cast<std::uint32_t>(options.state.size()))),
+            uncounted_tensors(graph, options.state, options.constants)};
+  std::set<TensorId> ends(graph.inputs.begin(), graph.inputs.end());
+  ends.insert(graph.outputs.begin(), graph.outputs.end());
+  return {groups.gather(cutting_order(graph, width, false)), {ends.begin(), ends.end()}};
+}
+
+// Other models keep the blocks that their stored plans and profiles name. Counting ops makes this independent of the sample.
+bool ends_prevent_cuts(const Graph& graph, const QuantisedGroups& groups, const ChainOptions& options) {
+  if (!has_many_ends(graph) || graph.noise || !options.output_steps.empty() || !options.state.empty()) return false;
+  const std::uint32_t width = std::max(options.cut_width, kUsualWidthMax);
+  const Cutting counted = cutting_of(graph, groups, options, width, true);
+  std::size_t begin = 0, largest = 0;
+  for_each_cut(graph, groups, counted.order, width, counted.uncounted, [&](std::size_t position, const LiveTensors&) {
+    largest = std::max(largest, position - std::exchange(begin, position));
+  });
+  return 2 * largest > counted.order.size();
+}
+
 Cut cut_of(const Graph& graph, const auto& ids) {
   Cut cut;
   for (const TensorId id : ids) {
@@ -159,14 +190,14 @@ class Maker {
   Maker(const Graph& graph, const ChainOptions& options) : graph_(graph), options_(options), weights_(graph) {}
 
   // With groups, `graph_` is their integer_graph().
-  Result<Chain> make(const Sha256& model_sha256, const QuantisedGroups& groups) {
+  Result<Chain> make(const Sha256& model_sha256, const QuantisedGroups& groups, bool always_counts_ends = false) {
     if (options_.cut_width < 1 || options_.cut_width > limits::kFrameTensorsMax)
       return chain_error(ErrorCode::kInvalidArgument,
                          fmt::format("the cut width is {}; it must be 1 to {}", options_.cut_width, limits::kFrameTensorsMax));
     TIDELINE_CHECK_OK(check_ends(graph_));
-    const std::vector<OpId> order =
-        groups.gather(cutting_order(graph_, options_.cut_width + static_cast<std::uint32_t>(options_.state.size())));
-    if (order.empty())
+    const Cutting cutting = cutting_of(graph_, groups, options_, options_.cut_width,
+                                       always_counts_ends || !ends_prevent_cuts(graph_, groups, options_));
+    if (cutting.order.empty())
       return chain_error(ErrorCode::kUnsupported,
                          "no op lies between the model's inputs and outputs, so there is nothing to place");
     chain_.model_name = graph_.name;
@@ -177,7 +208,7 @@ class Maker {
     chain_.cuts.push_back(cut_of(graph_, graph_.inputs));
     if (options_.input) TIDELINE_CHECK_OK(add_input_steps());
     if (options_.signal) TIDELINE_CHECK_OK(add_signal_steps());
-    add_blocks(order, groups);
+    add_blocks(cutting.order, cutting.uncounted, groups);
     TIDELINE_CHECK_OK(add_output_steps());
     TIDELINE_CHECK_OK(find_noise());
     chain_.sha256 = identity();
@@ -492,9 +523,8 @@ class Maker {
     return {};
   }
 
-  void add_blocks(const std::vector<OpId>& order, const QuantisedGroups& groups) {
+  void add_blocks(const std::vector<OpId>& order, const std::vector<TensorId>& uncounted, const QuantisedGroups& groups) {
     std::size_t begin = 0;
-    const std::vector<TensorId> uncounted = uncounted_tensors(graph_, options_.state, options_.constants);
     for_each_cut(graph_, groups, order, options_.cut_width, uncounted, [&](std::size_t position, const LiveTensors& live) {
       add_block(order, begin, position, live);
       chain_.cuts.push_back(position == order.size() ? cut_of(graph_, graph_.outputs) : cut_of(graph_, live.crossing()));
@@ -662,7 +692,6 @@ class Maker {
 // A hint is worth its line when there is much to gain.
 constexpr std::size_t kManyTimes = 2;
 constexpr std::size_t kManyMore = 4;
-constexpr std::uint32_t kHintWidthMax = 4;
 
 Result<Chain> make_grouped(const Graph& graph, const Sha256& model_sha256, const ChainOptions& options) {
   const QuantisedGroups groups(graph);
@@ -681,12 +710,15 @@ std::optional<WiderCuts> wider_cuts(const Graph& whole, const Chain& chain, cons
   const Graph& graph = groups.empty() ? trunk : groups.integer_graph();
   const std::size_t steps = chain.input_cut() + chain.output_steps.size();
   const std::size_t now = chain.blocks.size() - steps;
-  const std::vector<TensorId> uncounted = uncounted_tensors(graph, chain.state, options.constants);
+  ChainOptions full = options;
+  full.state = chain.state;
+  full.output_steps = chain.output_steps;
+  const bool counts_ends = !ends_prevent_cuts(graph, groups, full);
   std::vector<WiderCuts> widths;
-  for (std::uint32_t width = options.cut_width + 1; width <= kHintWidthMax; ++width) {
+  for (std::uint32_t width = options.cut_width + 1; width <= kUsualWidthMax; ++width) {
     std::size_t blocks = 0;
-    for_each_cut(graph, groups, groups.gather(cutting_order(graph, width + static_cast<std::uint32_t>(chain.state.size()))),
-                 width, uncounted, [&](std::size_t, const LiveTensors&) { ++blocks; });
+    const Cutting cutting = cutting_of(graph, groups, full, width, counts_ends);
+    for_each_cut(graph, groups, cutting.order, width, cutting.uncounted, [&](std::size_t, const LiveTensors&) { ++blocks; });
     if (blocks >= kManyTimes * now && blocks >= now + kManyMore) widths.push_back({width, blocks + steps});
   }
   if (widths.empty()) return std::nullopt;
@@ -698,6 +730,14 @@ std::optional<WiderCuts> wider_cuts(const Graph& whole, const Chain& chain, cons
   return *most;
 }
 
+bool has_many_ends(const Graph& graph) { return graph.outputs.size() > kUsualWidthMax; }
+
+bool takes_any_size(const Graph& graph, const Chain& chain) {
+  const auto is_open = [&](TensorId id) { return std::ranges::count(graph.tensor(id).spec.shape, kUnknownDim) > 0; };
+  const auto is_text = [&](TensorId id) { return graph.tensor(id).spec.dtype == DType::kString; };
+  return chain.input_cut() == 0 && std::ranges::any_of(graph.inputs, is_open) && std::ranges::none_of(graph.inputs, is_text);
+}
+
 Result<Chain> make_chain(const Graph& graph, const Sha256& model_sha256, const ChainOptions& options) {
   TIDELINE_CHECK_OK(check_noise_op(graph, options.constants, ShapeOps::kCount));
   if (options.exits.empty()) return make_grouped(graph, model_sha256, options);
@@ -707,7 +747,7 @@ Result<Chain> make_chain(const Graph& graph, const Sha256& model_sha256, const C
 Result<Chain> make_ungrouped_chain(const Graph& graph, const Sha256& model_sha256, const ChainOptions& options) {
   TIDELINE_CHECK_OK(check_noise_op(graph, options.constants, ShapeOps::kCount));
   const Graph trunk = for_outputs(graph, outputs_without(graph, options.exits));
-  return Maker(trunk, options).make(model_sha256, {});
+  return Maker(trunk, options).make(model_sha256, {}, true);
 }
 
 Result<Chain> with_cuts(const Graph& graph, const Chain& chain, const InnerCuts& cuts) {

@@ -38,6 +38,13 @@ struct ChainOptions {
 // output step not what it reads.
 Result<Chain> make_chain(const Graph& graph, const Sha256& model_sha256, const ChainOptions& options);
 
+// Whether the inputs and outputs alone can fill every usual cut, as the key-value cache of a decoder does. Where they then leave
+// most ops in one block, make_chain() does not count them towards the width.
+bool has_many_ends(const Graph& graph);
+
+// Whether requests are numeric tensors whose sizes may differ from those of cut 0, as texts do.
+bool takes_any_size(const Graph& graph, const Chain& chain);
+
 // The chain of an early output: attached to the trunk where its head is smallest. `trunk` and `options` as make_chain() had them.
 // The same output steps stand behind it. kInvalidArgument when it is no output, an input that comes out as it went in, or nothing
 // that the output steps can read.

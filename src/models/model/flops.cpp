@@ -78,6 +78,7 @@ constexpr std::array kMovement{"Reshape"sv,
 constexpr std::array kConvolutions{"Conv"sv, "ConvInteger"sv, "QLinearConv"sv, "FusedConv"sv, "NhwcConv"sv};
 constexpr std::array kProducts{"MatMul"sv,      "MatMulInteger"sv, "QLinearMatMul"sv, "FusedMatMul"sv,
                                "MatMulNBits"sv, "Gemm"sv,          "QGemm"sv};
+constexpr std::array kAttentions{"Attention"sv, "QAttention"sv, "MultiHeadAttention"sv, "GroupQueryAttention"sv};
 constexpr std::array kPools{"MaxPool"sv, "AveragePool"sv, "LpPool"sv, "QLinearAveragePool"sv};
 constexpr std::array kGlobalPools{"GlobalAveragePool"sv, "GlobalMaxPool"sv, "GlobalLpPool"sv, "QLinearGlobalAveragePool"sv};
 constexpr std::array kNormalisations{
@@ -136,6 +137,22 @@ std::uint64_t FlopCounter::matrix_product(const onnx::NodeProto& node, const Gra
               has_bias ? elements(output) : 0);
 }
 
+std::uint64_t FlopCounter::attention(const onnx::NodeProto& node, const GraphTensor& output) const {
+  const GraphTensor* query = input(node, 0);
+  const GraphTensor* second = input(node, 1);  // the keys, or the matrix that projects the input to queries, keys and values
+  const GraphTensor* cache = node.output_size() > 1 ? measured(node.output(1)) : nullptr;
+  Count positions = 0;
+  for (const GraphTensor* keys : {&output, second, cache}) {
+    if (keys == nullptr || keys->measured_shape.size() < 3) continue;
+    const std::vector<std::int64_t>& shape = keys->measured_shape;
+    // Packed keys and values are [batch, positions, heads, 2, size].
+    positions = static_cast<Count>(shape[keys == second && shape.size() == 5 ? 1 : shape.size() - 2]);
+  }
+  const bool projects = query != nullptr && second != nullptr && second->measured_shape.size() == 2;
+  const Count projection = projects ? times(elements(*query), static_cast<Count>(second->measured_shape[1])) : 0;
+  return plus(times(4, times(elements(output), positions)), times(2, projection));
+}
+
 std::uint64_t FlopCounter::recurrent(const onnx::NodeProto& node) const {
   const GraphTensor* data = input(node, 0);
   if (data == nullptr || data->measured_shape.size() != 3) return 0;
@@ -168,6 +185,7 @@ std::uint64_t FlopCounter::of(const onnx::NodeProto& node) const {
   if (first == nullptr) return 0;
   if (type == "ConvTranspose" || is_one_of(type, kConvolutions)) return convolution(node, *first);
   if (is_one_of(type, kProducts)) return matrix_product(node, *first);
+  if (is_one_of(type, kAttentions)) return attention(node, *first);
   // A second output of a pool is where the maxima were found: no more work.
   if (is_one_of(type, kPools)) return pool(node, *first);
   const bool reduces = type.starts_with("Reduce") || type == "ArgMax" || type == "ArgMin" || is_one_of(type, kGlobalPools);

@@ -6,14 +6,15 @@
 //   MatMul          2 x outputs x inner dimension (also MatMulInteger, QLinearMatMul, FusedMatMul, MatMulNBits)
 //   Gemm            2 x outputs x inner dimension                         + outputs when it has C
 //   LSTM, GRU, RNN  directions x steps x batch x gates x hidden x (2 x (input + hidden) + 4), gates 4, 3, 1
-//   Attention-like  not known: counted as element-wise
+//   fused attention 4 x outputs x key positions                           + 2 x inputs x columns of its own projection
+//   If              the branch that the sample takes, where one has such ops (models/engine/probe.h)
 //   pools           outputs x kernel (the whole plane for the global ones)
 //   normalisation   2 x outputs for BatchNormalization (a scale and a shift), 8 x outputs for Layer/Instance/Group/LRN
 //   Softmax         5 x outputs (maximum, difference, exponential, sum, quotient)
 //   Resize          8 x outputs when linear, 0 when nearest
 //   Reduce*, Arg*   1 x inputs
 //   data movement   0: Reshape, Transpose, Concat, Slice, Gather, Pad, Identity, Cast, Shape, ...
-//   anything else   1 x outputs, bodies of If, Loop, Scan and of local functions included: their shapes are not measured
+//   anything else   1 x outputs, bodies of Loop, Scan and of local functions included: their shapes are not measured
 #pragma once
 
 #include <cstdint>
@@ -35,6 +36,7 @@ class FlopCounter {
   const GraphTensor* measured(const std::string& name) const;
   std::uint64_t convolution(const onnx::NodeProto& node, const GraphTensor& output) const;
   std::uint64_t matrix_product(const onnx::NodeProto& node, const GraphTensor& output) const;
+  std::uint64_t attention(const onnx::NodeProto& node, const GraphTensor& output) const;
   std::uint64_t recurrent(const onnx::NodeProto& node) const;
   std::uint64_t pool(const onnx::NodeProto& node, const GraphTensor& output) const;
   const BuiltGraph& built_;

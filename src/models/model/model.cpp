@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <filesystem>
 #include <unordered_set>
+#include <utility>
 
 #include <fmt/ranges.h>
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/platform/files.h"
 #include "core/platform/linked_file.h"
 #include "core/tensor/strings.h"
 #include "models/model/find_label.h"
@@ -18,7 +18,8 @@
 #include "models/model/model_impl.h"
 #include "models/model/noise_op.h"
 #include "models/model/onnx_file.h"
-#include "models/model/onnx_write.h"
+#include "models/model/op_pieces.h"
+#include "models/model/streamed.h"
 #include "models/model/weights.h"
 
 namespace tideline {
@@ -96,8 +97,11 @@ void read_before_zip_maps(onnx::GraphProto& graph) {
   }
 }
 
-Status parse_into(Model::Impl& impl, std::string_view bytes, const DataFolders& folders, const ModelOptions& options) {
-  TIDELINE_TRY(impl.proto, read_onnx(bytes, folders, impl.sha256));
+Status parse_into(Model::Impl& impl, const DataFolders& folders, const ModelOptions& options) {
+  TIDELINE_TRY(impl.proto, open_onnx(impl.stored, folders, true));
+  if (impl.stored.size() < kMappedBytesMin) {
+    TIDELINE_TRY(impl.sha256, std::exchange(impl.stored, {}).hash());
+  }
   TIDELINE_CHECK_OK(check_and_normalise(impl.proto, impl.default_inputs));
   impl.label = find_own_label(impl.proto.graph());
   impl.classes = impl.label && !impl.label->is_index ? impl.label->classes : listed_classes(impl.proto.graph());
@@ -121,16 +125,24 @@ Model::Model(Model&&) noexcept = default;
 Model& Model::operator=(Model&&) noexcept = default;
 
 const std::string& Model::name() const { return impl_->name; }
-const Sha256& Model::sha256() const { return impl_->sha256; }
+const Sha256& Model::sha256() const {
+  std::call_once(impl_->hashed, [this] {
+    if (impl_->stored.size() == 0) return;
+    // The hash of a file that has changed stays zero. Reading its weights reports the error.
+    if (const auto hash = impl_->stored.hash()) impl_->sha256 = *hash;
+  });
+  return impl_->sha256;
+}
 const Graph& Model::graph() const { return impl_->built.graph; }
 
 namespace {
 
-Result<std::unique_ptr<Model::Impl>> make_impl(std::string_view bytes, std::string_view name, const DataFolders& folders,
+Result<std::unique_ptr<Model::Impl>> make_impl(const ByteSource& bytes, std::string_view name, const DataFolders& folders,
                                                const ModelOptions& options) {
   auto impl = std::make_unique<Model::Impl>();
   impl->name = printable(name, 255);
-  if (const Status status = parse_into(*impl, bytes, folders, options); !status)
+  impl->stored = bytes;
+  if (const Status status = parse_into(*impl, folders, options); !status)
     return Error{status.error().code, fmt::format("[model] '{}': {}", impl->name, status.error().message)};
   return impl;
 }
@@ -139,13 +151,15 @@ Result<std::unique_ptr<Model::Impl>> make_impl(std::string_view bytes, std::stri
 
 Result<Model> Model::parse(std::string_view bytes, std::string_view name, const std::string& folder,
                            const ModelOptions& options) {
-  TIDELINE_TRY(auto impl, make_impl(bytes, name, {.folder = folder, .behind_link = std::nullopt}, options));
+  ByteSource own;
+  own.append_bytes(std::string(bytes));
+  TIDELINE_TRY(auto impl, make_impl(own, name, {.folder = folder, .behind_link = std::nullopt}, options));
   return Model(std::move(impl));
 }
 
 Result<Model> Model::load(const std::string& path, const ModelOptions& options) {
   const std::filesystem::path file(path);
-  TIDELINE_TRY(const std::string bytes, read_file(path, limits::kModelFileBytesMax));
+  TIDELINE_TRY(const ByteSource bytes, ByteSource::open(path, limits::kModelFileBytesMax));
   const std::string folder = file.parent_path().string();
   TIDELINE_TRY(auto impl, make_impl(bytes, file.filename().string(),
                                     {.folder = folder.empty() ? "." : folder, .behind_link = folder_behind_link(path)}, options));
@@ -292,46 +306,22 @@ Status Model::set_default(const Tensor& value) {
   weight->set_raw_data(value.data.data(), value.data.size());
   // Another value is another model.
   Sha256Stream hash;
-  hash.update(
-      fmt::format("{} with {}:{}{}:", impl_->sha256.hex(), value.spec.name.size(), value.spec.name, describe(value.spec)));
+  hash.update(fmt::format("{} with {}:{}{}:", sha256().hex(), value.spec.name.size(), value.spec.name, describe(value.spec)));
   hash.update({reinterpret_cast<const char*>(value.data.data()), value.data.size()});
   impl_->sha256 = hash.finish();
   return build(*impl_);
 }
 
-Result<std::string> Model::onnx_bytes(bool all_outputs) const {
-  OnnxParts parts;
-  parts.stored = impl_->stored_weights.get();
-  const onnx::ModelProto& proto = impl_->proto;
-  // Everything but nodes and weights is small; those stay where they are.
-  parts.shell.set_ir_version(proto.ir_version());
-  parts.shell.set_producer_name(proto.producer_name());
-  *parts.shell.mutable_opset_import() = proto.opset_import();
-  *parts.shell.mutable_functions() = proto.functions();
-  copy_origin(proto, parts.shell);
-  onnx::GraphProto& graph = *parts.shell.mutable_graph();
-  graph.set_name(proto.graph().name().empty() ? "graph" : proto.graph().name());
-  *graph.mutable_input() = proto.graph().input();
-  *graph.mutable_output() = proto.graph().output();
-  *graph.mutable_value_info() = proto.graph().value_info();
-  *graph.mutable_quantization_annotation() = proto.graph().quantization_annotation();
-  for (const onnx::NodeProto& node : proto.graph().node()) parts.nodes.push_back(&node);
-  for (const onnx::TensorProto& tensor : proto.graph().initializer()) parts.initializers.push_back(&tensor);
-  for (const onnx::SparseTensorProto& tensor : proto.graph().sparse_initializer()) parts.sparse_initializers.push_back(&tensor);
-  if (all_outputs) {
-    std::vector<char> is_output(impl_->built.graph.tensors.size(), 0);
-    for (const TensorId id : impl_->built.graph.outputs) is_output[static_cast<std::size_t>(id)] = 1;
-    for (const Op& op : impl_->built.graph.ops) {
-      if (op.is_dead || op.is_constant) continue;
-      for (const TensorId id : op.outputs)
-        if (is_output[static_cast<std::size_t>(id)] == 0) graph.add_output()->set_name(impl_->built.graph.tensor(id).spec.name);
-    }
-    for (const TensorId id : expanded_weights(impl_->built.graph))
-      graph.add_output()->set_name(impl_->built.graph.tensor(id).spec.name);
-  }
-  std::string bytes;
-  TIDELINE_CHECK_OK(append_onnx(parts, bytes));
-  return bytes;
+Result<Model> Model::branch(OpId op, bool condition) const {
+  auto impl = std::make_unique<Impl>();
+  impl->name = impl_->name;
+  impl->stored = impl_->stored;
+  impl->proto = branch_proto(*this, op, condition);
+  TIDELINE_CHECK_OK(check_and_normalise(impl->proto, impl->default_inputs));
+  TIDELINE_CHECK_OK(build(*impl));
+  return Model(std::move(impl));
 }
+
+void Model::set_flops(OpId op, std::uint64_t flops) { impl_->built.graph.ops[index(op)].flops = flops; }
 
 }  // namespace tideline

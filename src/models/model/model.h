@@ -2,7 +2,7 @@
 //
 // Reading is hostile-safe: size, recursion and structure are checked before anything is believed, external data stays inside the
 // model's folder, and every refusal is one sentence with kInvalidArgument, kCorrupt or kUnsupported (exit code 3).
-// A resource: holds the weights; move-only; const methods are thread-safe.
+// A resource: holds the weights, or keeps their files open; move-only; const methods are thread-safe.
 //
 //   TIDELINE_TRY(Model model, Model::load("det.onnx", {.shapes = {{"x", {1, 3, 640, 640}}}}));
 //   TIDELINE_CHECK_OK(probe_shapes(engine, model));              // models/engine/probe.h
@@ -82,6 +82,11 @@ class Model {
   // The whole model as ONNX bytes with its weights inside and the dynamic inputs fixed; `all_outputs` also makes every
   // intermediate tensor an output. kUnsupported above 2 GB.
   Result<std::string> onnx_bytes(bool all_outputs = false) const;
+
+  // One branch of an If as a model, whose inputs are what the op reads. REQUIRES: has_costly_branch() (op_pieces.h).
+  Result<Model> branch(OpId op, bool condition) const;
+  // After set_shapes(), for an op whose work only a run shows.
+  void set_flops(OpId op, std::uint64_t flops);
 
   struct Impl;
   const Impl& impl() const { return *impl_; }

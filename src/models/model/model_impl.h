@@ -1,21 +1,22 @@
 // What a Model holds. Internal to model/.
 #pragma once
 
-#include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "core/platform/byte_source.h"
 #include "models/model/graph_build.h"
 #include "models/model/model.h"
 #include "models/model/own_label.h"
 
 namespace tideline {
 
-class WeightStore;
-
 struct Model::Impl {
   std::string name;
+  // Computed on first use: many callers need only the graph, and hashing reads all weights.
+  std::once_flag hashed;
   Sha256 sha256;
   onnx::ModelProto proto;                            // checked, normalised, with the dynamic inputs fixed
   std::vector<onnx::ValueInfoProto> default_inputs;  // as the file declares them
@@ -25,7 +26,8 @@ struct Model::Impl {
   // What the sizes of this run have changed in `proto`: inputs as the file declares them, and nodes by their place.
   google::protobuf::RepeatedPtrField<onnx::ValueInfoProto> declared_inputs;
   std::vector<std::pair<int, onnx::NodeProto>> folded;
-  std::shared_ptr<const WeightStore> stored_weights;  // null: all are in `proto`
+  ByteSource stored;        // has the data of stored tensors (stored_tensors.h); empty: all are in `proto`
+  bool is_private = false;  // after move_weights_to_file()
 };
 
 }  // namespace tideline

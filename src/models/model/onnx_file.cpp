@@ -7,7 +7,6 @@
 #include <set>
 
 #include <fmt/format.h>
-#include <google/protobuf/io/coded_stream.h>
 
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
@@ -16,6 +15,8 @@
 #include "core/platform/host.h"
 #include "core/platform/linked_file.h"
 #include "models/model/data_files.h"
+#include "models/model/stored_tensors.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -75,6 +76,7 @@ Status check_tensor(const onnx::TensorProto& tensor) {
   if (tensor.has_segment())
     return model_error(label(tensor) + " is stored in segments, which is not supported", ErrorCode::kUnsupported);
   TIDELINE_TRY(const TensorSize size, onnx_tensor_size(tensor));
+  if (stored_offset(tensor)) return {};
   if (tensor.has_raw_data()) {
     if (tensor.data_type() == onnx::TensorProto::STRING)
       return model_error(label(tensor) + " holds strings as raw data, which ONNX forbids", ErrorCode::kCorrupt);
@@ -176,8 +178,11 @@ Result<FoundData> find_data(const DataFolders& folders, const std::string& locat
 // More than a file has that only points to another one.
 constexpr std::uint64_t kPointerBytes = 1024;
 
-// Reads every external file once, hashes it, and puts its bytes into the tensors, so that what was hashed is what runs.
-Status read_external_data(onnx::ModelProto& model, const DataFolders& folders, Sha256Stream& hash) {
+// Half of the usual limit on descriptors. Further files are read into memory.
+constexpr std::size_t kOpenDataFilesMax = 512;
+
+// Appends every external file to `source`, and makes its tensors stored ones.
+Status open_external_data(onnx::ModelProto& model, const DataFolders& folders, ByteSource& source) {
   std::map<std::string, std::vector<std::pair<onnx::TensorProto*, ExternalRange>>> files;
   const Status collected = for_each_tensor(model, [&](onnx::TensorProto& tensor) -> Status {
     if (tensor.data_location() != onnx::TensorProto::EXTERNAL) return {};
@@ -190,14 +195,18 @@ Status read_external_data(onnx::ModelProto& model, const DataFolders& folders, S
   if (files.empty()) return {};
   if (folders.folder.empty())
     return model_error("the weights are in other files, which cannot be read from here: put them into the model");
-  // More than the host has would end this process instead of this model.
   const Bytes most = memory_share_bytes();
-  Bytes total = 0;
+  Bytes total = 0;  // in memory, or hashed without being used
+  std::size_t open = 0;
   for (auto& [location, parts] : files) {
     TIDELINE_TRY(const FoundData file, find_data(folders, location));
-    const std::uint64_t size = file.size;
-    total += std::min(size, most);
-    if (size > most || total > most) return weights_error("the external data has more than the limit of", most);
+    TIDELINE_TRY(const ByteSource data, ByteSource::open_inside(file.folder, file.name));
+    const std::uint64_t size = data.size();
+    const bool stays_open = size >= kMappedTensorBytesMin && ++open <= kOpenDataFilesMax;
+    Bytes unused = size;
+    for (const auto& [tensor, range] : parts) unused -= std::min(unused, range.length);
+    total += stays_open ? unused : size;
+    if (total > most) return weights_error("the external data has more than the limit of", most);
     for (const auto& [tensor, range] : parts)
       if (range.offset > size || range.length > size - range.offset) {
         const auto small = read_beneath(file.folder, file.name, 0, std::min<std::uint64_t>(size, kPointerBytes), kPointerBytes);
@@ -205,14 +214,42 @@ Status read_external_data(onnx::ModelProto& model, const DataFolders& folders, S
                                        range.offset, printable(location), size, small ? mistaken_for(*small) : ""),
                            ErrorCode::kCorrupt);
       }
-    TIDELINE_TRY(const std::string bytes, read_beneath(file.folder, file.name, 0, size, most));
-    hash.update(bytes);
     for (auto& [tensor, range] : parts) {
-      tensor->set_raw_data(bytes.data() + range.offset, range.length);
-      tensor->clear_external_data();
       tensor->clear_data_location();
+      mark_stored(*tensor, source.size() + range.offset, true);
+    }
+    if (stays_open) {
+      source.append(data);
+    } else {
+      TIDELINE_TRY(std::string bytes, data.read());
+      source.append_bytes(std::move(bytes));
     }
   }
+  return {};
+}
+
+// Checks all tensors, and reads those that do not stay in `source`.
+Status settle_tensors(onnx::ModelProto& model, const ByteSource& source, bool may_stay) {
+  std::set<const onnx::TensorProto*> storable;
+  if (may_stay)
+    for (const onnx::TensorProto* tensor : storable_tensors(*model.mutable_graph())) storable.insert(tensor);
+  std::vector<onnx::TensorProto*> wanted;
+  Bytes total = 0, in_memory = 0;  // each tensor is below 2^36, and there are fewer than 2^27
+  TIDELINE_CHECK_OK(for_each_tensor(model, [&](onnx::TensorProto& tensor) -> Status {
+    TIDELINE_CHECK_OK(check_tensor(tensor));
+    TIDELINE_TRY(const TensorSize size, onnx_tensor_size(tensor));
+    total += size.bytes;
+    if (stored_offset(tensor) && size.bytes >= kMappedTensorBytesMin && storable.contains(&tensor)) return {};
+    in_memory += size.bytes;
+    if (stored_offset(tensor)) wanted.push_back(&tensor);
+    return {};
+  }));
+  if (in_memory > memory_share_bytes())
+    return weights_error(fmt::format("its weights have {}, above the limit of", format_bytes(in_memory)), memory_share_bytes());
+  if (total > limits::kSegmentBytesMax)
+    return model_error(
+        fmt::format("its weights have {}, above the limit of {}", format_bytes(total), format_bytes(limits::kSegmentBytesMax)));
+  for (onnx::TensorProto* tensor : wanted) TIDELINE_CHECK_OK(restore_tensor(*tensor, source));
   return {};
 }
 
@@ -307,51 +344,29 @@ Status check_name(std::string_view name, std::string_view what) {
   return {};
 }
 
-Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& folders, Sha256& sha256) {
-  if (bytes.empty()) return model_error("the file is empty", ErrorCode::kCorrupt);
-  if (bytes.size() > limits::kModelFileBytesMax)
+Result<onnx::ModelProto> open_onnx(ByteSource& source, const DataFolders& folders, bool may_stay) {
+  if (source.size() == 0) return model_error("the file is empty", ErrorCode::kCorrupt);
+  if (source.size() > limits::kModelFileBytesMax)
     return model_error(fmt::format("the file has {}, but ONNX files are limited to 2 GB; keep the weights as external data",
-                                   format_bytes(bytes.size())));
-  TIDELINE_TRY(const Bytes structure, estimate_structure_bytes(bytes));
-  if (structure > limits::kModelStructureBytesMax)
-    return model_error(fmt::format("reading it would take {} beside its weights, above the limit of {}", format_bytes(structure),
-                                   format_bytes(limits::kModelStructureBytesMax)));
-  onnx::ModelProto model;
-  google::protobuf::io::CodedInputStream stream(reinterpret_cast<const std::uint8_t*>(bytes.data()),
-                                                static_cast<int>(bytes.size()));
-  stream.SetRecursionLimit(limits::kProtobufDepthMax);
-  if (!model.ParseFromCodedStream(&stream) || !stream.ConsumedEntireMessage())
-    return model_error("it is not an ONNX file, or is cut short or nested too deep" + mistaken_for(bytes), ErrorCode::kCorrupt);
-  if (!model.has_graph() || !model.has_ir_version())
-    return model_error("it is not an ONNX file: it has no graph or no IR version" + mistaken_for(bytes), ErrorCode::kCorrupt);
+                                   format_bytes(source.size())));
+  TIDELINE_TRY(onnx::ModelProto model, parse_without_weights(source));
   merge_equal_opsets(model);
   TIDELINE_CHECK_OK(check_versions(model));
-  // Training graphs are no part of inference.
-  model.clear_training_info();
+  TIDELINE_CHECK_OK(open_external_data(model, folders, source));
+  TIDELINE_CHECK_OK(settle_tensors(model, source, may_stay && source.size() >= kMappedBytesMin));
+  return model;
+}
 
-  Sha256Stream hash;
-  hash.update(bytes);
-  TIDELINE_CHECK_OK(read_external_data(model, folders, hash));
-  sha256 = hash.finish();
-  Bytes total = 0;
-  const Status checked = for_each_tensor(model, [&](onnx::TensorProto& tensor) -> Status {
-    TIDELINE_CHECK_OK(check_tensor(tensor));
-    TIDELINE_TRY(const TensorSize size, onnx_tensor_size(tensor));
-    total += size.bytes;  // each below 2^36, and there are fewer than 2^27
-    return {};
-  });
-  TIDELINE_CHECK_OK(checked);
-  if (total > memory_share_bytes())
-    return weights_error(fmt::format("its weights have {}, above the limit of", format_bytes(total)), memory_share_bytes());
+Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& folders, Sha256& sha256) {
+  ByteSource source(bytes);
+  TIDELINE_TRY(onnx::ModelProto model, open_onnx(source, folders, false));
+  TIDELINE_TRY(sha256, source.hash());
   return model;
 }
 
 Result<std::vector<std::string>> data_file_names(const std::string& model) {
-  TIDELINE_TRY(const std::string bytes, read_file(model, limits::kModelFileBytesMax));
-  TIDELINE_TRY(const Bytes structure, estimate_structure_bytes(bytes));
-  onnx::ModelProto proto;
-  if (structure > limits::kModelStructureBytesMax || !proto.ParseFromString(bytes) || !proto.has_graph())
-    return model_error("it is not an ONNX file, or too large", ErrorCode::kCorrupt);
+  TIDELINE_TRY(const ByteSource file, ByteSource::open(model, limits::kModelFileBytesMax));
+  TIDELINE_TRY(onnx::ModelProto proto, parse_without_weights(file));
   std::set<std::string> locations;
   TIDELINE_CHECK_OK(for_each_tensor(proto, [&](onnx::TensorProto& tensor) -> Status {
     if (tensor.data_location() != onnx::TensorProto::EXTERNAL) return {};

@@ -14,6 +14,7 @@
 #include "core/base/hash.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
+#include "core/platform/byte_source.h"
 #include "core/tensor/tensor.h"
 
 namespace tideline {
@@ -33,6 +34,9 @@ struct DataFolders {
 // Parsed, with external data read in (so that no tensor refers to a file) and every tensor checked against its shape.
 // `sha256` is set as Model::sha256 says.
 Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& folders, Sha256& sha256);
+// The same for the file in `source`, to which its external data files are appended. With `may_stay`, the large tensors of a large
+// model stay there (stored_tensors.h).
+Result<onnx::ModelProto> open_onnx(ByteSource& source, const DataFolders& folders, bool may_stay);
 
 // Every tensor in the model: initialisers and attributes, of all graphs, subgraphs and functions.
 using TensorVisitor = std::function<Status(onnx::TensorProto&)>;

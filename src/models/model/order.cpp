@@ -88,21 +88,24 @@ std::vector<OpId> depth_first_order(const Graph& graph) {
 // Counts how the frontier changes op by op.
 class Frontier {
  public:
-  explicit Frontier(const Graph& graph) : readers_(graph.tensors.size(), 0), graph_(graph) {
+  Frontier(const Graph& graph, bool counts_ends)
+      : readers_(graph.tensors.size(), 0), counts_(graph.tensors.size(), true), graph_(graph) {
     for (std::size_t i = 0; i < graph.tensors.size(); ++i)
       for (const OpId reader : graph.tensors[i].consumers)
         if (in_blocks(graph.op(reader))) ++readers_[i];
     for (const TensorId output : graph.outputs) ++readers_[index(output)];
+    for (const std::vector<TensorId>* ends : {&graph.inputs, &graph.outputs})
+      for (const TensorId id : *ends) counts_[index(id)] = counts_ends;
     for (const TensorId input : graph.inputs)
-      if (readers_[index(input)] > 0) ++width_;
+      if (counts_ends && readers_[index(input)] > 0) ++width_;
   }
   // The change of the width if `id` were next.
   int change(OpId id) const {
     int change = 0;
     for (const TensorId input : graph_.op(id).inputs)
-      if (!graph_.tensor(input).is_constant && readers_[index(input)] == 1) --change;
+      if (!graph_.tensor(input).is_constant && counts_[index(input)] && readers_[index(input)] == 1) --change;
     for (const TensorId output : graph_.op(id).outputs)
-      if (readers_[index(output)] > 0) ++change;
+      if (counts_[index(output)] && readers_[index(output)] > 0) ++change;
     return change;
   }
   void take(OpId id) {
@@ -113,11 +116,12 @@ class Frontier {
 
  private:
   std::vector<std::uint32_t> readers_;  // that are still to come; a model output has one more, which never comes
+  std::vector<bool> counts_;
   std::uint32_t width_ = 0;
   const Graph& graph_;
 };
 
-std::vector<OpId> greedy_order(const Graph& graph) {
+std::vector<OpId> greedy_order(const Graph& graph, bool counts_ends) {
   // Looking at every ready op each time is quadratic for a very wide graph; the newest ones continue the branch at hand.
   constexpr std::size_t kLooked = 16;
   std::vector<std::uint32_t> missing(graph.ops.size(), 0);
@@ -128,7 +132,7 @@ std::vector<OpId> greedy_order(const Graph& graph) {
     if (missing[index(id)] == 0) ready.push_back(id);
   }
   std::reverse(ready.begin(), ready.end());
-  Frontier frontier(graph);
+  Frontier frontier(graph, counts_ends);
   std::vector<OpId> order;
   while (!ready.empty()) {
     std::size_t best = ready.size() - 1;
@@ -153,8 +157,8 @@ std::vector<OpId> greedy_order(const Graph& graph) {
 
 }  // namespace
 
-std::vector<std::uint32_t> frontier_widths(const Graph& graph, const std::vector<OpId>& order) {
-  Frontier frontier(graph);
+std::vector<std::uint32_t> frontier_widths(const Graph& graph, const std::vector<OpId>& order, bool counts_ends) {
+  Frontier frontier(graph, counts_ends);
   std::vector<std::uint32_t> widths{frontier.width()};
   for (const OpId id : order) {
     frontier.take(id);
@@ -163,12 +167,12 @@ std::vector<std::uint32_t> frontier_widths(const Graph& graph, const std::vector
   return widths;
 }
 
-std::vector<OpId> cutting_order(const Graph& graph, std::uint32_t width) {
+std::vector<OpId> cutting_order(const Graph& graph, std::uint32_t width, bool counts_ends) {
   std::vector<OpId> best;
   std::pair<std::size_t, std::uint64_t> best_score{0, 0};
-  for (const std::vector<OpId>& candidate : {file_order(graph), depth_first_order(graph), greedy_order(graph)}) {
+  for (const std::vector<OpId>& candidate : {file_order(graph), depth_first_order(graph), greedy_order(graph, counts_ends)}) {
     std::vector<OpId> order = sink_sources(graph, candidate);
-    const std::vector<std::uint32_t> widths = frontier_widths(graph, order);
+    const std::vector<std::uint32_t> widths = frontier_widths(graph, order, counts_ends);
     const auto cuts =
         static_cast<std::size_t>(std::count_if(widths.begin(), widths.end(), [&](std::uint32_t w) { return w <= width; }));
     // More cuts, then less crossing in all; the file's own order wins a tie.

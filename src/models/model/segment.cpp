@@ -15,6 +15,7 @@
 #include "models/model/quantised_groups.h"
 #include "models/model/segment_header.h"
 #include "models/model/sign_anchor.h"
+#include "models/model/streamed.h"
 #include "models/output/output_steps.h"
 #include "models/signal/signal_steps.h"
 
@@ -323,7 +324,7 @@ Result<OnnxParts> onnx_parts(const Model& model, const Contents& contents, const
   const Model::Impl& impl = model.impl();
   const Graph& source = impl.built.graph;
   OnnxParts parts;
-  parts.stored = impl.stored_weights.get();
+  parts.stored = impl.stored;
   parts.shell.set_ir_version(impl.proto.ir_version());
   parts.shell.set_producer_name("tideline");
   copy_origin(impl.proto, parts.shell);
@@ -379,22 +380,30 @@ std::string segment_name(const Chain& chain, std::uint32_t first, std::uint32_t 
   return fmt::format("{} blocks {} to {}", chain.model_name, first, last);
 }
 
-}  // namespace
-
-Result<std::string> extract_onnx(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block) {
+Result<OnnxParts> parts_of_blocks(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block) {
   TIDELINE_TRY(const Contents contents, contents_of(model, chain, first_block, last_block));
   if (contents.ops.empty())
     return segment_error(
         ErrorCode::kInvalidArgument,
         fmt::format("blocks {}:{} are steps of the input or output section, which are not ONNX; name blocks from {} to {}",
                     first_block, last_block, chain.input_cut(), chain.output_cut() - 1));
-  TIDELINE_TRY(const OnnxParts parts, onnx_parts(model, contents, segment_name(chain, first_block, last_block)));
-  std::string bytes;
-  TIDELINE_CHECK_OK(append_onnx(parts, bytes));
-  return bytes;
+  return onnx_parts(model, contents, segment_name(chain, first_block, last_block));
 }
 
-Result<Segment> extract_segment(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block) {
+}  // namespace
+
+Result<std::string> extract_onnx(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block) {
+  TIDELINE_TRY(const OnnxParts parts, parts_of_blocks(model, chain, first_block, last_block));
+  return write_onnx(parts);
+}
+
+Result<ByteSource> stream_onnx(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block) {
+  TIDELINE_TRY(const OnnxParts parts, parts_of_blocks(model, chain, first_block, last_block));
+  return stream_parts(parts);
+}
+
+Result<StreamedSegment> stream_segment(const Model& model, const Chain& chain, std::uint32_t first_block,
+                                       std::uint32_t last_block) {
   TIDELINE_TRY(Contents contents, contents_of(model, chain, first_block, last_block));
   SegmentParts header{.first_block = first_block, .last_block = last_block, .steps = contents.steps};
   if (!contents.steps.empty()) header.input = chain.input;
@@ -404,24 +413,30 @@ Result<Segment> extract_segment(const Model& model, const Chain& chain, std::uin
   header.output_inputs = contents.output_inputs;
   header.inputs = contents.inputs;
   header.outputs = contents.outputs;
-  OnnxParts parts;
+  ByteSource onnx;
   if (!contents.ops.empty()) {
-    TIDELINE_TRY(parts, onnx_parts(model, contents, segment_name(chain, first_block, last_block)));
+    TIDELINE_TRY(OnnxParts parts, onnx_parts(model, contents, segment_name(chain, first_block, last_block)));
     add_layout_anchors(model.graph(), contents.onnx_inputs, contents.ops, parts);
     add_sign_anchors(model.graph(), contents.onnx_inputs, contents.onnx_outputs, parts);
+    TIDELINE_TRY(const std::string before, write_segment_header(header, 0));
+    TIDELINE_TRY(onnx, stream_parts(parts, before.size()));
   }
-  const std::uint64_t onnx_bytes = contents.ops.empty() ? 0 : onnx_size(parts);
-  Segment segment{.first_block = first_block, .last_block = last_block};
-  TIDELINE_TRY(segment.bytes, write_segment_header(header, onnx_bytes));
-  if (onnx_bytes > 0) TIDELINE_CHECK_OK(append_onnx(parts, segment.bytes));
-  if (segment.bytes.size() > limits::kSegmentBytesMax)
-    return segment_error(ErrorCode::kUnsupported,
-                         fmt::format("blocks {}:{} have {}, above the limit of {}", first_block, last_block,
-                                     format_bytes(segment.bytes.size()), format_bytes(limits::kSegmentBytesMax)));
-  segment.hash = sha256(segment.bytes);
-  segment.inputs = std::move(contents.inputs);
-  segment.outputs = std::move(contents.outputs);
+  TIDELINE_TRY(std::string head, write_segment_header(header, onnx.size()));
+  StreamedSegment segment{{}, std::move(contents.inputs), std::move(contents.outputs)};
+  segment.bytes.append_bytes(std::move(head));
+  segment.bytes.append(onnx);
   return segment;
+}
+
+Result<Segment> extract_segment(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block) {
+  TIDELINE_TRY(StreamedSegment streamed, stream_segment(model, chain, first_block, last_block));
+  if (streamed.bytes.size() > limits::kModelFileBytesMax)
+    return segment_error(ErrorCode::kUnsupported,
+                         fmt::format("blocks {}:{} have {}; above 2 GB only plans with plain cuts can run them", first_block,
+                                     last_block, format_bytes(streamed.bytes.size())));
+  TIDELINE_TRY(std::string bytes, streamed.bytes.read());
+  const Sha256 hash = sha256(bytes);
+  return Segment{std::move(bytes), hash, first_block, last_block, std::move(streamed.inputs), std::move(streamed.outputs)};
 }
 
 }  // namespace tideline

@@ -2,7 +2,8 @@
 // valid ONNX model of its ops with their weights and cloned constants, and the output steps it ends with (if any).
 //
 // The package is what a node stores and loads; its SHA-256 is its name on the wire. Format (little-endian):
-//   "TLSG" | u32 version = 1 | u32 header_bytes | header JSON | u64 onnx_bytes | ONNX model (may be empty: only steps)
+//   "TLSG" | u32 version | u32 header_bytes | header JSON | u64 onnx_bytes | ONNX model (may be empty: only steps)
+// The version is 1, or 2 if the ONNX model exceeds protobuf's limit of 2 GB. The encoding is the same.
 // header: {"first_block","last_block","input_section":{...}|null,"steps":[0,1,2],"inputs":[spec...],"outputs":[spec...],
 //          "output_steps":[...],"output_inputs":[name...]}, the last two only with output steps
 // A series or sound has "signal_section" and "signal_steps" (their number, from first_block on) beside empty "steps", so that
@@ -31,7 +32,7 @@ struct Segment {
 
 // The package's ONNX part is extract_onnx()'s with layout anchors (models/model/layout_anchor.h), so that residual networks in
 // parts run the kernels of the whole. REQUIRES: chain was made from model. kInvalidArgument when the range is empty or outside;
-// kUnsupported when a crossing tensor has no fixed element size or the package would be over limits::kSegmentBytesMax.
+// kUnsupported when a crossing tensor has no fixed element size or the package would be over 2 GB (streamed.h has no such limit).
 Result<Segment> extract_segment(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block);
 // The ONNX part alone, as other tools take it. kInvalidArgument when the range has only steps.
 Result<std::string> extract_onnx(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block);

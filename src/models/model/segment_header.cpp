@@ -6,6 +6,7 @@
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "core/tensor/strings.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -14,6 +15,7 @@ using nlohmann::json;
 
 constexpr std::string_view kMagic = "TLSG";
 constexpr std::uint32_t kVersion = 1;
+constexpr std::uint32_t kLargeVersion = 2;
 constexpr std::string_view kName = "segment header";
 
 Error corrupt(std::string message) { return Error{ErrorCode::kCorrupt, "[segment] " + std::move(message)}; }
@@ -181,9 +183,8 @@ Result<std::string> write_segment_header(const SegmentParts& parts, std::uint64_
     return Error{ErrorCode::kUnsupported, fmt::format("[segment] the header would have {} bytes, above the limit of {}",
                                                       text.size(), limits::kSegmentHeaderBytesMax)};
   std::string bytes;
-  bytes.reserve(kMagic.size() + 16 + text.size() + onnx_bytes);
   bytes += kMagic;
-  append_little_endian(bytes, kVersion);
+  append_little_endian(bytes, onnx_bytes > limits::kModelFileBytesMax ? kLargeVersion : kVersion);
   append_little_endian(bytes, static_cast<std::uint32_t>(text.size()));
   bytes += text;
   append_little_endian(bytes, onnx_bytes);
@@ -197,8 +198,8 @@ Result<SegmentParts> parse_segment(std::string_view bytes) {
   if (!bytes.starts_with(kMagic)) return corrupt("the package does not begin with \"TLSG\"");
   bytes.remove_prefix(kMagic.size());
   if (!take_little_endian(bytes, version) || !take_little_endian(bytes, header_bytes)) return corrupt("the package is cut short");
-  if (version != kVersion)
-    return corrupt(fmt::format("the package has version {}; this build reads version {}", version, kVersion));
+  if (version != kVersion && version != kLargeVersion)
+    return corrupt(fmt::format("the package has version {}; this build reads versions up to {}", version, kLargeVersion));
   if (header_bytes > limits::kSegmentHeaderBytesMax || header_bytes > bytes.size())
     return corrupt(fmt::format("the header claims {} bytes, more than there are or than the limit of {}", header_bytes,
                                limits::kSegmentHeaderBytesMax));
@@ -216,6 +217,30 @@ Result<SegmentParts> parse_segment(std::string_view bytes) {
     return corrupt("the ONNX part must be there exactly when there are blocks of ops");
   parts->onnx = bytes;
   return parts;
+}
+
+Result<std::uint64_t> onnx_offset(const ByteSource& bytes) {
+  constexpr std::uint64_t kBeforeHeader = kMagic.size() + 2 * sizeof(std::uint32_t);
+  TIDELINE_TRY(const std::string first, bytes.slice(0, kBeforeHeader).read());
+  if (first.size() < kBeforeHeader || !first.starts_with(kMagic)) return std::uint64_t{0};
+  std::uint32_t header_bytes = 0;
+  std::uint64_t onnx_bytes = 0;
+  std::string_view rest = std::string_view(first).substr(kBeforeHeader - sizeof header_bytes);
+  take_little_endian(rest, header_bytes);
+  TIDELINE_TRY(const std::string length, bytes.slice(kBeforeHeader + header_bytes, sizeof onnx_bytes).read());
+  rest = length;
+  const std::uint64_t offset = kBeforeHeader + header_bytes + sizeof onnx_bytes;
+  if (header_bytes > limits::kSegmentHeaderBytesMax || !take_little_endian(rest, onnx_bytes) ||
+      onnx_bytes != bytes.size() - offset)
+    return corrupt("the package is cut short, or its lengths are wrong");
+  return offset;
+}
+
+std::string with_onnx_part(std::string head, std::string_view onnx) {
+  head.resize(head.size() - sizeof(std::uint64_t));
+  append_little_endian(head, std::uint64_t{onnx.size()});
+  head += onnx;
+  return head;
 }
 
 }  // namespace tideline

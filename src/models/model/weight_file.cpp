@@ -1,104 +1,38 @@
 #include "models/model/weight_file.h"
 
-#include <cerrno>
-#include <cstdlib>
-#include <memory>
-#include <system_error>
 #include <vector>
 
-#include <fcntl.h>
-#include <fmt/format.h>
-#include <unistd.h>
-
 #include "models/model/model_impl.h"
-#include "models/model/weight_store.h"
+#include "models/model/stored_tensors.h"
 
 namespace tideline {
-namespace {
-
-// Smaller tensors stay in memory: they include the shapes and flags that other code reads.
-constexpr std::size_t kStoredBytesMin = 1024;
-
-Error weight_file_error(std::string_view action) {
-  return {ErrorCode::kOverloaded,
-          fmt::format("[model] cannot {} the file for its weights: {}", action, std::generic_category().message(errno))};
-}
-
-// Clear() would keep the capacity.
-void free_values(onnx::TensorProto& tensor) {
-  onnx::TensorProto empty;
-  empty.set_data_type(tensor.data_type());
-  *empty.mutable_dims() = tensor.dims();
-  empty.set_name(tensor.name());
-  tensor.Swap(&empty);
-}
-
-}  // namespace
-
-Result<WeightStore> WeightStore::create(const std::string& folder) {
-  // Not O_TMPFILE, which some file systems lack.
-  std::string path = folder + "/.weights-XXXXXX";
-  Descriptor file(::mkostemp(path.data(), O_CLOEXEC));
-  if (!file || ::unlink(path.c_str()) != 0) return weight_file_error("create");
-  return WeightStore(std::move(file));
-}
-
-Status WeightStore::add(const Message& message) {
-  const std::string bytes = message.SerializeAsString();
-  for (std::size_t done = 0; done < bytes.size();) {
-    const ssize_t written = ::pwrite(file_.get(), bytes.data() + done, bytes.size() - done, static_cast<off_t>(size_ + done));
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) return weight_file_error("write");
-    done += static_cast<std::size_t>(written);
-  }
-  extents_[&message] = {.offset = size_, .size = bytes.size(), .hash = sha256(bytes)};
-  size_ += bytes.size();
-  return {};
-}
-
-std::optional<std::uint64_t> WeightStore::size_of(const Message& message) const {
-  const auto found = extents_.find(&message);
-  return found == extents_.end() ? std::nullopt : std::optional(found->second.size);
-}
-
-Status WeightStore::append(const Message& message, std::string& bytes) const {
-  const Extent& extent = extents_.at(&message);
-  const std::size_t start = bytes.size();
-  bytes.resize(start + extent.size);
-  for (std::size_t done = 0; done < extent.size;) {
-    const ssize_t count =
-        ::pread(file_.get(), bytes.data() + start + done, extent.size - done, static_cast<off_t>(extent.offset + done));
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return weight_file_error("read");
-    if (count == 0) break;
-    done += static_cast<std::size_t>(count);
-  }
-  if (sha256(std::string_view(bytes).substr(start)) == extent.hash) return {};
-  return Error{ErrorCode::kCorrupt, "[model] its weights were damaged on the disk: restart this program"};
-}
 
 Status move_weights_to_file(Model& model, const std::string& folder) {
+  // Smaller tensors stay in memory: they include the scales and flags that other code reads.
+  constexpr std::size_t kStoredBytesMin = 1024;
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): `model` is not const
   auto& impl = const_cast<Model::Impl&>(model.impl());
-  if (impl.stored_weights) return {};
-  TIDELINE_TRY(WeightStore store, WeightStore::create(folder));
-  std::vector<onnx::TensorProto*> stored;
-  onnx::GraphProto& graph = *impl.proto.mutable_graph();
-  for (onnx::TensorProto& tensor : *graph.mutable_initializer()) {
-    if (tensor.ByteSizeLong() < kStoredBytesMin) continue;
-    TIDELINE_CHECK_OK(store.add(tensor));
-    stored.push_back(&tensor);
+  if (impl.is_private) return {};
+  (void)model.sha256();  // of the files as they are now
+  ByteSource all = impl.stored;
+  std::vector<std::pair<onnx::TensorProto*, std::uint64_t>> moved;
+  for (onnx::TensorProto* tensor : storable_tensors(*impl.proto.mutable_graph())) {
+    std::string_view data = tensor->raw_data();
+    if (!tensor->has_raw_data() && tensor->data_type() == onnx::TensorProto::FLOAT)
+      data = {reinterpret_cast<const char*>(tensor->float_data().data()),
+              sizeof(float) * static_cast<std::size_t>(tensor->float_data_size())};
+    if (data.size() < kStoredBytesMin) continue;
+    moved.emplace_back(tensor, all.size());
+    all.append(data);
   }
-  // Some exporters write every weight as a Constant.
-  for (onnx::NodeProto& node : *graph.mutable_node()) {
-    if (node.op_type() != "Constant" || node.attribute_size() != 1 || node.attribute(0).t().ByteSizeLong() < kStoredBytesMin)
-      continue;
-    TIDELINE_CHECK_OK(store.add(node));
-    stored.push_back(node.mutable_attribute(0)->mutable_t());
-  }
-  impl.stored_weights = std::make_shared<const WeightStore>(std::move(store));
-  for (onnx::TensorProto* tensor : stored) free_values(*tensor);
+  auto copy = all.private_copy(folder);
+  if (!copy) return with_context(std::move(copy).error(), "cannot copy the model's weights");
+  impl.stored = std::move(*copy);
+  impl.is_private = true;
+  for (const auto& [tensor, offset] : moved) mark_stored(*tensor, offset, tensor->has_raw_data());
   return {};
 }
+
+bool depends_on_its_files(const Model& model) { return model.impl().stored.size() > 0 && !model.impl().is_private; }
 
 }  // namespace tideline

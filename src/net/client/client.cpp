@@ -119,6 +119,11 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
     run.tensors.push_back(std::move(tensor));
     payload.push_back(inputs[i].bytes);
   }
+  if (const Bytes planned = plan.planned_input_bytes; planned > 0) {
+    Bytes bytes = 0;
+    for (const TensorView& input : inputs) bytes += input.bytes.size();
+    ticket->answer_.is_other_size = std::max(bytes, planned) - std::min(bytes, planned) > planned / 10;
+  }
   TIDELINE_TRY(ticket->peer_, peer(static_cast<std::size_t>(cluster_.source), deadline));
   const auto buffer_for = [raw = ticket.get()](std::size_t position, const wire::WireTensor& tensor) {
     return raw->buffer_for(position, tensor);

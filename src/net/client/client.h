@@ -131,8 +131,9 @@ class ClusterClient {
   // Models that node i measures (docs/internals/protocol.md), by the same way. Errors as of Peer.
   Result<Peer::Measured> measure(std::size_t node, const wire::MeasureModel& question, const Patience& patience);
   Result<Peer::Measured> profile(std::size_t node, const wire::GetProfile& question, const Patience& patience);
-  // Brings it bytes that it has not got, as segments come.
-  Status push(std::size_t node, const Sha256& hash, std::string_view bytes, const CancelToken& cancel, const Progress& progress);
+  // Brings it bytes that it has not got, as segments come. `is_direct`: at its own address, not by its route.
+  Status push(std::size_t node, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel, const Progress& progress,
+              bool is_direct = false);
   // An echo of `there` bytes, answered with `back` bytes, by one end of a link of the cluster: where it begins, or over it where
   // it leads.
   Result<Peer::PingReport> ping(const Link& link, bool over_it, std::uint64_t there, std::uint64_t back,
@@ -169,6 +170,8 @@ class ClusterClient {
     std::optional<Way> keeper;                     // to the node that keeps the answer
     std::vector<std::vector<TensorSpec>> endings;  // what may come home early, by exit
     std::string variant;                           // as Plan has it
+    Bytes planned_input_bytes = 0;                 // of a model whose work depends on the size of its input; otherwise 0
+
     bool has_expiring_caches() const;
     // Whether the outputs are those of the ending that the answer names; they then have its names.
     Status settle(RunAnswer& came) const;
@@ -197,8 +200,8 @@ class ClusterClient {
   Status install_part(const Peer::Path& via, Peer& target, const Deployed& deployed, const Deployed::Part& part,
                       const Patience& patience);
   Status install(const Deployed& deployed, const Patience& patience);
-  // push(), and how many bytes were missing there.
-  Result<Bytes> bring(const Way& route, const Sha256& hash, std::string_view bytes, const CancelToken& cancel,
+  // push(), and how many bytes were missing there. An upload resumes after a short outage.
+  Result<Bytes> bring(const Way& route, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
                       const Progress& progress);
   // Pushes what a plan needs, and says what there is to install (prepare.cpp).
   class Preparation;

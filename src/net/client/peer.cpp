@@ -336,7 +336,7 @@ Result<Peer::Measured> Peer::profile(const wire::GetProfile& question, const Pat
   return measured;
 }
 
-Status Peer::push_segment(const Sha256& hash, std::string_view bytes, std::uint64_t from_byte, const CancelToken& cancel,
+Status Peer::push_segment(const Sha256& hash, const ByteSource& bytes, std::uint64_t from_byte, const CancelToken& cancel,
                           const std::function<void(std::uint64_t)>& progress, const Path& via) {
   std::uint64_t offset = from_byte;
   int restarts = 0;
@@ -344,7 +344,7 @@ Status Peer::push_segment(const Sha256& hash, std::string_view bytes, std::uint6
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
     if (offset >= bytes.size())
       return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' reports more bytes than the segment has", name_)};
-    const std::string_view piece = bytes.substr(offset, limits::kSegmentPieceBytes);
+    TIDELINE_TRY(const std::string piece, bytes.slice(offset, limits::kSegmentPieceBytes).read());
     const std::span<const std::byte> payload[] = {std::as_bytes(std::span(piece.data(), piece.size()))};
     auto answer = ask<wire::SegmentProgress>(wire::PutSegment{hash, bytes.size(), offset}, payload,
                                              Patience(transfer_deadline(piece.size()), cancel), via);

@@ -23,6 +23,7 @@
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "core/platform/byte_source.h"
 #include "net/client/run_line.h"
 #include "net/transport/channel.h"
 #include "net/transport/transport.h"
@@ -75,7 +76,7 @@ class Peer {
   Result<std::vector<wire::SegmentsMissing::Entry>> missing_segments(const std::vector<Sha256>& hashes, const Patience& patience,
                                                                      const Path& via = {});
   // In pieces, from `from_byte` on; calls `progress`, which may be empty, with the bytes that have arrived.
-  Status push_segment(const Sha256& hash, std::string_view bytes, std::uint64_t from_byte, const CancelToken& cancel,
+  Status push_segment(const Sha256& hash, const ByteSource& bytes, std::uint64_t from_byte, const CancelToken& cancel,
                       const std::function<void(std::uint64_t)>& progress, const Path& via = {});
   Result<wire::Installed> install(const wire::Install& install, const Patience& patience, const Path& via = {});
   Result<wire::ProgramInstalled> install(const wire::InstallProgram& program, const Patience& patience, const Path& via = {});

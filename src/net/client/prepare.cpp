@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/codec/video.h"
-#include "models/model/segment.h"
+#include "models/model/streamed.h"
 #include "net/client/client.h"
 #include "net/client/reach.h"
 #include "net/client/shared_results.h"
@@ -131,6 +131,7 @@ class ClusterClient::Preparation {
       next_->answer.erase(next_->answer.begin(), kept);
     }
     if (program.result_to == ResultTo::kSource && !next_->keeper) next_->outputs = next_->answer;
+    if (takes_any_size(model_.graph(), chain_)) next_->planned_input_bytes = chain_.cuts.front().bytes;
     next_->inputs = program.stages.front().inputs;
     return next_;
   }
@@ -226,16 +227,16 @@ class ClusterClient::Preparation {
   // once, and the segment knows which of them only a run tells.
   Result<Sha256> place(const Way& at, const Chain& chain, std::uint32_t first, std::uint32_t last,
                        std::vector<TensorSpec>& answer) {
-    // One segment in memory at a time: each may be hundreds of megabytes.
-    TIDELINE_TRY(const Segment segment, extract_segment(model_, chain, first, last));
+    TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, chain, first, last));
+    TIDELINE_TRY(const Sha256 hash, segment.bytes.hash());
     for (const TensorSpec& made : segment.outputs)
       for (TensorSpec& output : answer)
         if (output.name == made.name) output = made;
     ++report_.segments;
-    TIDELINE_TRY(const Bytes pushed, client_.bring(at, segment.hash, segment.bytes, cancel_, progress_));
+    TIDELINE_TRY(const Bytes pushed, client_.bring(at, hash, segment.bytes, cancel_, progress_));
     report_.segments_pushed += pushed > 0 ? 1 : 0;
     report_.bytes_pushed += pushed;
-    return segment.hash;
+    return hash;
   }
 
   ClusterClient& client_;

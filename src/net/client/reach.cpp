@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/backoff.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -183,13 +184,13 @@ Result<Peer::Measured> ClusterClient::profile(std::size_t node, const wire::GetP
                [&](Peer& target, const Peer::Path& via) { return target.profile(question, patience, via); });
 }
 
-Status ClusterClient::push(std::size_t node, const Sha256& hash, std::string_view bytes, const CancelToken& cancel,
-                           const Progress& progress) {
-  const auto brought = bring(ways_[node], hash, bytes, cancel, progress);
+Status ClusterClient::push(std::size_t node, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
+                           const Progress& progress, bool is_direct) {
+  const auto brought = bring(is_direct ? Way{node, {}, {}} : ways_[node], hash, bytes, cancel, progress);
   return brought ? Status() : brought.error();
 }
 
-Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, std::string_view bytes, const CancelToken& cancel,
+Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
                                    const Progress& progress) {
   const std::string& name = cluster_.nodes[route.destination()].name;
   bool is_behind_others = false;
@@ -201,11 +202,31 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, std::st
     return with_context(missing.error(), fmt::format("node '{}', or a node on the route to it, cannot be reached", name));
   TIDELINE_CHECK_OK(missing);
   if (missing->empty()) return Bytes{0};
-  std::function<void(std::uint64_t)> pushed;
-  if (progress) pushed = [&](std::uint64_t done) { progress(name, done, bytes.size()); };
-  TIDELINE_CHECK_OK(reach(route, {kNoDeadline, cancel}, [&](Peer& target, const Peer::Path& via) {
-    return target.push_segment(hash, bytes, missing->front().have_bytes, cancel, pushed, via);
-  }));
+  // A longer outage is left to the caller, who may prefer another node. The node keeps the partial upload for the next attempt.
+  const Nanos outage_max = std::min<Nanos>(timeout_, std::chrono::seconds(15));
+  Backoff backoff(std::chrono::milliseconds(100), std::chrono::seconds(2));
+  SteadyTime give_up = kNoDeadline;
+  std::uint64_t done = missing->front().have_bytes, furthest = done;
+  const auto pushed = [&](std::uint64_t now) {
+    done = now;
+    if (progress) progress(name, done, bytes.size());
+    if (done <= furthest) return;
+    furthest = done;
+    give_up = kNoDeadline;
+    backoff.reset();
+  };
+  while (true) {
+    const Status sent = reach(route, {kNoDeadline, cancel}, [&](Peer& target, const Peer::Path& via) {
+      return target.push_segment(hash, bytes, done, cancel, pushed, via);
+    });
+    if (sent) break;
+    if (sent.error().code != ErrorCode::kDisconnected && sent.error().code != ErrorCode::kDeadlineExceeded) return sent.error();
+    give_up = std::min(give_up, deadline_in(outage_max));
+    if (Clock::now() >= give_up)
+      return with_context(sent.error(), fmt::format("the upload to node '{}' stopped at {} of {}, where the next attempt resumes",
+                                                    name, format_bytes(done), format_bytes(bytes.size())));
+    if (cancel.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+  }
   return Bytes{bytes.size() - missing->front().have_bytes};
 }
 

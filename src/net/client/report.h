@@ -48,6 +48,8 @@ struct RunAnswer {
   std::vector<wire::CacheWord> caches = {};   // what the plan's caches have done with it
   std::vector<wire::Absent> absent = {};      // nodes that were asked on the way and have not answered
   ResultOrigin origin = {};                   // filled in by the caller, who knows the names (runtime/gating/result_origin.h)
+  // The input differs from the planned size by more than a tenth, so its times say nothing about the hosts.
+  bool is_other_size = false;
 };
 
 // What the client knows of a plan's stages beforehand: by stage, the first one of the same visit of its node (itself, unless it

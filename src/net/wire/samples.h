@@ -104,17 +104,17 @@ inline HasSegments Samples::make() {
 template <>
 inline SegmentsMissing Samples::make() {
   SegmentsMissing sample;
-  for (auto i = number(5); i > 0; --i) sample.missing.push_back({hash(), number(limits::kSegmentBytesMax)});
+  for (auto i = number(5); i > 0; --i) sample.missing.push_back({hash(), number(std::uint64_t{1} << 32)});
   return sample;
 }
 template <>
 inline PutSegment Samples::make() {
-  const auto total = 1 + number(limits::kSegmentBytesMax - 1);
+  const auto total = 1 + number((std::uint64_t{1} << 32) - 1);
   return {hash(), total, number(total - 1)};
 }
 template <>
 inline SegmentProgress Samples::make() {
-  return {hash(), number(limits::kSegmentBytesMax), number(1) == 0};
+  return {hash(), number(std::uint64_t{1} << 32), number(1) == 0};
 }
 template <>
 inline Install Samples::make() {

@@ -70,7 +70,7 @@ Status check_names(const wire::MeasureModel& question) {
 
 // `tideline profile` and its arguments.
 std::vector<std::string> command_of(const wire::MeasureModel& question, const std::string& program, const std::string& folder,
-                                    const Engine& engine) {
+                                    const Engine& engine, Bytes memory) {
   const std::vector<std::string> places = places_of(question);
   std::vector<std::string> words{program, "profile"};
   std::size_t pictures = 0;
@@ -95,6 +95,7 @@ std::vector<std::string> command_of(const wire::MeasureModel& question, const st
   words.push_back("--device=" + engine.device());
   words.push_back(fmt::format("--time={}ms", question.time_ms));
   words.push_back("--out=" + folder + "/profile.json");
+  if (memory > 0) words.push_back(fmt::format("--memory={}B", memory));
   words.emplace_back("--background");
   return words;
 }
@@ -302,9 +303,11 @@ Result<std::string> Measurements::measure(Job& job) {
   const std::string& name = job.question.files.front().name;
   log(LogLevel::kInfo, fmt::format("measuring {}", printable(name, 100)));
   const std::string errors = folder + "/errors";
-  TIDELINE_TRY(Process process, Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_),
-                                                .pipe_output = true,
-                                                .error_file = errors}));
+  TIDELINE_TRY(
+      Process process,
+      Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_, options_.memory_bytes),
+                      .pipe_output = true,
+                      .error_file = errors}));
   while (true) {
     const auto line = process.read_line(deadline_in(kLook), CancelToken());
     if (line) {

@@ -255,11 +255,15 @@ Result<std::string> SegmentStore::read(const Sha256& hash) const {
                                                 hash.hex().substr(0, 12))};
 }
 
+Result<std::string> SegmentStore::verified_file(const Sha256& hash) const {
+  if (has(hash)) return path(hash);
+  return Error{ErrorCode::kNotFound, fmt::format("[store] segment {} is not here; push it again", hash.hex().substr(0, 12))};
+}
+
 Status SegmentStore::copy_to(const Sha256& hash, const std::string& file) const {
-  if (!has(hash))
-    return Error{ErrorCode::kNotFound, fmt::format("[store] segment {} is not here; push it again", hash.hex().substr(0, 12))};
+  TIDELINE_TRY(const std::string source, verified_file(hash));
   std::error_code status;
-  if (fs::copy_file(path(hash), file, status)) return {};
+  if (fs::copy_file(source, file, status)) return {};
   return full(status.value());
 }
 

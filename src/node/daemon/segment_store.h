@@ -62,7 +62,9 @@ class SegmentStore {
   // The package. kNotFound; kCorrupt when the file no longer has its name's hash (it is deleted then).
   Result<std::string> read(const Sha256& hash) const;
 
-  // The same into a new file, for who reads it by its name.
+  // Its path, for mapping. The store never changes a whole segment's file. kNotFound, also if it was damaged.
+  Result<std::string> verified_file(const Sha256& hash) const;
+  // The package into a new file, for who reads it by its name.
   Status copy_to(const Sha256& hash, const std::string& file) const;
 
   // Bytes of an unfinished upload that are already here and that `session` may go on with; 0 when there is none.

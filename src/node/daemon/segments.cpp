@@ -7,6 +7,7 @@
 
 #include "core/base/limits.h"
 #include "core/platform/heap.h"
+#include "models/model/streamed.h"
 #include "net/transport/transport.h"
 
 namespace tideline {
@@ -189,10 +190,13 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegments::bring(const Sha256& has
   TIDELINE_TRY(const Bytes bytes, store_.size(hash));
   TIDELINE_TRY(segment->reservation, make_room(lock, bytes, deadline, cancel));
   lock.unlock();
-  {
+  const SessionOptions options{.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))};
+  if (bytes < kMappedBytesMin) {
     TIDELINE_TRY(const std::string package, store_.read(hash));
-    TIDELINE_TRY(segment->session,
-                 engine_.load(package, {.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))}));
+    TIDELINE_TRY(segment->session, engine_.load(package, options));
+  } else {
+    TIDELINE_TRY(const std::string file, store_.verified_file(hash));
+    TIDELINE_TRY(segment->session, engine_.load_file(file, options));
   }
   // Loading frees several copies of the weights, which glibc would keep. A request that waits for a reload does not pay for this.
   if (!for_request) trim_heap();

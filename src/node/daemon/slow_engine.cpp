@@ -95,6 +95,9 @@ class SlowEngine final : public Engine {
   Result<std::unique_ptr<Session>> load_onnx(std::string_view onnx, const SessionOptions& options) override {
     return slow(inner_.load_onnx(onnx, options));
   }
+  Result<std::unique_ptr<Session>> load_file(const std::string& path, const SessionOptions& options) override {
+    return slow(inner_.load_file(path, options));
+  }
   std::string version() const override { return inner_.version(); }
   int threads() const override { return inner_.threads(); }
   std::string device() const override { return inner_.device(); }

@@ -1,6 +1,7 @@
 #include "planning/choose/measure_model.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 #include "core/codec/codec.h"
 #include "core/codec/entropy_coded.h"
 #include "models/engine/devices.h"
+#include "models/load/inputs.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/measure/measure_exit.h"
 
@@ -50,7 +52,7 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
   part.time = options.time * (1 - share);
   part.progress = [&](double done, std::string_view what) { report(done * (1 - share), what); };
   TIDELINE_TRY(Profile profile, measure_profile(engine, loaded.model, loaded.chain, loaded.sample, part));
-  if (profile.is_short) part.codecs.clear();
+  if (profile.codecs.empty()) part.codecs.clear();
   profile.made_up_inputs = loaded.made_up_inputs;
   profile.accuracy = loaded.accuracy.value_or(1);
   const auto count = static_cast<double>(exits.size());
@@ -64,6 +66,32 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
   }
   report(1, "");
   return profile;
+}
+
+Status add_input_sizes(Engine& engine, const LoadedModel& loaded, const std::string& folder, MeasureOptions options,
+                       Profile& profile) {
+  if (!takes_any_size(loaded.model.graph(), loaded.chain) || !is_folder(folder)) return {};
+  TIDELINE_TRY(const std::vector<std::string> files, input_files(loaded, folder));
+  std::map<Bytes, std::string> by_size;
+  for (const std::string& file : files) {
+    const auto input = read_input(loaded, file);
+    if (!input) continue;
+    Bytes bytes = 0;
+    for (const Tensor& tensor : *input) bytes += tensor.data.size();
+    if (bytes > 0) by_size.emplace(bytes, file);
+  }
+  constexpr double kShareOfEach = 0.05;
+  options.time *= kShareOfEach;
+  Bytes last = 0;
+  for (const auto& [bytes, file] : by_size) {
+    if (bytes < 2 * last && bytes != by_size.rbegin()->first) continue;
+    last = bytes;
+    if (bytes == profile.cuts.front().bytes) continue;
+    TIDELINE_TRY(const std::vector<Tensor> input, read_input(loaded, file));
+    TIDELINE_TRY(SizeProfile size, measure_size(engine, loaded.model, loaded.chain, input, options));
+    profile.sizes.push_back(std::move(size));
+  }
+  return {};
 }
 
 bool has_entropy_coded_cut(const Chain& chain) {

@@ -25,4 +25,8 @@ bool has_entropy_coded_cut(const Chain& chain);
 Result<Profile> measure_here(const LoadedModel& loaded, const Node& node, Millis time, const std::vector<std::string>& codecs,
                              const Control& control);
 
+// If `folder` has inputs of several sizes: measures the smallest, the largest, and one for each doubling between them.
+Status add_input_sizes(Engine& engine, const LoadedModel& loaded, const std::string& folder, MeasureOptions options,
+                       Profile& profile);
+
 }  // namespace tideline

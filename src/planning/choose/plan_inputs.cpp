@@ -19,8 +19,10 @@
 #include "planning/choose/host_now.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/node_caches.h"
+#include "planning/measure/pieces.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/gates.h"
+#include "planning/profile/input_sizes.h"
 #include "planning/profile/variant_profiles.h"
 
 namespace tideline {
@@ -156,6 +158,19 @@ void check_exits(const LoadedModel& loaded, Profile& profile) {
   profile.exits = std::move(exits);
 }
 
+void fit_to_input_size(const LoadedModel& loaded, Profile& profile, std::vector<std::string>& notes) {
+  const Bytes bytes = loaded.chain.cuts.front().bytes;
+  if (!takes_any_size(loaded.model.graph(), loaded.chain) || bytes == profile.cuts.front().bytes) return;
+  if (!covers_input_size(profile, bytes))
+    notes.push_back(
+        fmt::format("the profile of {} has no input near {}, so its times are extrapolated: run `tideline profile` with a folder "
+                    "of inputs of all sizes",
+                    printable(profile.host), format_bytes(bytes)));
+  profile = at_input_size(std::move(profile), bytes);
+  for (std::size_t k = 0; k < profile.blocks.size(); ++k)
+    profile.blocks[k].activation_bytes = working_bytes(loaded.model.graph(), loaded.chain.blocks[k]);
+}
+
 Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
   const Chain& chain = loaded.chain;
   for (const auto& profile : inputs.profiles) {
@@ -179,6 +194,7 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
   // Bytes at the cuts are those of the input given now, for instance of this image's file.
   for (const auto& each : inputs.profiles) {
+    fit_to_input_size(loaded, *each, inputs.notes);
     check_exits(loaded, *each);
     for (std::size_t cut = 0; cut < each->cuts.size(); ++cut) each->cuts[cut].bytes = chain.cuts[cut].bytes;
   }

@@ -4,8 +4,11 @@
 #include <set>
 
 #include "core/base/text.h"
+#include "core/platform/heap.h"
 #include "core/platform/host.h"
-#include "models/model/segment.h"
+#include "models/engine/load_streamed.h"
+#include "models/engine/piecewise_run.h"
+#include "models/model/streamed.h"
 #include "planning/measure/samples.h"
 
 namespace tideline {
@@ -36,14 +39,15 @@ Result<Engine*> SegmentBench::cpu_engine() const {
 
 Result<SegmentBench::Loaded> SegmentBench::load(SegmentRange range, const SessionOptions& options) const {
   TIDELINE_TRY(Engine* const engine, options.kernel_profile ? cpu_engine() : Result<Engine*>(&engine_));
+  // glibc keeps what earlier sessions have freed, in fragments that the next weights do not fit.
+  if (model_.graph().parameter_bytes >= kMappedBytesMin) trim_heap();
   Loaded loaded{.range = range};
   if (chain_.blocks[range.first].is_step() || chain_.blocks[range.last].is_step()) {
-    TIDELINE_TRY(const Segment segment, extract_segment(model_, chain_, range.first, range.last));
-    TIDELINE_TRY(loaded.session, engine->load(segment.bytes, options));
+    TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, chain_, range.first, range.last));
+    TIDELINE_TRY(loaded.session, load_streamed(*engine, segment.bytes, options));
   } else {
-    // The same without the package around it, whose hash would take longer than the rest.
-    TIDELINE_TRY(const std::string onnx, extract_onnx(model_, chain_, range.first, range.last));
-    TIDELINE_TRY(loaded.session, engine->load_onnx(onnx, options));
+    TIDELINE_TRY(const ByteSource onnx, stream_onnx(model_, chain_, range.first, range.last));
+    TIDELINE_TRY(loaded.session, load_streamed(*engine, onnx, options));
   }
   for (const TensorSpec& spec : loaded.session->inputs()) {
     const auto found = values_.find(spec.name);
@@ -98,11 +102,11 @@ Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
   return pass;
 }
 
-Status SegmentBench::fill_cuts(const std::vector<Tensor>& sample) {
+Status SegmentBench::fill_cuts(const std::vector<Tensor>& sample, const std::vector<SegmentRange>* only) {
   set_sample(sample);
   std::uint32_t k = 0;
   for (; k < chain_.block_count() && chain_.blocks[k].step; ++k) TIDELINE_CHECK_OK(fill_from_step(k));
-  if (k < chain_.block_count()) TIDELINE_CHECK_OK(fill_from_model());
+  if (k < chain_.block_count()) TIDELINE_CHECK_OK(fill_from_model(only));
   for (k = chain_.output_cut(); k < chain_.block_count(); ++k) TIDELINE_CHECK_OK(fill_from_step(k));
   return {};
 }
@@ -115,29 +119,23 @@ Status SegmentBench::fill_from_step(std::uint32_t block) {
   return {};
 }
 
-Status SegmentBench::fill_from_model() {
+Status SegmentBench::fill_from_model(const std::vector<SegmentRange>* only) {
   TIDELINE_CHECK_OK(check_cancelled());
-  std::unique_ptr<Session> session;
-  {
-    TIDELINE_TRY(const std::string onnx, model_.onnx_bytes(true));
-    TIDELINE_TRY(Engine* const engine, cpu_engine());
-    TIDELINE_TRY(session, engine->load_onnx(onnx, {.optimize = false, .cancel = cancel_}));
-  }
   std::vector<TensorView> inputs;
-  for (const TensorSpec& spec : session->inputs()) {
-    const auto found = values_.find(spec.name);
-    if (found == values_.end()) return Error{ErrorCode::kInternal, "[profile] no value for input " + printable(spec.name)};
-    inputs.push_back(view(found->second));
+  TIDELINE_TRY(const std::vector<const Tensor*> given, cut_values(chain_.input_cut()));
+  inputs.reserve(given.size());
+  for (const Tensor* input : given) inputs.push_back(view(*input));
+  std::set<std::string> wanted;
+  for (std::uint32_t cut = chain_.input_cut(); cut <= chain_.output_cut(); ++cut) {
+    const bool feeds_step = cut == chain_.output_cut() && !chain_.output_steps.empty();
+    if (only != nullptr && !feeds_step && std::ranges::count(*only, cut, &SegmentRange::first) == 0) continue;
+    for (const TensorSpec& spec : chain_.cuts[cut].tensors) wanted.insert(spec.name);
   }
-  std::vector<RunOutput> outputs(session->outputs().size());
-  TIDELINE_CHECK_OK(session->run(inputs, outputs, {.cancel = cancel_}));
-  std::set<std::string_view> wanted;
-  for (const Cut& cut : chain_.cuts)
-    for (const TensorSpec& spec : cut.tensors) wanted.insert(spec.name);
-  for (std::size_t i = 0; i < outputs.size(); ++i) {
-    const std::string& name = session->outputs()[i].name;
-    if (wanted.contains(name) && !values_.contains(name)) values_[name] = {outputs[i].spec, Buffer::copy_of(outputs[i].bytes)};
-    outputs[i] = {};
+  TIDELINE_TRY(Engine* const engine, cpu_engine());
+  TIDELINE_TRY(std::vector<Tensor> values, tensor_values(*engine, model_, inputs, std::move(wanted), {.cancel = cancel_}));
+  for (Tensor& value : values) {
+    const std::string name = value.spec.name;
+    values_.try_emplace(name, std::move(value));
   }
   return {};
 }

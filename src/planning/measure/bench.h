@@ -40,9 +40,9 @@ class SegmentBench {
   SegmentBench(Engine& engine, const Model& model, const Chain& chain, const CancelToken* cancel)
       : engine_(engine), model_(model), chain_(chain), cancel_(cancel) {}
 
-  // Runs the input steps, then the model once with every tensor as an output, and keeps the tensors of every cut: the inputs of
-  // the segments to come.
-  Status fill_cuts(const std::vector<Tensor>& sample);
+  // Runs the model once and keeps the tensors of every cut: the inputs of the segments to come. With `only`, of the cuts between
+  // ops just those where one of these ranges begins.
+  Status fill_cuts(const std::vector<Tensor>& sample, const std::vector<SegmentRange>* only = nullptr);
 
   // Instead of fill_cuts(), for a short profile: sets the values of cut 0, from which advance() goes through the chain.
   void set_sample(const std::vector<Tensor>& sample);
@@ -51,7 +51,7 @@ class SegmentBench {
     std::vector<KernelTime> kernels = {};  // none for a step
     Bytes memory_bytes = 0;
   };
-  // Times a few runs of one step or of all ops, and keeps the outputs for the blocks that follow.
+  // Times a few runs of one step or of blocks of ops, and keeps the outputs for the blocks that follow.
   Result<Pass> advance(SegmentRange range);
 
   // Loads the whole model and keeps it loaded as the reference.
@@ -99,7 +99,7 @@ class SegmentBench {
   };
   Result<Loaded> load(SegmentRange range, const SessionOptions& options) const;
   Result<Times> run(Loaded& loaded) const;
-  Status fill_from_model();
+  Status fill_from_model(const std::vector<SegmentRange>* only);
   // Runs one block of a step on the values that there are.
   Status fill_from_step(std::uint32_t block);
   Status check_cancelled() const;

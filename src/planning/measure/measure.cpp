@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <numeric>
 #include <random>
 #include <set>
 #include <string>
 
+#include <fmt/format.h>
+
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "core/platform/host.h"
 #include "planning/measure/attribute.h"
 #include "planning/measure/calibrate.h"
@@ -24,6 +28,8 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint32_t kKernelRuns = 12;
 // More in one batch would put the reference too far apart.
 constexpr std::size_t kBatchSegments = 24;
+// The weights of a batch are in memory together: this much, or half of the model's.
+constexpr Bytes kBatchBytes = 32 << 20;
 // Rounds that planning counts with; a quiet machine needs fewer.
 constexpr double kRoundsExpected = 8;
 // Blocks that are measured alone and cuts whose segments are measured whatever the time: without some of both the fit is blind.
@@ -166,7 +172,7 @@ class Chooser {
     for (const SegmentRange& range : ranges) {
       const Bytes weight = bytes(range);
       const bool is_full = result.empty() || result.back().size() >= kBatchSegments ||
-                           loaded + weight > limits::kMeasuredSegmentsBytesMax || taken + cost(range) > batch_max;
+                           loaded + weight > std::max(kBatchBytes, bytes_ / 2) || taken + cost(range) > batch_max;
       if (is_full) {
         result.emplace_back();
         loaded = 0;
@@ -269,7 +275,7 @@ void deduct_steps(std::vector<Millis>& priors, const Chain& chain, Millis whole)
     if (!chain.blocks[k].is_step()) priors[k] *= factor;
 }
 
-Profile to_profile(const Engine& engine, const Chain& chain, const Timings& timings, const SegmentFit& fit,
+Profile to_profile(const Engine& engine, const Graph& graph, const Chain& chain, const Timings& timings, const SegmentFit& fit,
                    std::vector<std::vector<double>> op_shares, Bytes memory) {
   Profile profile;
   profile.model_name = chain.model_name;
@@ -287,7 +293,7 @@ Profile to_profile(const Engine& engine, const Chain& chain, const Timings& timi
     profile.blocks.push_back({.name = block.name,
                               .time = fit.blocks[k],
                               .parameter_bytes = block.parameter_bytes,
-                              .activation_bytes = block.activation_bytes,
+                              .activation_bytes = working_bytes(graph, block),
                               .op_shares = std::move(op_shares[k])});
   }
   for (const SegmentTiming& timing : timings.segments) {
@@ -316,38 +322,42 @@ Result<KernelShares> kernel_shares(SegmentBench& bench, const Model& model, cons
   return attribute_kernels(model.graph(), chain, kernels);
 }
 
-// Each step alone, and the ops as one segment: the engine loads the weights once.
-Result<Profile> measure_short(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
-                              const MeasureOptions& options) {
+// A few runs of each step alone, and of each range of ops as one segment. Its time is divided by the engine's kernel times.
+Result<Profile> measure_ranges(Engine& engine, const Model& model, const Chain& chain, SegmentBench& bench, ProfilePieces pieces,
+                               const MeasureOptions& options) {
   const std::uint32_t blocks = chain.block_count();
-  SegmentBench bench(engine, model, chain, options.cancel);
-  bench.set_sample(sample);
+  for (std::uint32_t k = 0; k < blocks; ++k)
+    if (chain.blocks[k].is_step()) pieces.ranges.push_back({k, k});
+  std::ranges::sort(pieces.ranges);
   SegmentFit fit{
       .blocks = std::vector<Millis>(blocks), .starts = std::vector<Millis>(blocks + 1), .ends = std::vector<Millis>(blocks + 1)};
   std::vector<std::vector<double>> op_shares(blocks);
   Timings timings;
   Bytes memory = 0;
-  for (std::uint32_t first = 0; first < blocks;) {
+  for (const auto [first, last] : pieces.ranges) {
     report(options, static_cast<double>(first) / blocks, "blocks");
-    const bool is_step = chain.blocks[first].is_step();
-    const std::uint32_t end = is_step ? first + 1 : chain.output_cut();
-    TIDELINE_TRY(const SegmentBench::Pass pass, bench.advance({first, end - 1}));
-    std::vector<Millis> shares(end - first);
-    if (!is_step) {
+    TIDELINE_TRY(const SegmentBench::Pass pass, bench.advance({first, last}));
+    std::vector<Millis> shares(last + 1 - first);
+    if (!chain.blocks[first].is_step()) {
       KernelShares kernels = attribute_kernels(model.graph(), chain, pass.kernels);
-      shares.assign(kernels.blocks.begin() + first, kernels.blocks.begin() + end);
-      op_shares = std::move(kernels.ops);
+      shares.assign(kernels.blocks.begin() + first, kernels.blocks.begin() + last + 1);
+      std::move(kernels.ops.begin() + first, kernels.ops.begin() + last + 1, op_shares.begin() + first);
     }
     std::ranges::copy(scaled_priors(std::move(shares), pass.timing.time), fit.blocks.begin() + first);
     timings.whole.time += pass.timing.time;
     timings.whole.spread += pass.timing.spread;
     timings.whole.wall += pass.timing.wall;
     memory = std::max(memory, pass.memory_bytes);
-    first = end;
   }
+  for (std::size_t k = 0; k < pieces.original.size(); ++k) {
+    fit.blocks[k] = fit.blocks[pieces.original[k]];
+    op_shares[k] = op_shares[pieces.original[k]];
+  }
+  const double repeats = std::reduce(fit.blocks.begin(), fit.blocks.end()) / std::max(timings.whole.time, Millis(1e-9));
+  for (Millis* time : {&timings.whole.time, &timings.whole.spread, &timings.whole.wall}) *time *= repeats;
   report(options, 1, "");
-  Profile profile = to_profile(engine, chain, timings, fit, std::move(op_shares), memory);
-  profile.is_short = true;
+  Profile profile = to_profile(engine, model.graph(), chain, timings, fit, std::move(op_shares), memory);
+  profile.is_short = options.time <= kShortProfileTime;
   return profile;
 }
 
@@ -443,10 +453,24 @@ Error wrong_chain() {
 
 Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
                                 const MeasureOptions& options) {
-  if (options.time <= kShortProfileTime) return measure_short(engine, model, chain, sample, options);
+  const Bytes memory = options.memory_bytes > 0 ? options.memory_bytes : memory_share_bytes();
+  if (needs_pieces(model.graph(), chain, memory)) {
+    const ProfilePieces pieces = profile_pieces(model.graph(), chain, memory);
+    for (const SegmentRange range : pieces.ranges)
+      if (!can_measure(model.graph(), chain, range, memory))
+        return Error{
+            ErrorCode::kOverloaded,
+            fmt::format("[profile] block {} ('{}') cannot be measured within {}: raise --memory, or try a larger --cut-width",
+                        range.last, printable(chain.blocks[range.last].name), format_bytes(memory))};
+    return measure_pieces(engine, model, chain, sample, pieces, options);
+  }
+  SegmentBench bench(engine, model, chain, options.cancel);
+  if (options.time <= kShortProfileTime) {
+    bench.set_sample(sample);
+    return measure_ranges(engine, model, chain, bench, {{{chain.input_cut(), chain.output_cut() - 1}}, {}}, options);
+  }
   const auto start = Clock::now();
   const std::uint32_t blocks = chain.block_count();
-  SegmentBench bench(engine, model, chain, options.cancel);
   report(options, 0, "inputs of every block");
   TIDELINE_CHECK_OK(bench.fill_cuts(sample));
   report(options, kProgressCuts, "kernels");
@@ -479,9 +503,35 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
   if (is_accelerated) deduct_steps(priors, chain, timings.whole.time);
   priors = scaled_priors(std::move(priors), timings.whole.time);
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
-  Profile profile = to_profile(engine, chain, timings, fit, std::move(shares.ops), reference.memory_bytes);
+  Profile profile = to_profile(engine, model.graph(), chain, timings, fit, std::move(shares.ops), reference.memory_bytes);
   profile.codecs = std::move(codecs);
   return profile;
+}
+
+Result<Profile> measure_pieces(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
+                               const ProfilePieces& pieces, const MeasureOptions& options) {
+  SegmentBench bench(engine, model, chain, options.cancel);
+  TIDELINE_CHECK_OK(bench.fill_cuts(sample, &pieces.ranges));
+  return measure_ranges(engine, model, chain, bench, pieces, options);
+}
+
+Result<SizeProfile> measure_size(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& input,
+                                 const MeasureOptions& options) {
+  const Bytes memory = options.memory_bytes > 0 ? options.memory_bytes : memory_share_bytes();
+  TIDELINE_TRY(const Profile brief,
+               measure_profile(engine, model, chain, input,
+                               {.time = kShortProfileTime, .cancel = options.cancel, .memory_bytes = memory}));
+  SizeProfile size;
+  for (const Tensor& tensor : input) size.input_bytes += tensor.data.size();
+  for (const BlockProfile& block : brief.blocks) size.blocks.push_back(block.time);
+  if (needs_pieces(model.graph(), chain, memory)) return size;
+  // Recording kernel times slows a short input noticeably.
+  SegmentBench bench(engine, model, chain, options.cancel);
+  bench.set_sample(input);
+  TIDELINE_CHECK_OK(bench.load_reference());
+  TIDELINE_TRY(const std::vector<SegmentTiming> timings, bench.measure({}, {.time_max = options.time}));
+  size.blocks = scaled_priors(std::move(size.blocks), timings.back().time);
+  return size;
 }
 
 Result<Profile> predict_profile(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
@@ -521,7 +571,7 @@ Result<Profile> predict_profile(Engine& engine, const Model& model, const Chain&
   report(options, 1, "");
   priors = scaled_priors(std::move(priors), timings.whole.time);
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
-  Profile profile = to_profile(engine, chain, timings, fit, std::move(shares.ops), 0);
+  Profile profile = to_profile(engine, model.graph(), chain, timings, fit, std::move(shares.ops), 0);
   profile.host = calibration.host;
   profile.threads = calibration.threads;
   profile.engine = calibration.engine;

@@ -12,6 +12,7 @@
 #include "models/model/chain.h"
 #include "models/model/model.h"
 #include "planning/measure/bench.h"
+#include "planning/measure/pieces.h"
 #include "planning/profile/calibration.h"
 #include "planning/profile/predictor.h"
 #include "planning/profile/profile.h"
@@ -30,12 +31,21 @@ struct MeasureOptions {
   const CancelToken* cancel = nullptr;
   // Called from this thread: how much is done, 0 to 1, and what is going on.
   std::function<void(double, std::string_view)> progress;
+  // A model that needs more to be measured whole is measured in pieces (pieces.h). 0: this host's share.
+  Bytes memory_bytes = 0;
 };
 
 // `sample`: one value for each tensor of chain.cuts[0]. kCancelled when the token is; errors of the engine pass through.
 // REQUIRES: chain was made from model.
 Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
                                 const MeasureOptions& options);
+
+// From these pieces alone, as measure_profile() does it for a model that does not fit. Without codecs and costs of cuts.
+Result<Profile> measure_pieces(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
+                               const ProfilePieces& pieces, const MeasureOptions& options);
+// For Profile::sizes. REQUIRES: takes_any_size().
+Result<SizeProfile> measure_size(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& input,
+                                 const MeasureOptions& options);
 
 // The profile of a host that has a calibration and has never run the model. This host's engine is asked what it makes of the
 // model and of many of its segments (one run each, whose times do not matter); `predictor`, made from `calibration`, says how

@@ -19,6 +19,22 @@
 namespace tideline {
 namespace {
 
+// The refusal if one block alone fits no node, which more nodes cannot help; otherwise empty.
+std::string oversized_block(const CostInput& cost) {
+  Bytes most = 0;
+  for (const Node& node : cost.cluster->nodes) most = std::max(most, node.memory_bytes.value_or(~Bytes{0}));
+  const Profile& profile = *cost.profiles[0];
+  std::uint32_t largest = 0;
+  const auto needs = [&](std::uint32_t block) { return segment_memory_bytes(profile, block, block); };
+  for (std::uint32_t k = 1; k < profile.blocks.size(); ++k)
+    if (needs(k) > needs(largest)) largest = k;
+  if (needs(largest) <= most) return "";
+  return fmt::format(
+      "[plan] no placement meets the memory limits: block {} ('{}') has no cut inside and needs {}, but the largest node has {}: "
+      "raise `memory` in the cluster file, or try a larger --cut-width",
+      largest, printable(profile.blocks[largest].name), format_bytes(needs(largest)), format_bytes(most));
+}
+
 constexpr std::array kPlanners{
     Planner{"aaiot",
             "AAIoT's dynamic programme along a chain, O(nodes x blocks); falls back to chain-exact when memory limits bind",
@@ -370,6 +386,7 @@ class ModelProblem {
 
   // kInfeasible, saying why everything on each node does not fit.
   Error infeasible() const {
+    if (const std::string block = oversized_block(request_.cost); !block.empty()) return {ErrorCode::kInfeasible, block};
     std::string why;
     const auto list = natives();
     if (list)

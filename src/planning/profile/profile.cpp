@@ -102,6 +102,14 @@ Result<CutProfile> read_cut(const nlohmann::json& json, const std::string& file,
   return CutProfile{.bytes = static_cast<Bytes>(bytes), .start = Millis(start), .end = Millis(end)};
 }
 
+Result<SizeProfile> read_size(const nlohmann::json& json, const std::string& file, const std::string& path) {
+  JsonMap map(json, file, path);
+  TIDELINE_TRY(const std::int64_t bytes, map.integer("input_bytes", 1, limits::kProfileBytesMax));
+  TIDELINE_TRY(const std::vector<double> times, map.numbers("blocks_ms", {.min = 0, .max = limits::kProfileMillisMax}));
+  TIDELINE_CHECK_OK(map.finish());
+  return SizeProfile{static_cast<Bytes>(bytes), std::vector<Millis>(times.begin(), times.end())};
+}
+
 Result<PowerProfile> read_power(const nlohmann::json& json, const std::string& file, const std::string& path) {
   constexpr NumberRange kWatts{.min = 0, .max = limits::kClusterWattsMax};
   JsonMap map(json, file, path);
@@ -367,6 +375,8 @@ Profile scaled(Profile profile, double factor) {
   }
   for (GateProfile& gate : profile.gates) gate.head *= factor;
   for (Profile& variant : profile.variants) variant = scaled(std::move(variant), factor);
+  for (SizeProfile& size : profile.sizes)
+    for (Millis& time : size.blocks) time *= factor;
   profile.segment_overhead *= factor;
   profile.whole *= factor;
   profile.whole_spread *= factor;
@@ -400,6 +410,11 @@ nlohmann::ordered_json profile_json(const Profile& profile) {
     json["noise"] = profile.noise;
   }
   put_codecs(profile.codecs, json);
+  for (const SizeProfile& size : profile.sizes) {
+    nlohmann::ordered_json entry{{"input_bytes", size.input_bytes}};
+    for (const Millis time : size.blocks) entry["blocks_ms"].push_back(time.count());
+    json["sizes"].push_back(std::move(entry));
+  }
   if (profile.workers) json["workers"] = *profile.workers;
   if (profile.accuracy != 1) json["accuracy"] = profile.accuracy;
   for (const ExitProfile& exit : profile.exits) {
@@ -492,6 +507,9 @@ Result<Profile> read_whole_profile(JsonMap map, bool is_variant) {
   }
   TIDELINE_CHECK_OK(read_list(map, "blocks", profile.blocks, read_block));
   TIDELINE_CHECK_OK(read_list(map, "cuts", profile.cuts, read_cut));
+  if (map.has("sizes")) TIDELINE_CHECK_OK(read_list(map, "sizes", profile.sizes, read_size));
+  for (const SizeProfile& size : profile.sizes)
+    if (size.blocks.size() != profile.blocks.size()) return map.error("sizes", "must have one time for each block");
   TIDELINE_TRY(const std::int64_t noise_cut, map.integer_or("noise_cut", 0, 0, std::ssize(profile.blocks)));
   profile.noise_cut = static_cast<std::uint32_t>(noise_cut);
   if (noise_cut > 0) {

@@ -133,6 +133,13 @@ struct Prediction {
   bool operator==(const Prediction&) const = default;
 };
 
+// The blocks' times for an input of another size than the sample's (input_sizes.h).
+struct SizeProfile {
+  Bytes input_bytes = 0;
+  std::vector<Millis> blocks;
+  bool operator==(const SizeProfile&) const = default;
+};
+
 struct Profile {
   std::string model_name;
   Sha256 model_sha256;
@@ -173,6 +180,7 @@ struct Profile {
   std::vector<Profile> variants = {};  // of the full model, on the same host (variant_profiles.h)
   std::uint32_t noise_cut = 0;         // as Chain::noise_cut: so many blocks stay on the source
   std::string noise = {};              // that section of model.yaml, as write_noise_section() gives it
+  std::vector<SizeProfile> sizes = {};
   bool operator==(const Profile&) const = default;
 };
 

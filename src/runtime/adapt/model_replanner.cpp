@@ -64,7 +64,8 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
     const StageReport& stage = result.stages[i];
     const bool is_last = i + 1 == result.stages.size();
     const auto planned = std::ranges::find(predicted.stages, stage.stage, &StageEstimate::at);
-    if (planned != predicted.stages.end() && is_measurable(planned->compute, stage.compute) && (is_complete || !is_last)) {
+    if (!result.is_other_size && planned != predicted.stages.end() && is_measurable(planned->compute, stage.compute) &&
+        (is_complete || !is_last)) {
       const Millis foreign = others == 0 ? stage.queue : std::max(Millis(0), stage.queue - others * stage.compute);
       samples.push_back({Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node_index(cluster, planned->node)),
                          (stage.compute + foreign) / planned->compute});

@@ -6,7 +6,8 @@
 
 #include "core/base/text.h"
 #include "core/tensor/strings.h"
-#include "models/model/segment.h"
+#include "models/engine/load_streamed.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -21,11 +22,11 @@ Result<std::unique_ptr<Session>> load_whole_model(const LoadedModel& loaded, Eng
   const Chain& chain = loaded.chain;
   const SessionOptions options{.deadline = std::nullopt, .cancel = &cancel};
   if (std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty()) {
-    TIDELINE_TRY(const std::string onnx, loaded.model.onnx_bytes());
-    return engine.load_onnx(onnx, options);
+    TIDELINE_TRY(const ByteSource onnx, stream_model(loaded.model));
+    return load_streamed(engine, onnx, options);
   }
-  TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, chain, 0, chain.block_count() - 1));
-  return engine.load(segment.bytes, options);
+  TIDELINE_TRY(const StreamedSegment segment, stream_segment(loaded.model, chain, 0, chain.block_count() - 1));
+  return load_streamed(engine, segment.bytes, options);
 }
 
 class LocalExecutor final : public BlockingExecutor {

@@ -93,8 +93,12 @@ class Rewriter final : public GraphRewriter {
 
 }  // namespace
 
+bool may_have_binary_layers(std::string_view onnx) {
+  return !onnx.empty() && memmem(onnx.data(), onnx.size(), kBitValues.data(), sizeof kBitValues) != nullptr;
+}
+
 std::optional<std::string> rewrite_binary_layers(std::string_view onnx) {
-  if (onnx.empty() || memmem(onnx.data(), onnx.size(), kBitValues.data(), sizeof kBitValues) == nullptr) return std::nullopt;
+  if (!may_have_binary_layers(onnx)) return std::nullopt;
   return Rewriter().rewrite(onnx, kOperatorDomain);
 }
 

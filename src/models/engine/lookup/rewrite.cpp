@@ -103,9 +103,12 @@ class Rewriter final : public binary::GraphRewriter {
 
 }  // namespace
 
+bool may_have_lookup_layers(std::string_view onnx) {
+  return !onnx.empty() && memmem(onnx.data(), onnx.size(), kCodebookMark.data(), kCodebookMark.size()) != nullptr;
+}
+
 std::optional<std::string> rewrite_lookup_layers(std::string_view onnx) {
-  if (onnx.empty() || memmem(onnx.data(), onnx.size(), kCodebookMark.data(), kCodebookMark.size()) == nullptr)
-    return std::nullopt;
+  if (!may_have_lookup_layers(onnx)) return std::nullopt;
   return Rewriter().rewrite(onnx, kOperatorDomain);
 }
 

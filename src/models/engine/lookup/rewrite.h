@@ -18,4 +18,7 @@ inline constexpr const char* kOperatorType = "LookupLayer";
 // Nothing when the bytes are no model or have no such layer. Models without the mark are not parsed.
 std::optional<std::string> rewrite_lookup_layers(std::string_view onnx);
 
+// A quick test that needs none of the large tensors.
+bool may_have_lookup_layers(std::string_view onnx);
+
 }  // namespace tideline::lookup

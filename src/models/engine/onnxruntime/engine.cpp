@@ -1,8 +1,14 @@
+#include "models/engine/binary/rewrite.h"
 #include "models/engine/engine_rules.h"
+#include "models/engine/lookup/rewrite.h"
 #include "models/engine/onnxruntime/environment.h"
 #include "models/engine/onnxruntime/graph_session.h"
+#include "models/engine/onnxruntime/mapped_weights.h"
 #include "models/engine/onnxruntime/provider_engine.h"
 #include "models/engine/segment_session.h"
+#include "models/model/streamed.h"
+
+#include <filesystem>
 
 namespace tideline {
 namespace ort {
@@ -21,6 +27,23 @@ class OnnxRuntimeEngine final : public Engine {
     return session;
   }
 
+  Result<std::unique_ptr<Session>> load_file(const std::string& path, const SessionOptions& options) override {
+    TIDELINE_TRY(const ByteSource file, ByteSource::open(path, limits::kSegmentBytesMax));
+    TIDELINE_TRY(const std::uint64_t offset, onnx_offset(file));
+    std::error_code unknown;
+    const std::filesystem::path place = std::filesystem::absolute(path, unknown);
+    TIDELINE_TRY(const std::string onnx, refer_to_weights(file, offset, place.filename().string()));
+    // The rewrites read the weights.
+    if (onnx.empty() || binary::may_have_binary_layers(onnx) || lookup::may_have_lookup_layers(onnx))
+      return Engine::load_file(path, options);
+    TIDELINE_TRY(std::unique_ptr<Session> graph,
+                 GraphSession::load(environment_, onnx, options, place.parent_path().string(), file.size()));
+    if (offset == 0) return graph;
+    TIDELINE_TRY(std::string head, file.slice(0, offset).read());
+    const std::string package = with_onnx_part(std::move(head), onnx);
+    TIDELINE_TRY(const SegmentParts parts, parse_segment(package));
+    return connect_segment(parts, std::move(graph));
+  }
   std::string version() const override {
     const std::string runtime = "ONNX Runtime " + Ort::GetVersionString();
     const auto& provider = environment_->provider;

@@ -99,7 +99,8 @@ GraphSession::~GraphSession() {
 }
 
 Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environment> environment, std::string_view onnx,
-                                                         const SessionOptions& options) {
+                                                         const SessionOptions& options, const std::string& weights_folder,
+                                                         Bytes weights_bytes) {
   if (onnx.empty()) return Error{ErrorCode::kCorrupt, "[engine] the model is empty"};
   std::unique_ptr<GraphSession> session(new GraphSession(std::move(environment)));
   if (options.kernel_profile) {
@@ -109,8 +110,13 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
   const Status loaded = guard("loading", [&]() -> Status {
     TIDELINE_TRY([[maybe_unused]] const Provider::Lock lock,
                  session->environment_->lock_device(options.deadline, options.cancel, "loading"));
-    Ort::SessionOptions ort_options = make_options(*session->environment_, options, onnx.size(),
+    Ort::SessionOptions ort_options = make_options(*session->environment_, options, onnx.size() + weights_bytes,
                                                    session->profile_folder_ ? session->profile_folder_->path() : "");
+    if (!weights_folder.empty()) {
+      ort_options.AddConfigEntry("session.model_external_initializers_file_folder_path", weights_folder.c_str());
+      // Packing copies every matrix, which does not pay for the single run of a probe.
+      if (!options.optimize) ort_options.AddConfigEntry("session.disable_prepacking", "1");
+    }
     const bool rewrites = options.optimize && !session->environment_->provider;
     const std::optional<std::string> with_tables = rewrites ? lookup::rewrite_lookup_layers(onnx) : std::nullopt;
     if (with_tables) add_lookup_operator(ort_options);

@@ -18,7 +18,8 @@ class GraphSession final : public Session {
  public:
   // `environment` is shared because outputs that are lent may outlive both the session and the engine.
   static Result<std::unique_ptr<GraphSession>> load(std::shared_ptr<Environment> environment, std::string_view onnx,
-                                                    const SessionOptions& options);
+                                                    const SessionOptions& options, const std::string& weights_folder = {},
+                                                    Bytes weights_bytes = 0);
   ~GraphSession() override;
 
   const std::vector<TensorSpec>& inputs() const override { return inputs_; }

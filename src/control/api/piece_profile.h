@@ -1,0 +1,40 @@
+// Profiles of nodes that cannot hold the whole model. A node measures each distinct piece as a small model of its own, which
+// nodes of earlier releases can do too. How a piece's time divides among its blocks is measured here. Thread-safe.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include "control/api/model_files.h"
+#include "planning/measure/pieces.h"
+#include "planning/profile/profile.h"
+
+namespace tideline {
+
+class PieceProfiler {
+ public:
+  // Both must outlive it.
+  PieceProfiler(const LoadedModel& loaded, const CancelToken& cancel) : loaded_(loaded), cancel_(cancel) {}
+
+  // Returns the node's profile of that model.
+  using MeasureOnNode = std::function<Result<Profile>(const ModelFiles&)>;
+  // Steps, exits and pieces above `memory` get this host's times, scaled by the node's speed on the other pieces.
+  Result<Profile> measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node);
+
+ private:
+  struct Local {
+    Profile profile;
+    std::vector<Tensor> values;  // that the pieces read
+  };
+  Result<const Local*> measure_locally(const ProfilePieces& pieces, ProfileSample sample);
+  Result<std::vector<Tensor>> piece_inputs(const ProfilePieces& pieces, ProfileSample sample) const;
+
+  const LoadedModel& loaded_;
+  const CancelToken& cancel_;
+  std::mutex mutex_;  // held while this host measures
+  std::map<std::pair<std::vector<SegmentRange>, ProfileSample>, Local> local_;
+};
+
+}  // namespace tideline

@@ -1,0 +1,84 @@
+#include "planning/measure/pieces.h"
+
+#include <algorithm>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "models/model/streamed.h"
+
+namespace tideline {
+namespace {
+
+// An idle process with ONNX Runtime takes about 40 MB.
+constexpr Bytes kProcessBytes = 56'000'000;
+constexpr Bytes kMeasuringMemoryMin = 128'000'000;
+constexpr Bytes kMeasuredPieceBytesMax = 64'000'000;
+// A full profile loads the weights dozens of times.
+constexpr Bytes kWholeProfileBytesMax = 1'000'000'000;
+
+Bytes packed_bytes(const Graph& graph, const Block& block) {
+  Bytes most = 0;
+  for (const OpId id : block.ops)
+    if (graph.op(id).type != "Gather") most = std::max(most, graph.op(id).parameter_bytes);
+  return most;
+}
+
+std::string work_of(const Graph& graph, const Block& block) {
+  std::string text;
+  for (const OpId id : block.ops) {
+    const Op& op = graph.op(id);
+    text += fmt::format("|{} {} {} {}", op.domain, op.type, op.flops, op.parameter_bytes);
+    // Their work depends on bodies that are not compared.
+    if (op.type == "If" || op.type == "Loop" || op.type == "Scan") text += op.name;
+    for (const std::vector<TensorId>* ids : {&op.inputs, &op.outputs})
+      for (const TensorId tensor : *ids)
+        text += describe(TensorSpec{"", graph.tensor(tensor).spec.dtype, graph.tensor(tensor).measured_shape});
+  }
+  return text;
+}
+
+}  // namespace
+
+Bytes working_bytes(const Graph& graph, const Block& block) {
+  if (graph.parameter_bytes < kLargeModelBytes || block.is_step()) return block.activation_bytes;
+  return block.activation_bytes + kProcessBytes + packed_bytes(graph, block);
+}
+
+bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
+  // The reference, a batch of segments and the copies made while loading; and the values of all cuts, which are kept.
+  Bytes bytes = kProcessBytes + 3 * graph.parameter_bytes +
+                3 * std::ranges::max(chain.blocks, {}, &Block::activation_bytes).activation_bytes;
+  for (const Cut& cut : chain.cuts) bytes += cut.bytes;
+  return graph.parameter_bytes > kWholeProfileBytesMax || bytes > std::max(memory, kMeasuringMemoryMin);
+}
+
+bool can_measure(const Graph& graph, const Chain& chain, SegmentRange range, Bytes memory) {
+  Bytes weights = 0, working = 0;
+  for (std::uint32_t k = range.first; k <= range.last; ++k) {
+    weights += chain.blocks[k].parameter_bytes;
+    working = std::max(working, chain.blocks[k].activation_bytes + packed_bytes(graph, chain.blocks[k]));
+  }
+  return kProcessBytes + weights + working <= std::max(memory, kMeasuringMemoryMin);
+}
+
+ProfilePieces profile_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
+  const Bytes most = std::min(std::max(memory, kMeasuringMemoryMin) / 8, kMeasuredPieceBytesMax);
+  ProfilePieces pieces;
+  std::map<std::string, std::uint32_t> seen;
+  Bytes bytes = 0;  // since the last range began
+  for (std::uint32_t k = 0; k < chain.block_count(); ++k) {
+    const Block& block = chain.blocks[k];
+    pieces.original.push_back(block.is_step() ? k : seen.try_emplace(work_of(graph, block), k).first->second);
+    bytes += block.parameter_bytes;
+    if (block.is_step() || pieces.original[k] != k) continue;
+    if (pieces.ranges.empty() || bytes > most) {
+      pieces.ranges.push_back({k, k});
+      bytes = block.parameter_bytes;
+    }
+    pieces.ranges.back().last = k;
+  }
+  return pieces;
+}
+
+}  // namespace tideline
