@@ -1,0 +1,207 @@
+"""Mapped weights, piecewise profiles, decoders, input sizes and uploads, on small models. Python's onnxruntime is the judge."""
+import contextlib
+import json
+import os
+import pathlib
+import select
+import socket
+import sys
+import tempfile
+import threading
+import time
+import unittest
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench/large"))
+
+import networks
+import numpy
+import onnx
+import rig
+from onnx import helper, numpy_helper
+
+node = helper.make_node
+RANDOM = numpy.random.default_rng(0)
+X = RANDOM.normal(size=(1, 8, 256)).astype("f4")
+ROUNDING = 1e-5
+
+
+def weight(name, *shape):
+    return numpy_helper.from_array((RANDOM.normal(size=shape) / shape[0] ** 0.5).astype("f4"), name)
+
+
+def graph(nodes, inputs, outputs, weights=()):
+    ends = [[helper.make_tensor_value_info(name, 1, shape) for name, shape in side.items()] for side in (inputs, outputs)]
+    return helper.make_graph(nodes, "net", *ends, weights)
+
+
+class CuttingRelay(threading.Thread):
+    """After `cut_at` bytes towards the node, it closes all connections, and for a second every new one."""
+
+    def __init__(self, port, cut_at):
+        super().__init__(daemon=True)
+        self.listener = socket.create_server((rig.HOST, 0))
+        self.port, self.cut_at, self.sent, self.was_cut, self.stops = port, cut_at, 0, False, False
+        self.start()
+
+    def run(self):
+        others, down_until = {}, 0
+        while not self.stops:
+            for ready in select.select([self.listener, *others], [], [], 0.1)[0]:
+                if ready is self.listener:
+                    near, far = ready.accept()[0], socket.create_connection((rig.HOST, self.port))
+                    others |= {near: far, far: near}
+                elif ready in others and not self.forward(ready, others[ready]):
+                    with ready, others.pop(ready) as other:
+                        del others[other]
+            if self.sent > self.cut_at and not self.was_cut:
+                self.was_cut, down_until = True, time.monotonic() + 1
+            while others and (self.stops or time.monotonic() < down_until):
+                others.popitem()[0].close()
+        self.listener.close()
+
+    def forward(self, source, target):
+        with contextlib.suppress(OSError):
+            target.sendall(data := source.recv(1 << 16))
+            self.sent += len(data)
+            return bool(data)
+        return False
+
+
+class Large(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.site = self.folder / "site.yaml"
+
+    def save(self, *parts):
+        opsets = [helper.make_opsetid("", 17), helper.make_opsetid("com.microsoft", 1)]
+        onnx.save(helper.make_model(graph(*parts), opset_imports=opsets, ir_version=8), self.folder / "net.onnx")
+        return self.folder / "net.onnx"
+
+    def stored(self, name):
+        return sum(file.stat().st_size for file in (self.folder / name).glob("*.segment"))
+
+    def test_nodes_measure_one_layer_and_run_their_part(self):
+        model = networks.transformer(self.folder, 12, 256)
+        with rig.cluster(self.folder, 3, "16MB"):
+            rig.tideline("profile", model, "--cluster", self.site, "--shape", "x=1,8,256", "-o", "json").json()
+            self.assertTrue(3e6 < self.stored("n0") < 3.5e6, self.stored("n0"))
+            report = rig.run(model, X, self.folder, "--verify").json()
+        self.assertEqual({stage["node"] for stage in report["stages"]}, {"n0", "n1", "n2"})
+        self.assertLess(rig.error_of_run(model, X, self.folder), ROUNDING)
+
+    def test_weights_inside_the_file_in_any_form(self):
+        listed = helper.make_tensor("c", 1, [256, 256], RANDOM.normal(size=256 * 256))
+        nodes = [node("Constant", [], ["b"], value=weight("", 5000, 256)), node("MatMul", ["x", "a"], ["t"]),
+                 node("MatMul", ["t", "b"], ["u"]), node("Transpose", ["c"], ["d"]), node("MatMul", ["u", "d"], ["y"])]
+        model = self.save(nodes, {"x": X.shape}, {"y": None}, [weight("a", 256, 5000), listed])
+        with rig.cluster(self.folder, 2, "1GB"):
+            rig.run(model, X, self.folder, "--cuts", 3, "--verify").json()
+        self.assertLess(rig.error_of_run(model, X, self.folder), ROUNDING)
+        # Earlier releases hand the package's model to the engine as it is.
+        package = next((self.folder / "n0").glob("*.segment")).read_bytes()
+        self.assertEqual(package[:8], b"TLSG\1\0\0\0")
+        inside = package[20 + int.from_bytes(package[8:12], "little"):]
+        numpy.testing.assert_allclose(rig.reference(inside, X), rig.reference(model, X), atol=1e-4)
+
+    def test_intermediate_tensors_are_not_kept(self):
+        def peak(layers):
+            nodes = [each for i in range(layers) for each in (
+                node("Gemm", [f"t{i}", f"t{i}"], [f"s{i}"], transB=1), node("Softmax", [f"s{i}"], [f"p{i}"]),
+                node("SequenceConstruct", [f"p{i}"], [f"l{i}"]), node("ConcatFromSequence", [f"l{i}"], [f"c{i}"], axis=0),
+                node("MatMul", [f"c{i}", f"t{i}"], [f"t{i + 1}"]))]
+            ended = rig.tideline("inspect", self.save(nodes, {"t0": [1500, 8]}, {f"t{layers}": None}), "-o", "json")
+            self.assertEqual(len(ended.json()["blocks"]), layers)
+            return ended.megabytes
+        self.assertLess(peak(16), peak(2) + 100)  # a layer has 36 MB
+
+    def test_a_decoder_with_a_cache_is_split(self):
+        nodes, inputs, outputs = [], {"x0": [1, 512]}, {"x6": None}
+        for i in range(6):
+            nodes += [node("MatMul", [f"x{i}", f"w{i}"], [f"q{i}"]), node("Concat", [f"past{i}", f"q{i}"], [f"k{i}"], axis=0),
+                      node("Gemm", [f"q{i}", f"k{i}"], [f"s{i}"], transB=1), node("Softmax", [f"s{i}"], [f"p{i}"]),
+                      node("MatMul", [f"p{i}", f"k{i}"], [f"x{i + 1}"])]
+            inputs[f"past{i}"], outputs[f"k{i}"] = [4, 512], None
+        model = self.save(nodes, inputs, outputs, [weight(f"w{i}", 512, 512) for i in range(6)])
+        words = ["run", model, "--cluster", self.site, "--profile-time", 0.1, "--tiles", "off", "-n", 1, "--verify", "-o", "json"]
+        with rig.cluster(self.folder, 2, "5MB"):
+            self.assertEqual({stage["node"] for stage in rig.tideline(*words).json()["stages"]}, {"n0", "n1"})
+            self.site.write_text(self.site.read_text().replace("5MB", "1MB"))
+            self.assertRegex(rig.tideline(*words).errors, r"block \d+ \('.+'\) has no cut inside")
+
+    def flops(self, *parts):
+        return sum(block["flops"] for block in rig.tideline("inspect", self.save(*parts), "-o", "json").json()["blocks"])
+
+    def test_fused_attention_is_counted(self):
+        nodes = [node("Attention", ["x", "w", "b"], ["y"], domain="com.microsoft", num_heads=2)]
+        self.assertEqual(self.flops(nodes, {"x": [1, 10, 16]}, {"y": None}, [weight("w", 16, 48), weight("b", 48)]),
+                         2 * 10 * 16 * 48 + 4 * 10 * 16 * 10)
+
+    def test_the_taken_branch_is_counted(self):
+        nodes = [node("If", ["c"], ["y"], then_branch=graph([node("MatMul", ["x", "w"], ["a"])], {}, {"a": None}),
+                      else_branch=graph([node("Relu", ["x"], ["b"])], {}, {"b": None}))]
+        for condition, expected in ((True, 2 * 3 * 16 * 16), (False, 3 * 16)):
+            weights = [weight("w", 16, 16), numpy_helper.from_array(numpy.array(condition), "c")]
+            self.assertEqual(self.flops(nodes, {"x": [3, 16]}, {"y": None}, weights), expected)
+
+    def test_plans_follow_the_lengths_in_any_order(self):
+        model = self.save([node("MatMul", ["x", "w"], ["y"])], {"x": ["n", 1]}, {"y": None}, [weight("w", 1, 4)])
+
+        def inputs(*lengths):
+            folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+            for i, length in enumerate(lengths):
+                numpy.save(folder / str(i), numpy.ones((length, 1), "f4"))
+            return ["--input", folder, "-o", "json"]
+
+        profile = rig.tideline("profile", model, "--time", "1ms", *inputs(10, 100, 300)).json()
+        self.assertEqual([size["input_bytes"] for size in profile["sizes"]], [40, 1200])
+        profile["sizes"][0]["blocks_ms"], profile["blocks"][0]["time_ms"], profile["sizes"][1]["blocks_ms"] = [500], 1000, [5000]
+        (self.folder / "profile.json").write_text(json.dumps(profile))
+        with rig.cluster(self.folder, 1, "1GB"):
+            words = ["run", model, "--cluster", self.site, "--profile", self.folder / "profile.json", "--warmup", 0, "-n", 1]
+            for lengths, expected in (((2, 200, 290), 3000), ((200, 290, 2), 3000), ((10, 55, 90), 750)):
+                ended = rig.tideline(*words, *inputs(*lengths))
+                self.assertAlmostEqual(ended.json()["predicted_ms"], expected, delta=5)
+                # Only a request of the planned length says how fast the node is.
+                self.assertEqual("than in the profile" in ended.out + ended.errors, lengths[0] == 200)
+
+    def test_an_upload_resumes_after_a_cut(self):
+        model = networks.transformer(self.folder, 4, 256)
+        with rig.cluster(self.folder, 2, "1GB"):
+            site = json.loads(self.site.read_text())
+            for index, cuts in ((0, 8), (1, 0)):
+                entry = site["nodes"][index]
+                relay = CuttingRelay(int(entry["address"].split(":")[1]), 8e6)
+                self.addCleanup(setattr, relay, "stops", True)
+                entry["address"] = f"{rig.HOST}:{relay.listener.getsockname()[1]}"
+                self.site.write_text(json.dumps(site))
+                rig.run(model, X, self.folder, "--cuts", cuts).json()
+                self.assertTrue(relay.was_cut)
+                self.assertLess(relay.sent, self.stored(entry["name"]) + 4e6)
+                self.assertLess(rig.error_of_run(model, X, self.folder), ROUNDING)
+
+    def test_a_full_store_and_a_truncated_file_are_named(self):
+        model = networks.transformer(self.folder, 4, 256)
+        with rig.cluster(self.folder, 2, "1GB", "--store-bytes", "5MB"):
+            self.assertIn("--store-bytes", rig.run(model, X, self.folder, "--cuts", 8).errors)
+            os.truncate(self.folder / "weights.bin", 10_000_000)
+            self.assertIn("'weights.bin', which has 10000000", rig.run(model, X, self.folder, "--cuts", 8).errors)
+
+    def test_a_served_model_survives_truncation(self):
+        version = self.folder / "net/1"
+        version.mkdir(parents=True)
+        model = self.save([node("Add", ["x", "w"], ["t"]), node("ReduceMax", ["t"], ["y"])], {"x": [1]}, {"y": [1]},
+                          [weight("w", 3_000_000)]).rename(version / "model.onnx")
+        expected, port = rig.reference(model, numpy.zeros(1, "f4")), rig.free_port()
+        server = rig.Metered(rig.TIDELINE, "serve", "--models", self.folder, "--listen", f"{rig.HOST}:{port}")
+        self.addCleanup(server.stop)
+        server.wait_until_ready(port, "/v2/models/net/ready")
+        os.truncate(model, 100)
+        body = json.dumps({"inputs": [{"name": "x", "shape": [1], "datatype": "FP32", "data": [0]}]}).encode()
+        request = urllib.request.Request(f"http://{rig.HOST}:{port}/v2/models/net/infer", body, {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request) as reply:
+            numpy.testing.assert_allclose(json.load(reply)["outputs"][0]["data"], expected, rtol=1e-6)
+
+
+if __name__ == "__main__":
+    unittest.main()
