@@ -90,6 +90,12 @@ class Large(unittest.TestCase):
         self.assertEqual({stage["node"] for stage in report["stages"]}, {"n0", "n1", "n2"})
         self.assertLess(rig.error_of_run(model, X, self.folder), ROUNDING)
 
+    def test_many_layers_are_planned_on_nodes_that_they_fill(self):
+        model = networks.transformer(self.folder, 30, 64)
+        with rig.cluster(self.folder, 4, "1900kB"):
+            rig.run(model, X[..., :64], self.folder, "--profile-time", 0.1).json()
+        self.assertLess(rig.error_of_run(model, X[..., :64], self.folder), ROUNDING)
+
     def test_weights_inside_the_file_in_any_form(self):
         listed = helper.make_tensor("c", 1, [256, 256], RANDOM.normal(size=256 * 256))
         nodes = [node("Constant", [], ["b"], value=weight("", 5000, 256)), node("MatMul", ["x", "a"], ["t"]),

@@ -198,7 +198,9 @@ class LabelSearch {
       double& used = row[memory_from_ + i];
       const double limit = *problem_.memory[memory_of_[i]];
       if (used > limit) return false;
-      if (is_going_home || used + held_[cut * problem_.devices + memory_of_[i]] <= limit) used = 0;
+      const bool is_left = question_.no_return && !problem_.is_keeping(cut) &&
+                           memory_of_[i] != problem_.stations[station].device && (seen & bit(memory_of_[i])) != 0;
+      if (is_going_home || is_left || used + held_[cut * problem_.devices + memory_of_[i]] <= limit) used = 0;
     }
     return true;
   }
