@@ -48,7 +48,7 @@ target_link_libraries(write_compress_seeds PRIVATE tideline_flags tideline_train
 add_executable(write_wire_seeds EXCLUDE_FROM_ALL write_wire_seeds.cpp)
 target_link_libraries(write_wire_seeds PRIVATE tideline_flags tideline_wire)
 tideline_fuzz(train SOURCES train_fuzz.cpp DEPENDS tideline_train_graph)
-tideline_fuzz(onnx SOURCES onnx_fuzz.cpp DEPENDS tideline_model)
+tideline_fuzz(onnx SOURCES onnx_fuzz.cpp DEPENDS tideline_model onnx_proto)
 tideline_fuzz(segment SOURCES segment_fuzz.cpp DEPENDS tideline_model)
 tideline_fuzz(private_file SOURCES private_file_fuzz.cpp DEPENDS tideline_private_model)
 tideline_fuzz(twoparty SOURCES twoparty_fuzz.cpp DEPENDS tideline_twoparty)

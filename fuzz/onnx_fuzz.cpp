@@ -6,6 +6,7 @@
 
 #include "models/model/random_ops.h"
 #include "models/model/segment.h"
+#include "models/model/stored_tensors.h"
 
 namespace {
 
@@ -50,6 +51,10 @@ void cut_and_extract(Model& model) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const ByteSource file(std::string_view(reinterpret_cast<const char*>(data), size));
+  if (auto outline = parse_without_weights(file, 4))
+    for (onnx::TensorProto* tensor : storable_tensors(*outline->mutable_graph()))
+      if (stored_offset(*tensor)) must(static_cast<bool>(restore_tensor(*tensor, file)));
   Result<Model> model = Model::parse({reinterpret_cast<const char*>(data), size}, "fuzz.onnx", "");
   if (!model) return 0;
   const Result<std::string> bytes = model->onnx_bytes();

@@ -41,7 +41,7 @@ class WeightSkipper {
     bool is_raw = true;
   };
 
-  explicit WeightSkipper(const ByteSource& source) : source_(source) {}
+  WeightSkipper(const ByteSource& source, Bytes skipped_min) : source_(source), skipped_min_(skipped_min) {}
   const std::vector<Skipped>& skipped() const { return skipped_; }
 
   Result<std::string> copy(Level level, std::uint64_t end) {
@@ -53,7 +53,7 @@ class WeightSkipper {
       TIDELINE_TRY(const std::uint64_t length, length_of(tag));
       if (at_ > end || length > end - at_) return damaged();
       const Level inner = (tag & 7) == 2 ? enter(level, tag >> 3) : kOther;
-      if (inner == kOther || (length < kMappedTensorBytesMin && inner != kGraph)) {
+      if (inner == kOther || (length < skipped_min_ && inner != kGraph)) {
         at_ += length;
         continue;
       }
@@ -132,6 +132,7 @@ class WeightSkipper {
   }
 
   const ByteSource& source_;
+  const Bytes skipped_min_;
   std::uint64_t at_ = 0, window_begin_ = 0, copied_ = 0, fields_ = 0;
   std::string window_;
   int nodes_ = 0, initializers_ = 0, index_ = 0, attribute_ = -1;
@@ -212,11 +213,11 @@ Status restore_tensor(onnx::TensorProto& tensor, const ByteSource& source) {
   return {};
 }
 
-Result<onnx::ModelProto> parse_without_weights(const ByteSource& onnx) {
+Result<onnx::ModelProto> parse_without_weights(const ByteSource& onnx, std::optional<Bytes> skipped_min) {
   using T = onnx::TensorProto;
-  WeightSkipper skipper(onnx);
+  WeightSkipper skipper(onnx, skipped_min.value_or(kMappedTensorBytesMin));
   TIDELINE_TRY(const std::string bytes,
-               onnx.size() < kMappedBytesMin ? onnx.read() : skipper.copy(WeightSkipper::kModel, onnx.size()));
+               !skipped_min && onnx.size() < kMappedBytesMin ? onnx.read() : skipper.copy(WeightSkipper::kModel, onnx.size()));
   TIDELINE_TRY(onnx::ModelProto model, parse_bounded(bytes));
   onnx::GraphProto& graph = *model.mutable_graph();
   const std::vector<T*> listed = storable_tensors(graph);
@@ -236,6 +237,7 @@ Result<onnx::ModelProto> parse_without_weights(const ByteSource& onnx) {
                                      data.size, size.bytes),
                          ErrorCode::kCorrupt);
     const bool has_floats = tensor.data_type() == T::FLOAT || tensor.data_type() == T::COMPLEX64;
+    if (tensor.data_type() == T::STRING) return not_onnx(bytes);
     if (!data.is_raw && (!has_floats || data.size > limits::kModelFileBytesMax)) return not_onnx(bytes);
     mark_stored(tensor, data.offset, data.is_raw);
     if (!storable.contains(&tensor)) TIDELINE_CHECK_OK(restore_tensor(tensor, onnx));

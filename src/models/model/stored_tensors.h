@@ -31,6 +31,7 @@ ByteSource stored_data(const onnx::TensorProto& tensor, const ByteSource& source
 Status restore_tensor(onnx::TensorProto& tensor, const ByteSource& source);
 
 // Parses ONNX of any size. If it has kMappedBytesMin or more, large tensors are stored and not read. Safe on any bytes.
-Result<onnx::ModelProto> parse_without_weights(const ByteSource& onnx);
+// `skipped_min` is for the fuzzer, whose files are small: tensors of that size are stored in a file of any size.
+Result<onnx::ModelProto> parse_without_weights(const ByteSource& onnx, std::optional<Bytes> skipped_min = {});
 
 }  // namespace tideline

@@ -44,7 +44,7 @@ class MeasurementsTest : public NodesTest {
                                 .codecs = {"fp16", "lz4"},
                                 .time_ms = 100};
     for (const char* bytes : {"model", "weights", "config", "picture", "value"})
-      EXPECT_TRUE(client.push(node, sha256(bytes), bytes, CancelToken(), {}));
+      EXPECT_TRUE(client.push(node, sha256(bytes), std::string_view(bytes), CancelToken(), {}));
     return question;
   }
   static std::string text(const Peer::Measured& part) {
@@ -135,7 +135,7 @@ TEST_F(MeasurementsTest, WhatANodeDoesNotHaveOrMayNotReadIsRefused) {
   EXPECT_EQ(code(0, {}), ErrorCode::kUnsupported);
   EXPECT_TRUE(client.measure(2, {}, later()));
   EXPECT_EQ(code(2, {.files = {{Kind::kModel, "net.onnx", sha256("nobody sent it")}}}), ErrorCode::kNotFound);
-  ASSERT_TRUE(client.push(2, sha256("model"), "model", CancelToken(), {}));
+  ASSERT_TRUE(client.push(2, sha256("model"), std::string_view("model"), CancelToken(), {}));
   for (const char* name : {"..", "../net.onnx", "/etc/passwd", "a/b", "a//b", "."}) {
     SCOPED_TRACE(name);
     EXPECT_EQ(code(2, {.files = {{Kind::kModel, name, sha256("model")}}}), ErrorCode::kInvalidArgument);

@@ -10,8 +10,8 @@
 namespace tideline {
 namespace {
 
-// An idle process with ONNX Runtime takes about 40 MB.
-constexpr Bytes kProcessBytes = 56'000'000;
+// An idle process with ONNX Runtime takes about 40 MB; graphs, kernels and buffers take the rest.
+constexpr Bytes kProcessBytes = 64'000'000;
 constexpr Bytes kMeasuringMemoryMin = 128'000'000;
 constexpr Bytes kMeasuredPieceBytesMax = 64'000'000;
 // A full profile loads the weights dozens of times.
@@ -49,7 +49,13 @@ bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
   // The reference, a batch of segments and the copies made while loading; and the values of all cuts, which are kept.
   Bytes bytes = kProcessBytes + 3 * graph.parameter_bytes +
                 3 * std::ranges::max(chain.blocks, {}, &Block::activation_bytes).activation_bytes;
-  for (const Cut& cut : chain.cuts) bytes += cut.bytes;
+  Bytes cuts = 0;
+  for (const Cut& cut : chain.cuts) cuts += cut.bytes;
+  bytes += cuts;
+  // Cuts through long attention matrices. Models of images keep the full profile, because their plans depend on codecs.
+  const bool has_images =
+      std::ranges::any_of(chain.cuts[chain.input_cut()].tensors, [](const TensorSpec& spec) { return spec.shape.size() >= 4; });
+  if (!has_images && cuts > kWholeProfileBytesMax) return true;
   return graph.parameter_bytes > kWholeProfileBytesMax || bytes > std::max(memory, kMeasuringMemoryMin);
 }
 
@@ -66,7 +72,7 @@ ProfilePieces profile_pieces(const Graph& graph, const Chain& chain, Bytes memor
   const Bytes most = std::min(std::max(memory, kMeasuringMemoryMin) / 8, kMeasuredPieceBytesMax);
   ProfilePieces pieces;
   std::map<std::string, std::uint32_t> seen;
-  Bytes bytes = 0;  // since the last range began
+  Bytes bytes = 0;  // of weights, since the last range began
   for (std::uint32_t k = 0; k < chain.block_count(); ++k) {
     const Block& block = chain.blocks[k];
     pieces.original.push_back(block.is_step() ? k : seen.try_emplace(work_of(graph, block), k).first->second);
