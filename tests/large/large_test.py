@@ -110,6 +110,22 @@ class Large(unittest.TestCase):
         inside = package[20 + int.from_bytes(package[8:12], "little"):]
         numpy.testing.assert_allclose(rig.reference(inside, X), rig.reference(model, X), atol=1e-4)
 
+    def test_a_node_maps_external_weights_beside_inline_ones(self):
+        nodes = [node("Add", ["x", "table"], ["t"]), node("Mul", ["t", "scale"], ["y"])]
+        model = self.save(nodes, {"x": [1]}, {"y": None}, [weight("table", 500, 5001), weight("scale", 5001)])
+        onnx.save(onnx.load(model), str(model), save_as_external_data=True, location="table.bin", size_threshold=100_000)
+        x = numpy.ones(1, "f4")
+        with rig.cluster(self.folder, 2, "1GB") as (first, _):
+            meter = first.process.pid
+            maps = pathlib.Path("/proc", pathlib.Path(f"/proc/{meter}/task/{meter}/children").read_text().strip(), "maps")
+            caller = rig.Metered(rig.TIDELINE, "run", model, "--cluster", self.site, "--cuts", 2, "--rate", 1, "-n", 60)
+            while ".segment" not in maps.read_text():
+                self.assertIsNone(caller.process.poll())
+                time.sleep(0.05)
+            caller.stop()
+            rig.run(model, x, self.folder, "--cuts", 2).json()
+        self.assertLess(rig.error_of_run(model, x, self.folder), ROUNDING)
+
     def test_intermediate_tensors_are_not_kept(self):
         def peak(layers):
             nodes = [each for i in range(layers) for each in (

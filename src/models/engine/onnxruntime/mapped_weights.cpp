@@ -1,6 +1,7 @@
 #include "models/engine/onnxruntime/mapped_weights.h"
 
 #include <algorithm>
+#include "core/base/limits.h"
 #include "models/model/onnx_file.h"
 #include "models/model/stored_tensors.h"
 
@@ -40,8 +41,12 @@ Result<std::string> refer_to_weights(const ByteSource& file, std::uint64_t offse
     add("offset", std::to_string(offset + *at));
     add("length", std::to_string(length));
   }
-  for (const onnx::TensorProto* tensor : storable_tensors(*model.mutable_graph()))
-    if (stored_offset(*tensor)) return std::string();
+  std::vector<onnx::TensorProto*> unaligned = storable_tensors(*model.mutable_graph());
+  std::erase_if(unaligned, [](const onnx::TensorProto* tensor) { return !stored_offset(*tensor); });
+  Bytes copied = model.ByteSizeLong();
+  for (const onnx::TensorProto* tensor : unaligned) copied += stored_data(*tensor, onnx).size();
+  if (copied > std::min(onnx.size(), limits::kModelFileBytesMax) / 2) return std::string();
+  for (onnx::TensorProto* tensor : unaligned) TIDELINE_CHECK_OK(restore_tensor(*tensor, onnx));
   return model.SerializeAsString();
 }
 
