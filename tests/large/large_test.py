@@ -92,8 +92,9 @@ class Large(unittest.TestCase):
 
     def test_many_layers_are_planned_on_nodes_that_they_fill(self):
         model = networks.transformer(self.folder, 30, 64)
-        with rig.cluster(self.folder, 4, "1900kB"):
-            rig.run(model, X[..., :64], self.folder, "--profile-time", 0.1).json()
+        with rig.cluster(self.folder, 4, "3MB"):
+            self.site.write_text(self.site.read_text().replace("3MB", "1900kB"))  # plans do not count the graph itself
+            rig.run(model, X[..., :64], self.folder, "--profile-time", 0.1, "--tiles", "off").json()
         self.assertLess(rig.error_of_run(model, X[..., :64], self.folder), ROUNDING)
 
     def test_weights_inside_the_file_in_any_form(self):

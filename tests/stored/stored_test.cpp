@@ -151,6 +151,7 @@ void expect_profile(const std::string& name) {
 TEST(StoredProfile, Version1) {
   expect_profile("profile-1.json");
   expect_profile("profile-1-codecs.json");
+  expect_profile("profile-1-sizes.json");
 }
 
 TEST(StoredProfile, ThoseThatNodesMeasuredWithTheirReach) {

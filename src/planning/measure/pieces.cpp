@@ -42,7 +42,8 @@ std::string work_of(const Graph& graph, const Block& block) {
 
 Bytes working_bytes(const Graph& graph, const Block& block) {
   if (graph.parameter_bytes < kLargeModelBytes || block.is_step()) return block.activation_bytes;
-  return block.activation_bytes + kProcessBytes + packed_bytes(graph, block);
+  // The quarter is for the heap's fragments, which grow with the matrices.
+  return block.activation_bytes + kProcessBytes + packed_bytes(graph, block) * 5 / 4;
 }
 
 bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
