@@ -37,8 +37,8 @@ std::optional<Coordinator::Place> Coordinator::local_place(const Task& task) con
     Cluster seen = *local.cluster;
     seen.source = static_cast<NodeId>(source);
     const auto fallback = fallback_plan(way.plan, setup_.fleet, asked, seen, setup_.profiles);
-    if (!fallback) return std::nullopt;
-    local.ways.push_back({.plan = *fallback, .shares = {}, .source = way.source});
+    if (!fallback || !has_spare_memory(setup_.fleet, setup_.profiles, route.gateway)) return std::nullopt;
+    local.ways.push_back({.plan = fallback->plan, .shares = {}, .source = way.source});
     local.ways.back().rate_share = way.rate_share;
   }
   return local;

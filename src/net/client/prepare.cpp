@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/codec/video.h"
-#include "models/model/segment.h"
+#include "models/model/streamed.h"
 #include "net/client/client.h"
 #include "net/client/reach.h"
 #include "net/client/shared_results.h"
@@ -132,6 +132,7 @@ class ClusterClient::Preparation {
       next_->answer.erase(next_->answer.begin(), kept);
     }
     if (program.result_to == ResultTo::kSource && !next_->keeper) next_->outputs = next_->answer;
+    if (takes_any_size(model_.graph(), chain_)) next_->planned_input_bytes = chain_.cuts.front().bytes;
     next_->inputs = program.stages.front().inputs;
     return next_;
   }
@@ -256,13 +257,13 @@ class ClusterClient::Preparation {
       }
       claim = uploads.claim_or_wait(key + client_.cluster_.nodes[at.destination()].name, cancel_);
     }
-    // One segment in memory at a time: each may be hundreds of megabytes.
-    TIDELINE_TRY(const Segment segment, extract_segment(model_, chain, first, last));
-    uploads.remember(key, {segment.hash, segment.outputs});
-    TIDELINE_TRY(const Bytes pushed, client_.bring(at, segment.hash, segment.bytes, cancel_, progress_));
+    TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, chain, first, last));
+    TIDELINE_TRY(const Sha256 hash, segment.bytes.hash());
+    uploads.remember(key, {hash, segment.outputs});
+    TIDELINE_TRY(const Bytes pushed, client_.bring(at, hash, segment.bytes, cancel_, progress_));
     report_.segments_pushed += pushed > 0 ? 1 : 0;
     report_.bytes_pushed += pushed;
-    return Uploads::Extracted{segment.hash, segment.outputs};
+    return Uploads::Extracted{hash, segment.outputs};
   }
 
   ClusterClient& client_;

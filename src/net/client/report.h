@@ -51,6 +51,8 @@ struct RunAnswer {
   ResultOrigin origin = {};                   // filled in by the caller, who knows the names (runtime/gating/result_origin.h)
   // Of an earlier attempt that ended after a standby had returned its result. It measures a route that requests avoid.
   std::vector<StageReport> overtaken = {};
+  // The input differs from the planned size by more than a tenth, so its times say nothing about the hosts.
+  bool is_other_size = false;
 };
 
 // What the client knows of a plan's stages beforehand: by stage, the first one of the same visit of its node (itself, unless it
