@@ -442,7 +442,9 @@ void add_node_command(CLI::App& app, Context& context) {
                    "Get a certificate from `tideline trust serve` at this address, unless the node has one. It is kept in the "
                    "--trust folder (default: trust in the --store folder)")
       ->type_name("HOST:PORT");
-  command->add_option("--token-file", options->token_file, "For --join: file with a token from `tideline trust token`")
+  command
+      ->add_option("--token-file", options->token_file,
+                   "For --join: file with a token from `trust token` or `fleet invite`; -: standard input")
       ->type_name("FILE");
   // Not on_run(): joining creates the trust folder that it would open.
   command->callback([options, command, &context] {

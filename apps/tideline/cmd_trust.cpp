@@ -212,7 +212,7 @@ void add_trust_command(CLI::App& app, Context& context) {
   auto* join = add("join", "Create a key on this host, and exchange a token for its certificate",
                    "Examples:\n  tideline trust join 192.0.2.30:7410 --token-file laptop.token --out laptop-trust", trust_join);
   join->add_option("issuer", options->issuer, "HOST:PORT of `tideline trust serve`")->required();
-  join->add_option("--token-file", options->token_file, "File with a token from `tideline trust token`")
+  join->add_option("--token-file", options->token_file, "File with a token from `tideline trust token`; -: standard input")
       ->type_name("FILE")
       ->required();
   join->add_option("--out", options->out, "The trust folder to write")->type_name("FOLDER")->required();

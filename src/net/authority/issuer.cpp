@@ -29,12 +29,13 @@ Result<bool> has_lost_entries(const std::string& pem, const std::string& earlier
 
 }  // namespace
 
-Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Address& address) {
+Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Address& address, OnJoin on_join) {
   // A `revoke` may have ended between the ledger and the list.
   TIDELINE_CHECK_OK(authority.publish_revocations());
   TIDELINE_TRY(const std::string folder, authority.refresh_issuer_folder());
   TIDELINE_TRY(auto credentials, trust::Credentials::open(folder));
   std::unique_ptr<Issuer> issuer(new Issuer(std::move(authority)));
+  issuer->on_join_ = std::move(on_join);
   TIDELINE_CHECK_OK(issuer->revocations_after(0));
   issuer->transport_ = make_tls_transport(std::move(credentials), {.anonymous_clients = true});
   TIDELINE_TRY(issuer->listener_, issuer->transport_->listen(address));
@@ -120,6 +121,7 @@ Result<std::string> Issuer::certificate_for(const Request& request, const Connec
   log(LogLevel::kInfo,
       fmt::format("{} '{}' {} from {}: serial {}, valid until {}", to_string(issued.role), issued.name,
                   request.join ? "joined" : "renewed", connection.peer(), issued.serial, trust::format_time(issued.not_after)));
+  if (request.join && on_join_) on_join_(issued, connection.peer());
   return record.pem;
 }
 

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 
@@ -15,7 +16,9 @@ namespace tideline::authority {
 
 class Issuer {
  public:
-  static Result<std::unique_ptr<Issuer>> listen(Authority authority, const Address& address);
+  // Called on any thread, before the host gets its certificate. `peer`: the HOST:PORT that it has connected from.
+  using OnJoin = std::function<void(const trust::Identity& joined, const std::string& peer)>;
+  static Result<std::unique_ptr<Issuer>> listen(Authority authority, const Address& address, OnJoin on_join = {});
 
   Address address() const { return listener_->address(); }
   // Serves until `stop`. Call once.
@@ -33,6 +36,7 @@ class Issuer {
   Result<std::string> revocations_after(std::int64_t number);
 
   const Authority authority_;
+  OnJoin on_join_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<Listener> listener_;
   std::array<std::deque<std::weak_ptr<Connection>>, 2> clients_;  // of run()'s thread; the oldest first

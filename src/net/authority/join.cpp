@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 #include <openssl/x509.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include "core/base/backoff.h"
 #include "core/base/log.h"
@@ -108,18 +110,37 @@ Result<trust::Identity> keep(const JoinOptions& options, trust::Identity identit
   return identity;
 }
 
+// One line, so that a pasted token needs no end of input. kNotFound for an empty one.
+Result<Token> read_token_from_input(bool is_optional, const CancelToken& cancel) {
+  constexpr int kPollMs = 100;
+  constexpr std::size_t kLineBytesMax = 4096;
+  if (::isatty(STDIN_FILENO) != 0)
+    log(LogLevel::kInfo,
+        is_optional ? "press Enter to keep the present certificate, or paste a new token" : "paste the token and press Enter");
+  std::string line;
+  for (pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0}; line.size() < kLineBytesMax;) {
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+    if (::poll(&input, 1, kPollMs) <= 0) continue;
+    char next = 0;
+    if (::read(STDIN_FILENO, &next, 1) != 1 || next == '\n') break;
+    line += next;
+  }
+  if (line.empty()) return Error{ErrorCode::kNotFound, "expected a join token on standard input"};
+  return parse_token(line);
+}
+
 }  // namespace
 
 Result<trust::Identity> join(const JoinOptions& options, const CancelToken& cancel) {
-  const auto token = read_token(options.token_file);
   const auto held = valid_identity(options.folder);
+  const bool may_keep = held && options.keeps_valid_certificate;
+  const auto token = options.token_file == "-" ? read_token_from_input(may_keep, cancel) : read_token(options.token_file);
   if (token && has_joined_with(options.folder, *token)) {
     if (held) return keep(options, *held);
     return Error{ErrorCode::kUnauthenticated,
                  fmt::format("{}. The token in '{}' was already used: create a new one with `tideline trust token` to join again",
                              held.error().message, printable(options.token_file, 400))};
   }
-  const bool may_keep = held && options.keeps_valid_certificate;
   if (!token && !may_keep) return token.error();
   if (!token && token.error().code == ErrorCode::kNotFound) return keep(options, *held);
 
