@@ -49,7 +49,8 @@ add_executable(tideline
   cmd_operator.cpp
   plan_private.cpp
   cmd_privacy.cpp privacy_command.cpp trainer_child.cpp
-  cmd_place.cpp place_network.cpp)
+  cmd_place.cpp place_network.cpp
+  site_options.cpp)
 target_link_libraries(tideline PRIVATE
   tideline_cli_run tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo
   tideline_cluster tideline_tiles tideline_transport tideline_engine tideline_profile tideline_plan tideline_measure tideline_cost
@@ -57,7 +58,7 @@ target_link_libraries(tideline PRIVATE
   tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report tideline_train_transfer
   tideline_authority
-  tideline_hub tideline_launch tideline_watch
+  tideline_hub tideline_launch tideline_site tideline_watch
   tideline_serve tideline_sound
   tideline_frigate
   tideline_operator

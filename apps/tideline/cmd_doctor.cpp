@@ -1,5 +1,6 @@
 // tideline doctor: the options and output of control/doctor.
 #include <cmath>
+#include <filesystem>
 #include <memory>
 
 #include <fmt/format.h>
@@ -7,8 +8,12 @@
 
 #include "commands.h"
 #include "control/doctor/doctor.h"
+#include "control/doctor/site_checks.h"
+#include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/platform/files.h"
 #include "planning/choose/read_inputs.h"
+#include "site_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -133,15 +138,46 @@ void print_findings(const std::vector<doctor::Finding>& findings) {
     fmt::print("{} error{}, {} warning{}.\n", errors, errors == 1 ? "" : "s", warnings, warnings == 1 ? "" : "s");
 }
 
+bool is_fleet_file(const std::string& path) {
+  if (site::folder_of(path)) return true;
+  // A pipe can be read only once.
+  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) return false;
+  const auto text = read_file(path, limits::kYamlFileBytesMax);
+  const auto root = parse_yaml(text ? *text : "", path);
+  if (!root) return false;
+  auto map = root->map();
+  return map && map->optional("tasks").present();
+}
+
 Status run_doctor(const DoctorArguments& arguments, Context& context) {
-  TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
+  const std::string file = site::fleet_file_of(arguments.cluster);
+  std::unique_ptr<site::Host> host;
+  fleet::Fleet fleet;
+  if (is_fleet_file(file)) {
+    TIDELINE_TRY(host, open_host(context, file));
+    TIDELINE_TRY(fleet, host->load_fleet(context.interrupted));
+  } else {
+    TIDELINE_TRY(fleet.cluster, read_cluster(file));
+  }
+  const Cluster& cluster = fleet.cluster;
   const doctor::Options options{.credentials = context.credentials, .measures_links = !arguments.skips_links};
-  TIDELINE_TRY(const doctor::Report report, doctor::examine(cluster, options, StepBar(context).control()));
+  TIDELINE_TRY(doctor::Report report, doctor::examine(cluster, options, StepBar(context).control()));
+  doctor::SiteSummary checked;
+  if (host) {
+    TIDELINE_TRY(checked, doctor::examine_site(file, fleet, report, StepBar(context).control()));
+  }
   if (context.output == Output::kJson) {
-    fmt::print("{}\n", doctor_json(cluster, report).dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+    nlohmann::json json = doctor_json(cluster, report);
+    if (host)
+      json["site"] = {
+          {"running", checked.is_running}, {"models", checked.models}, {"sources", checked.sources}, {"sinks", checked.sinks}};
+    fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
   } else {
     print_doctor_nodes(cluster, report);
     print_doctor_links(cluster, report);
+    if (host)
+      fmt::print("Checked {} model(s), {} source(s) and {} sink(s). The site is {}.\n", checked.models, checked.sources,
+                 checked.sinks, checked.is_running ? "running" : "not running");
     print_findings(report.findings);
   }
   context.exit_code = doctor_exit_code(report);
@@ -151,17 +187,19 @@ Status run_doctor(const DoctorArguments& arguments, Context& context) {
 }  // namespace
 
 void add_doctor_command(CLI::App& app, Context& context) {
-  auto* command = app.add_subcommand("doctor", "Check a running cluster, and name the fix for each problem");
+  auto* command = app.add_subcommand("doctor", "Check a site or a cluster, and name the fix for each problem");
   const auto arguments = std::make_shared<DoctorArguments>();
-  command->add_option("cluster", arguments->cluster, "Cluster file (docs/formats/cluster.md)")->required()->type_name("FILE");
+  command->add_option("cluster", arguments->cluster, "Site folder, fleet file or cluster file")->required()->type_name("FILE");
   command->add_flag("--no-links", arguments->skips_links,
                     "Do not measure the links, which sends up to 16 MB at a time over each");
   add_trust_option(*command, context);
   add_output_option(*command, context);
   command->footer(
       "Checks reachability, versions, clocks, certificates, disk space and link speeds (docs/reference/doctor.md).\n"
-      "The exit code is 6 when authentication fails, 5 when a node or link is unreachable, and 8 when another check fails.\n"
+      "Of a site or a fleet, it also checks models, sources and sinks.\n"
+      "The exit code is 6 when authentication fails, 5 when something is unreachable, and 8 when another check fails.\n"
       "Examples:\n"
+      "  tideline doctor home\n"
       "  tideline doctor cluster.yaml\n"
       "  tideline doctor cluster.yaml --trust /etc/tideline/trust --no-links -o json");
   on_run(*command, context, [arguments, &context] { return run_doctor(*arguments, context); });

@@ -1,48 +1,44 @@
-// tideline watch: a model on cameras or videos, as a fleet in a temporary folder.
+// tideline watch: a model on cameras, sound or readings, as the fleet of a lasting or a temporary site.
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <poll.h>
 #include <unistd.h>
 
 #include "commands.h"
+#include "control/api/site_profiles.h"
 #include "control/launch/fleet_load.h"
 #include "control/tasks/fleet_models.h"
-#include "control/watch/site.h"
-#include "core/base/address_parts.h"
+#include "control/watch/model_choice.h"
+#include "control/watch/site_store.h"
 #include "core/base/backoff.h"
-#include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/endpoints/reading_source.h"
+#include "core/endpoints/camera_address.h"
 #include "core/endpoints/sink_options.h"
-#include "core/platform/files.h"
-#include "core/platform/host.h"
+#include "core/platform/temp_folder.h"
 #include "device_option.h"
 #include "fleet_up.h"
-#include "hub_models.h"
 #include "model_options.h"
 #include "models/autoconfig/reading.h"
-#include "models/hub/reference.h"
-#include "models/hub/resolve.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
+#include "net/authority/folder.h"
 #include "net/http/security.h"
 #include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/sound/sound_input.h"
+#include "site_options.h"
 #include "task_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
 namespace {
-
-// Where `tideline node` listens by default.
-constexpr const char* kSavedNodeAddress = "127.0.0.1:7411";
-// The dashboard takes its title from this name.
-constexpr const char* kWatchFleetFile = "watch.yaml";
 
 struct WatchArguments {
   std::string model;
@@ -52,9 +48,13 @@ struct WatchArguments {
   double max_rate_hz = 5;
   bool has_rate = false;
   std::string save;
+  std::string site;
+  std::string home_assistant;
   std::string device;
   PageArguments page;
   FleetPlanArguments plan;
+
+  const std::string& lasting_folder() const { return site.empty() ? save : site; }
 };
 
 std::string absolute_path_of(const std::string& path) {
@@ -66,30 +66,26 @@ std::string pace_text(const watch::Pace& pace) {
   return fmt::format("{:g} frames/s per source, deadline {:g} s", pace.rate_hz, pace.deadline.count() / 1e3);
 }
 
-// Replaces the name with one that works from any folder and always means the same model. Returns the model's file.
-Result<std::string> pin_model(const Context& context, std::string& name) {
-  TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(name, caller_of(context).control));
-  // Before the wait for a camera.
-  if (std::error_code ignored; !std::filesystem::is_regular_file(model.file, ignored))
-    return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(model.file, 400))};
-  name = model.pinned.empty() ? absolute_path_of(model.file) : model.pinned;
-  return model.file;
-}
-
-Status settle_kind_of_input(watch::Site& site) {
-  TIDELINE_TRY(const Configured configured, configure({.config = site.config}));
+// `config`: the model.yaml that will be used; empty: one for images will be inferred.
+Status settle_kind_of_input(const WatchArguments& arguments, watch::Site& site, const std::string& config) {
+  TIDELINE_TRY(const Configured configured, configure({.config = config}));
   const auto& signal = configured.signal;
   const std::string_view taken = !signal ? "images" : signal->is_sound() ? "sound" : "readings";
   for (const watch::Source& source : site.sources)
-    if (const std::string_view sent = source.has_readings                        ? "readings"
-                                      : reads_sound(source.address, site.config) ? "sound"
-                                                                                 : "images";
+    if (const std::string_view sent = source.has_readings                   ? "readings"
+                                      : reads_sound(source.address, config) ? "sound"
+                                                                            : "images";
         sent != taken)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("{} has {}: give --config a model.yaml with such an input section (docs/formats/model.md)",
-                               source.shown, sent)};
+                   config.empty()
+                       ? fmt::format("{} has {}: give --config a model.yaml with such an input section (docs/formats/model.md)",
+                                     source.shown, sent)
+                       : fmt::format("{} has {}, but the input section of {} is for {}", source.shown, sent,
+                                     printable(config, 400), taken)};
   if (taken == "readings" && (site.task.camera_timeout || !site.task.hwaccel.empty()))
     return Error{ErrorCode::kInvalidArgument, "--camera-timeout and --hwaccel need a camera or a video"};
+  if (taken == "sound" && arguments.has_rate)
+    return Error{ErrorCode::kInvalidArgument, "sound has a fixed rate: leave out --rate, or set `hop` in model.yaml"};
   site.has_images = !signal;
   if (taken == "sound") site.pace.rate_hz = site.fixed_rate_hz = signal->rate / signal->hop;
   return {};
@@ -133,24 +129,10 @@ Status count_kept_blocks(const Context& context, const ModelArguments& model, Ta
   return {};
 }
 
-// Starts the node, and writes its address to the cluster file in `folder`.
-Result<std::unique_ptr<fleet::OwnNode>> start_watch_node(const Context& context, const watch::Site& site,
-                                                         const std::string& folder) {
-  if (!site.task.cluster.empty()) return std::unique_ptr<fleet::OwnNode>();
-  const std::string file = fmt::format("{}/{}", folder, watch::kClusterFile);
-  TIDELINE_TRY(Cluster cluster, parse_cluster(watch::cluster_yaml(site, kSavedNodeAddress), file));
-  // As `tideline node` does by default.
-  cluster.nodes.front().workers = site.device.empty() ? allowed_cores() : 1;
-  TIDELINE_TRY(auto local, fleet::start_own_node(cluster, context.interrupted));
-  const Node& node = local->node();
-  TIDELINE_CHECK_OK(write_file_atomic(file, watch::cluster_yaml(site, fmt::format("{}:{}", node.host, node.port))));
-  return local;
-}
-
 // The pace depends on the nodes' speeds, so this waits for those that have never been measured.
-Result<fleet::LoadedFleet> load_when_measured(const Context& context, const std::string& file, double profile_seconds) {
+Result<fleet::LoadedFleet> load_when_measured(const Context& context, site::Host& host, double profile_seconds) {
   const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
-  TIDELINE_TRY(const fleet::Fleet parsed, fleet::load_fleet(file));
+  TIDELINE_TRY(const fleet::Fleet parsed, host.load_fleet(context.interrupted));
   Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));
   for (std::string awaited;;) {
     TIDELINE_TRY(fleet::LoadedFleet loaded, load_fleet_to_run(silent, parsed, fleet::Profiling::kToStart, profile_seconds));
@@ -165,9 +147,9 @@ Result<fleet::LoadedFleet> load_when_measured(const Context& context, const std:
 
 // The profile stays beside the cluster file, where the coordinator finds it.
 Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
-                                 const std::string& file) {
+                                 site::Host& host) {
   print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
-  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, file, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, host, arguments.plan.profile_seconds));
   if (site.fixed_rate_hz == 0) return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
   TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, site.fixed_rate_hz));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
@@ -176,116 +158,254 @@ Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& a
                            site.fixed_rate_hz, pace.rate_hz)};
 }
 
-Status save_site(const Context& context, const std::string& folder, const watch::Site& site, watch::Files files) {
-  if (site.task.cluster.empty()) files[watch::kClusterFile] = watch::cluster_yaml(site, kSavedNodeAddress);
-  files[watch::kFleetFile] = watch::fleet_yaml(site);
-  TIDELINE_CHECK_OK(watch::write_new_files(folder, files));
-  std::string steps;
-  for (const watch::Secret& secret : site.secrets)
-    steps += fmt::format("\n  export {}=...   # {}", secret.variable, secret.meaning);
-  if (site.task.cluster.empty())
-    steps += fmt::format("\n  tideline node --name {}{} &", site.node, site.device.empty() ? "" : " --device " + site.device);
-  print_note(context, fmt::format("saved the site in {0}, readable only by you; to run it:{1}\n  tideline fleet up {0}/{2}",
-                                  printable(folder, 400), steps, watch::kFleetFile));
-  return {};
-}
-
 // As after `| head -1`.
-bool has_lost_its_only_reader(const watch::Site& site) {
-  if (site.sinks.size() != 1 || !answers::is_standard_output(site.sinks[0])) return false;
+bool has_lost_its_only_reader(const fleet::FleetView& view) {
+  if (!view.site || view.sinks.size() != 1 || std::ranges::none_of(view.site->answers, answers::is_standard_output)) return false;
   pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
   return ::poll(&output, 1, 0) > 0;
 }
 
-// `node`: null with --cluster.
-Status supervise(Context& context, const WatchArguments& arguments, watch::Site site, const std::string& file,
-                 const fleet::OwnNode* node) {
+Status supervise(Context& context, site::Host& host, const OwnedFleet& fleet, watch::Site site) {
+  const std::string folder = host.folder().value_or("");
+  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(host.fleet_file(), 400));
   watch::Supervisor supervisor(std::move(site), std::chrono::steady_clock::now());
-  return run_owned_fleet(context, file, arguments.page, arguments.plan, [&](const fleet::FleetView& view) -> Result<FleetStep> {
-    if (const auto ended = node != nullptr ? node->process->news() : std::vector<std::string>(); !ended.empty())
-      return Error{ErrorCode::kDisconnected, ended.front()};
+  return run_owned_fleet(context, host, fleet, [&](const fleet::FleetView& view) -> Result<FleetStep> {
+    const double rate_hz = supervisor.site().pace.rate_hz;
     TIDELINE_TRY(const FleetStep step, supervisor.step(view, std::chrono::steady_clock::now()));
-    if (arguments.page.address == "off" && has_lost_its_only_reader(supervisor.site())) return FleetStep::kStop;
+    if (fleet.page.address == "off" && has_lost_its_only_reader(view)) return FleetStep::kStop;
     if (step != FleetStep::kReload) return step;
-    print_note(context, "not all sources fit any more: changing to " + pace_text(supervisor.site().pace));
-    TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(supervisor.site())));
+    const watch::Pace& pace = supervisor.site().pace;
+    // A full disk must not end the site.
+    if (const auto stored = watch::store_pace(folder, pace); !stored || !*stored) {
+      print_note(context, "the rates stay as they are: " + (stored ? "they have been edited" : stored.error().message));
+      supervisor.keep_pace();
+      return FleetStep::kContinue;
+    }
+    print_note(context,
+               fmt::format("{}: changing to {}",
+                           pace.rate_hz > rate_hz ? "there is spare capacity" : "not all sources fit any more", pace_text(pace)));
     return step;
   });
 }
 
-Status run_watch(Context& context, const WatchArguments& arguments) {
+Status print_site_notes(const Context& context, const Result<std::vector<std::string>>& notes) {
+  if (!notes) return notes.error();
+  for (const std::string& note : *notes) print_note(context, note);
+  return {};
+}
+
+// Everything of the command line but the models. Wrong flags should not wait for a download and a measurement.
+Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
   if (arguments.model == "-" || arguments.config == "-")
     return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
-  if (is_live_input(arguments.model) && !hub::is_reference(arguments.model))
-    return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
+  for (const std::string& source : arguments.sources)
+    if (arguments.model.empty() && watch::names_model(source, true))
+      return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
   // The dashboard shows its events.
   TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents, Feature::kFleetTask}));
-  for (const auto& [option, text] : arguments.task.texts)
+  for (const auto& [option, text] : arguments.task.texts) {
     if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
       return Error{ErrorCode::kInvalidArgument,
                    "--limit takes only leakage here: admission sets the others for all sources together"};
-  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events));
+    if (arguments.sources.empty() && option->feature != Feature::kEvents)
+      return Error{ErrorCode::kInvalidArgument,
+                   "options of tasks apply to the sources on the command line, which has none; edit the site's fleet.yaml"};
+  }
+  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant));
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
-  for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
   TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
   site.config = absolute_path_of(arguments.config);
-  if (site.config.empty() && !hub::is_reference(arguments.model)) {
-    const ConfigLookup found = find_config(arguments.model);
-    if (!found.noise) print_note(context, found.noise.error().message);
-    site.config = absolute_path_of(found.file);
-    if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
-  }
   site.task = arguments.task;
   site.task.cluster = absolute_path_of(site.task.cluster);
-  if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
   if (!site.task.cluster.empty()) {
     TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
     const Node& source = cluster.nodes[static_cast<std::size_t>(cluster.source)];
     if (source.tier == Tier::kDevice) TIDELINE_CHECK_OK(check_task(site.task, {Feature::kEvents, Feature::kDeviceSource}));
     site.node = source.name;
   }
-  TIDELINE_CHECK_OK(settle_kind_of_input(site));
-  if (site.fixed_rate_hz > 0 && arguments.has_rate)
-    return Error{ErrorCode::kInvalidArgument, "sound has a fixed rate: leave out --rate, or set `hop` in model.yaml"};
   if (arguments.device != "cpu") site.device = arguments.device;
-  if (!arguments.save.empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.save, site));
-  // Wrong flags should not wait for a download and a measurement.
   TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
-  site.model = arguments.model;
-  TIDELINE_TRY(const std::string model, pin_model(context, site.model));
-  if (!site.task.then.model.empty()) TIDELINE_CHECK_OK(pin_model(context, site.task.then.model));
-  site.task.then.config = absolute_path_of(site.task.then.config);
+  // A site would remember them.
+  if (const std::string& address = arguments.page.address; !address.empty() && address != "off" && !arguments.site.empty())
+    if (const auto parsed = parse_address(address); !parsed) return with_context(parsed.error(), "--dashboard");
+  return site;
+}
 
-  TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-watch"));
-  const auto path_of = [&](const char* name) { return fmt::format("{}/{}", folder.path(), name); };
-  watch::Files files;
+Status set_first_model(const Context& context, const std::string& word, watch::Site& site) {
+  if (word.empty()) {
+    for (const watch::Source& source : site.sources)
+      if (source.has_readings || reads_sound(source.address, site.config))
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("{} has no images, so it needs a model: tideline watch MODEL SOURCE{}", source.shown,
+                                 source.has_readings ? ". `tideline train --anomaly FILE.csv --out MODEL` makes one" : "")};
+    print_note(context, watch::kDefaultDetectorNote);
+    if (site.config.empty()) site.files[watch::kConfigFile] = watch::default_detector_yaml();
+  }
+  TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(word, caller_of(context).control));
+  site.model = model.file;
+  site.model_name = model.name;
+  site.pinned = model.pinned;
+  if (!site.config.empty() || !model.pinned.empty()) return {};
+  const ConfigLookup found = find_config(model.file, model.config);
+  if (!found.noise) print_note(context, found.noise.error().message);
+  site.config = absolute_path_of(found.file);
+  if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
+  return {};
+}
+
+Status set_second_model(const Context& context, TaskSpec::Second& then) {
+  if (then.model.empty()) return {};
+  TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(then.model, caller_of(context).control));
+  then.config = then.config.empty() ? model.config : absolute_path_of(then.config);
+  // Its configuration is inferred from the other files of its repository.
+  then.model = then.config.empty() && !model.pinned.empty() ? model.pinned : model.file;
+  return {};
+}
+
+// Supplies the sample frame and a missing model.yaml, and leaves a draft in `folder` that can be measured.
+Status complete_draft(const Context& context, const WatchArguments& arguments, watch::Site& site, const std::string& folder) {
+  const std::string config = site.config.empty() ? site::path_in(folder, watch::kConfigFile) : site.config;
+  const auto supply_config = [&](const std::string& photo) -> Status {
+    if (site.config.empty() && !site.files.contains(watch::kConfigFile)) {
+      TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site.model, photo));
+    }
+    return watch::write_draft(folder, site);
+  };
+  const bool is_sound = camera::is_sound_only(site.sources.front().address);
+  if (is_sound) TIDELINE_CHECK_OK(supply_config(""));
+  TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, is_sound ? config : site.config));
+  const std::string sample = site.has_images ? site::path_in(folder, watch::kSampleFile) : "";
   if (site.has_images) {
-    TIDELINE_TRY(files[watch::kSampleFile], sample_frame(context, site));
-    TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kSampleFile), files[watch::kSampleFile]));
+    TIDELINE_TRY(site.files[watch::kSampleFile], sample_frame(context, site));
+    TIDELINE_CHECK_OK(watch::write_draft(folder, site));
+    TIDELINE_CHECK_OK(supply_config(sample));
   }
-  if (site.config.empty()) {
-    TIDELINE_TRY(files[watch::kConfigFile], inferred_config(context, model, path_of(watch::kSampleFile)));
-    TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kConfigFile), files[watch::kConfigFile]));
-  }
-  TIDELINE_CHECK_OK(count_kept_blocks(context,
-                                      {.model = model,
-                                       .config = site.config.empty() ? path_of(watch::kConfigFile) : site.config,
-                                       .input = site.has_images ? path_of(watch::kSampleFile) : ""},
-                                      site.task));
-  TIDELINE_TRY(const auto node, start_watch_node(context, site, folder.path()));
-  const std::string file = path_of(kWatchFleetFile);
-  TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
-  TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, file));
-  TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
+  TIDELINE_CHECK_OK(count_kept_blocks(context, {.model = site.model, .config = config, .input = sample}, site.task));
+  return watch::write_draft(folder, site);
+}
+
+// Where an explicit --history-days keeps the visits of a run without --site. Empty: they end with the run.
+Result<std::string> lasting_history(const Context& context, const WatchArguments& arguments, const watch::Site& site) {
+  if (arguments.page.history_days.value_or(0) == 0 || arguments.page.address == "off") return std::string();
+  if (!arguments.save.empty()) return site::path_in(arguments.save, site::kFleetFile) + ".state.visits";
+  const char* const state = std::getenv("XDG_STATE_HOME");
+  const char* const home = std::getenv("HOME");
+  const std::string base = state != nullptr && *state == '/' ? state : home != nullptr ? site::path_in(home, ".local/state") : "";
+  if (!base.starts_with('/')) return Error{ErrorCode::kInvalidArgument, "--history-days needs --site, or the variable HOME"};
+  std::set<std::string> sources;
+  for (const watch::Source& source : site.sources)
+    sources.insert(fmt::format("{} {} {} {}", source.task, source.address, source.shown, fmt::join(source.keys, " ")));
+  const std::string folder = site::path_in(base, "tideline/history");
+  TIDELINE_CHECK_OK(authority::make_private_folder(folder));
+  const std::string file = site::path_in(folder, watch::fingerprint(fmt::format("{}", fmt::join(sources, "\n"))) + ".visits");
+  print_note(context, "the visits of these sources are kept in " + printable(file, 400));
+  return file;
+}
+
+Status save_site(const Context& context, const WatchArguments& arguments, watch::Site site, const std::string& draft) {
+  const std::string& folder = arguments.lasting_folder();
+  site.max_rate_hz = site.fixed_rate_hz > 0 ? 0 : arguments.max_rate_hz;
+  site::Texts options = options_to_store(arguments.page);
+  // With --save, the dashboard's address and login concern this run only.
+  if (arguments.site.empty()) std::erase_if(options, [](const auto& option) { return !option.first.starts_with("history"); });
+  TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site, options)));
+  print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
+                                  printable(folder, 400)));
+  if (arguments.site.empty() || !site.task.cluster.empty()) return {};
+  // Without them the model is measured again.
+  std::error_code ignored;
+  std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
+                        profiles_folder(site::path_in(folder, site::kClusterFile)), ignored);
+  print_note(context,
+             fmt::format("to add a machine: tideline fleet invite {} --listen ADDRESS_OF_THIS_MACHINE", printable(folder, 400)));
+  return {};
+}
+
+// Measures a new site in a temporary folder, and runs it there unless it is for --site.
+Status start_new_site(Context& context, const WatchArguments& arguments, watch::Site site) {
+  for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
+  if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
+  TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(set_second_model(context, site.task.then));
+  if (!arguments.lasting_folder().empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.lasting_folder(), site));
+  TIDELINE_TRY(const TempFolder temporary, TempFolder::make("tideline-watch"));
+  // The dashboard takes its title from this name.
+  const std::string draft = site::path_in(temporary.path(), "watch");
+  TIDELINE_CHECK_OK(complete_draft(context, arguments, site, draft));
+  TIDELINE_TRY(const auto host, open_host(context, site::path_in(draft, site::kFleetFile)));
+  TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, *host));
 
   for (const watch::Source& source : site.sources)
     print_note(context, fmt::format("task {} reads {}", source.task, source.shown));
   print_note(context,
              pace_text(site.pace) +
                  (site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
-  if (!arguments.save.empty()) TIDELINE_CHECK_OK(save_site(context, arguments.save, site, std::move(files)));
-  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(file, 400));
-  return supervise(context, arguments, std::move(site), file, node.get());
+  if (!arguments.lasting_folder().empty()) TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
+  if (!arguments.site.empty()) return {};
+  TIDELINE_CHECK_OK(watch::write_draft(draft, site));
+  TIDELINE_TRY(const std::string history, lasting_history(context, arguments, site));
+  return supervise(context, *host, {.page = arguments.page, .plan = arguments.plan, .history_file = history}, std::move(site));
+}
+
+// Applies the command line to the existing site of --site.
+Status update_site(const Context& context, const WatchArguments& arguments, watch::Site site) {
+  const std::string& folder = arguments.site;
+  if (site::is_running(folder))
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("the site is already running; `tideline fleet down {}` stops it", printable(folder, 400))};
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(site::path_in(folder, site::kFleetFile)));
+  if (!arguments.model.empty()) TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(set_second_model(context, site.task.then));
+  ModelArguments model = fleet::arguments_of(fleet.models.front());
+  if (!site.model.empty()) model.model = site.model;
+  if (!site.config.empty()) model.config = site.config;
+  TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, model.config));
+  TIDELINE_CHECK_OK(count_kept_blocks(context, model, site.task));
+  if (arguments.has_rate) site.max_rate_hz = arguments.max_rate_hz;
+  // A broken file must not replace the site's copy, nor a mistyped address become a task.
+  const auto verify = [&]() -> Status {
+    if (!site.model.empty() || !site.config.empty()) TIDELINE_CHECK_OK(load_model(model, caller_of(context).control));
+    for (const watch::Source& source : site.sources)
+      if (site.has_images && std::ranges::count(fleet.tasks, source.task, &fleet::FleetTask::name) == 0)
+        TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
+    return {};
+  };
+  return print_site_notes(context, watch::extend_site(folder, site, options_to_store(arguments.page), verify));
+}
+
+Status run_site(Context& context, const WatchArguments& arguments) {
+  const std::string file = site::path_in(arguments.site, site::kFleetFile);
+  TIDELINE_TRY(const site::Settings settings, site::read_settings(arguments.site));
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
+  // From the start, so that a machine can be added without a restart.
+  if (!context.credentials && fleet.cluster.nodes.size() == 1 && site::own_node_in(fleet.cluster, settings) != nullptr)
+    TIDELINE_CHECK_OK(site::create_trust(arguments.site, settings.own_node));
+  TIDELINE_TRY(const auto host, open_host(context, file));
+  OwnedFleet owned{.page = arguments.page, .plan = arguments.plan, .is_temporary = false};
+  owned.page.edits_by_default = true;
+  const fleet::FleetTask& first = fleet.tasks.front();
+  return supervise(context, *host, owned,
+                   {.pace = {.rate_hz = first.rate_hz, .deadline = first.deadline},
+                    .has_images = !fleet.models.front().input.empty(),
+                    .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
+                    .max_rate_hz = settings.max_rate_hz});
+}
+
+Status run_watch(Context& context, WatchArguments arguments) {
+  if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
+    arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
+  const bool resumes = !arguments.site.empty() && site::is_site(arguments.site);
+  if (!resumes && !arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{0} has a fleet, but is no site: run it with `tideline fleet up {0}`",
+                                                          printable(arguments.site, 400))};
+  if (!resumes && arguments.sources.empty())
+    CLI::refuse("SOURCE", arguments.site.empty() ? "name a camera, a file or a broker, or resume a site with --site DIR"
+                                                 : fmt::format("there is no site in {} yet; name a source to create it",
+                                                               printable(arguments.site, 400)));
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
+  TIDELINE_CHECK_OK(resumes ? update_site(context, arguments, std::move(site))
+                            : start_new_site(context, arguments, std::move(site)));
+  return arguments.site.empty() ? Status() : run_site(context, arguments);
 }
 
 }  // namespace
@@ -293,27 +413,38 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
 void add_watch_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand("watch", "Run a model on cameras, videos, sound or readings, with a dashboard");
   const auto arguments = std::make_shared<WatchArguments>();
-  command.add_option("model", arguments->model, kModelHelp)->required()->type_name("MODEL");
+  command.add_option("model", arguments->model, "ONNX file, hf:OWNER/NAME or model folder (default: a detector from the hub)")
+      ->type_name("MODEL");
   command
-      .add_option("sources", arguments->sources,
-                  "Cameras (rtsp://.., http://.., /dev/video0), video files, sound, or readings (a .csv file, mqtt://HOST/TOPIC)")
-      ->required()
+      .add_option(
+          "sources", arguments->sources,
+          "Cameras (rtsp://.., http://.., /dev/video0), video files, sound, or readings (a .csv file, mqtt://HOST/TOPIC). "
+          "NAME=SOURCE names one")
       ->type_name("SOURCE");
+  command
+      .add_option("--site", arguments->site, "Keep configuration, models and history in this folder, or resume the site in it")
+      ->type_name("DIR");
+  command
+      .add_option("--home-assistant", arguments->home_assistant,
+                  "Publish to Home Assistant through this MQTT broker: [USER:PASSWORD@]HOST[:PORT]")
+      ->type_name("BROKER");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
       ->type_name("FILE");
   add_trust_option(command, context);
   add_task_options(command, arguments->task);
+  // The model and the source may follow an option that takes several values.
+  command.get_option("--events")->further([](const std::string&) { return false; });
+  for (const char* list : {"--zone", "--limit"})
+    command.get_option(list)->further([](const std::string& word) { return CLI::has_equals(word) && !watch::is_source(word); });
   command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
   add_rate_option(
       command, arguments->max_rate_hz,
       "Frames, or windows of readings, per second for each source; lowered to what this machine sustains (default: 5)");
-  command
-      .add_option("--save", arguments->save,
-                  "Also write the files for `tideline node` and `tideline fleet up` to this folder. Passwords become environment "
-                  "variables, and no file is overwritten")
-      ->type_name("DIR");
+  command.add_option("--save", arguments->save, "Write a new site to this folder, but run without it. No file is overwritten")
+      ->type_name("DIR")
+      ->excludes("--site");
   add_device_option(command, arguments->device)->excludes("--cluster");
   add_page_option(command, arguments->page);
   add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
@@ -321,10 +452,14 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.footer(
       "Runs until Ctrl-C, or until all videos have ended (docs/start/first-camera.md).\n"
       "Examples:\n"
-      "  tideline watch yolov8n.onnx /dev/video0\n"
+      "  tideline watch door=rtsp://192.0.2.31/stream --site home --home-assistant 192.0.2.40\n"
+      "  tideline watch --site home\n"
       "  tideline watch yolov8n.onnx clip.mp4 --events -\n"
-      "  tideline watch yolov8n.onnx 'rtsp://viewer:${PASSWORD}@192.0.2.31/stream' --events mqtt://192.0.2.40 --save site");
+      "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");
   on_run(command, context, [&context, &command, arguments] {
+    // As from an unset shell variable.
+    for (const char* flag : {"--site", "--home-assistant"})
+      if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     return run_watch(context, *arguments);
   });

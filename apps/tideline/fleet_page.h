@@ -20,6 +20,7 @@ struct PageArguments {
   http::SecurityFiles http;              // also for the recorder endpoints
   std::optional<int> history_days = {};  // 0: visits are not recorded
   std::optional<std::string> history_bytes = {};
+  bool edits_by_default = false;
 };
 
 void add_page_option(CLI::App& command, PageArguments& arguments);

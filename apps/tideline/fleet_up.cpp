@@ -17,6 +17,7 @@
 #include "control/coordinator/coordinator.h"
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
+#include "control/site/reception.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -34,6 +35,7 @@
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "signals.h"
+#include "site_options.h"
 #include "task_notes.h"
 #include "trust_option.h"
 
@@ -70,6 +72,8 @@ struct UpArguments {
   double tolerance = 0;
   std::optional<double> min_accuracy;
   std::string svg;
+  bool is_temporary = false;  // this and the next as in OwnedFleet
+  std::string history_file;
 };
 
 std::string socket_of(const UpArguments& arguments) {
@@ -78,19 +82,11 @@ std::string socket_of(const UpArguments& arguments) {
 
 // `running`: the cluster of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
 Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const Cluster* running,
-                                           std::unique_ptr<fleet::OwnNode>& own, const CancelToken& stop) {
+                                           site::Host& host, const CancelToken& stop) {
   TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
+  TIDELINE_TRY(fleet::Fleet parsed, host.load_fleet(stop));
   if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed));
-  if (parsed.is_local && context.credentials)
-    return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
-  if (parsed.is_local && running == nullptr) {
-    TIDELINE_TRY(own, fleet::start_own_node(parsed.cluster, stop));
-  }
-  if (parsed.is_local != (own != nullptr))
-    return Error{ErrorCode::kInvalidArgument, "restart `fleet up` to add or remove `cluster`"};
-  if (own) parsed.cluster.nodes.front() = own->node();
   if (running != nullptr) parsed = fleet::with_node_indices_of(*running, std::move(parsed));
   auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
@@ -109,8 +105,8 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   return setup;
 }
 
-// Of a fleet whose spools end with the command, so that queued events are lost. Returns the number of lost events.
-std::uint64_t print_final_counters(const Context& context, const fleet::FleetView& view) {
+// Returns the number of lost events.
+std::uint64_t print_final_counters(const Context& context, const fleet::FleetView& view, bool is_temporary) {
   const auto print = [&](const std::string& line) {
     if (!context.quiet) fmt::print(stderr, "{}\n", printable(line, kMessageBytesMax));
   };
@@ -122,7 +118,7 @@ std::uint64_t print_final_counters(const Context& context, const fleet::FleetVie
   }
   std::uint64_t lost = 0;
   for (answers::SinkStatus sink : view.sinks) {
-    sink.lost += std::exchange(sink.queued, 0);
+    if (is_temporary) sink.lost += std::exchange(sink.queued, 0);
     lost += sink.lost;
     print("events to " + answers::summary_line(sink));
   }
@@ -140,7 +136,8 @@ void print_reload(const nlohmann::json& reply) {
     fmt::print("and {} more tasks do not run (-o json has all)\n", stopped.size() - kStoppedTasksShown);
 }
 
-Status up(Context& context, const UpArguments& arguments, const FleetOwner& owner = {}) {
+Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner = {}) {
+  TIDELINE_CHECK_OK(apply_stored_options(host, arguments.page));
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
   // Images are allocated and freed on hundreds of threads.
@@ -148,15 +145,16 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
   // On a terminal, SIGHUP means that the terminal has been closed.
   if (!owner && ::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
   TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
-  std::unique_ptr<fleet::OwnNode> own;
-  TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, own, context.interrupted));
+  TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, host, context.interrupted));
   setup.http_security = security;
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
                                                                                .callers_max = limits::kControlCallersMax}));
   TIDELINE_TRY(const auto page,
-               open_page(context, arguments.page, arguments.file, setup.fleet, security, 1, setup.state_file + ".visits"));
+               open_page(context, arguments.page, arguments.file, setup.fleet, security, 1,
+                         arguments.history_file.empty() ? setup.state_file + ".visits" : arguments.history_file));
   if (page) setup.watcher = page->watcher();
+  site::Reception reception(host, setup.fleet.cluster_file);
   const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
@@ -166,7 +164,7 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
       arguments.file, *coordinator,
       [&](const CancelToken& stop, const Cluster& running) {
         const Context reloading{.quiet = context.quiet, .interrupted = stop, .credentials = context.credentials};
-        return load_setup(reloading, arguments, &running, own, context.interrupted);
+        return load_setup(reloading, arguments, &running, host, context.interrupted);
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
   const auto answer = [&](std::string_view line) {
@@ -190,8 +188,8 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
       context.exit_code = arguments.takeover_exit_code;
       return {};
     }
-    if (const auto ended = own ? own->process->news() : std::vector<std::string>(); !ended.empty())
-      return Error{ErrorCode::kDisconnected, ended.front()};
+    TIDELINE_CHECK_OK(host.check());
+    if (reception.take_change()) (void)reloader->reload(arguments.file);
     if (!is_said && coordinator->has_started()) {
       is_said = true;
       next_trim = {};
@@ -217,8 +215,10 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
   reloader.reset();
   (void)coordinator->stop();
   report_news(coordinator->take_news(), page.get());
-  const std::uint64_t lost = print_final_counters(context, *coordinator->view());
-  if (is_complete && lost > 0) return Error{ErrorCode::kDisconnected, fmt::format("{} of the events were not delivered", lost)};
+  const std::uint64_t lost = print_final_counters(context, *coordinator->view(), arguments.is_temporary);
+  // The counters of a lasting site include its earlier runs.
+  if (arguments.is_temporary && is_complete && lost > 0)
+    return Error{ErrorCode::kDisconnected, fmt::format("{} of the events were not delivered", lost)};
   return {};
 }
 
@@ -631,20 +631,21 @@ Status simple(Context& context, const UpArguments& arguments, const fleet::Contr
 
 }  // namespace
 
-Status run_owned_fleet(Context& context, const std::string& file, const PageArguments& page, const FleetPlanArguments& plan,
-                       const FleetOwner& owner) {
+Status run_owned_fleet(Context& context, site::Host& host, const OwnedFleet& fleet, const FleetOwner& owner) {
   UpArguments arguments;
-  arguments.file = file;
-  arguments.page = page;
-  arguments.plan = plan;
-  return up(context, arguments, owner);
+  arguments.file = host.fleet_file();
+  arguments.page = fleet.page;
+  arguments.plan = fleet.plan;
+  arguments.is_temporary = fleet.is_temporary;
+  arguments.history_file = fleet.history_file;
+  return up(context, arguments, host, owner);
 }
 
 void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   const auto arguments = std::make_shared<UpArguments>();
   const auto add = [&](const char* name, const char* help, bool has_table = false) {
     CLI::App* each = fleet_command.add_subcommand(name, help);
-    each->add_option("FILE", arguments->file, "Fleet file (docs/formats/fleet.md)")->required()->type_name("FLEET");
+    add_fleet_argument(*each, arguments->file);
     each->add_option("--socket", arguments->socket, "The coordinator's control socket (default: FLEET.sock)")->type_name("PATH");
     if (std::string_view(name) != "up") add_output_option(*each, context, has_table);
     return each;
@@ -678,7 +679,10 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       "For a task with `frames: stdin`:\n"
       "  ffmpeg -loglevel error -f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
   add_trust_option(*up_command, context);
-  on_run(*up_command, context, [arguments, &context] { return up(context, *arguments); });
+  on_run(*up_command, context, [arguments, &context]() -> Status {
+    TIDELINE_TRY(const auto host, open_host(context, arguments->file));
+    return up(context, *arguments, *host);
+  });
 
   CLI::App* status_command = add("status", "Show which tasks run, and why the others do not");
   status_command->footer("Example:\n  tideline fleet status site/fleet.yaml");

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "command.h"
+#include "control/site/host.h"
 #include "control/watch/supervisor.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
@@ -17,10 +18,16 @@ using watch::FleetStep;
 // Called about ten times a second once the fleet has started. An error ends the fleet.
 using FleetOwner = std::function<Result<FleetStep>(const fleet::FleetView& view)>;
 
-// Runs until `owner` stops it, `fleet down` or a signal, and then prints the counters of tasks and sinks. Queued events
-// count as lost, which is kDisconnected if `owner` stopped it. Unlike `fleet up` it prints nothing on standard output, and SIGHUP
+struct OwnedFleet {
+  PageArguments page;
+  FleetPlanArguments plan;
+  bool is_temporary = true;       // its spools end with the command, so queued events count as lost
+  std::string history_file = {};  // empty: beside its state
+};
+
+// Runs until `owner` stops it, `fleet down` or a signal, and then prints the counters of tasks and sinks. Lost events of a
+// temporary fleet are kDisconnected if `owner` stopped it. Unlike `fleet up` it prints nothing on standard output, and SIGHUP
 // always ends it.
-Status run_owned_fleet(Context& context, const std::string& file, const PageArguments& page, const FleetPlanArguments& plan,
-                       const FleetOwner& owner);
+Status run_owned_fleet(Context& context, site::Host& host, const OwnedFleet& fleet, const FleetOwner& owner);
 
 }  // namespace tideline::app

@@ -27,7 +27,7 @@ PASSWORD = "s3cr@t"
 QUICK = ("--profile-time", "0.2")
 
 
-class Watch(unittest.TestCase):
+class Commands(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.temporary = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -37,9 +37,9 @@ class Watch(unittest.TestCase):
         reader_files.write_detector(self.folder / "yolov8n.onnx")
         reader_files.write_photo(self.folder / "photo.jpg")
 
-    def start(self, *words, **variables):
+    def start(self, *words, stdin=subprocess.DEVNULL, **variables):
         with self.log.open("a") as log:
-            process = subprocess.Popen(words, cwd=self.folder, env=self.environment | variables, stdin=subprocess.DEVNULL,
+            process = subprocess.Popen(words, cwd=self.folder, env=self.environment | variables, stdin=stdin,
                                        stdout=subprocess.PIPE, stderr=log, text=True)
         self.enterContext(process)
         self.addCleanup(process.terminate)
@@ -63,14 +63,14 @@ class Watch(unittest.TestCase):
     def logged(self, process, pattern):
         return self.wait_for(process, lambda: re.search(pattern, self.log.read_text()))[1]
 
-    def wait_for_person(self, process, tasks):
-        """In events.jsonl, from each of the tasks."""
-        def events():
-            path = self.folder / "events.jsonl"
-            return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+    def events(self, name):
+        path = self.folder / name
+        return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
-        self.wait_for(process, lambda: {event["task"] for event in events()} == tasks)
-        self.assert_person(events())
+    def wait_for_person(self, process, tasks, name="events.jsonl"):
+        """From each of the tasks."""
+        self.wait_for(process, lambda: {event["task"] for event in self.events(name)} == tasks)
+        self.assert_person(self.events(name))
 
     def assert_person(self, events):
         self.assertTrue(events, self.log.read_text())
@@ -88,6 +88,8 @@ class Watch(unittest.TestCase):
                     found.append(status.parent)
         return found
 
+
+class Watch(Commands):
     def test_cameras_and_the_saved_site(self):
         hub = self.enterContext(MockHub())
         commit = hub.publish("acme/people", {"yolov8n.onnx": (self.folder / "yolov8n.onnx").read_bytes()})
@@ -114,20 +116,22 @@ class Watch(unittest.TestCase):
         self.assertEqual({path.name for path in self.folder.iterdir()},
                          {"yolov8n.onnx", "photo.jpg", "key", "cache", "events.jsonl", "site"})
 
-        saved = {path.name: path.read_bytes() for path in (self.folder / "site").iterdir()}
-        self.assertEqual(set(saved), {"cluster.yaml", "fleet.yaml", "model.yaml", "sample.jpg"})
-        self.assertEqual({path.stat().st_mode & 0o777 for path in (self.folder / "site").iterdir()}, {0o600})
-        self.assertNotIn(b"s3cr", b"".join(saved.values()) + self.log.read_bytes())
+        files = [path for path in (self.folder / "site").rglob("*") if path.is_file()]
+        saved = {path.name: path.read_bytes() for path in files}
+        self.assertEqual(set(saved), {"cluster.yaml", "fleet.yaml", "model.yaml", "sample.jpg", "secrets.env",
+                                      "tideline-site.yaml", "yolov8n.onnx"})
+        self.assertEqual({path.stat().st_mode & 0o777 for path in files}, {0o600})
+        self.assertEqual([name for name, content in saved.items() if b"s3cr" in content], ["secrets.env"])
+        self.assertNotIn("s3cr", self.log.read_text())
         self.assertIn(f"hf:acme/people/yolov8n.onnx@{commit}".encode(), saved["fleet.yaml"])
         self.finish(self.start(*command), 3)
         self.assertIn("site/fleet.yaml already exists", self.log.read_text())
-        self.assertEqual({path.name: path.read_bytes() for path in (self.folder / "site").iterdir()}, saved)
+        self.assertEqual({path.name: path.read_bytes() for path in files}, saved)
 
-        # The saved address is the node's default, which another program of this machine may hold.
-        default = re.search(r"--listen .*default: (\S+)\)", self.finish(self.start(BINARY, "node", "--help")))[1]
-        self.assertIn(default.encode(), saved["cluster.yaml"])
+        # As in earlier releases: with a node and variables of the user's.
         address = self.start(BINARY, "node", "--name", "gateway", "--listen", "127.0.0.1:0").stdout.readline().split()[-1]
-        (self.folder / "site/cluster.yaml").write_text(saved["cluster.yaml"].decode().replace(default, address))
+        (self.folder / "site/cluster.yaml").write_text(saved["cluster.yaml"].decode().replace("127.0.0.1:7411", address))
+        (self.folder / "site/secrets.env").write_text("CAMERA1_PASSWORD=outdated\n")
         (self.folder / "events.jsonl").unlink()
         fleet = self.start(BINARY, "fleet", "up", "site/fleet.yaml", "--dashboard", "off", *QUICK, HF_HUB_OFFLINE="1",
                            CAMERA1_PASSWORD=PASSWORD, CAMERA2_URL=yard)

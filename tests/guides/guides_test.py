@@ -79,19 +79,13 @@ class Guides(unittest.TestCase):
         self.assertIn("person", (self.folder / "run.html").read_text())
 
     def first_camera(self):
-        def after(command):
-            if command.text.startswith("tideline fleet up"):
-                log = self.folder / "events.jsonl"
-                self.reader.wait_for("an event", lambda: log.exists() and "\n" in log.read_text())
-
-        self.reader.follow(FIRST_CAMERA, after)
-        events = [json.loads(line) for line in self.command("^tideline watch .*rtsp://").lines()]
+        self.reader.start_hub()
+        self.reader.follow(FIRST_CAMERA)
+        events = [json.loads(line) for line in self.command("^tideline watch .*--events").lines()]
         self.assert_as_shown(FIRST_CAMERA, events[0])
-        self.assertEqual(events[0]["task"], "camera1")
-        (logged,) = map(json.loads, self.command("^tail ").lines())
-        for event in [*events, logged]:
+        self.assertEqual(events[0]["task"], "door")
+        for event in events:
             self.assert_person(event["answer"]["boxes"])
-        self.assertEqual(logged["task"], "door")
 
     def mqtt(self):
         def after(command):

@@ -2,11 +2,12 @@
 
 A code block whose first line is `# NAME.yaml` is saved as that file. Each command of an `sh` block is run by bash and
 must succeed. After a command that ends with `&`, the reader waits until it is ready. It ends `tideline watch` with
-Ctrl-C after its first event. Other blocks are illustrations.
+Ctrl-C after its first result. Other blocks are illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
 - `yolo export` and photo.jpg are the reader's own model and photo: reader_files.py provides them.
+- The model hub is a mock, with a stand-in for the default detector.
 - `make` is skipped, because this test is part of `make test`. build/release/bin leads to the programs under test.
 """
 import contextlib
@@ -19,9 +20,13 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 
 import reader_files
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "hub"))
+from mock_hub import MockHub  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve().parent
@@ -84,6 +89,11 @@ class Reader(contextlib.ExitStack):
                             f"--key-frames 5 --user '{user}' --password '{password}'")
         self.camera = self.wait_for("the camera's address", camera.lines)[0].split("/")[2]
 
+    def start_hub(self):
+        self.environment = {name: value for name, value in self.environment.items() if not name.startswith("HF_")}
+        self.environment |= reader_files.publish_default_detector(self.enter_context(MockHub()))
+        self.environment["XDG_CACHE_HOME"] = str(self.logs / "cache")
+
     def start_broker(self, address):
         host = self.localise(address)
         settings = self.logs / "mosquitto.conf"
@@ -118,7 +128,12 @@ class Reader(contextlib.ExitStack):
             return self.start_and_wait(line.removesuffix(" &"))
         if line.startswith("tideline watch "):
             command = self.start(line)
-            self.wait_for("an event", command.lines)
+            if site := re.search(r"--site (\S+)", line):
+                self.wait_for("the dashboard", lambda: "dashboard page at" in command.stderr.read_text())
+                before = self.status(site[1])["tasks"][0]["requests"]
+                self.wait_for("a result", lambda: self.status(site[1])["tasks"][0]["requests"] > before)
+            else:
+                self.wait_for("an event", command.lines)
             self.background.remove(command)
             command.process.send_signal(signal.SIGINT)
             return self.finish(command)

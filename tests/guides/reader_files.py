@@ -1,6 +1,9 @@
 """Stand-ins for what the reader of a guide brings: a YOLOv8 export and a photo of a person."""
+import hashlib
+
 import numpy
 import onnx
+import onnx.parser
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image, ImageDraw
 
@@ -41,3 +44,21 @@ def write_detector(path):
                                    "names": str(dict(enumerate(LABELS)))})
     onnx.checker.check_model(model)
     path.write_bytes(model.SerializeToString())
+
+
+def publish_default_detector(hub):
+    """Puts a stand-in with the layout of YOLOX-s on a mock hub, and returns the variables that select it. Red is a person."""
+    weights = numpy.zeros((85, 3, 1, 1), numpy.float32)
+    weights[4, :, 0, 0] = 0.95 / 255, -0.95 / 255, 0
+    bias = numpy.zeros(85, numpy.float32)
+    bias[[0, 1, 5]] = 0.5, 0.5, 1
+    model = onnx.parser.parse_model("""<ir_version: 7, opset_import: ["": 13]>
+        yolox (float[1, 3, 640, 640] images) => (float[1, 8400, 85] output)
+        <int64[3] shape = {1, 85, 400}, int64[6] finer = {0, 8000, 0, 0, 0, 0}> {
+            cells = AveragePool<kernel_shape = [32, 32], strides = [32, 32]>(images)
+            redness = Conv(cells, weights, bias)  grid = Relu(redness)  columns = Reshape(grid, shape)
+            rows = Transpose<perm = [0, 2, 1]>(columns)  output = Pad(rows, finer) }""")
+    model.graph.initializer.extend([numpy_helper.from_array(weights, "weights"), numpy_helper.from_array(bias, "bias")])
+    content = model.SerializeToString()
+    hub.commits["78c368f74ce73ee28fc7a1be418a598c71b58b52"] = {"object_detection_yolox_2022nov.onnx": content}
+    return {"HF_ENDPOINT": hub.url, "TIDELINE_DETECTOR_SHA256": hashlib.sha256(content).hexdigest()}

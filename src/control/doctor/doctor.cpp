@@ -19,6 +19,10 @@ std::string_view to_string(Check check) {
     case Check::kDisk: return "disk";
     case Check::kSettings: return "settings";
     case Check::kLink: return "link";
+    case Check::kModel: return "model";
+    case Check::kSource: return "source";
+    case Check::kSink: return "sink";
+    case Check::kTask: return "task";
   }
   return "unknown";
 }
@@ -32,7 +36,8 @@ void Examination::add_advice(Severity severity, Check check, std::string_view su
 
 std::string cause_of(const Error& error) {
   std::string cause = error.message.substr(0, error.message.find(" (is `tideline node"));
-  for (const std::string_view tag : {"[client] ", "[node] ", "[peer] ", "[tls] ", "[transport] ", "[trust] ", "[wire] "})
+  for (const std::string_view tag :
+       {"[client] ", "[files] ", "[fleet] ", "[model] ", "[node] ", "[peer] ", "[tls] ", "[transport] ", "[trust] ", "[wire] "})
     for (std::size_t at = cause.find(tag); at != std::string::npos; at = cause.find(tag)) cause.erase(at, tag.size());
   return cause;
 }

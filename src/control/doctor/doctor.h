@@ -27,14 +27,14 @@ namespace tideline::doctor {
 enum class Severity { kNote, kWarning, kFailed, kUnreachable, kDenied };
 inline bool is_error(Severity severity) { return severity >= Severity::kFailed; }
 
-enum class Check { kReachability, kCertificate, kVersion, kClock, kDisk, kSettings, kLink };
+enum class Check { kReachability, kCertificate, kVersion, kClock, kDisk, kSettings, kLink, kModel, kSource, kSink, kTask };
 std::string_view to_string(Check check);
 
 // `message` may quote a peer: print it through printable().
 struct Finding {
   Severity severity = Severity::kNote;
   Check check = Check::kReachability;
-  std::string subject;  // a node's name, "FROM -> TO", kThisMachine or kAllLinks
+  std::string subject;  // a node's name, "FROM -> TO", "task NAME" and the like, kThisMachine or kAllLinks
   std::string message;
   std::string fix;
 };

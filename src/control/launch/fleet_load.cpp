@@ -47,16 +47,6 @@ Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& 
 
 }  // namespace
 
-Result<std::unique_ptr<OwnNode>> start_own_node(const Cluster& cluster, const CancelToken& cancel) {
-  TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-node"));
-  const LocalOptions options{.store_folder = folder.path() + "/segments",
-                             .emulation = LinkEmulation::kNone,
-                             .log_folder = folder.path() + "/logs",
-                             .cameras = {}};
-  TIDELINE_TRY(auto process, LocalCluster::start(cluster, options, cancel));
-  return std::make_unique<OwnNode>(OwnNode{std::move(folder), std::move(process)});
-}
-
 Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds) {
   TIDELINE_CHECK_OK(fetch_fleet_models(caller, fleet));
   TIDELINE_TRY(FleetGroups groups, take_groups(caller, fleet, profiling == Profiling::kLocal, profile_seconds));

@@ -10,7 +10,6 @@
 #include "control/coordinator/coordinator.h"
 #include "control/coordinator/fleet_groups.h"
 #include "control/launch/fleet_profiles.h"
-#include "control/local/local_cluster.h"
 #include "core/base/limits.h"
 #include "planning/fleet/profiles.h"
 
@@ -18,14 +17,6 @@ namespace tideline::fleet {
 
 // When capacity is lost, priorities decide.
 inline constexpr ReadmitLimits kRecoveryLimits{.moves = 4, .evictions = limits::kFleetMovesMax};
-
-// The node of a fleet that names no cluster: a child process, which ends with this.
-struct OwnNode {
-  TempFolder folder;
-  std::unique_ptr<LocalCluster> process;
-  const Node& node() const { return process->cluster().nodes.front(); }
-};
-Result<std::unique_ptr<OwnNode>> start_own_node(const Cluster& cluster, const CancelToken& cancel);
 
 struct LoadedFleet {
   Fleet fleet;

@@ -108,6 +108,7 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   if (options.connections > 0) process.words.insert(process.words.end(), {"--connections", std::to_string(options.connections)});
   if (!options.cameras.empty()) process.words.insert(process.words.end(), {"--cameras", options.cameras});
   if (!options.sinks.empty()) process.words.insert(process.words.end(), {"--sinks", options.sinks});
+  if (!options.trust.empty()) process.words.push_back("--trust=" + options.trust);
   if (node.name == options.dealer) process.words.emplace_back("--dealer");
   if (options.is_traced) process.words.emplace_back("--emulation-input");
   for (std::size_t link = 0; link < links_.size(); ++link)

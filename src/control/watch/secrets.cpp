@@ -34,7 +34,8 @@ bool may_hold_secret(std::string_view rest) {
 std::string add_secret(Secret secret, std::vector<Secret>& secrets) {
   const auto is_taken = [&] {
     const char* const present = std::getenv(secret.variable.c_str());
-    return present != nullptr && *present != '\0' && present != secret.value;
+    return (present != nullptr && *present != '\0' && present != secret.value) ||
+           std::ranges::count(secrets, secret.variable, &Secret::variable) > 0;
   };
   while (is_taken()) secret.variable += '_';
   secrets.push_back(std::move(secret));

@@ -1,27 +1,25 @@
 #include "control/watch/site.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
+#include <cctype>
+#include <charconv>
 #include <filesystem>
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 #include <nlohmann/json.hpp>
 
 #include "core/base/address_parts.h"
+#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
+#include "core/base/percent_decoding.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/reading_source.h"
 #include "core/endpoints/sink_options.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
-#include "core/platform/files.h"
 #include "planning/task/options.h"
 
 namespace tideline::watch {
@@ -48,52 +46,148 @@ std::string video_task_name(const std::string& path) {
   return is_name(name) ? name : "video";
 }
 
-Status add_source(const std::string& given, const fs::path& here, Site& site) {
-  const std::size_t number = site.sources.size() + 1;
-  Source source{.task = fmt::format("camera{}", number), .address = given, .shown = camera::without_credentials(given)};
-  std::error_code ignored;
-  TIDELINE_TRY(const std::string expanded, fs::exists(given, ignored) ? Result<std::string>(given) : with_environment(given));
-  camera::AddressKind kind = camera::address_kind(expanded);
-  source.has_readings = series::names_readings(expanded);
-  if (source.has_readings) {
-    TIDELINE_TRY(const series::ReadingSource readings, series::parse_reading_source(expanded));
-    const bool is_file = readings.kind == series::ReadingSource::Kind::kFile;
-    if (expanded.starts_with('{') || (!is_file && expanded != given))
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("`watch` takes readings as a file or a plain mqtt:// address; other {}", series::kReadingsElsewhere)};
-    // Like a device, such an address has nothing to resolve or conceal.
-    kind = is_file ? camera::AddressKind::kFile : camera::AddressKind::kDevice;
-    source.task = fmt::format("sensor{}", number);
+// "DOOR" of door. Different names give different prefixes.
+std::string variable_prefix(const std::string& name) {
+  std::string prefix;
+  for (const unsigned char each : name) prefix += std::isalnum(each) != 0 ? static_cast<char>(std::toupper(each)) : '_';
+  const bool is_plain =
+      std::ranges::all_of(name, [](unsigned char each) { return std::islower(each) != 0 || std::isdigit(each) != 0; });
+  return is_plain ? prefix : fmt::format("{}_{}", prefix, fingerprint(name).substr(0, 4));
+}
+
+std::string flow_yaml(const YamlNode& node) {
+  std::vector<std::string> parts;
+  if (const auto list = node.list()) {
+    for (const YamlNode& item : *list) parts.push_back(flow_yaml(item));
+    return fmt::format("[{}]", fmt::join(parts, ", "));
   }
+  if (const auto map = node.map()) {
+    for (const auto& [key, value] : map->entries()) parts.push_back(fmt::format("{}: {}", yaml_text(key), flow_yaml(value)));
+    return fmt::format("{{{}}}", fmt::join(parts, ", "));
+  }
+  const auto text = node.text();
+  if (!text) return "null";
+  return node.number() || node.boolean_or(false) ? *text : yaml_text(*text);
+}
+
+std::string command_in(const fs::path& here, const std::string& command) {
+  return fmt::format("cd {} || exit; {}", shell_word(here.string()), command);
+}
+
+struct BrokerLogin {
+  std::string address;  // without the login
+  std::string user = {};
+  std::string password_file = {};
+};
+
+// A fleet file takes a broker's password only from a file, which this adds to the site.
+Result<BrokerLogin> take_login(const std::string& address, Site& site) {
+  if (address_parts(address).credentials.empty()) return BrokerLogin{address};
+  TIDELINE_TRY(const std::string expanded, with_environment(address));
+  const AddressParts parts = address_parts(expanded);
+  const std::size_t colon = parts.credentials.find(':');
+  BrokerLogin login{.address = fmt::format("{}{}", parts.scheme, address_parts(address).rest),
+                    .user = percent_decoded(parts.credentials.substr(0, colon))};
+  if (colon == std::string_view::npos || colon + 1 == parts.credentials.size()) return login;
+  login.password_file = fmt::format("{}/broker-{}", kSecretsFolder, fingerprint(login.user + shown_host(login.address)));
+  site.files[login.password_file] = percent_decoded(parts.credentials.substr(colon + 1)) + "\n";
+  return login;
+}
+
+Status set_readings_map(const std::string& given, const fs::path& here, Source& source) {
+  TIDELINE_TRY(const YamlNode root, parse_yaml(given, "the source"));
+  TIDELINE_TRY(const series::ReadingSource readings, series::read_reading_source(root));
+  TIDELINE_TRY(const YamlMap map, root.map());
+  source.shown = readings.kind == series::ReadingSource::Kind::kCommand ? "a command" : shown_value(readings.target);
+  for (const auto& [key, value] : map.entries()) {
+    if (key == "file" || key == "password_file" || key == "ca") {
+      TIDELINE_TRY(const std::string path, value.text());
+      source.paths[key] = (here / path).string();
+    } else {
+      source.keys.push_back(
+          fmt::format("{}: {}", key, key == "command" ? yaml_text(command_in(here, readings.target)) : flow_yaml(value)));
+    }
+  }
+  return {};
+}
+
+Status set_broker(const std::string& given, Source& source, Site& site) {
+  TIDELINE_TRY(const BrokerLogin login, take_login(given, site));
+  TIDELINE_TRY(const series::ReadingSource readings, series::parse_reading_source(login.address));
+  source.keys = {"mqtt: " + yaml_text(readings.target), "topic: " + yaml_text(readings.topic)};
+  if (!login.user.empty()) source.keys.push_back("user: " + yaml_text(login.user));
+  if (!login.password_file.empty()) source.paths["password_file"] = login.password_file;
+  return {};
+}
+
+// Also sets the default name of the task. `name`: the user's, or empty.
+Status set_origin(const std::string& name, const std::string& given, const fs::path& here, Source& source, Site& site) {
+  const std::size_t number = site.sources.size() + 1;
+  std::error_code ignored;
+  const bool is_file = fs::exists(given, ignored), is_map = !is_file && given.starts_with('{');
+  TIDELINE_TRY(const std::string expanded, is_file || is_map ? Result<std::string>(given) : with_environment(given));
+  source.has_readings = is_map || series::names_readings(expanded);
+  const camera::AddressKind kind = source.has_readings ? camera::AddressKind::kFile : camera::address_kind(expanded);
+  source.task = fmt::format("{}{}",
+                            source.has_readings                  ? "sensor"
+                            : kind == camera::AddressKind::kAlsa ? "microphone"
+                                                                 : "camera",
+                            number);
+  if (is_map) return set_readings_map(given, here, source);
+  if (source.has_readings && !scheme_of(expanded).empty())
+    return set_broker(given.starts_with("${") ? expanded : given, source, site);
   if (kind == camera::AddressKind::kNone || (kind == camera::AddressKind::kFile && !fs::exists(expanded, ignored)))
     return Error{kind == camera::AddressKind::kNone ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
                  fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file, recording or "
-                             "table; for images use "
-                             "`tideline init --input` or `tideline run`",
+                             "table; for images use `tideline init --input` or `tideline run`",
                              source.shown)};
+  source.address = given;
   if (kind == camera::AddressKind::kFile) {
     source.task = video_task_name(expanded);
     source.address = (here / expanded).string();
     // A fleet file cannot escape "${", but the value of a variable is not expanded again.
-    if (has_variables(source.address)) {
+    if (has_variables(source.address) && !source.has_readings) {
       site.secrets.push_back({fmt::format("VIDEO{}_FILE", number), source.address, "the absolute path of " + source.shown});
       source.address = "${" + site.secrets.back().variable + "}";
     }
-  } else if (kind != camera::AddressKind::kDevice) {
-    TIDELINE_TRY(source.address, conceal(given, fmt::format("CAMERA{}", number), site.secrets));
+  } else if (kind == camera::AddressKind::kRtsp || kind == camera::AddressKind::kHttp) {
+    TIDELINE_TRY(source.address, conceal(given, variable_prefix(name.empty() ? source.task : name), site.secrets));
   }
+  return {};
+}
+
+Status add_source(const std::string& word, const fs::path& here, Site& site) {
+  const auto [name, given] = split_name(word);
+  const auto is_taken = [&](const std::string& task) { return std::ranges::count(site.sources, task, &Source::task) > 0; };
+  if (!name.empty() && (!is_name(name) || is_taken(name)))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("'{}' cannot name a source: each needs a name of its own, of {}", printable(name), kNameRule)};
+  Source source{.shown = camera::without_credentials(given)};
+  TIDELINE_CHECK_OK(set_origin(name, given, here, source, site));
+  if (!name.empty()) source.task = name;
   const std::string stem = source.task;
-  for (std::size_t n = 2; std::ranges::count(site.sources, source.task, &Source::task) > 0; ++n)
-    source.task = fmt::format("{}_{}", stem, n);
+  for (std::size_t n = 2; is_taken(source.task); ++n) source.task = fmt::format("{}_{}", stem, n);
   site.sources.push_back(std::move(source));
+  return {};
+}
+
+Status add_home_assistant(const std::string& broker, Site& site) {
+  TIDELINE_TRY(const BrokerLogin login, take_login(scheme_of(broker).empty() ? "mqtt://" + broker : broker, site));
+  auto sink = answers::parse_answer_sink(login.address);
+  if (!sink || sink->kind != AnswerSink::Kind::kMqtt)
+    return Error{ErrorCode::kInvalidArgument,
+                 "--home-assistant: expected its MQTT broker as [USER:PASSWORD@]HOST[:PORT]; for TLS write --events '{mqtt: "
+                 "\"HOST:PORT\", ca: FILE, home_assistant: true}'"};
+  sink->user = login.user;
+  sink->password_file = login.password_file;
+  sink->home_assistant = true;
+  site.sinks.push_back(std::move(*sink));
   return {};
 }
 
 Status add_sink(AnswerSink sink, const fs::path& here, Site& site) {
   answers::resolve_paths(sink, here.string());
-  if (sink.kind == AnswerSink::Kind::kCommand)
-    sink.target = fmt::format("cd {} || exit; {}", shell_word(here.string()), sink.target);
+  if (sink.kind == AnswerSink::Kind::kCommand) sink.target = command_in(here, sink.target);
   if (sink.kind == AnswerSink::Kind::kPost) {
     TIDELINE_TRY(sink.target, conceal(sink.target, fmt::format("SINK{}", site.sinks.size() + 1), site.secrets, "{}"));
   }
@@ -112,25 +206,16 @@ const char* key_of(AnswerSink::Kind kind) {
   return "file";
 }
 
-// The inverse of read_answer_sink().
-std::string sink_yaml(const AnswerSink& sink) {
-  std::vector<std::string> keys;
-  for (const auto& [key, value] : {std::pair{key_of(sink.kind), &sink.target},
-                                   {"topic", &sink.topic},
-                                   {"user", &sink.user},
-                                   {"password_file", &sink.password_file},
-                                   {"token_file", &sink.token_file},
-                                   {"ca", &sink.ca_file}})
-    if (!value->empty()) keys.push_back(fmt::format("{}: {}", key, yaml_text(*value)));
-  if (sink.picture) keys.emplace_back("picture: true");
-  if (sink.home_assistant) keys.emplace_back("home_assistant: true");
-  if (sink.is_mqtt5) keys.emplace_back("version: 5");
-  if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
-  for (std::string& key : answers::filter_keys(sink.filter)) keys.push_back(std::move(key));
-  return fmt::format("{{{}}}", fmt::join(keys, ", "));
+std::vector<std::string> pace_lines(const Pace& pace) {
+  return {fmt::format("    rate: {}/s", pace.rate_hz), fmt::format("    deadline: {}s", pace.deadline.count() / 1e3)};
 }
 
 std::string frames_yaml(const TaskSpec& task, const Source& source) {
+  if (source.address.empty()) {
+    std::vector<std::string> entries = source.keys;
+    for (const auto& [key, path] : source.paths) entries.push_back(fmt::format("{}: {}", key, yaml_text(path)));
+    return fmt::format("{{{}}}", fmt::join(entries, ", "));
+  }
   std::string keys;
   if (task.camera_timeout) keys += fmt::format(", timeout: {}ms", task.camera_timeout->count());
   if (!task.hwaccel.empty()) keys += ", hwaccel: " + yaml_text(task.hwaccel);
@@ -160,35 +245,24 @@ std::string then_yaml(const Site& site) {
   return "{" + keys + "}";
 }
 
-Error already_exists(const fs::path& path) {
-  return {ErrorCode::kInvalidArgument,
-          fmt::format("{} already exists: save to another folder, or remove it", printable(path.string(), 400))};
-}
-
-Status write_new_file(const fs::path& path, const std::string& content, std::vector<fs::path>& created) {
-  const auto failure = [&] {
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("cannot write {}: {}", printable(path.string(), 400), std::strerror(errno))};
-  };
-  // Private: the path of a webhook or a camera may be a token, and the sample shows what the camera sees.
-  const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (descriptor < 0) return errno == EEXIST ? already_exists(path) : failure();
-  created.push_back(path);
-  std::FILE* const file = ::fdopen(descriptor, "w");
-  if (file == nullptr) {
-    Error error = failure();
-    ::close(descriptor);
-    return error;
-  }
-  const bool is_written = std::fwrite(content.data(), 1, content.size(), file) == content.size();
-  const bool is_closed = std::fclose(file) == 0;
-  return is_written && is_closed ? Status() : Status(failure());
-}
-
 }  // namespace
 
-Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks) {
-  if (sources.empty() || sources.size() > limits::kCoordinatedTasksMax)
+bool is_source(const std::string& word) {
+  return looks_like_url(word) || word.starts_with("${") || series::names_readings(word) ||
+         camera::address_kind(word) != camera::AddressKind::kNone;
+}
+
+std::pair<std::string, std::string> split_name(const std::string& word) {
+  const std::size_t end = word.find_first_of("=:/{");
+  std::error_code ignored;
+  if (end == std::string::npos || word[end] != '=' || fs::exists(word, ignored) || !is_source(word.substr(end + 1)))
+    return {"", word};
+  return {word.substr(0, end), word.substr(end + 1)};
+}
+
+Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks,
+                     const std::string& home_assistant) {
+  if (sources.size() > limits::kCoordinatedTasksMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("expected 1 to {} sources", limits::kCoordinatedTasksMax)};
   std::error_code error;
   const fs::path here = fs::current_path(error);
@@ -197,12 +271,14 @@ Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<
   for (const std::string& source : sources) TIDELINE_CHECK_OK(add_source(source, here, site));
   TIDELINE_TRY(const std::vector<AnswerSink> parsed, answers::parse_sink_options(sinks));
   for (const AnswerSink& sink : parsed) TIDELINE_CHECK_OK(add_sink(sink, here, site));
+  if (!home_assistant.empty()) TIDELINE_CHECK_OK(add_home_assistant(home_assistant, site));
   return site;
 }
 
 std::string cluster_yaml(const Site& site, const std::string& address) {
   return fmt::format(
-      "# To use more machines, add their nodes and the links to them (docs/formats/cluster.md).\n"
+      "# `tideline fleet invite` adds machines here; docs/formats/cluster.md describes the keys.\n"
+      "# While the first node has this address, the coordinator starts it, on any free port.\n"
       "version: 2\n"
       "nodes:\n"
       "  - {{name: {}, tier: edge, address: {}{}}}\n",
@@ -211,9 +287,11 @@ std::string cluster_yaml(const Site& site, const std::string& address) {
 
 std::string fleet_yaml(const Site& site) {
   std::string text = "# Written by `tideline watch`; docs/formats/fleet.md describes the keys.\n";
-  for (const Secret& secret : site.secrets) text += fmt::format("# Set {} to {}.\n", secret.variable, secret.meaning);
+  for (const Secret& secret : site.secrets)
+    text += fmt::format("# {} in {} is {}.\n", secret.variable, site::kSecretsFile, secret.meaning);
+  if (!site.pinned.empty()) text += fmt::format("# The model is a copy of {}\n", site.pinned);
   text += fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n",
-                      site.task.cluster.empty() ? kClusterFile : yaml_text(site.task.cluster), yaml_text(site.model),
+                      site.task.cluster.empty() ? site::kClusterFile : yaml_text(site.task.cluster), yaml_text(site.model),
                       site.config.empty() ? kConfigFile : yaml_text(site.config));
   if (site.has_images) text += fmt::format("    input: {}\n", kSampleFile);
   const TaskSpec::Second& then = site.task.then;
@@ -222,39 +300,58 @@ std::string fleet_yaml(const Site& site) {
   if (!site.sinks.empty()) text += "events:\n";
   for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
   text += "tasks:\n";
-  for (const Source& source : site.sources) {
-    text += fmt::format("  - name: {}\n    model: model\n    source: {}\n    rate: {}/s\n    deadline: {}s\n    frames: {}\n",
-                        yaml_text(source.task), site.node, site.pace.rate_hz, site.pace.deadline.count() / 1e3,
-                        frames_yaml(site.task, source));
-    if (!then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
-    text += placement_yaml(site.task);
-    if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
-  }
+  for (const Source& source : site.sources) text += task_yaml(site, source);
   return text;
 }
 
-Status check_unused(const std::string& folder, const Site& site) {
-  std::error_code ignored;
-  if (fs::exists(folder, ignored) && !fs::is_directory(folder, ignored)) return already_exists(folder);
-  for (const std::string_view name : {kFleetFile, kClusterFile, kSampleFile, kConfigFile}) {
-    const fs::path path = fs::path(folder) / name;
-    if ((name != kConfigFile || site.config.empty()) && fs::exists(fs::symlink_status(path, ignored)))
-      return already_exists(path);
-  }
-  return {};
+std::string task_yaml(const Site& site, const Source& source) {
+  std::string text = fmt::format("  - name: {}\n    model: model\n    source: {}\n{}\n    frames: {}\n", yaml_text(source.task),
+                                 site.node, fmt::join(pace_lines(site.pace), "\n"), frames_yaml(site.task, source));
+  if (!site.task.then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
+  text += placement_yaml(site.task);
+  if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
+  return text;
 }
 
-Status write_new_files(const std::string& folder, const Files& files) {
-  TIDELINE_CHECK_OK(make_folders(folder));
-  std::vector<fs::path> created;
-  for (const auto& [name, content] : files) {
-    Status written = write_new_file(fs::path(folder) / name, content, created);
-    if (written) continue;
-    std::error_code ignored;
-    for (const fs::path& path : created) fs::remove(path, ignored);
-    return written;
-  }
-  return {};
+// The inverse of read_answer_sink().
+std::string sink_yaml(const AnswerSink& sink) {
+  std::vector<std::string> keys;
+  for (const auto& [key, value] : {std::pair{key_of(sink.kind), &sink.target},
+                                   {"topic", &sink.topic},
+                                   {"user", &sink.user},
+                                   {"password_file", &sink.password_file},
+                                   {"token_file", &sink.token_file},
+                                   {"ca", &sink.ca_file}})
+    if (!value->empty()) keys.push_back(fmt::format("{}: {}", key, yaml_text(*value)));
+  if (sink.picture) keys.emplace_back("picture: true");
+  if (sink.home_assistant) keys.emplace_back("home_assistant: true");
+  if (sink.is_mqtt5) keys.emplace_back("version: 5");
+  if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
+  for (std::string& key : answers::filter_keys(sink.filter)) keys.push_back(std::move(key));
+  return fmt::format("{{{}}}", fmt::join(keys, ", "));
 }
+
+std::optional<std::string> with_pace(const std::string& yaml, const Pace& from, const Pace& to) {
+  constexpr std::string_view kSecondRate = "    then: {model: second, rate: ";
+  const auto before = pace_lines(from), after = pace_lines(to);
+  std::vector<std::string> lines = split(yaml, '\n');
+  bool is_found = false;
+  for (std::string& line : lines) {
+    for (std::size_t i = 0; i < before.size(); ++i) {
+      if (!line.starts_with(before[i].substr(0, before[i].find(':') + 1))) continue;
+      if (!line.starts_with(before[i])) return std::nullopt;
+      line.replace(0, before[i].size(), after[i]);
+      is_found = true;
+    }
+    if (!line.starts_with(kSecondRate)) continue;
+    double crops_hz = 0;
+    const auto [rest, error] = std::from_chars(line.data() + kSecondRate.size(), line.data() + line.size(), crops_hz);
+    if (error == std::errc())
+      line = fmt::format("{}{:g}{}", kSecondRate, std::min(limits::kFleetRateMax, crops_hz * to.rate_hz / from.rate_hz), rest);
+  }
+  return is_found ? std::optional(fmt::format("{}", fmt::join(lines, "\n"))) : std::nullopt;
+}
+
+std::string fingerprint(std::string_view text) { return sha256(text).hex().substr(0, kFingerprintDigits); }
 
 }  // namespace tideline::watch

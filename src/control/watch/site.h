@@ -2,9 +2,12 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "control/site/folder.h"
 #include "control/watch/pace.h"
 #include "control/watch/secrets.h"
 #include "core/endpoints/answer_sink.h"
@@ -14,20 +17,26 @@
 namespace tideline::watch {
 
 inline constexpr const char* kNodeName = "gateway";
-inline constexpr const char* kClusterFile = "cluster.yaml";
-inline constexpr const char* kFleetFile = "fleet.yaml";
 inline constexpr const char* kConfigFile = "model.yaml";
 inline constexpr const char* kSampleFile = "sample.jpg";
+inline constexpr const char* kSecretsFolder = "secrets";
+inline constexpr std::size_t kFingerprintDigits = 12;
+
+// By name: the content.
+using Files = std::map<std::string, std::string>;
 
 struct Source {
-  std::string task = {};     // camera1, camera2; of a video its name
+  std::string task = {};     // as the user named it, or camera1, camera2; of a video its name
   std::string address = {};  // without secrets; a file's path is absolute
   std::string shown = {};    // for messages
   bool has_readings = false;
+  // Of readings that are written as a map, and have no `address`:
+  site::Texts paths = {};              // by key
+  std::vector<std::string> keys = {};  // the others, as "key: value"
 };
 
 struct Site {
-  std::string model = {};   // an absolute path, or a name of the hub
+  std::string model = {};   // an absolute path
   std::string config = {};  // an absolute path; empty: kConfigFile
   std::vector<Source> sources = {};
   std::vector<answers::AnswerSink> sinks = {};  // like the sources; commands run in the current folder
@@ -39,21 +48,33 @@ struct Site {
   bool has_images = true;        // and so kSampleFile
   std::string node = kNodeName;  // where the frames enter
   double fixed_rate_hz = 0;      // of sound
+  double max_rate_hz = 0;        // that the pace may rise to; 0: its first rate
+  std::string model_name = {};   // as in ChosenModel
+  std::string pinned = {};       // the same
+  Files files = {};              // kSampleFile, kConfigFile, and the passwords of brokers
 };
 
-// A site with the sources and sinks of a command line. No error shows a secret.
-Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks);
+// Whether the word is meant as a source, which need not exist or be valid.
+bool is_source(const std::string& word);
+// NAME and SOURCE of NAME=SOURCE; of any other word, nothing and the word.
+std::pair<std::string, std::string> split_name(const std::string& word);
+
+// A site with the sources and sinks of a command line. `home_assistant`: [USER:PASSWORD@]HOST[:PORT] of its broker, or empty. No
+// error shows a secret.
+Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks,
+                     const std::string& home_assistant = "");
 
 // `address`: the node's.
 std::string cluster_yaml(const Site& site, const std::string& address);
-// For a folder with kClusterFile, kSampleFile and, unless the site names its own, kConfigFile.
+// For a folder with site::kClusterFile, kSampleFile and, unless the site names its own, kConfigFile.
 std::string fleet_yaml(const Site& site);
+// Its entry of `tasks`, and that of `events` without the dash.
+std::string task_yaml(const Site& site, const Source& source);
+std::string sink_yaml(const answers::AnswerSink& sink);
+// Such a fleet file with another pace. Nothing unless its tasks still have the pace `from`.
+std::optional<std::string> with_pace(const std::string& yaml, const Pace& from, const Pace& to);
 
-// By name: the content.
-using Files = std::map<std::string, std::string>;
-// kInvalidArgument if `folder` is no folder, or has one of the site's files.
-Status check_unused(const std::string& folder, const Site& site);
-// Creates the folder if need be. Never replaces a file; after an error none of the new ones remains.
-Status write_new_files(const std::string& folder, const Files& files);
+// The beginning of its SHA-256.
+std::string fingerprint(std::string_view text);
 
 }  // namespace tideline::watch

@@ -6,6 +6,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "control/site/yaml_lists.h"
+#include "control/watch/model_choice.h"
+#include "control/watch/site_store.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
@@ -66,9 +69,9 @@ TEST(WatchSite, TheFleetFileHasEverySettingOfTheSinks) {
   ASSERT_TRUE(site) << site.error().message;
   site->model = "hf:owner/name";
   site->pace = {.rate_hz = 0.37, .deadline = Millis(2000)};
-  ASSERT_TRUE(write_new_files(folder->path(), {{kFleetFile, fleet_yaml(*site)}, {kClusterFile, cluster_yaml(*site, "[::1]:1")}}));
+  ASSERT_TRUE(write_draft(folder->path(), *site));
 
-  const auto loaded = fleet::load_fleet(folder->path() + "/" + kFleetFile);
+  const auto loaded = fleet::load_fleet(folder->path() + "/" + site::kFleetFile);
   ASSERT_TRUE(loaded) << loaded.error().message;
   EXPECT_EQ(site->sinks.size(), 6U);
   EXPECT_TRUE(loaded->answers.items() == site->sinks);
@@ -79,6 +82,40 @@ TEST(WatchSite, TheFleetFileHasEverySettingOfTheSinks) {
   EXPECT_EQ(loaded->tasks[2].frames.text, video);
   EXPECT_EQ(loaded->tasks[2].rate_hz, 0.37);
   EXPECT_EQ(loaded->tasks[2].deadline, Millis(2000));
+}
+
+TEST(WatchSite, ANameCountsOnlyInFrontOfASource) {
+  EXPECT_EQ(split_name("door=rtsp://192.0.2.30/a?b=1").first, "door");
+  EXPECT_EQ(split_name("pump={file: a.csv}").first, "pump");
+  for (const char* word : {"rtsp://192.0.2.30/a?b=c.mp4", "lr=0.1.onnx", "./day=1.mp4"}) EXPECT_EQ(split_name(word).second, word);
+  for (const char* word : {"lr=0.1.onnx", "hf:a/b@main", "weights.bin"}) EXPECT_TRUE(names_model(word, false)) << word;
+  for (const char* word : {"door=/dev/video0", "a.csv", "${URL}", "alsa:default"}) EXPECT_FALSE(names_model(word, false)) << word;
+  EXPECT_FALSE(site_of({"a=/dev/video0", "a=/dev/video1"}, {}));
+}
+
+TEST(WatchSite, EntriesAreAddedInTheLayoutOfTheFile) {
+  EXPECT_EQ(site::append_entry("a:  # mine\n- x: 1\n  y: 2\n\n# of b\nb: 1", "a", "  - x: 3\n    y: 4\n").value(),
+            "a:  # mine\n- x: 1\n  y: 2\n- x: 3\n  y: 4\n\n# of b\nb: 1\n");
+  EXPECT_EQ(site::append_entry("b: 1\n", "a", "  - 2\n").value(), "b: 1\na:\n  - 2\n");
+  EXPECT_FALSE(site::append_entry("a: [1]\n", "a", "  - 2\n"));
+}
+
+TEST(WatchSite, SettingsOfVersion1StillOpen) {
+  const auto settings = site::read_settings(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-1");
+  ASSERT_TRUE(settings) << settings.error().message;
+  EXPECT_EQ(settings->own_node, "gateway");
+  EXPECT_EQ(settings->max_rate_hz, 5);
+  EXPECT_EQ(settings->dashboard.at("history-days"), "30");
+  // With another text for the same task, a repeated command would be refused after an upgrade.
+  const Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
+  EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0])));
+}
+
+TEST(WatchPace, ANewPaceKeepsCommentsAndYieldsToEdits) {
+  const std::string yaml = "    rate: 4/s  # mine\n    deadline: 1s\n    then: {model: second, rate: 16/s, pad: 0}\n";
+  EXPECT_EQ(with_pace(yaml, {4, Millis(1000)}, {0.5, Millis(2000)}),
+            "    rate: 0.5/s  # mine\n    deadline: 2s\n    then: {model: second, rate: 2/s, pad: 0}\n");
+  EXPECT_EQ(with_pace(yaml + "    rate: 3/s\n", {4, Millis(1000)}, {0.5, Millis(2000)}), std::nullopt);
 }
 
 TEST(WatchPace, EqualRatesKeepAReserveAndHaveTwoDigits) {

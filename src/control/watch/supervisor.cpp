@@ -37,9 +37,9 @@ Pace Supervisor::next_pace(const fleet::FleetView& view, SteadyTime now) {
     last_complete_ = now;
     if (now < raise_at_) return site_.pace;
     if (std::exchange(before_raise_, std::nullopt)) raise_backoff_.reset();
-    if (site_.pace.rate_hz >= first_rate_hz_) return site_.pace;
-    const Pace raised = measured_pace(view, first_rate_hz_);
-    if (raised.rate_hz < std::min(first_rate_hz_, kRaiseMin * site_.pace.rate_hz)) {
+    if (site_.pace.rate_hz >= top_rate_hz_) return site_.pace;
+    const Pace raised = measured_pace(view, top_rate_hz_);
+    if (raised.rate_hz < std::min(top_rate_hz_, kRaiseMin * site_.pace.rate_hz)) {
       raise_at_ = now + kPaceReviewPeriod;
       return site_.pace;
     }

@@ -2,6 +2,7 @@
 // it again with back-off. Not thread-safe.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -22,6 +23,8 @@ class Supervisor {
   // With kReload, site() has a new pace.
   Result<FleetStep> step(const fleet::FleetView& view, SteadyTime now);
   const Site& site() const { return site_; }
+  // From now on step() changes no pace.
+  void keep_pace() { site_.fixed_rate_hz = site_.pace.rate_hz; }
 
  private:
   Pace next_pace(const fleet::FleetView& view, SteadyTime now);
@@ -32,7 +35,7 @@ class Supervisor {
   SteadyTime last_active_;
   SteadyTime last_complete_;
   Millis handled_switch_{0};
-  double first_rate_hz_ = site_.pace.rate_hz;
+  double top_rate_hz_ = std::max(site_.max_rate_hz, site_.pace.rate_hz);
   Backoff raise_backoff_{std::chrono::seconds(30), std::chrono::minutes(10)};
   SteadyTime raise_at_{};
   std::optional<Pace> before_raise_;  // until the raised rate has held

@@ -1,0 +1,84 @@
+#include "site_options.h"
+
+#include <charconv>
+#include <filesystem>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+
+namespace tideline::app {
+namespace {
+
+std::map<std::string, std::string*> file_options(PageArguments& page) {
+  return {{"api-key-file", &page.http.api_keys},
+          {"login-file", &page.http.logins},
+          {"https-certificate", &page.http.certificate},
+          {"https-key", &page.http.key}};
+}
+
+// False for an unknown flag or an invalid value.
+bool apply_stored_option(const std::string& flag, const std::string& value, const std::string& folder, PageArguments& page) {
+  const bool is_on = page.address != "off";
+  if (const auto files = file_options(page); files.contains(flag)) {
+    if (files.at(flag)->empty()) *files.at(flag) = site::path_in(folder, value);
+  } else if (flag == "dashboard") {
+    if (page.address.empty()) page.address = value;
+  } else if (flag == "dashboard-url") {
+    if (is_on && page.url.empty()) page.url = value;
+  } else if (flag == "history-bytes") {
+    if (is_on && !page.history_bytes) page.history_bytes = value;
+  } else {
+    std::uint16_t days = 0;
+    const char* const end = value.data() + value.size();
+    if (flag != "history-days" || std::from_chars(value.data(), end, days) != std::from_chars_result{end, std::errc()})
+      return false;
+    if (is_on && !page.history_days) page.history_days = days;
+  }
+  return true;
+}
+
+}  // namespace
+
+void add_fleet_argument(CLI::App& command, std::string& file) {
+  command
+      .add_option_function<std::string>(
+          "FILE", [&file](const std::string& path) { file = site::fleet_file_of(path); },
+          "Fleet file (docs/formats/fleet.md), or the folder of a site")
+      ->required()
+      ->type_name("FLEET");
+}
+
+Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::string& fleet_file) {
+  TIDELINE_TRY(auto host, site::Host::open(fleet_file, context.credentials));
+  context.credentials = host->credentials();
+  return host;
+}
+
+site::Texts options_to_store(PageArguments page) {
+  // Switching the dashboard off holds for one run.
+  site::Texts options{{"dashboard", page.address == "off" ? "" : page.address},
+                      {"dashboard-url", page.url},
+                      {"history-bytes", page.history_bytes.value_or("")},
+                      {"history-days", page.history_days ? std::to_string(*page.history_days) : ""}};
+  std::error_code ignored;
+  for (const auto& [flag, path] : file_options(page))
+    if (!path->empty()) options[flag] = std::filesystem::absolute(*path, ignored).string();
+  std::erase_if(options, [](const auto& option) { return option.second.empty(); });
+  return options;
+}
+
+Status apply_stored_options(const site::Host& host, PageArguments& page) {
+  const std::string folder = host.folder().value_or("");
+  const bool has_given_bytes = page.history_bytes.has_value();
+  for (const auto& [flag, value] : host.settings().dashboard)
+    if (!apply_stored_option(flag, value, folder, page))
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("{}: `{}: {}` is no valid option of the dashboard",
+                               printable(site::path_in(folder, site::kSettingsFile), 400), printable(flag), printable(value))};
+  if (page.history_days == 0 && !has_given_bytes) page.history_bytes.reset();
+  return {};
+}
+
+}  // namespace tideline::app

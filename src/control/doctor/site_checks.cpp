@@ -1,0 +1,243 @@
+#include "control/doctor/site_checks.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <functional>
+#include <set>
+
+#include <fmt/format.h>
+#include <unistd.h>
+#include <nlohmann/json.hpp>
+
+#include "control/coordinator/control.h"
+#include "control/doctor/checks.h"
+#include "control/site/folder.h"
+#include "control/site/invitations.h"
+#include "control/tasks/fleet_models.h"
+#include "core/base/limits.h"
+#include "core/platform/local_socket.h"
+#include "core/platform/thread_pool.h"
+#include "models/hub/resolve.h"
+#include "planning/fleet/fleet_loader.h"
+#include "runtime/camera/first_frame.h"
+#include "runtime/sinks/destination.h"
+#include "runtime/sinks/mqtt_connection.h"
+#include "runtime/sound/sound_input.h"
+
+namespace tideline::doctor {
+namespace {
+
+using answers::AnswerSink;
+
+// Each camera has a decoder process.
+constexpr std::size_t kProbesAtOnce = 8;
+constexpr std::chrono::seconds kProbeTimeout{5};
+
+// `finding` applies if `run` fails, with the error as its message.
+struct Probe {
+  Finding finding;
+  std::function<Status()> run;
+};
+
+Status check_access(const std::string& path, int mode) {
+  if (::access(path.c_str(), mode) == 0) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("cannot {} {}: {}", mode == R_OK ? "read" : "write to", path, std::strerror(errno))};
+}
+
+Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken& cancel) {
+  const answers::MqttConnection::Settings settings{
+      .config = broker, .client_id = answers::random_client_id(), .will_topic = {}, .falls_back_to_mqtt3 = is_source};
+  TIDELINE_CHECK_OK(answers::MqttConnection::check(settings));
+  TIDELINE_TRY(const auto connection, answers::MqttConnection::open(settings, cancel));
+  connection->disconnect();
+  return {};
+}
+
+Status probe_sink(const AnswerSink& sink, const CancelToken& cancel) {
+  if (sink.kind == AnswerSink::Kind::kMqtt) return probe_broker(sink, false, cancel);
+  if (sink.kind == AnswerSink::Kind::kPost) {
+    TIDELINE_CHECK_OK(answers::connection_address(sink));
+    for (const std::string* file : {&sink.password_file, &sink.token_file}) TIDELINE_CHECK_OK(answers::read_secret(*file));
+    const answers::UrlParts url = answers::url_parts(sink);
+    TIDELINE_TRY(const Address port, parse_address(":" + url.port));
+    const auto transport = make_tcp_transport({});
+    // The transport's message would show a host that a variable hides.
+    if (transport->connect({url.host, port.port}, deadline_in(kProbeTimeout), &cancel)) return {};
+    return Error{ErrorCode::kDisconnected, "its server accepts no connection"};
+  }
+  if (sink.target == "-") return {};
+  std::error_code ignored;
+  std::filesystem::path path = std::filesystem::absolute(sink.target, ignored);
+  if (!exists(path, ignored)) path = path.parent_path();
+  while (sink.kind == AnswerSink::Kind::kPictures && !exists(path, ignored) && path.has_relative_path())
+    path = path.parent_path();
+  return check_access(path.string(), W_OK);
+}
+
+Status probe_source(const fleet::FrameOrigin& frames, const std::string& config, const CancelToken& cancel) {
+  if (frames.kind == fleet::FrameOrigin::Kind::kReadings) {
+    const series::ReadingSource& source = frames.readings;
+    if (source.kind == series::ReadingSource::Kind::kMqtt) return probe_broker(source.broker, true, cancel);
+    return source.kind == series::ReadingSource::Kind::kFile ? check_access(source.target, R_OK) : Status();
+  }
+  if (std::error_code ignored; std::filesystem::is_directory(frames.text, ignored)) return check_access(frames.text, R_OK);
+  const camera::CameraSettings settings{
+      .address = frames.text, .timeout = frames.timeout, .logs = false, .hwaccel = frames.hwaccel};
+  if (reads_sound(frames.text, config)) return camera::await_sound(settings, {.cancel = cancel});
+  TIDELINE_CHECK_OK(camera::first_frame(settings, {.cancel = cancel}));
+  return {};
+}
+
+Finding unchecked_command(Check check, std::string subject) {
+  return {Severity::kNote, check, std::move(subject), "its command was not run", "check again while the site runs"};
+}
+
+void add_source_probes(const fleet::Fleet& fleet, const CancelToken& cancel, std::vector<Probe>& probes, Report& report) {
+  using Kind = fleet::FrameOrigin::Kind;
+  std::vector<fleet::FrameOrigin> seen;
+  for (const fleet::FleetTask& task : fleet.tasks) {
+    const fleet::FrameOrigin& frames = task.frames;
+    if (std::ranges::count(seen, frames) > 0) continue;
+    seen.push_back(frames);
+    if (frames.kind == Kind::kCommand || frames.readings.kind == series::ReadingSource::Kind::kCommand)
+      report.findings.push_back(unchecked_command(Check::kSource, "task " + task.name));
+    else if (frames.kind == Kind::kAddress || frames.kind == Kind::kReadings)
+      probes.push_back({{Severity::kUnreachable, Check::kSource, "task " + task.name, "",
+                         "check the source, and its address and login under `frames`"},
+                        [&] { return probe_source(task.frames, fleet.models[task.model].config, cancel); }});
+  }
+}
+
+std::vector<AnswerSink> distinct_sinks(const fleet::Fleet& fleet) {
+  std::vector<AnswerSink> sinks;
+  for (const fleet::FleetTask& task : fleet.tasks)
+    for (AnswerSink sink : task.answers) {
+      sink.filter = {};
+      if (sink.kind == AnswerSink::Kind::kPost && answers::url_parts(sink).host.find("--") != std::string::npos)
+        sink.target = answers::with_names(sink.target, task.name, fleet.cluster.nodes[task.sources.front().node].name);
+      if (std::ranges::count(sinks, sink) == 0) sinks.push_back(std::move(sink));
+    }
+  return sinks;
+}
+
+void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    fleet::FleetModel& model = fleet.models[m];
+    const auto load = [&]() -> Status {
+      TIDELINE_CHECK_OK(hub::resolve_in_place(model.file, control));
+      const auto is_group = [&](const fleet::FleetTask& task) { return task.model == m && !task.devices.empty(); };
+      // The coordinator infers a missing configuration, and takes the model of a group apart.
+      if (model.config.empty() || std::ranges::any_of(fleet.tasks, is_group)) {
+        TIDELINE_CHECK_OK(Model::load(model.file));
+      } else {
+        TIDELINE_CHECK_OK(fleet::load_model_of(fleet, m, control));
+      }
+      return {};
+    };
+    if (const Status loaded = load(); !loaded)
+      report.findings.push_back({Severity::kFailed, Check::kModel, "model " + model.name, cause_of(loaded.error()),
+                                 "restore the file, or correct `file`, `config` or `input` of the model"});
+  }
+  if (const Status known = fleet::check_sink_classes(fleet); !known)
+    report.findings.push_back({Severity::kFailed, Check::kSink, "all sinks", known.error().message, "correct `classes`"});
+}
+
+// Null if no coordinator responds.
+nlohmann::json coordinator_status(const std::string& file) {
+  const auto line =
+      ask_local(file + ".sock", fleet::write_control({}), limits::kControlAnswerBytesMax, deadline_in(kProbeTimeout));
+  const auto status = line ? fleet::parse_answer(*line) : line;
+  return status ? nlohmann::json::parse(*status, nullptr, false) : nlohmann::json();
+}
+
+std::string text_at(const nlohmann::json& object, const char* key) {
+  return object.contains(key) && object[key].is_string() ? object[key].get<std::string>() : "";
+}
+
+void check_running(const nlohmann::json& status, Report& report) {
+  for (const nlohmann::json& task : status.value("tasks", nlohmann::json::array())) {
+    const std::string state = text_at(task, "state"), subject = "task " + text_at(task, "name");
+    const std::string why = cause_of({ErrorCode::kDisconnected, text_at(task, "why")});
+    const nlohmann::json frames = task.value("frames", nlohmann::json());
+    if (state == "away")
+      report.findings.push_back(
+          {Severity::kUnreachable, Check::kSource, subject, why, "check the source, and its address and login"});
+    else if (state != "running" && state != "ended")
+      report.findings.push_back(
+          {Severity::kFailed, Check::kTask, subject, fmt::format("{}: {}", state, why), "see docs/guides/fleets.md#task-states"});
+    else if (frames.is_object() && frames.value("read", std::uint64_t{1}) == 0)
+      report.findings.push_back({Severity::kWarning, Check::kSource, subject, "no frame or window has arrived yet",
+                                 "wait, or look at `tideline fleet status`"});
+  }
+  for (const nlohmann::json& sink : status.value("sinks", nlohmann::json::array())) {
+    const std::string subject = "sink " + text_at(sink, "name"), error = text_at(sink, "error");
+    if (!error.empty() && std::ranges::count(report.findings, subject, &Finding::subject) == 0)
+      report.findings.push_back(
+          {Severity::kFailed, Check::kSink, subject, error, "check the destination; events wait meanwhile"});
+  }
+  for (const std::string& file : status.value("edited_files", std::vector<std::string>()))
+    report.findings.push_back(
+        {Severity::kWarning, Check::kSettings, file, "its edits are not in effect", "run `tideline fleet reload`"});
+}
+
+void check_unused_nodes(const std::string& file, const fleet::Fleet& fleet, Report& report) {
+  std::set<std::size_t> used;
+  for (const Link& link : fleet.cluster.links) used.insert(static_cast<std::size_t>(link.to));
+  for (const fleet::FleetTask& task : fleet.tasks) {
+    for (const fleet::FleetSource& source : task.sources) used.insert(source.node);
+    used.insert(task.devices.begin(), task.devices.end());
+  }
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
+    if (!used.contains(node))
+      report.findings.push_back({Severity::kWarning, Check::kLink, fleet.cluster.nodes[node].name,
+                                 "no link leads to it, so no task can use it", "add one under `links` in the cluster file"});
+  const auto folder = site::folder_of(file);
+  if (!folder) return;
+  for (const site::Invitation& invited : site::pending_invitations(*folder))
+    report.findings.push_back({Severity::kWarning, Check::kReachability, invited.name,
+                               invited.address.host.empty() ? "is invited, and has not joined"
+                                                            : "is invited, and not yet added from " + to_string(invited.address),
+                               fmt::format("while the site runs, run the command of `fleet invite` there, and allow its port {}",
+                                           invited.address.port)});
+}
+
+}  // namespace
+
+Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fleet, Report& report, const Control& control) {
+  const nlohmann::json status = coordinator_status(file);
+  const std::vector<AnswerSink> sinks = distinct_sinks(fleet);
+  std::vector<Probe> probes;
+  if (!status.is_object()) add_source_probes(fleet, control.cancel, probes, report);
+  for (const AnswerSink& sink : sinks) {
+    const bool is_remote = sink.kind == AnswerSink::Kind::kMqtt || sink.kind == AnswerSink::Kind::kPost;
+    if (sink.kind != AnswerSink::Kind::kCommand)
+      probes.push_back({{is_remote ? Severity::kUnreachable : Severity::kFailed, Check::kSink, "sink " + answers::shown(sink), "",
+                         "check the destination, and its entry under `events`"},
+                        [&] { return probe_sink(sink, control.cancel); }});
+    else if (!status.is_object())
+      report.findings.push_back(unchecked_command(Check::kSink, "a sink"));
+  }
+  ThreadPool pool(kProbesAtOnce);
+  for (Probe& probe : probes) {
+    const auto run = [&probe] {
+      if (const Status result = probe.run(); !result) probe.finding.message = cause_of(result.error());
+    };
+    if (!pool.post(run)) run();
+  }
+  check_models(fleet, report, control);
+  control.report({"Checking sources and sinks", 0, 1, ""});
+  pool.finish();
+  TIDELINE_CHECK_OK(control.check());
+  for (Probe& probe : probes)
+    if (!probe.finding.message.empty()) report.findings.push_back(std::move(probe.finding));
+  if (status.is_object()) check_running(status, report);
+  check_unused_nodes(file, fleet, report);
+  std::ranges::stable_sort(report.findings, std::greater(), &Finding::severity);
+  return SiteSummary{
+      .models = fleet.models.size(), .sources = fleet.tasks.size(), .sinks = sinks.size(), .is_running = status.is_object()};
+}
+
+}  // namespace tideline::doctor

@@ -1,0 +1,150 @@
+#include "control/site/folder.h"
+
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "control/site/yaml_lists.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/yaml.h"
+#include "core/platform/environment.h"
+#include "core/platform/files.h"
+#include "core/platform/local_socket.h"
+#include "net/authority/authority.h"
+#include "net/transport/transport.h"
+#include "net/trust/certificate.h"
+#include "net/trust/credentials.h"
+
+namespace tideline::site {
+namespace {
+
+namespace fs = std::filesystem;
+
+// These keys lie beside the authority's, so a short lifetime would protect nothing.
+constexpr authority::Seconds kLocalLifetime = authority::kRootLifetime / 2;
+
+Result<Texts> read_texts(const YamlNode& node) {
+  Texts texts;
+  if (!node.present()) return texts;
+  TIDELINE_TRY(const YamlMap map, node.map());
+  for (const auto& [key, value] : map.entries()) {
+    TIDELINE_TRY(texts[key], value.text());
+  }
+  return texts;
+}
+
+std::string texts_yaml(std::string_view key, const Texts& texts) {
+  std::string yaml = texts.empty() ? "" : fmt::format("{}:\n", key);
+  for (const auto& [name, value] : texts) yaml += fmt::format("  {}: {}\n", yaml_string(name), yaml_string(value));
+  return yaml;
+}
+
+Status issue_local(const authority::Authority& authority, const authority::Subject& subject, const std::string& out) {
+  if (has(out, trust::kCertificateFile)) return {};
+  TIDELINE_CHECK_OK(authority.issue({subject, kLocalLifetime}, out));
+  // Revocations then apply without an issuer.
+  const fs::path list = fs::path(out) / trust::kRevokedFile;
+  std::error_code error;
+  fs::remove(list, error);
+  fs::create_symlink(fs::path("..") / fs::path(kAuthorityFolder).filename() / trust::kRevokedFile, list, error);
+  if (!error) return {};
+  Error failure{ErrorCode::kInvalidArgument, fmt::format("cannot create a link in {}: {}", printable(out, 400), error.message())};
+  fs::remove_all(out, error);
+  return failure;
+}
+
+}  // namespace
+
+std::string path_in(const std::string& folder, std::string_view name) { return (fs::path(folder) / name).string(); }
+
+bool has(const std::string& folder, std::string_view name) {
+  std::error_code ignored;
+  return fs::exists(fs::symlink_status(path_in(folder, name), ignored));
+}
+
+std::string fleet_file_of(const std::string& path) {
+  std::error_code ignored;
+  return fs::is_directory(path, ignored) ? path_in(path, kFleetFile) : path;
+}
+
+std::optional<std::string> folder_of(const std::string& fleet_file) {
+  const fs::path path(fleet_file);
+  const std::string folder = path.has_parent_path() ? path.parent_path().string() : ".";
+  return path.filename() == kFleetFile && is_site(folder) ? std::optional(folder) : std::nullopt;
+}
+
+bool is_running(const std::string& folder) {
+  const auto reply =
+      ask_local(path_in(folder, kFleetFile) + ".sock", "{}", limits::kControlLineBytesMax, deadline_in(std::chrono::seconds(1)));
+  return reply || reply.error().code == ErrorCode::kDeadlineExceeded;
+}
+
+Result<Settings> read_settings(const std::string& folder) {
+  const std::string file = path_in(folder, kSettingsFile);
+  TIDELINE_TRY(const std::string text, read_file(file, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const YamlNode root, parse_yaml(text, file));
+  TIDELINE_TRY(YamlMap map, root.map());
+  const YamlNode version = map.required("version");
+  TIDELINE_TRY(const std::int64_t number, version.integer());
+  if (number != 1) return version.error(fmt::format("this build reads version 1, found {}", number));
+  Settings settings;
+  TIDELINE_TRY(settings.own_node, map.optional("own_node").text_or(""));
+  TIDELINE_TRY(settings.dashboard, read_texts(map.optional("dashboard")));
+  TIDELINE_TRY(settings.origins, read_texts(map.optional("origins")));
+  for (const auto& [key, value] :
+       {std::pair{"max_rate", &settings.max_rate_hz}, {"rate", &settings.rate_hz}, {"deadline", &settings.deadline_s}}) {
+    const YamlNode node = map.optional(key);
+    TIDELINE_TRY(*value, node.number_or(0));
+    if (*value < 0) return node.error("expected 0 or more");
+  }
+  TIDELINE_CHECK_OK(map.finish());
+  return settings;
+}
+
+std::string settings_yaml(const Settings& settings) {
+  return fmt::format(
+      "# Marks this folder as a site (docs/guides/sites.md). `tideline watch` rewrites this file.\n"
+      "version: 1\n{}max_rate: {}\nrate: {}\ndeadline: {}\n{}{}",
+      settings.own_node.empty() ? "" : fmt::format("own_node: {}\n", yaml_string(settings.own_node)), settings.max_rate_hz,
+      settings.rate_hz, settings.deadline_s, texts_yaml("dashboard", settings.dashboard),
+      texts_yaml("origins", settings.origins));
+}
+
+Result<Texts> read_secrets(const std::string& folder) {
+  Texts secrets;
+  if (!has(folder, kSecretsFile)) return secrets;
+  const std::string file = path_in(folder, kSecretsFile);
+  TIDELINE_TRY(const std::string text, read_file(file, limits::kYamlFileBytesMax));
+  std::size_t number = 0;
+  for (std::string& line : split(text, '\n')) {
+    ++number;
+    if (line.ends_with('\r')) line.pop_back();
+    if (line.find_first_not_of(" \t") == std::string::npos || line.starts_with('#')) continue;
+    const std::string name = line.substr(0, line.find('='));
+    if (name == line || !variables_in("${" + name + "}"))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("{}:{}: expected NAME=VALUE", printable(file, 400), number)};
+    secrets[name] = line.substr(name.size() + 1);
+  }
+  return secrets;
+}
+
+std::string with_secrets(std::string_view text, const Texts& secrets) {
+  if (text.empty()) text = "# Values of the variables in fleet.yaml, without quotes. The environment overrides them.";
+  if (text.ends_with('\n')) text.remove_suffix(1);
+  std::string result;
+  for (const std::string& line : split(text, '\n'))
+    if (!secrets.contains(line.substr(0, line.find('=')))) result += line + '\n';
+  for (const auto& [name, value] : secrets) result += fmt::format("{}={}\n", name, value);
+  return result;
+}
+
+Status create_trust(const std::string& folder, const std::string& node) {
+  const std::string root = path_in(folder, kAuthorityFolder);
+  TIDELINE_TRY(const auto authority,
+               has(root, authority::kAuthorityKeyFile) ? authority::Authority::open(root) : authority::Authority::create(root));
+  TIDELINE_CHECK_OK(issue_local(authority, {node, trust::Role::kNode}, path_in(folder, kNodeTrust)));
+  return issue_local(authority, {"coordinator", trust::Role::kCaller}, path_in(folder, kCoordinatorTrust));
+}
+
+}  // namespace tideline::site

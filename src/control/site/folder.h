@@ -1,0 +1,58 @@
+// A site folder: fleet.yaml with everything that it needs (docs/guides/sites.md). It is a stored format. Stateless.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "core/base/result.h"
+
+namespace tideline::site {
+
+inline constexpr const char* kSettingsFile = "tideline-site.yaml";
+inline constexpr const char* kFleetFile = "fleet.yaml";
+inline constexpr const char* kClusterFile = "cluster.yaml";
+inline constexpr const char* kSecretsFile = "secrets.env";
+inline constexpr const char* kAuthorityFolder = "trust/authority";
+inline constexpr const char* kCoordinatorTrust = "trust/coordinator";
+inline constexpr const char* kNodeTrust = "trust/node";
+// Stands in the cluster file for the node that the coordinator starts, which takes any free port.
+inline constexpr const char* kOwnNodeAddress = "127.0.0.1:7411";
+
+using Texts = std::map<std::string, std::string>;
+
+// The content of kSettingsFile.
+struct Settings {
+  std::string own_node = {};  // empty: the user starts all nodes
+  Texts dashboard = {};       // defaults of its options, by flag without dashes
+  double max_rate_hz = 0;     // 0: `watch` does not adapt the rate
+  // As `watch` last wrote them. Tasks with other values have been edited.
+  double rate_hz = 0;
+  double deadline_s = 0;
+  Texts origins = {};  // hashes of what earlier command lines added, so that repeating one keeps the user's edits
+  bool operator==(const Settings&) const = default;
+};
+
+std::string path_in(const std::string& folder, std::string_view name);
+bool has(const std::string& folder, std::string_view name);
+inline bool is_site(const std::string& folder) { return has(folder, kSettingsFile); }
+// kFleetFile in a folder; any other path as it is.
+std::string fleet_file_of(const std::string& path);
+// The site whose kFleetFile this is.
+std::optional<std::string> folder_of(const std::string& fleet_file);
+// Whether a coordinator listens at the site's default control socket.
+bool is_running(const std::string& folder);
+
+Result<Settings> read_settings(const std::string& folder);
+std::string settings_yaml(const Settings& settings);
+
+// NAME=VALUE lines, taken literally. A missing file has none. Errors quote nothing.
+Result<Texts> read_secrets(const std::string& folder);
+// `text` of such a file, with these variables set. Other lines stay.
+std::string with_secrets(std::string_view text, const Texts& secrets);
+
+// Creates the authority, and the certificates of the coordinator and of `node`, where they are missing.
+Status create_trust(const std::string& folder, const std::string& node);
+
+}  // namespace tideline::site

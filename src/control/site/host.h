@@ -1,0 +1,60 @@
+// Host: what this machine supplies to a fleet file. For a site folder that is its secrets, its certificates and its own node; for
+// a fleet without `cluster`, a node; otherwise nothing. The node is a child process, which ends with the Host.
+//
+//   TIDELINE_TRY(const auto host, site::Host::open(file, credentials));
+//   TIDELINE_TRY(const fleet::Fleet fleet, host->load_fleet(cancel));
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "control/site/folder.h"
+#include "core/base/cancel.h"
+#include "planning/fleet/fleet.h"
+
+namespace tideline::trust {
+class Credentials;
+}
+
+namespace tideline::site {
+
+// The node of the cluster that a site's coordinator starts; null if the user has given it an address, or starts all nodes.
+const Node* own_node_in(const Cluster& cluster, const Settings& settings);
+
+class Host {
+ public:
+  // Sets the site's secrets in the environment, so no other thread may read that meanwhile. With `credentials` of their own,
+  // users also start their own nodes.
+  static Result<std::unique_ptr<Host>> open(const std::string& fleet_file, std::shared_ptr<trust::Credentials> credentials);
+  ~Host();
+  Host(const Host&) = delete;
+  Host& operator=(const Host&) = delete;
+
+  // The fleet, with the real address of the own node. The first call starts that; later ones may come from another thread.
+  Result<fleet::Fleet> load_fleet(const CancelToken& cancel);
+  // kDisconnected once the own node has exited.
+  Status check();
+
+  const std::string& fleet_file() const { return fleet_file_; }
+  const std::optional<std::string>& folder() const { return folder_; }
+  const Settings& settings() const { return settings_; }
+  const std::shared_ptr<trust::Credentials>& credentials() const { return credentials_; }
+  // Null if there is none, or before load_fleet().
+  const Node* own_node() const;
+
+ private:
+  struct Child;
+  Host();
+  Status start(Node node, const CancelToken& cancel);
+
+  std::string fleet_file_;
+  std::optional<std::string> folder_;
+  Settings settings_;
+  std::shared_ptr<trust::Credentials> credentials_;
+  std::string node_trust_;
+  bool has_loaded_ = false;
+  std::unique_ptr<Child> child_;
+};
+
+}  // namespace tideline::site

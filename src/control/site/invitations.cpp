@@ -1,0 +1,169 @@
+#include "control/site/invitations.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "control/site/host.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/platform/command_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/host.h"
+#include "core/platform/private_file.h"
+#include "net/authority/authority.h"
+#include "net/transport/transport.h"
+
+namespace tideline::site {
+namespace {
+
+constexpr const char* kTrustFolder = "trust";
+constexpr const char* kInvitedFolder = "trust/invited";
+constexpr std::uint16_t kIssuerPort = 7410;
+constexpr std::uint16_t kNodePort = 7411;
+constexpr std::size_t kInvitationBytesMax = 300;
+
+// The host stays empty if the text has none.
+Result<Address> with_default_port(const std::string& text, std::uint16_t port) {
+  const bool has_port = !text.ends_with(']') && text.find(':') != std::string::npos;
+  TIDELINE_TRY(Address address, parse_address(has_port ? text : fmt::format("{}:{}", text, port)));
+  if (text.empty() || text.starts_with(':')) address.host.clear();
+  return address;
+}
+
+Result<Address> choose_issuer(const std::string& folder, const std::string& listen) {
+  TIDELINE_TRY(const std::optional<Address> stored, issuer_address(folder));
+  if (listen.empty() && stored) return *stored;
+  auto wanted = with_default_port(listen, kIssuerPort);
+  if (!wanted) return with_context(wanted.error(), "--listen");
+  if (wanted->host.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 "the site has no open port yet: add --listen with this machine's address (`hostname -I` shows it). If the new "
+                 "machine cannot reach this one, use --address ITS_HOST --out FOLDER"};
+  // The site itself may hold the port.
+  const bool keeps_port = stored && stored->port == wanted->port;
+  const auto transport = make_tcp_transport({});
+  const auto trial = transport->listen(keeps_port ? Address{wanted->host, 0} : *wanted);
+  if (!trial) return with_context(trial.error(), "--listen takes an address of this machine");
+  if (!keeps_port) wanted->port = (*trial)->address().port;
+  return wanted;
+}
+
+std::string unused_name(const Cluster& cluster, const std::vector<Invitation>& pending) {
+  std::string name = "server";
+  for (int n = 2; node_index(cluster, name) < cluster.nodes.size() || std::ranges::count(pending, name, &Invitation::name) > 0;
+       ++n)
+    name = fmt::format("server{}", n);
+  return name;
+}
+
+Status check_can_invite(const std::string& folder, const Cluster& cluster, const Settings& settings) {
+  const bool has_trust = has(folder, kCoordinatorTrust);
+  if (own_node_in(cluster, settings) == nullptr || (!has_trust && cluster.nodes.size() > 1))
+    return Error{ErrorCode::kInvalidArgument,
+                 "this site's nodes were set up by hand; add another in the same way (docs/operate/certificates.md)"};
+  if (!has_trust && is_running(folder))
+    return Error{ErrorCode::kInvalidArgument, "this site runs without TLS: stop it, repeat this command, and start it again"};
+  return {};
+}
+
+Result<Address> node_address(const Cluster& cluster, const std::string& name, const std::string& given, bool is_local) {
+  if (const std::size_t known = node_index(cluster, name); known < cluster.nodes.size()) {
+    const Address present{cluster.nodes[known].host, cluster.nodes[known].port};
+    if (given.empty() || given == present.host || given == to_string(present)) return present;
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the cluster file has '{}' at {}: edit it there, or choose another name", name, to_string(present))};
+  }
+  // Nodes of one machine need different ports.
+  auto address = with_default_port(given, static_cast<std::uint16_t>(kNodePort + (is_local ? cluster.nodes.size() : 0)));
+  if (!address) return with_context(address.error(), "--address");
+  if (address->port == 0) return Error{ErrorCode::kInvalidArgument, "--address: expected a port other than 0"};
+  for (const Node& node : cluster.nodes)
+    if (Address{node.host, node.port} == *address)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("--address: node '{}' has that address", node.name)};
+  return address;
+}
+
+std::string node_command(const Address& node, const std::optional<Address>& issuer, const std::string& out) {
+  const Address& near = node.host.empty() && issuer ? *issuer : node;
+  const std::string any = near.host.find(':') == std::string::npos ? "0.0.0.0" : "::";
+  const auto word = [](const std::string& text) { return is_name(text.substr(0, text.rfind(':'))) ? text : shell_word(text); };
+  const std::string start = "tideline node --listen " + word(to_string(Address{is_loopback(near) ? near.host : any, node.port}));
+  if (!issuer)
+    return fmt::format("{} --trust {}", start, word((std::filesystem::path(out) / "").parent_path().filename().string()));
+  const bool is_any = issuer->host == "0.0.0.0" || issuer->host == "::";
+  return fmt::format("{} --join {} --token-file -", start,
+                     word(to_string(Address{is_any ? host_name() : issuer->host, issuer->port})));
+}
+
+}  // namespace
+
+Result<Invited> invite(const std::string& folder, const InviteRequest& request) {
+  TIDELINE_TRY(const Settings settings, read_settings(folder));
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(path_in(folder, kFleetFile)));
+  const Cluster& cluster = fleet.cluster;
+  TIDELINE_CHECK_OK(check_can_invite(folder, cluster, settings));
+  const std::string name = request.name.empty() ? unused_name(cluster, pending_invitations(folder)) : request.name;
+  if (!is_name(name) || name == settings.own_node || name == "coordinator")
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("'{}' cannot name the new node: expected {}, other than {} and coordinator", printable(name),
+                             kNameRule, settings.own_node)};
+  std::optional<Address> issuer;
+  if (request.out.empty()) {
+    TIDELINE_TRY(issuer, choose_issuer(folder, request.listen));
+  }
+  TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, issuer && is_loopback(*issuer)));
+  if (!issuer && address.host.empty())
+    return Error{ErrorCode::kInvalidArgument, "--out needs --address with the host name or IP address of the new machine"};
+
+  TIDELINE_CHECK_OK(create_trust(folder, settings.own_node));
+  TIDELINE_TRY(const auto authority, authority::Authority::open(path_in(folder, kAuthorityFolder)));
+  Invited invited{.name = name, .command = node_command(address, issuer, request.out), .token = {}};
+  const authority::Subject subject{name, trust::Role::kNode};
+  if (issuer) {
+    TIDELINE_TRY(const auto token, authority.make_token({subject, authority::kRenewedLifetime}, authority::kTokenLifetime));
+    invited.token = format_token(token);
+    TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
+    TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
+  } else {
+    TIDELINE_CHECK_OK(authority.issue({subject, authority::kManualLifetime}, request.out));
+  }
+  if (node_index(cluster, name) == cluster.nodes.size()) TIDELINE_CHECK_OK(store_invitation(folder, {name, address}));
+  return invited;
+}
+
+std::vector<Invitation> pending_invitations(const std::string& folder) {
+  std::vector<Invitation> pending;
+  const std::string invited = path_in(folder, kInvitedFolder);
+  const auto names = list_files(invited);
+  if (!names) return pending;
+  for (const std::string& file : *names) {
+    const std::filesystem::path path = path_in(invited, file);
+    const auto text = read_file(path.string(), kInvitationBytesMax);
+    if (!text || path.extension() != ".txt" || !is_name(path.stem().string())) continue;
+    const auto address = with_default_port(text->substr(0, text->find('\n')), kNodePort);
+    std::error_code gone;
+    const auto written = std::filesystem::last_write_time(path, gone);
+    if (address && !gone && (!address->host.empty() || std::chrono::file_clock::now() - written <= authority::kTokenLifetime))
+      pending.push_back({path.stem().string(), *address});
+  }
+  return pending;
+}
+
+Status store_invitation(const std::string& folder, const Invitation& invitation) {
+  const std::string invited = path_in(folder, kInvitedFolder);
+  TIDELINE_CHECK_OK(authority::make_private_folder(invited));
+  return write_private_file(path_in(invited, invitation.name + ".txt"), to_string(invitation.address) + "\n");
+}
+
+void remove_invitation(const std::string& folder, const std::string& name) {
+  std::error_code ignored;
+  std::filesystem::remove(path_in(path_in(folder, kInvitedFolder), name + ".txt"), ignored);
+}
+
+Result<std::optional<Address>> issuer_address(const std::string& folder) {
+  return authority::read_issuer(path_in(folder, kTrustFolder));
+}
+
+}  // namespace tideline::site

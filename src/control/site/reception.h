@@ -1,0 +1,51 @@
+// Reception: the coordinator's side of invitations.h. It runs the site's issuer. When an invited node responds, it measures the
+// link to it and adds both to the cluster file. Works on threads of its own; failures are logged and retried. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "control/site/host.h"
+#include "control/site/invitations.h"
+#include "core/base/backoff.h"
+#include "core/platform/thread_pool.h"
+
+namespace tideline::site {
+
+class Reception {
+ public:
+  // Does nothing unless the host has a site with certificates, and has started its node. `host` must outlive it.
+  Reception(const Host& host, std::string cluster_file);
+  ~Reception();
+  Reception(const Reception&) = delete;
+  Reception& operator=(const Reception&) = delete;
+
+  // Whether it has added a node since the last call. The fleet then needs a reload.
+  bool take_change() { return has_changed_.exchange(false); }
+
+ private:
+  struct RunningIssuer;
+  struct Retry {
+    Backoff backoff{std::chrono::seconds(1), std::chrono::seconds(10)};
+    SteadyTime at = {};
+    std::string logged = {};
+  };
+  void poll();
+  void attempt(const std::string& activity, const std::function<Status()>& work);
+  Status follow_issuer_address();
+  Status admit(const Invitation& invitation);
+
+  const Host& host_;
+  const std::string folder_;
+  const std::string cluster_file_;
+  const CancelToken stop_;
+  std::atomic<bool> has_changed_ = false;
+  // Of the pool's thread:
+  std::unique_ptr<RunningIssuer> issuer_;
+  std::map<std::string, Retry> retries_;
+  ThreadPool pool_{1};  // last: its job uses the members above
+};
+
+}  // namespace tideline::site

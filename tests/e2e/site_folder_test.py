@@ -1,0 +1,198 @@
+"""Site folders: `watch --site`, the default detector, `fleet invite` and `doctor`."""
+import json
+import os
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+import unittest
+import urllib.request
+import wave
+
+import onnx.parser
+from watch_test import BINARY, PASSWORD, QUICK, TIMEOUT_S, Commands, MockHub, reader_files
+
+OFF = ("--dashboard", "off", *QUICK)
+ZONE = ("--zone", "all=0,0,1,0,1,1,0,1")
+
+
+class Sites(Commands):
+    def tideline(self, *words, exit_code=0, **variables):
+        return self.finish(self.start(BINARY, *words, **variables), exit_code)
+
+    def refused(self, message, *words, exit_code=3, **variables):
+        self.log.write_text("")
+        self.tideline(*words, exit_code=exit_code, **variables)
+        self.assertIn(message, self.log.read_text())
+
+    def stop(self, process):
+        process.send_signal(signal.SIGINT)
+        self.finish(process)
+
+    def edit(self, name, old, new):
+        text = (self.folder / name).read_text()
+        self.assertIn(old, text)
+        (self.folder / name).write_text(text.replace(old, new))
+
+    def reserve_port(self):
+        """It refuses connections until a server of the test takes it."""
+        holder = self.enterContext(socket.socket())
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        return holder.getsockname()[1]
+
+    def errors(self, site, exit_code):
+        report = json.loads(self.tideline("doctor", site, "--no-links", "-o", "json", exit_code=exit_code))
+        return sorted(finding["check"] for finding in report["findings"] if finding["severity"] == "error")
+
+    def visits(self, *words):
+        """Runs the command until its dashboard has a visit."""
+        self.log.write_text("")
+        process = self.start(BINARY, *words, *QUICK)
+        url = self.logged(process, r"dashboard.* at (http://\S+)") + "visits"
+
+        def listed():
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=TIMEOUT_S) as reply:
+                return {visit["id"] for visit in json.load(reply)["visits"]}
+
+        found = self.wait_for(process, listed)
+        process.send_signal(signal.SIGINT)
+        # Stored visits are listed before the tasks have started.
+        self.assertIn(process.wait(TIMEOUT_S), (0, 130))
+        return found
+
+    def write_model(self, shape, config):
+        (self.folder / "pump").mkdir(exist_ok=True)
+        text = f'<ir_version: 7, opset_import: ["": 13]> g (float[{shape}] x) => (float[1, 1] y) '
+        onnx.save(onnx.parser.parse_model(text + "{ f = Flatten(x)  y = ReduceMean<axes = [1]>(f) }"),
+                  str(self.folder / "pump/model.onnx"))
+        (self.folder / "pump/model.yaml").write_text(config)
+
+    def test_the_default_detector_in_a_site_that_grows_and_moves(self):
+        self.environment |= reader_files.publish_default_detector(self.enterContext(MockHub()))
+        self.environment["XDG_CACHE_HOME"] = str(self.folder / "cache")
+        door = self.camera("--user", "viewer", "--password", PASSWORD).replace("://", f"://viewer:{PASSWORD}@") + "/mjpeg"
+        command = ("watch", "door=" + door, "--site", "home", "--events", "home/events.jsonl", *ZONE, "--dashboard", "127.0.0.1:0")
+        self.refused("tideline watch FILE.onnx SOURCE", *command, HF_HUB_OFFLINE="1")
+        self.refused("expected c5c2d13e", *command, TIDELINE_DETECTOR_SHA256="")
+        self.assertFalse((self.folder / "home").exists())
+        first = self.visits(*command)
+        self.assertIn("Apache License", self.log.read_text())
+        self.assert_person(self.events("home/events.jsonl"))
+
+        shutil.rmtree(self.folder / "cache")
+        self.environment["HF_HUB_OFFLINE"] = "1"
+        self.edit("home/fleet.yaml", "tasks:", "tasks:  # mine")
+        yard = self.camera() + "/mjpeg"
+        self.refused("another source", "watch", "door=" + yard, "--site", "home")
+        self.refused("another model", "watch", "yolov8n.onnx", "--site", "home")
+        self.refused("options of tasks", "watch", "--site", "home", *ZONE)
+        self.assertLessEqual(first, self.visits(*command, "yard=" + yard, "--rate", "0.5"))
+        text = (self.folder / "home/fleet.yaml").read_text()
+        self.assertEqual([text.count(part) for part in ("# mine", "events.jsonl", str(self.folder), "s3cr")], [1, 1, 0, 0])
+        self.assertEqual(text.count("rate: 0.5/s"), 2)
+
+        (self.folder / "home").rename(self.folder / "moved")
+        (self.folder / "moved/events.jsonl").unlink()
+        # As the packaged service does.
+        service = self.start("env", "-C", "moved", BINARY, "fleet", "up", "fleet.yaml", *QUICK)
+        self.wait_for_person(service, {"door", "yard"}, "moved/events.jsonl")
+        self.refused("already running", "watch", "--site", "moved", exit_code=7)
+
+    def test_history_days_keep_visits_without_a_site(self):
+        self.environment["XDG_STATE_HOME"] = str(self.folder / "state")
+        command = ("watch", *ZONE, "yolov8n.onnx", self.camera() + "/mjpeg", "--history-days", "30", "--dashboard", "127.0.0.1:0")
+        self.assertLessEqual(self.visits(*command), self.visits(*command))
+
+    def test_invited_machines_are_added_while_the_site_runs(self):
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", "door=" + self.camera() + "/mjpeg", "--site", "home", "--rate", "1",
+                           "--events", "events.jsonl", *OFF)
+        self.wait_for_person(watch, {"door"})
+        self.edit("home/cluster.yaml", "nodes:", "nodes:  # mine")
+        self.refused("add --listen", "fleet", "invite", "home")
+        self.refused("cannot name", "fleet", "invite", "home", "gateway", "--listen", "127.0.0.1:0")
+
+        def invite(*options):
+            invited = json.loads(self.tideline("fleet", "invite", "home", *options, "-o", "json"))
+            (self.folder / "token").write_text(f"{invited['token']}\n")
+            return shlex.split(invited["command"])[1:]
+
+        def token():
+            return self.enterContext((self.folder / "token").open())
+
+        join = invite("--listen", f"127.0.0.1:{self.reserve_port()}", "--address", f":{self.reserve_port()}")
+        server = self.start(BINARY, *join, stdin=token())
+        self.logged(watch, r"(added node 'server')[\s\S]*reloaded.*server")
+        self.tideline(*join, "--store", "other", stdin=token(), exit_code=6)
+        self.stop(server)
+        self.assertIn("listening", self.start(BINARY, *join).stdout.readline())
+        self.start(BINARY, *invite("far", "--address", f"127.0.0.1:{self.reserve_port()}", "--out", "far-trust"), "--store", "far")
+        self.logged(watch, r"(added node 'far')[\s\S]*reloaded.*far")
+        self.assertIn("# mine", (self.folder / "home/cluster.yaml").read_text())
+
+        self.edit("home/fleet.yaml", "    source:", "    node: server\n    source:")
+        self.tideline("fleet", "reload", "home")
+        self.wait_for(watch, lambda: "server" in self.events("events.jsonl")[-1]["nodes"])
+        self.assert_person(self.events("events.jsonl"))
+        self.stop(watch)
+        self.assertEqual(self.errors("home", 0), [])
+        self.tideline("trust", "revoke", "home/trust/authority", "far")
+        self.assertIn("certificate", self.errors("home", 6))
+
+    def test_readings_from_a_broker_with_a_login(self):
+        port = self.reserve_port()
+        subprocess.run(["mosquitto_passwd", "-b", "-c", "logins", "plant", PASSWORD], cwd=self.folder, check=True)
+        (self.folder / "broker.conf").write_text(f"listener {port} 127.0.0.1\npassword_file logins\nuser root\n")
+        broker = self.start(shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-c", "broker.conf")
+        self.logged(broker, "(mosquitto version .* running)")
+        client = ("-h", "127.0.0.1", "-p", str(port), "-u", "plant", "-P", PASSWORD)
+        self.write_model("1, 2, 1", "input: {window: {length: 2, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
+        address = f"plant:{PASSWORD}@127.0.0.1:{port}"
+        source = f"pumps=mqtt://{address}/plant/+/pump"
+        self.refused("needs a model", "watch", source)
+
+        def run_until(is_alert):
+            watch = self.start(BINARY, "watch", "pump", source, "--site", "plant", "--home-assistant", address,
+                               "--events", "events.jsonl", *OFF)
+
+            def has_result():
+                self.finish(self.start("mosquitto_pub", *client, "-t", "plant/a/pump", "-m", '{"v": 7}'))
+                return any(bool(event["answer"]["alerts"]) == is_alert for event in self.events("events.jsonl"))
+
+            self.wait_for(watch, has_result)
+            self.assertIn("pumps", self.finish(self.start("mosquitto_sub", *client, "-t", "homeassistant/#", "-C", "1")))
+            self.stop(watch)
+
+        run_until(is_alert=True)
+        self.edit("plant/models/model.yaml", "above: 5", "above: 6")
+        self.edit("pump/model.yaml", "above: 5", "above: 9")
+        run_until(is_alert=False)
+        self.assertIn("above: 6", (self.folder / "plant/models/model.yaml.previous").read_text())
+        self.assertNotIn("s3cr", (self.folder / "plant/fleet.yaml").read_text() + self.log.read_text())
+
+        self.assertEqual(self.errors("plant", 0), [])
+        (password,) = (self.folder / "plant/secrets").iterdir()
+        password.write_text("wrong\n")
+        (self.folder / "plant/models/model.onnx").write_text("damaged")
+        self.edit("plant/fleet.yaml", "events:\n",
+                  f"events:\n  - {{post: 'http://127.0.0.1:{self.reserve_port()}/'}}\n  - {{file: missing/events.jsonl}}\n")
+        self.assertEqual(self.errors("plant", 5), ["model", "sink", "sink", "sink", "source"])
+
+    def test_sound_and_the_files_that_a_configuration_names(self):
+        self.write_model("1, 4000", "input: {type: sound, rate: 8000, window: {length: 4000, hop: 4000}}\n"
+                                    "output: {steps: [{topk: {k: 1}}], labels: ../labels.txt}\n")
+        (self.folder / "labels.txt").write_text("hum\n")
+        with wave.open(str(self.folder / "hall.wav"), "wb") as file:
+            file.setparams((1, 2, 8000, 0, "NONE", ""))
+            file.writeframes(b"\0\x20" * 4000)
+        self.assertIn('"hum"', self.tideline("watch", "pump", "hall.wav", "--site", "plant", "--events", "-", *OFF))
+        shutil.rmtree(self.folder / "pump")
+        (self.folder / "labels.txt").unlink()
+        self.assertEqual(self.errors("plant", 0), [])
+        (self.folder / "hall.wav").write_text("damaged")
+        self.assertEqual(self.errors("plant", 5), ["source"])
+
+
+if __name__ == "__main__":
+    unittest.main()
