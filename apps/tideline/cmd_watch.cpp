@@ -384,11 +384,20 @@ Status run_site(Context& context, const WatchArguments& arguments) {
   OwnedFleet owned{.page = arguments.page, .plan = arguments.plan, .is_temporary = false};
   owned.page.edits_by_default = true;
   const fleet::FleetTask& first = fleet.tasks.front();
-  return supervise(context, *host, owned,
-                   {.pace = {.rate_hz = first.rate_hz, .deadline = first.deadline},
-                    .has_images = !fleet.models.front().input.empty(),
-                    .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
-                    .max_rate_hz = settings.max_rate_hz});
+  watch::Site site{.pace = {.rate_hz = first.rate_hz, .deadline = first.deadline},
+                   .has_images = !fleet.models.front().input.empty(),
+                   .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
+                   .max_rate_hz = settings.max_rate_hz};
+  Status ended = supervise(context, *host, owned, site);
+  if (ended || ended.error().code != ErrorCode::kInfeasible || site.fixed_rate_hz > 0) return ended;
+  // A coordinator does not start with a rate that is out of reach, as after a move to a slower machine.
+  WatchArguments stored = arguments;
+  stored.max_rate_hz = settings.max_rate_hz;
+  TIDELINE_TRY(site.pace, measure_pace(context, stored, site, *host));
+  TIDELINE_TRY(const bool is_stored, watch::store_pace(arguments.site, site.pace));
+  if (!is_stored) return ended;
+  print_note(context, "the stored rate does not fit: changing to " + pace_text(site.pace));
+  return supervise(context, *host, owned, std::move(site));
 }
 
 Status run_watch(Context& context, WatchArguments arguments) {

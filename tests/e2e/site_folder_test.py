@@ -100,6 +100,17 @@ class Sites(Commands):
         self.wait_for_person(service, {"door", "yard"}, "moved/events.jsonl")
         self.refused("already running", "watch", "--site", "moved", exit_code=7)
 
+    def test_a_site_from_a_faster_machine_lowers_its_rate(self):
+        self.visits("watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "0.5", *ZONE,
+                    "--events", "events.jsonl", "--dashboard", "127.0.0.1:0")
+        self.edit("home/fleet.yaml", "rate: 0.5", "rate: 1000")
+        self.edit("home/cluster.yaml", "tier: edge", "tier: edge, slowdown: 10")
+        self.refused("lower its rate", "watch", "--site", "home", *OFF, exit_code=4)
+        # Now the rate counts as chosen by `watch`, and not by the user.
+        self.edit("home/tideline-site.yaml", "\nrate: 0.5", "\nrate: 1000")
+        (self.folder / "events.jsonl").unlink()
+        self.wait_for_person(self.start(BINARY, "watch", "--site", "home", *OFF), {"camera1"})
+
     def test_history_days_keep_visits_without_a_site(self):
         self.environment["XDG_STATE_HOME"] = str(self.folder / "state")
         command = ("watch", *ZONE, "yolov8n.onnx", self.camera() + "/mjpeg", "--history-days", "30", "--dashboard", "127.0.0.1:0")
