@@ -1,6 +1,7 @@
 # Options, output and signals, shared with tideline-train.
 add_library(tideline_cli STATIC
-  command.cpp command_line.cpp output.cpp overwriting.cpp page_file.cpp pages.cpp signals.cpp train_options.cpp trust_option.cpp)
+  command.cpp command_line.cpp help.cpp output.cpp overwriting.cpp page_file.cpp pages.cpp signals.cpp
+  train_options.cpp trust_option.cpp)
 target_link_libraries(tideline_cli PUBLIC
   tideline_flags tideline_authority tideline_base tideline_platform tideline_report tideline_transport tideline_version
   CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
@@ -45,7 +46,7 @@ add_executable(tideline
   cmd_tiles.cpp tiles_report.cpp tiles_sources.cpp tiles_sources_report.cpp
   cmd_together.cpp together_cluster.cpp together_run.cpp
   cmd_compress.cpp compress_command.cpp compress_report.cpp
-  new_head.cpp train_job.cpp
+  new_head.cpp train_job.cpp train_sensor.cpp
   cmd_operator.cpp
   plan_private.cpp
   cmd_privacy.cpp privacy_command.cpp trainer_child.cpp
@@ -62,6 +63,7 @@ target_link_libraries(tideline PRIVATE
   tideline_frigate
   tideline_operator
   tideline_compress_run
+  tideline_train_sensor
   tideline_placement
   tideline_doctor tideline_health
   CLI11::CLI11 nlohmann_json::nlohmann_json)

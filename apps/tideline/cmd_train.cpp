@@ -20,6 +20,7 @@
 #include "train/report/page.h"
 #include "train/report/report.h"
 #include "train_options.h"
+#include "train_sensor.h"
 
 namespace tideline::app {
 namespace {
@@ -29,6 +30,7 @@ struct TrainCommandArguments {
   std::vector<std::string> compare;
   AddExitArguments exit;
   NewHeadArguments head;
+  SensorArguments sensor;
 };
 
 // Does not return when it goes well: this process becomes that program.
@@ -103,8 +105,13 @@ Status compare_runs(const Context& context, const TrainCommandArguments& argumen
 }
 
 Status run_train(Context& context, const TrainCommandArguments& arguments) {
+  TIDELINE_CHECK_OK(check_sensor_options(arguments.sensor));
   if (arguments.head.images) return run_new_head(context, arguments.head, arguments.train.job, arguments.train.out);
   TIDELINE_CHECK_OK(check_no_new_head(arguments.head));
+  if (arguments.sensor.is_wanted())
+    return run_sensor_training(context, arguments.sensor, arguments.train.job, arguments.train.out);
+  if (arguments.train.job.ends_with(".csv"))
+    return Error{ErrorCode::kInvalidArgument, "a file of readings needs `tideline train --anomaly` or `--forecast COLUMN`"};
   if (arguments.compare.empty() == arguments.train.job.empty())
     return Error{ErrorCode::kInvalidArgument, "give either a job file or --compare with runs, not both"};
   if (arguments.exit.joint && arguments.exit.cut.empty()) return Error{ErrorCode::kInvalidArgument, "--joint needs --add-exit"};
@@ -131,6 +138,8 @@ constexpr const char* kExample =
     "With --new-head: model, config, results, features, accuracy, classes [{name, train, test, correct}], left_out [{file, "
     "why}].\n"
     "Example:\n"
+    "  tideline train --anomaly pump.csv --out pump\n"
+    "  tideline train --forecast power meter.csv --horizon 6 --out meter\n"
     "  tideline train resnet18.onnx --new-head photos --out pets          (photos/cat/*.jpg, photos/dog/*.jpg)\n"
     "  tideline train examples/train/fedavg.yaml --out trained\n"
     "  tideline train gateways.yaml --cluster site.yaml --out trained     (in it: workers: [gateway-1, gateway-2])\n"
@@ -140,8 +149,7 @@ constexpr const char* kExample =
 }  // namespace
 
 void add_train_command(CLI::App& app, Context& context) {
-  CLI::App& command =
-      *app.add_subcommand("train", "Train a model on distributed workers that keep their data local, or compare training runs");
+  CLI::App& command = *app.add_subcommand("train", "Train a model on sensor readings, on images, or on distributed workers");
   const auto arguments = std::make_shared<TrainCommandArguments>();
   add_train_options(command, arguments->train, context);
   add_cluster_option(command, arguments->train);
@@ -149,6 +157,7 @@ void add_train_command(CLI::App& app, Context& context) {
       ->type_name("REPORT");
   add_exit_options(command, arguments->exit);
   add_new_head_options(command, arguments->head);
+  add_sensor_options(command, arguments->sensor);
   command.footer(kExample);
   on_run(command, context, [&context, arguments] { return run_train(context, *arguments); });
 }

@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <cstdlib>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <type_traits>
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "help.h"
 #include "option_value.h"
 #include "pages.h"
 #include "usage_secrets.h"
@@ -36,10 +38,45 @@ class HelpFormatter final : public ::CLI::Formatter {
       text += fmt::format(" (default: {})", option->get_default_str());
     if (!option->get_envname().empty()) text += fmt::format(" (environment: {})", option->get_envname());
     for (const ::CLI::Option* other : option->get_needs()) text += fmt::format(" (needs {})", other->get_name());
-    for (const ::CLI::Option* other : option->get_excludes()) text += fmt::format(" (not with {})", other->get_name());
+    std::set<std::string> excluded;
+    for (const ::CLI::Option* other : option->get_excludes()) excluded.insert(other->get_name());
+    if (!excluded.empty()) text += fmt::format(" (not with {})", fmt::join(excluded, ", "));
     return text;
   }
+
+  // Two spaces always precede a description: wrap_help() finds its column by them.
+  std::string make_option(const ::CLI::Option* option, bool is_positional) const override {
+    std::string name = "  " + make_option_name(option, is_positional) + make_option_opts(option);
+    if (name.size() + 2 > column_width_) name += "\n" + std::string(column_width_, ' ');
+    return fmt::format("{:{}}{}\n", name, column_width_, make_option_desc(option));
+  }
+
+  std::string make_help(const ::CLI::App* app, std::string name, ::CLI::AppFormatMode mode) const override {
+    std::vector<const ::CLI::Option*> common;
+    for (const std::string& each : common_options(name.substr(name.find(' ') + 1)))
+      if (const ::CLI::Option* option = app->get_option_no_throw(each)) common.push_back(option);
+    if (common.empty() || mode != ::CLI::AppFormatMode::Normal) return Formatter::make_help(app, name, mode);
+    const auto others = app->get_options(
+        [&](const ::CLI::Option* option) { return option->nonpositional() && std::ranges::count(common, option) == 0; });
+    return make_description(app) + make_usage(app, name) + make_positionals(app) + make_group("Common options", false, common) +
+           make_group("Other options", false, others) + make_subcommands(app, mode) + "\n" + make_footer(app);
+  }
 };
+
+std::string overview_of(const ::CLI::App& app) {
+  std::string text = app.get_description() + "\nUsage: tideline COMMAND [OPTIONS]\n\nEveryday commands:\n";
+  for (const std::string& name : everyday_commands())
+    for (const ::CLI::App* command : app.get_subcommands([&](const ::CLI::App* each) { return each->get_name() == name; }))
+      text += fmt::format("  {:10}{}\n", name, command->get_description());
+  return text +
+         "\nStart with a camera, or with a sensor's recording:\n"
+         "  tideline watch door=rtsp://CAMERA/stream --site home\n"
+         "  tideline train --anomaly pump.csv --out pump\n"
+         "\nMore help:\n"
+         "  tideline help COMMAND   Its options and examples\n"
+         "  tideline --help         All commands\n"
+         "  tideline --help-all     All commands with their options\n";
+}
 
 template <class V>
 Check made(V validator) {
@@ -237,8 +274,9 @@ class FreeWords {
 
 App::App(const std::string& description, const std::string& name)
     : root_(std::make_unique<::CLI::App>(description, name)), app_(root_.get()) {
+  const std::size_t width = help_width();
   app_->formatter(std::make_shared<HelpFormatter>());
-  app_->get_formatter()->column_width(40);
+  app_->get_formatter()->column_width(width == 0 || width >= 120 ? 40 : 26);
 }
 App::App(::CLI::App* app) : app_(app) {}
 App::~App() = default;
@@ -308,6 +346,13 @@ void App::set_help_all_flag(const std::string& names, const std::string& help) {
 
 void App::parse(int argc, char** argv) {
   std::vector<std::string> words = FreeWords(*this, {argv + std::min(argc, 1), argv + argc}).take();
+  if (app_->get_name() == "tideline" && (words.empty() || words.front() == "help")) {
+    if (words.size() <= 1) return fmt::print("{}", wrap_help(overview_of(*app_), help_width()));
+    words.erase(words.begin());
+    // An unknown command is refused as it is without `help`.
+    if (!app_->get_subcommands([&](::CLI::App* each) { return each->check_name(words.front()); }).empty())
+      words.emplace_back("--help");
+  }
   std::reverse(words.begin(), words.end());
   try {
     app_->parse(std::move(words));
@@ -326,7 +371,7 @@ int App::exit(const ParseError& error) const {
     std::ostringstream out;
     std::ostringstream err;
     const int code = app_->exit(cause, out, err);
-    const std::string help = out.str();
+    const std::string help = out.str().empty() ? "" : wrap_help(out.str(), help_width());
     const std::string refusal = err.str();
     const std::string pages = where_pages_are(help);
     fmt::print("{}{}{}", help, pages.empty() ? "" : "\n", pages);

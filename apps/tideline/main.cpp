@@ -65,7 +65,8 @@ int run(int argc, char** argv) {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);
-    std::string word = unknown_command(app.tree(), {argv + 1, argv + argc});
+    const int first = argc > 2 && std::string_view(argv[1]) == "help" ? 2 : 1;
+    std::string word = unknown_command(app.tree(), {argv + first, argv + argc});
     if (word.empty()) word = unknown_option(app.tree(), {argv + 1, argv + argc});
     if (word.empty()) word = explained_exclusion(error.what());
     word = without_secrets(std::move(word), {argv, argv + argc});

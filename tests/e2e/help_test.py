@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from unittest import mock
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
@@ -54,6 +55,28 @@ class Help(unittest.TestCase):
         self.assertEqual(groups["Get started"], ["watch", "init", "plan", "run", "local"])
         self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completed("")))
         self.assertIn("Subcommands:", self.tideline("fleet --help"))
+
+    def test_without_a_command_the_everyday_ones_are_listed(self):
+        self.assertEqual(self.tideline(""), self.tideline("help"))
+        self.assertEqual(len(re.findall(r"^  [a-z]+  ", self.tideline(""), re.M)), 12)
+        self.assertEqual(self.tideline("help fleet up"), self.tideline("fleet up --help"))
+        self.assertIn("did you mean 'watch'?", self.tideline("help wach", 2))
+
+    def test_common_options_lead(self):
+        table = re.findall(r'{"([a-z ]+)", "(-.*)"}', (SOURCE / "apps/tideline/help.cpp").read_text(encoding="utf-8"))
+        self.assertGreater(len(table), 20)
+        for command, options in table:
+            with self.subTest(command):
+                common = re.search(r"Common options:(.*)Other options:", self.tideline(f"help {command}"), re.S)[1]
+                self.assertEqual(re.findall(r"^  (-[\w-]+)", common, re.M), options.split())
+
+    def test_help_wraps_and_loses_no_word(self):
+        for arguments in ("help", "--help-all", "help local run", "help train"):
+            with mock.patch.dict(os.environ, COLUMNS="80"):
+                wrapped = self.tideline(arguments)
+            self.assertEqual(wrapped.split(), self.tideline(arguments).split())
+            breakable = [line for line in wrapped.splitlines() if " tideline " not in line and " " in line.strip()]
+            self.assertEqual([line for line in breakable if len(line) > 80], [])
 
     def test_both_names_of_an_option_are_one_option(self):
         manual = self.tideline("manual").replace("\\-", "-")

@@ -109,6 +109,38 @@ class TrainSeries(unittest.TestCase):
         self.assertEqual((result["anomalous"], result["detected"], result["auc"]), (4, 4, 1))
         self.assertEqual(result["false_alerts"] + 4, (self.run_served(windows(faulty))[0] > result["threshold"]).sum())
 
+    def test_an_anomaly_detector_needs_no_job_and_retraining_keeps_edits(self):
+        rows = self.write("pump.csv", self.wave(300, 10.3), "power,flow,hours", range(300))
+        report = self.tideline(f"train --anomaly pump.csv --window {LENGTH} --out out -o json")
+        self.assertEqual(report["sensor_model"]["fields"], ["power", "flow"])
+        threshold = report["sensor_model"]["thresholds"]["above"]
+        held_out = np.stack([rows[k:k + LENGTH] for k in range(240, 301 - LENGTH)])
+        self.assertAlmostEqual(threshold / self.run_served(held_out)[0].max(), 2, 2)
+        self.assertLess(self.run_served(windows(self.wave(200, 10.3)))[0].max(), threshold)
+        self.assertGreater(self.run_served(windows(self.wave(200, 6)))[0].min(), threshold)
+
+        config = self.folder / "out/model.yaml"
+        config.write_text(re.sub(r"above: .*", "above: 0.5}  # agreed", config.read_text()).replace("hop: 1", "hop: 3"))
+        self.write("pump.csv", self.wave(200, 10.3) + [1000, 0])
+        self.assertIn("above 0.5 (your edit is kept", self.tideline("train --anomaly pump.csv --out out"))
+        self.assertRegex(config.read_text(), r"(?s)mean: \[1[45]\d\d.*length: 16, hop: 3.*above: 0.5}  # agreed")
+        self.assertIn("another kind of model", self.tideline("train --forecast power pump.csv --out out", 3))
+
+    def test_a_forecast_needs_no_job_and_its_thresholds_follow_the_data(self):
+        for shift, options in ((0, f"--horizon 2 --window {LENGTH}"), (1000, "")):
+            rows = self.write("meter.csv", self.wave(200) + [shift, 0])
+            final = self.tideline(f"train --forecast power meter.csv --out out -o json {options}")["final"]
+            held_out = np.stack([rows[k:k + LENGTH + 2] for k in range(160, 199 - LENGTH)])
+            self.assertAlmostEqual(final["mae"], np.abs(self.run_served(held_out[:, :LENGTH])[0] - held_out[:, LENGTH:, 0]).mean(), 2)
+            self.assertLess(final["mae"], final["baselines"]["last_value"]["mae"] / 5)
+            above = float(re.search(r"above: ([\d.]+)", (self.folder / "out/model.yaml").read_text())[1])
+            self.assertAlmostEqual(above, rows[:, 0].max() + np.ptp(rows[:, 0]) / 10, 1)
+        for words, message in {"--forecast watts": "power, flow", "--anomaly --window 100": "too short", "": "--anomaly",
+                               "--anomaly --horizon 2": "needs --forecast"}.items():
+            self.assertIn(message, self.tideline(f"train meter.csv {words}", 3))
+        np.savetxt(self.folder / "bare.csv", rows, "%.3f", ",")
+        self.assertIn("needs a header row", self.tideline("train --anomaly bare.csv", 3))
+
     def test_a_classifier_trains_on_nodes_with_the_classes_of_the_test_data(self):
         for wearer in ("train/0", "train/1", "test"):
             recordings = {name: self.write(f"{wearer}/{name}/a.csv", self.wave(200, period))

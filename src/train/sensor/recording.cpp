@@ -1,0 +1,128 @@
+#include "train/sensor/recording.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+
+#include <fmt/ranges.h>
+
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/series/cells.h"
+#include "core/series/reading_parser.h"
+#include "core/series/sensor_windows.h"
+
+namespace tideline::train {
+namespace {
+
+// The text, its numbers and their copy for the job are in memory together.
+constexpr Bytes kFileBytesMax = Bytes{1} << 30;
+constexpr std::size_t kIntervalsSampled = 10'000;
+
+struct SensorRuns {
+  std::vector<ReadingRun> runs;
+  std::size_t readings = 0;
+  std::optional<series::ReadingTime> last_time;
+};
+
+void hold_out(SensorRuns& sensor, Recording& recording) {
+  std::size_t left = (sensor.readings - sensor.readings / 5) * recording.fields.size();
+  for (ReadingRun& run : sensor.runs) {
+    const std::size_t kept = std::min(left, run.size());
+    left -= kept;
+    if (kept < run.size()) recording.test.emplace_back(run.begin() + static_cast<std::ptrdiff_t>(kept), run.end());
+    run.resize(kept);
+    if (kept > 0) recording.train.push_back(std::move(run));
+  }
+}
+
+}  // namespace
+
+std::size_t Recording::count_windows(std::span<const ReadingRun> runs, std::size_t length) const {
+  std::size_t count = 0;
+  for (const ReadingRun& run : runs) count += std::max(run.size() / fields.size() + 1, length) - length;
+  return count;
+}
+
+std::string Recording::csv(std::span<const ReadingRun> runs) const {
+  std::string text(kRunColumn);
+  for (const std::string& field : fields) text += fmt::format(",\"{}\"", fmt::join(split(field, '"'), "\"\""));
+  for (std::size_t run = 0; run < runs.size(); ++run)
+    for (std::size_t at = 0; at < runs[run].size(); at += fields.size())
+      text += fmt::format("\n{},{}", run, fmt::join(std::span(runs[run]).subspan(at, fields.size()), ","));
+  return text + "\n";
+}
+
+bool Recording::is_counter(std::size_t field) const {
+  // A setpoint may be raised a few times.
+  constexpr std::size_t kRisesMin = 20;
+  std::size_t rises = 0;
+  for (const ReadingRun& run : train)
+    for (std::size_t at = field + fields.size(); at < run.size(); at += fields.size()) {
+      if (run[at] < run[at - fields.size()]) return false;
+      if (run[at] > run[at - fields.size()]) ++rises;
+    }
+  return rises >= kRisesMin;
+}
+
+series::ValueRange Recording::range_of(std::size_t field) const {
+  series::ValueRange range{HUGE_VAL, -HUGE_VAL};
+  for (const auto* part : {&train, &test})
+    for (const ReadingRun& run : *part)
+      for (std::size_t at = field; at < run.size(); at += fields.size())
+        range = {std::min<double>(range.min, run[at]), std::max<double>(range.max, run[at])};
+  return range;
+}
+
+Result<Recording> read_recording(const std::string& file, const RecordingOptions& options) {
+  TIDELINE_TRY(const std::string text, read_file(file, kFileBytesMax));
+  series::ReadingFormat format = options.format;
+  format.fields = options.input.field_names;
+  if (format.fields.empty()) {
+    TIDELINE_TRY(format.fields, series::parse_field_names(text, file, format));
+  }
+  if (format.fields.empty()) return Error{ErrorCode::kInvalidArgument, printable(file, 400) + " has no column of numbers"};
+  if (std::ranges::all_of(format.fields, series::is_number_cell))
+    return Error{ErrorCode::kInvalidArgument,
+                 printable(file, 400) + " needs a header row that names its columns as the sensor's messages do"};
+  series::ReadingRules rules = options.rules;
+  rules.rate_hz = options.input.rate;
+  rules.ranges.resize(format.fields.size());
+  for (std::size_t i = 0; i < rules.ranges.size(); ++i)
+    if (const auto range = options.input.range_of(i)) rules.ranges[i] = {range->min, range->max};
+
+  series::SensorWindows windows({.channels = format.fields.size()}, format.fields, rules);
+  std::map<std::string, SensorRuns> sensors;
+  std::vector<double> intervals;
+  const series::TakeReading take = [&](const series::Reading& reading) {
+    windows.add(reading, {}, [&](const std::string& name, const series::SampleWindow& row) {
+      SensorRuns& sensor = sensors[name];
+      if (row.follows_gap || sensor.runs.empty()) sensor.runs.emplace_back();
+      sensor.runs.back().insert(sensor.runs.back().end(), row.values.begin(), row.values.end());
+      ++sensor.readings;
+      if (reading.time && sensor.last_time && intervals.size() < kIntervalsSampled)
+        intervals.push_back(reading.time->ms - sensor.last_time->ms);
+      sensor.last_time = reading.time;
+    });
+    return true;
+  };
+  auto parsed = series::parse_readings(text, file, format, take);
+  // As in a job: times that do not fit the local summer time are those of a clock without it.
+  if (!parsed && !format.zone_minutes) {
+    format.zone_minutes = 0;
+    parsed = series::parse_readings(text, file, format, take);
+  }
+  if (!parsed) return parsed.error();
+
+  Recording recording;
+  recording.fields = format.fields;
+  for (auto& [name, sensor] : sensors) hold_out(sensor, recording);
+  std::ranges::sort(intervals);
+  if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
+  const series::ReadingCounts& counts = windows.counts();
+  recording.account = series::describe(counts);
+  recording.is_clean = counts.gaps == 0 && counts.warning.empty() && counts[series::Outcome::kUsed] == counts.read;
+  return recording;
+}
+
+}  // namespace tideline::train

@@ -1,0 +1,250 @@
+#include "train/sensor/sensor_model.h"
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "core/platform/writable.h"
+#include "core/yaml_edit/yaml_edit.h"
+#include "models/output/value_section.h"
+#include "models/zoo/series.h"
+#include "train/sensor/recording.h"
+
+namespace tideline::train {
+namespace {
+
+using Json = nlohmann::json;
+
+// A short file halves the window, down to the least.
+constexpr std::uint32_t kUsualWindow = 32, kLeastWindow = 8;
+// Fewer held-out windows say nothing about normal scores.
+constexpr std::size_t kWindowsMin = 20;
+// These bound the training time, whatever the length of the file.
+constexpr std::size_t kWindowsMax = 30'000, kSteps = 4000, kBatch = 32, kEpochsMax = 100;
+// New normal data exceeds the held-out scores now and then, and a site scores far more windows than a test does.
+constexpr double kScoreMargin = 2;
+// Of the recorded range, on either side.
+constexpr double kRangeMargin = 0.1;
+// The largest held-out score over the median, from which the data hardly is all normal.
+constexpr double kSuspectSpread = 20;
+
+Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
+std::string text_of_json(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
+Json member(const Json& json, const std::string& pointer) {
+  const Json::json_pointer at(pointer);
+  return json.contains(at) ? json.at(at) : Json();
+}
+
+struct ModelFolder {
+  std::string config;  // the text of model.yaml
+  SignalSection input;
+  std::vector<ValueSection> values;
+  Json report = Json::object();
+};
+
+Result<ModelFolder> read_model_folder(const std::string& path) {
+  ModelFolder folder;
+  TIDELINE_TRY(folder.config, read_file(path + "/model.yaml", limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const YamlNode root, parse_yaml(folder.config, path + "/model.yaml"));
+  TIDELINE_TRY(YamlMap map, root.map());
+  TIDELINE_TRY(folder.input, read_signal_section(map.required("input")));
+  TIDELINE_TRY(folder.values, read_value_sections(map.required("values")));
+  TIDELINE_TRY(const std::string report, read_file(path + "/report.json", limits::kConfigFileBytesMax));
+  TIDELINE_TRY(folder.report, parse_json(report, path + "/report.json"));
+  return folder;
+}
+
+// Completes the request from the model that is retrained, if there is one.
+Result<std::optional<ModelFolder>> find_earlier_model(SensorModelRequest& request) {
+  const auto has = [&](const char* name) {
+    std::error_code ignored;
+    return std::filesystem::exists(request.out + name, ignored);
+  };
+  if (!has("/model.yaml") && (!has("/model.onnx") || has("/report.json"))) return std::optional<ModelFolder>();
+  const std::string refusal = fmt::format("'{}' holds another kind of model: choose another --out", printable(request.out, 400));
+  if (!has("/report.json")) return invalid(refusal);
+  TIDELINE_TRY(ModelFolder earlier, read_model_folder(request.out));
+  const Json made = member(earlier.report, "/sensor_model"), horizon = member(made, "/horizon");
+  if (!made.is_object() || member(made, "/forecast") != (request.forecast ? Json(*request.forecast) : Json()))
+    return invalid(refusal);
+  if (horizon.is_number_unsigned() && horizon <= kHorizonMax) {
+    // The indices of its values count the steps of the horizon.
+    if (request.horizon && horizon != *request.horizon) return invalid(refusal + ", or --horizon " + horizon.dump());
+    request.horizon = horizon.get<std::uint32_t>();
+  }
+  if (!request.window) request.window = earlier.input.length;
+  if (request.fields.empty()) request.fields = earlier.input.field_names;
+  if (const Json keys = member(made, "/readings"); request.readings.empty() && keys.is_string()) request.readings = keys;
+  if (earlier.input.ranges.size() > 1 && request.fields != earlier.input.field_names)
+    return invalid("`range` in model.yaml is for other fields: edit `fields` and `range` there, and leave out --fields");
+  return std::optional(std::move(earlier));
+}
+
+Result<Recording> read_request(const SensorModelRequest& request, SignalSection input, const SensorModelControl& control) {
+  RecordingOptions options{.input = std::move(input)};
+  options.input.field_names = request.fields;
+  if (!request.readings.empty()) {
+    TIDELINE_TRY(const YamlNode root, parse_yaml(request.readings, "--readings"));
+    TIDELINE_TRY(YamlMap map, root.map());
+    TIDELINE_CHECK_OK(read_recording_keys(map, options));
+    TIDELINE_CHECK_OK(map.finish());
+  }
+  TIDELINE_TRY(Recording recording, read_recording(request.file, options));
+  if (request.forecast && std::ranges::count(recording.fields, *request.forecast) == 0)
+    return invalid(fmt::format("--forecast: '{}' is none of the fields: {}", printable(*request.forecast),
+                               printable(fmt::format("{}", fmt::join(recording.fields, ", ")), 400)));
+  if (!request.fields.empty()) return recording;
+  // A counter leaves its recorded range for good, so every later window would be an anomaly.
+  std::vector<std::string> counters;
+  for (std::size_t i = 0; i < recording.fields.size(); ++i)
+    (recording.is_counter(i) && recording.fields[i] != request.forecast ? counters : options.input.field_names)
+        .push_back(recording.fields[i]);
+  if (counters.empty()) return recording;
+  const std::string note = fmt::format("left out columns that only count up: '{}'; --fields chooses the columns",
+                                       printable(fmt::format("{}", fmt::join(counters, "', '")), 400));
+  if (options.input.field_names.empty()) return invalid("no column remains: " + note);
+  control.note(note);
+  return read_recording(request.file, options);
+}
+
+Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Recording& recording) {
+  for (std::uint32_t window = request.window.value_or(kUsualWindow);; window /= 2) {
+    const std::size_t span = window + request.horizon.value_or(0);
+    if (std::min(recording.count_windows(recording.train, span), recording.count_windows(recording.test, span)) >= kWindowsMin)
+      return window;
+    if (request.window || window <= kLeastWindow)
+      return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({})",
+                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account));
+  }
+}
+
+// Writes the job's untrained model and its data into `folder`.
+Result<Job> prepare_job(const SensorModelRequest& request, const Recording& recording, const std::string& folder) {
+  TIDELINE_TRY(const std::uint32_t window, choose_window(request, recording));
+  SeriesSize size{.fields = std::ssize(recording.fields), .length = window};
+  // A code as large as the window would reconstruct anomalies too.
+  size.outputs = static_cast<int>(request.horizon ? *request.horizon : std::min<std::int64_t>(8, size.fields * window / 4));
+  TIDELINE_TRY(const TrainedModel start, series_model(request.forecast ? "series-forecaster" : "series-autoencoder", size, 1));
+  TIDELINE_CHECK_OK(check_writable(request.out, start.onnx.size()));
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/start.onnx", start.onnx));
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/train.csv", recording.csv(recording.train)));
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/test.csv", recording.csv(recording.test)));
+  const std::size_t windows = recording.count_windows(recording.train, window + request.horizon.value_or(0));
+  // A hop that divides the machine's period would show the model only some of its phases.
+  std::size_t hop = 1 + windows / kWindowsMax;
+  while (hop % 2 == 0 || hop % 3 == 0 || hop % 5 == 0) ++hop;
+  const std::size_t epochs = std::min(kEpochsMax, 1 + kSteps * kBatch * hop / windows);
+  Json data{{"train", "csv:" + folder + "/train.csv"},
+            {"test", "csv:" + folder + "/test.csv"},
+            {"time", "none"},
+            {"sensor", kRunColumn},
+            {"decimal", "point"},
+            {"target", "input"}};
+  data["input"] = {{"window", {{"length", window}, {"hop", hop}}}, {"fields", recording.fields}};
+  if (request.forecast) data["target"] = {{"fields", Json::array({*request.forecast})}, {"horizon", *request.horizon}};
+  // With one worker, a round of fedavg is an epoch without any exchange of weights.
+  const Json job{{"version", 1},
+                 {"model", folder + "/start.onnx"},
+                 {"loss", "mse"},
+                 {"data", data},
+                 {"strategy", {{"name", "fedavg"}, {"batch", kBatch}}},
+                 {"optimiser", {{"name", "adam"}, {"rate", 0.003}, {"schedule", "cosine"}}},
+                 {"rounds", epochs},
+                 {"evaluate", {{"every", epochs}}}};
+  return parse_job(text_of_json(job), "the generated job");
+}
+
+// `above` and `below`.
+Json suggest_thresholds(const SensorModelRequest& request, const Recording& recording, const Json& result) {
+  const auto rounded = [](double value) { return Json::parse(fmt::format("{:.6g}", value)); };
+  if (!request.forecast) return {{"above", rounded(kScoreMargin * result.at("anomaly").at("suggested_threshold").get<double>())}};
+  const auto field = static_cast<std::size_t>(std::ranges::find(recording.fields, *request.forecast) - recording.fields.begin());
+  const auto [low, high] = recording.range_of(field);
+  const Json above = rounded(high + kRangeMargin * (high - low)), below = rounded(low - kRangeMargin * (high - low));
+  if (recording.is_counter(field) || above == below) return Json::object();
+  return {{"above", above}, {"below", below}};
+}
+
+void warn_of_weak_result(const Json& result, const SensorModelControl& control) {
+  const Json anomaly = member(result, "/anomaly");
+  if (anomaly.is_object() && anomaly.value("largest_score", 0.0) > kSuspectSpread * anomaly.value("median_score", 0.0))
+    control.note("some held-out windows score far above the others; if the file contains a fault, cut it out and train again");
+  if (std::ranges::any_of(result.at("baselines"), [&](const Json& baseline) { return baseline.at("mae") <= result.at("mae"); }))
+    control.note("the model does not beat the simple baseline; try a longer recording, or another --window");
+}
+
+// model.yaml for the new weights. `made` has the `suggested` thresholds, and gets those that are in effect.
+Result<std::string> merge_config(const ModelFolder& trained, const std::optional<ModelFolder>& earlier, double interval_ms,
+                                 Json& made) {
+  const ModelFolder& base = earlier ? *earlier : trained;
+  const SignalSection& input = trained.input;
+  std::vector<std::pair<std::string, std::optional<std::string>>> edits{
+      {"input.mean", fmt::format("[{}]", fmt::join(input.mean, ", "))},
+      {"input.std", fmt::format("[{}]", fmt::join(input.std, ", "))}};
+  if (base.input.field_names != input.field_names) edits.emplace_back("input.fields", text_of_json(input.field_names));
+  // About one result a second from a fast sensor, and every reading in two windows.
+  const auto hop = static_cast<std::uint32_t>(std::clamp(interval_ms > 0 ? 1000 / interval_ms : 1, 1.0, input.length / 2.0));
+  if (!earlier || base.input.length != input.length)
+    edits.emplace_back("input.window", fmt::format("{{length: {}, hop: {}}}", input.length,
+                                                   earlier ? std::min(base.input.hop, input.length) : hop));
+  made["thresholds"] = Json::object();
+  for (const auto& [key, limit] : {std::pair{"above", &ValueSection::above}, {"below", &ValueSection::below}}) {
+    if (base.values.empty()) break;
+    const std::optional<double> written = base.values.front().*limit;
+    const std::string pointer = fmt::format("/suggested/{}", key);
+    Json value = written ? Json(*written) : Json();
+    if (!earlier || value == member(earlier->report, "/sensor_model" + pointer)) {
+      value = member(made, pointer);
+      edits.emplace_back(fmt::format("values.0.{}", key), value.is_null() ? std::nullopt : std::optional(value.dump()));
+    }
+    if (!value.is_null()) made["thresholds"][key] = value;
+  }
+  std::string config = base.config;
+  for (const auto& [path, value] : edits) {
+    TIDELINE_TRY(config, edit_yaml(config, "model.yaml", split(path, '.'), value));
+  }
+  return config;
+}
+
+}  // namespace
+
+Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelControl& control) {
+  TIDELINE_TRY(auto earlier, find_earlier_model(request));
+  if (request.forecast && !request.horizon) request.horizon = 1;
+  TIDELINE_TRY(const Recording recording, read_request(request, earlier ? earlier->input : SignalSection(), control));
+  TIDELINE_TRY(const TempFolder work, TempFolder::make("tideline-sensor"));
+  TIDELINE_TRY(const Job job, prepare_job(request, recording, std::filesystem::absolute(work.path()).string()));
+  if (!recording.is_clean) control.note(recording.account);
+  TIDELINE_CHECK_OK(control.run(job, work.path()));
+  TIDELINE_TRY(const ModelFolder trained, read_model_folder(work.path() + "/trained"));
+  TIDELINE_TRY(const std::string onnx, read_file(work.path() + "/trained/model.onnx", limits::kTrainModelBytesMax));
+  const Json result = member(trained.report, "/final");
+  if (!member(result, request.forecast ? "/baselines/mean/mae" : "/anomaly/suggested_threshold").is_number())
+    return invalid("the trained model gives no finite results on the held-out readings: remove extreme values from the file");
+  warn_of_weak_result(result, control);
+
+  Json made{{"fields", recording.fields},
+            {"window", trained.input.length},
+            {"suggested", suggest_thresholds(request, recording, result)}};
+  if (request.forecast) made.update({{"forecast", *request.forecast}, {"horizon", *request.horizon}});
+  if (!request.readings.empty()) made["readings"] = request.readings;
+  // The file may have been edited during training.
+  TIDELINE_TRY(earlier, find_earlier_model(request));
+  TIDELINE_TRY(const std::string config, merge_config(trained, earlier, recording.interval_ms, made));
+  Json report = trained.report;
+  report.update({{"sensor_model", made}, {"model", request.out + "/model.onnx"}});
+  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.onnx", onnx));
+  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.yaml", config));
+  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/report.json", text_of_json(report) + "\n"));
+  return report;
+}
+
+}  // namespace tideline::train
