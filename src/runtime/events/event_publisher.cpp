@@ -73,7 +73,9 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   // A result that another node keeps has no outputs here to show.
   const bool is_watched = watcher_ && !response.outputs.empty() && watcher_->wants(from.task, from.source);
   const Tracking tracking = response.outputs.empty() ? Tracking() : tracking_of(from);
-  if (!is_watched && !tracking.is_needed && from.sinks.empty()) return;
+  const bool is_sensor =
+      watcher_ && !response.outputs.empty() && !(from.signature.named_values.empty() && request.frame.source.empty());
+  if (!is_watched && !is_sensor && !tracking.is_needed && from.sinks.empty()) return;
   const bool with_picture =
       is_watched || tracking.is_watched || std::ranges::any_of(from.sinks, &answers::AnswerSink::wants_pictures);
   // Events that only the watcher sees leave no gaps in the ids.
@@ -84,6 +86,7 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   event.has_upstream_copy = !(stored_id.empty() && request.frame.id.empty()) && !publishes_for_node_;
   if (tracking.is_needed) tracking_->see(event, tracking.zones, tracking.sinks);
   route(event, from.sinks, &from);
+  if (is_sensor) watcher_->see_sensor(event, from.signature.named_values);
   if (is_watched) watcher_->see(std::move(event));
 }
 

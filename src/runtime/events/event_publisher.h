@@ -40,6 +40,8 @@ class EventWatcher {
   // Whether wants() may say yes at present.
   virtual bool is_watching() const { return true; }
   virtual void see(answers::Event event) = 0;
+  // Every result that has named values or comes from a named sensor, whatever wants() says. Must be cheap.
+  virtual void see_sensor(const answers::Event& /*event*/, const std::vector<ValueSection>& /*values*/) {}
 
   // Whether to call see_visit(). It is called only for tasks with zones, or with a sink that wants visits; the
   // cameras of these that this process reads then supply full-size images all the time.

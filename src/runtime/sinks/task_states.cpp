@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cmath>
 #include <tuple>
 #include <utility>
 
@@ -17,14 +16,6 @@
 namespace tideline::answers {
 namespace {
 
-// A camera that starts anew is back by then.
-constexpr std::chrono::milliseconds kPatienceLeast{30'000};
-constexpr int kPeriodsMissed = 3;
-constexpr std::chrono::milliseconds kFirstSensorPatience = std::chrono::hours(1);
-// Results within this time of its first are one batch, and show no interval.
-constexpr std::chrono::seconds kFirstBatchTime{1};
-// Of the patience with a sensor. It shrinks with time and not with results, since a batch gives many results at once.
-constexpr std::chrono::duration<double> kPatienceHalfLife{5};
 // Home Assistant refuses longer states.
 constexpr std::size_t kStateBytesMax = 250;
 // Home Assistant records every state, and a sound model has dozens of results a second.
@@ -82,26 +73,13 @@ void TaskStates::expect(const std::string& task, const std::string& source, std:
   Task& expected = task_at(topic, task);
   if (!is_numeric) set_has_counts(topic, expected, true);
   std::chrono::milliseconds& patience = expected.sources[source].patience;
-  patience = std::max(patience, kPeriodsMissed * std::chrono::milliseconds(period_ms));
+  patience = std::max(patience, Liveness::kPeriodsMissed * std::chrono::milliseconds(period_ms));
   if (expected.status.empty()) set_status(topic, expected, "offline");
 }
 
 TaskStates::Source& TaskStates::hear(const std::string& topic, Task& task, const std::string& source, Time now) {
   Source& heard = task.sources[source];
-  heard.patience = std::max(heard.patience, kPatienceLeast);
-  // The task's rate says little about one of its sensors, which may report once an hour.
-  if (task.is_sensor) {
-    const auto interval = std::chrono::duration_cast<std::chrono::milliseconds>(now - heard.heard);
-    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
-        heard.patience * std::exp2(-std::min(1.0, (now - heard.heard) / kPatienceHalfLife)));
-    if (!heard.is_heard) heard.first_heard = now;
-    const auto has_interval = [&](Time at) { return at - heard.first_heard >= kFirstBatchTime; };
-    heard.patience = has_interval(now)
-                         ? std::max({kPatienceLeast, has_interval(heard.heard) ? left : interval, kPeriodsMissed * interval})
-                         : kFirstSensorPatience;
-  }
-  heard.heard = now;
-  heard.is_heard = true;
+  heard.hear(now, task.is_sensor);
   set_status(topic, task, "online");
   return heard;
 }
@@ -178,7 +156,7 @@ void TaskStates::look(Time now) {
   for (auto& [topic, task] : tasks_) {
     bool is_heard = false;
     for (auto& [name, source] : task.sources) {
-      if (source.is_heard && now - source.heard <= source.patience)
+      if (source.is_alive(now))
         is_heard = true;
       else if (task.zones.clear(name))
         send_zones(topic, task);

@@ -19,6 +19,7 @@
 #include "core/series/source_account.h"
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/event_filter.h"
+#include "runtime/sinks/liveness.h"
 #include "runtime/sinks/zone_states.h"
 
 namespace tideline::answers {
@@ -60,12 +61,8 @@ class TaskStates {
   std::map<std::string, std::string> take_new();
 
  private:
-  struct Source {
+  struct Source : Liveness {
     Counts seen;
-    std::chrono::milliseconds patience{0};
-    Time heard;
-    Time first_heard;
-    bool is_heard = false;
   };
   struct Task {
     std::map<std::string, Source> sources;
