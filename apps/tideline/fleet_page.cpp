@@ -48,6 +48,8 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
       .add_option("--dashboard-url,--page-url", arguments.url,
                   "Public URL of the dashboard behind a reverse proxy, such as https://site.example.org")
       ->type_name("URL");
+  command.add_flag("--dashboard-edit", arguments.edits,
+                   "Draw zones on the dashboard and save them in the fleet file; beyond loopback this needs --login-file");
   const page::VisitRetention retention;
   command
       .add_option("--history-days", arguments.history_days,
@@ -66,6 +68,8 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
                                                   const std::string& history_file) {
   TIDELINE_TRY(auto history, history_settings(arguments, history_file));
   const std::string& address = arguments.address;
+  if (arguments.edits && address == "off")
+    return Error{ErrorCode::kInvalidArgument, "--dashboard-edit needs the dashboard: remove --dashboard off"};
   page::PublicUrl proxy;
   if (!arguments.url.empty()) {
     if (address == "off")
@@ -85,9 +89,21 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
     log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();
   }
+  // Refused before any task starts.
+  if (arguments.edits) TIDELINE_CHECK_OK((*page)->allow_edits({}));
   warn_if_exposed("the dashboard", (*page)->address(), security);
   if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
   return page;
+}
+
+std::shared_ptr<page::ZoneEditor> open_zone_editor(page::SitePage* page, const PageArguments& arguments, const std::string& file,
+                                                   page::ZoneEditor::Reload reload) {
+  if (page == nullptr || !(arguments.edits || arguments.edits_by_default)) return nullptr;
+  auto editor = std::make_shared<page::ZoneEditor>(file, std::move(reload));
+  const Status allowed = page->allow_edits(editor);
+  if (allowed) return editor;
+  report_news({"the dashboard is read-only: " + allowed.error().message}, page);
+  return nullptr;
 }
 
 void PageFollower::update() {

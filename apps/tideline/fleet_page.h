@@ -18,8 +18,10 @@ struct PageArguments {
   std::string address;                   // empty: the default one
   std::string url;                       // of a reverse proxy; empty: there is none
   http::SecurityFiles http;              // also for the recorder endpoints
+  bool edits = false;                    // --dashboard-edit
   std::optional<int> history_days = {};  // 0: visits are not recorded
   std::optional<std::string> history_bytes = {};
+  bool edits_by_default = false;
 };
 
 void add_page_option(CLI::App& command, PageArguments& arguments);
@@ -29,6 +31,10 @@ void add_page_option(CLI::App& command, PageArguments& arguments);
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
                                                   const fleet::Fleet& fleet, const http::Security& security,
                                                   double time_scale = 1, const std::string& history_file = {});
+
+// Lets the dashboard edit the zones of `file`, if the arguments ask for it. Null: it stays read-only. `page` may be null.
+std::shared_ptr<page::ZoneEditor> open_zone_editor(page::SitePage* page, const PageArguments& arguments, const std::string& file,
+                                                   page::ZoneEditor::Reload reload);
 
 // Shows a coordinator's fleet on the dashboard, and the new site after each reload.
 class PageFollower {

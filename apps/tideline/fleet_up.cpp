@@ -169,6 +169,8 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
         return load_setup(reloading, arguments, &running, own, context.interrupted);
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
+  const auto zones =
+      open_zone_editor(page.get(), arguments.page, arguments.file, [&] { return reloader->reload(arguments.file); });
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
     return request && request->command == fleet::ControlCommand::kReload ? reloader->reload(request->file)
@@ -183,6 +185,7 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
     }
     follower.update();
     listener->serve(kServePeriod, answer);
+    if (zones) zones->poll();
     if (take_hang_up()) (void)reloader->reload(arguments.file);
     if (const auto failure = coordinator->failure()) {
       if (owner || !coordinator->is_superseded()) return *failure;

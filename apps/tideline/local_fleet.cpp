@@ -90,6 +90,8 @@ Status report_trial(Context& context, const LocalFleetArguments& arguments, cons
 }
 
 Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
+  if (arguments.page.edits)
+    return Error{ErrorCode::kInvalidArgument, "a trial is never reloaded: use --dashboard-edit with `fleet up` or `watch`"};
   fleet::TrialSettings settings{.verify = arguments.verify, .shares = !arguments.no_shares};
   TIDELINE_TRY(settings.duration, parse_seconds(arguments.duration));
   TIDELINE_TRY(settings.overdrive, overdrive_of(arguments.overdrive));

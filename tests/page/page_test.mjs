@@ -3,7 +3,7 @@
 // pages hear nothing. Method: real nodes and a real `fleet up` on loopback, Debian's Chromium, axe. Nothing waits for fixed times.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -200,14 +200,18 @@ tasks: [{name: gate, model: objects, source: gw2, rate: 5/s, deadline: 5s, zones
   for (const count of [1, 2]) {
     const up = start('fleet', 'up', 'yard.yaml', '--page', '127.0.0.1:0', '--profile-time', '0.1');
     await page.goto((await up.says(/page at (\S+)/))[1]);
-    await page.locator('section:first-of-type figure.camera polygon.zone.occupied').waitFor();
+    await page.locator('#answers figure.camera polygon.zone.occupied').waitFor();
     await visits.nth(count - 1).waitFor();
     await visits.first().filter({ hasText: `${kNasty} in drive` }).filter({ hasText: 'in progress' }).waitFor();
     await page.waitForFunction(() => [...document.querySelectorAll('#visits li')].every((li) => li.querySelector('img').naturalWidth > 0));
     if (count === 2) {
       await visits.last().filter({ hasText: 'at least' }).waitFor();
+      await page.waitForFunction(() => parseFloat(document.querySelector('#visits li:last-child img').style.width) > 100);
+      assert.equal(await page.getByRole('button', { name: 'Edit zones' }).count(), 0);
+      assert.equal((await page.request.post(`${page.url()}zones`, { data: {} })).status(), 403);
       await findsNothingSerious(page, 'visits');
       await page.setViewportSize({ width: 360, height: 740 });
+      await page.getByRole('link', { name: 'Visits' }).click();
       await findsNothingSerious(page, 'visits, on a phone');
       await page.getByLabel('Find').fill('lawn');
       await page.locator('#no-visits', { hasText: 'No visits match' }).waitFor();
@@ -216,6 +220,120 @@ tasks: [{name: gate, model: objects, source: gw2, rate: 5/s, deadline: 5s, zones
     assert.equal((await up.ended).code, 0);
   }
   await page.close();
+}
+
+/** Zones by mouse, keyboard and touch, while the file is edited too. */
+async function drawZones(page, url) {
+  const file = join(folder, 'plant.yaml');
+  const text = () => readFileSync(file, 'utf8');
+  const button = (name) => page.getByRole('button', { name });
+  const stage = page.locator('#zone-stage');
+  const open = async (zone = 'New zone') => {
+    await button('Edit zones of gate').press('Enter');
+    await page.getByLabel('Zone to edit').selectOption({ label: zone });
+  };
+  const draw = async (action, corners) => {
+    const { width, height } = await stage.boundingBox();
+    for (const [x, y] of corners) await stage[action]({ position: { x: x * width, y: y * height } });
+  };
+  const save = async (zone) => {
+    await button('Save').press('Enter');
+    await stage.waitFor({ state: 'hidden' });
+    await page.locator('text.zone', { hasText: zone }).waitFor();
+    const { tasks } = await (await page.request.get(`${url}state`)).json();
+    return tasks.gate.zones[zone].map((point) => point.map((each) => Math.round(10 * each) / 10));
+  };
+  const refused = async (why) => {
+    const before = text();
+    await button('Save').click();
+    await page.locator('#zone-status', { hasText: why }).waitFor();
+    assert.equal(text(), before);
+  };
+  const triangle = [[0.1, 0.1], [0.9, 0.2], [0.5, 0.9]];
+
+  await open();
+  await page.getByLabel('Name').fill('drive');
+  await draw('click', [...triangle.slice(0, 2), [0.2, 0.8]]);
+  await page.mouse.down();
+  await draw('hover', triangle.slice(2));
+  await page.mouse.up();
+  await findsNothingSerious(page, 'zone editor');
+  const edited = `${text()}# written meanwhile\n`;
+  writeFileSync(file, `${edited}typo: 1\n`);
+  await refused("unknown key 'typo'");
+  writeFileSync(file, edited);
+  assert.deepEqual(await save('drive'), triangle);
+  assert.equal(text().replace(/ +zones: .*\n/, ''), edited);
+
+  await open();
+  for (let i = 0; i < 4; ++i) await button('Add corner').press('Enter');
+  for (const key of ['Delete', 'Shift+ArrowDown']) await page.keyboard.press(key);
+  assert.deepEqual(await save('zone-1'), [[0.3, 0.3], [0.7, 0.3], [0.7, 0.8]]);
+  await open('zone-1');
+  writeFileSync(file, text().replace('[0.7, 0.8]', '[0.7, 0.9]'));
+  await refused('changed elsewhere');
+  await page.keyboard.press('Escape');
+
+  await page.setViewportSize({ width: 360, height: 740 });
+  await findsNothingSerious(page, 'sensors, on a phone');
+  await page.getByRole('link', { name: 'Live' }).tap();
+  await page.locator('#sensors').waitFor({ state: 'hidden' });
+  await open();
+  await draw('tap', triangle);
+  await findsNothingSerious(page, 'zone editor, on a phone');
+  assert.deepEqual(await save('zone-2'), triangle);
+  await open('drive');
+  page.once('dialog', (question) => question.accept());
+  await button('Delete zone').tap();
+  await page.locator('text.zone', { hasText: 'drive' }).waitFor({ state: 'detached' });
+  assert.equal(statSync(file).mode & 0o777, 0o600);
+
+  const data = { task: 'gate', zone: 'other', before: [], points: triangle };
+  for (const [headers, status] of [[{ Origin: 'http://localhost:1' }, 403], [{ 'Content-Type': 'text/plain' }, 415]])
+    assert.equal((await page.request.post(`${url}zones`, { data, headers })).status(), status);
+}
+
+/** One of five pumps is in alert and a camera is offline: the page opens with both. Uses the files of showVisits(). */
+async function runSite(browser) {
+  execFileSync(binary, ['zoo', 'series-forecaster', '--fields', '1', '--length', '4', '-o', 'pump.onnx'], { cwd: folder });
+  writeFileSync(
+    join(folder, 'pump.yaml'),
+    'input: {window: {length: 4, hop: 1}, fields: [v]}\nvalues: [{name: level, unit: A, above: 5, below: -5}]\n',
+  );
+  const rows = [0, 1, 2, 3, 4, 5, 6, 7].flatMap((i) =>
+    ['a', 'b', 'worn', 'c', 'd'].map((pump) => `${pump},${pump === 'worn' || (pump === 'c' && i === 3) ? 1e6 : 0}\n`),
+  );
+  writeFileSync(join(folder, 'pumps.csv'), `pump,v\n${rows.join('')}`);
+  writeFileSync(
+    join(folder, 'plant.yaml'),
+    `version: 1\ncluster: one.yaml\nmodels:
+  - {name: objects, file: detector.onnx, config: detector.yaml, input: scene.jpg}
+  - {name: pump, file: pump.onnx, config: pump.yaml}
+tasks:
+  - name: gate  # by the road
+    model: objects
+    rate: 2/s
+    deadline: 5s
+  - {name: shed, model: objects, rate: 1/s, deadline: 5s, frames: "http://127.0.0.1:${refusing.address().port}/"}
+  - {name: pumps, model: pump, rate: 20/s, deadline: 5s, frames: {file: pumps.csv, sensor: pump}}\n`,
+    { mode: 0o600 },
+  );
+  const up = start('fleet', 'up', 'plant.yaml', '--page', '127.0.0.1:0', '--dashboard-edit', '--profile-time', '0.1');
+  const url = (await up.says(/page at (\S+)/))[1];
+  const page = await browser.newPage({ hasTouch: true });
+  page.setDefaultTimeout(kPatience);
+  await page.goto(url);
+  await page.locator('#notes li:first-child', { hasText: /^worn \(pumps\): level is .* A, (above|below)/ }).waitFor();
+  await page.locator('#sensors > .alert:first-child', { hasText: 'worn' }).getByRole('img').waitFor();
+  await page.locator('#sensors > :not(.alert)', { hasText: '1 recent alert' }).waitFor();
+  assert.equal(await page.locator('#sensors > li').count(), 5);
+  await page.locator('figure', { hasText: 'shed' }).locator('.trouble', { hasText: 'offline' }).waitFor();
+  assert.doesNotMatch(await page.locator('main').innerText(), /\[[a-z]+\]/);
+  await findsNothingSerious(page, 'sensors');
+  await drawZones(page, url);
+  await page.close();
+  up.child.kill('SIGINT');
+  assert.equal((await up.ended).code, 0);
 }
 
 async function test() {
@@ -283,6 +401,7 @@ async function test() {
     // A gateway dies, and its tasks have another one.
     nodes.gw1.child.kill('SIGKILL');
     await shows('#notes li', /gw1 has been unreachable since .+: its 1 task runs on (?!gw1)\w/);
+    await page.getByRole('link', { name: 'Log' }).click();
     await shows('#events li', 'gw1 cannot be reached');
     assert.deepEqual(errors, []);
 
@@ -292,6 +411,7 @@ async function test() {
     await without.ended;
     await logIn(browser);
     await showVisits(browser, nodes.gw2.address);
+    await runSite(browser);
   } finally {
     await browser.close();
   }

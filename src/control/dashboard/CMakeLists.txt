@@ -1,5 +1,6 @@
 # One page for a site. Its files are part of the program, so that nothing is looked for when it runs.
-set(page_files index.html page.css page.js state.js dom.js map.js tasks.js answers.js events.js sinks.js visits.js what_if.js icon.svg)
+set(page_files index.html page.css page.js state.js dom.js map.js tasks.js answers.js events.js sinks.js visits.js
+               sensors.js views.js zones.js what_if.js icon.svg)
 list(TRANSFORM page_files PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/files/" OUTPUT_VARIABLE page_paths)
 string(REPLACE ";" " " page_names "${page_files}")
 set(page_source "${CMAKE_CURRENT_BINARY_DIR}/page_files.cpp")
@@ -8,12 +9,12 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
                            "-DFILES=${page_names}" -P "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake"
                    DEPENDS ${page_paths} embed.cmake)
 tideline_library(dashboard
-  SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp site_json.cpp site_page.cpp
-          visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp "${page_source}"
+  SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp sensor_board.cpp site_json.cpp site_page.cpp
+          visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp zone_editor.cpp "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
-  PRIVATE tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_sqlite tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
 # It changes more often than the rest.
 set_source_files_properties("${page_source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-tideline_test(page_test SOURCES parts_test.cpp site_page_test.cpp visit_history_test.cpp
+tideline_test(page_test SOURCES parts_test.cpp sensor_board_test.cpp site_page_test.cpp visit_history_test.cpp zone_editor_test.cpp
               DEPENDS tideline_dashboard tideline_platform nlohmann_json::nlohmann_json)

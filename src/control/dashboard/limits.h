@@ -28,6 +28,18 @@ inline constexpr std::size_t kSnapshotBytesMax = 120'000;
 inline constexpr std::size_t kVisitsWaitingMax = 20'000;
 inline constexpr std::size_t kSnapshotsWaitingBytesMax = std::size_t{64} << 20;
 inline constexpr std::chrono::minutes kBetweenExpiries{10};
+// A full curve takes 2 kB, so the board has at most 80 MB of them. At its longest step, a curve covers 34 hours.
+inline constexpr std::size_t kBoardSensorsMax = 10'000;
+inline constexpr std::size_t kCurvesPerSensor = 4;
+inline constexpr std::size_t kCurvePointsMax = 120;
+inline constexpr std::int64_t kCurveStepMsMax = 1'024'000;
+inline constexpr std::size_t kPastAlertsMax = 20;
+// A sensor that has been silent for this long was removed.
+inline constexpr std::chrono::days kSensorMemory{7};
+// Of those in alert, and again of the silent ones, at the top of the page.
+inline constexpr std::size_t kSensorsNamed = 3;
+// Rows in one response; a search finds the others.
+inline constexpr std::size_t kSensorsListed = 100;
 // Events that are remembered: a page.
 inline constexpr std::size_t kEventsMax = 200;
 // What a page shows is so old at most, or older when it takes long to make: then that is a hundredth of the time.

@@ -131,7 +131,9 @@ class SiteWriter {
     if (task.outage >= std::chrono::seconds(1)) json["outage_ms"] = rounded(task.outage.count());
     if (task.is_starting) json["starting"] = true;
     const auto origin = task.task.frames.kind;
-    if (origin == fleet::FrameOrigin::Kind::kAddress || origin == fleet::FrameOrigin::Kind::kCamera) json["camera"] = true;
+    if ((origin == fleet::FrameOrigin::Kind::kAddress || origin == fleet::FrameOrigin::Kind::kCamera) &&
+        !task.task.frames.has_readings())
+      json["camera"] = true;
     for (const Zone& zone : task.task.zones) json["zones"][zone.name] = zone.points;
     if (task.task.priority != 0) json["priority"] = task.task.priority;
     if (task.runs()) {

@@ -17,6 +17,7 @@
 #include "core/base/guard.h"
 #include "core/platform/host.h"
 #include "core/platform/wall_time.h"
+#include "net/http/form.h"
 #include "net/metrics/exposition.h"
 
 namespace tideline::page {
@@ -37,6 +38,7 @@ Response refuse(int status, std::string why) { return {.status = status, .body =
 
 int status_of(ErrorCode code) {
   switch (code) {
+    case ErrorCode::kUnsupported:
     case ErrorCode::kInvalidArgument: return 400;
     case ErrorCode::kNotFound: return 404;
     case ErrorCode::kCancelled: return 409;
@@ -46,16 +48,20 @@ int status_of(ErrorCode code) {
 
 class PageWatcher final : public EventWatcher {
  public:
-  PageWatcher(std::shared_ptr<NewestAnswers> answers, std::shared_ptr<VisitHistory> history)
-      : answers_(std::move(answers)), history_(std::move(history)) {}
+  PageWatcher(std::shared_ptr<NewestAnswers> answers, std::shared_ptr<SensorBoard> sensors, std::shared_ptr<VisitHistory> history)
+      : answers_(std::move(answers)), sensors_(std::move(sensors)), history_(std::move(history)) {}
   bool wants(const std::string& task, const std::string& source) override { return answers_->wants(task, source); }
   bool is_watching() const override { return answers_->is_watching(); }
   void see(answers::Event event) override { answers_->see(std::move(event)); }
+  void see_sensor(const answers::Event& event, const std::vector<ValueSection>& values) override {
+    sensors_->see(event, values, std::chrono::steady_clock::now());
+  }
   bool wants_visits() const override { return history_ != nullptr; }
   void see_visit(const answers::Event& event) override { history_->record(event); }
 
  private:
   const std::shared_ptr<NewestAnswers> answers_;
+  const std::shared_ptr<SensorBoard> sensors_;
   const std::shared_ptr<VisitHistory> history_;
 };
 
@@ -99,7 +105,7 @@ SitePage::~SitePage() {
 
 std::string SitePage::url() const { return security_.url(server_->address()) + "/"; }
 
-std::shared_ptr<EventWatcher> SitePage::watcher() const { return std::make_shared<PageWatcher>(answers_, history_); }
+std::shared_ptr<EventWatcher> SitePage::watcher() const { return std::make_shared<PageWatcher>(answers_, sensors_, history_); }
 
 void SitePage::set_cluster(Cluster cluster) {
   const std::lock_guard lock(mutex_);
@@ -110,6 +116,14 @@ void SitePage::tell(const std::vector<std::string>& events) {
   const std::lock_guard lock(mutex_);
   for (const std::string& text : events) events_.push_back({++events_told_, wall_ms(), text});
   while (events_.size() > kEventsMax) events_.pop_front();
+}
+
+Status SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
+  if (!security_.authenticator && !(is_loopback(address()) && proxy_.origin.empty()))
+    return Error{ErrorCode::kInvalidArgument, "editing zones beyond loopback or through a proxy needs a login: add --login-file"};
+  const std::lock_guard lock(mutex_);
+  editor_ = std::move(editor);
+  return {};
 }
 
 std::shared_ptr<void> SitePage::show(Source source) {
@@ -165,6 +179,9 @@ nlohmann::json SitePage::state_now() {
   const auto view = view_ ? view_() : std::make_shared<const fleet::FleetView>();
   nlohmann::json state = site_json(site_, *view, past_, events_, wall_ms());
   state["answers"] = answers_->show();
+  if (auto sensors = sensors_->summary(std::chrono::steady_clock::now()); !sensors.is_null())
+    state["sensors"] = std::move(sensors);
+  if (!editor_.expired()) state["editable"] = true;
   if (!history_) return state;
   const VisitHistory::Summary visits = history_->summary();
   state["visits"] = {{"revision", visits.revision}, {"lost", visits.lost}};
@@ -173,7 +190,13 @@ nlohmann::json SitePage::state_now() {
 }
 
 void SitePage::look() {
-  past_.look(*view_(), std::chrono::steady_clock::now());
+  const auto view = view_();
+  const SteadyTime now = std::chrono::steady_clock::now();
+  past_.look(*view, now);
+  std::map<std::string, SensorBoard::Task> tasks;
+  for (const fleet::TaskView& task : view->tasks)
+    tasks[task.task.name] = {task.state == fleet::TaskState::kEnded, task.task.rate_hz};
+  sensors_->set_tasks(std::move(tasks), now);
   std::erase_if(pages_, [](const auto& page) { return page->is_over(); });
   answers_->set_open(!pages_.empty());
   whole_ = nullptr;
@@ -204,13 +227,18 @@ Response SitePage::answer(const http::Request& request, std::string_view own_nam
 
 Response SitePage::answer_known(const http::Request& request) {
   const std::string_view path = request.path == "/" ? "/index.html" : std::string_view(request.path);
-  const bool is_question = path == "/what-if";
-  if (request.method != (is_question ? "POST" : "GET") && (is_question || request.method != "HEAD")) {
-    Response response = refuse(405, is_question ? "method not allowed: use POST" : "method not allowed: this path is read-only");
-    response.headers.emplace_back("Allow", is_question ? "POST" : "GET, HEAD");
+  const bool is_post = path == "/what-if" || path == "/zones";
+  if (request.method != (is_post ? "POST" : "GET") && (is_post || request.method != "HEAD")) {
+    Response response = refuse(405, is_post ? "method not allowed: use POST" : "method not allowed: this path is read-only");
+    response.headers.emplace_back("Allow", is_post ? "POST" : "GET, HEAD");
     return response;
   }
-  if (is_question) return what_if(request.body);
+  if (path == "/what-if") return what_if(request.body);
+  if (path == "/zones") return edit_zone(request);
+  if (path == "/sensors") {
+    const auto find = http::find_field("application/x-www-form-urlencoded", request.query, true, "find");
+    return {.body = text_of(sensors_->list(find.value_or(""), kSensorsListed, std::chrono::steady_clock::now()))};
+  }
   if (path == "/events") return follow();
   if (path == "/metrics") return scrape();
   if (path == "/state") {
@@ -232,8 +260,8 @@ Response SitePage::answer_known(const http::Request& request) {
     if (*visits) return std::move(**visits);
   }
   if (const PageFile* const file = page_file(path)) return {.type = std::string(file->type), .body = std::string(file->content)};
-  return refuse(404,
-                fmt::format("not found; the paths are /, /state, /events, /metrics{} and /what-if", history_ ? ", /visits" : ""));
+  return refuse(404, fmt::format("not found; the paths are /, /state, /events, /sensors, /zones, /metrics{} and /what-if",
+                                 history_ ? ", /visits" : ""));
 }
 
 Response SitePage::scrape() {
@@ -256,6 +284,19 @@ Response SitePage::follow() {
   answers_->set_open(true);
   // nginx buffers a response unless it has this header.
   return {.type = "text/event-stream", .body = "", .headers = {{"X-Accel-Buffering", "no"}}, .feed = page};
+}
+
+Response SitePage::edit_zone(const http::Request& request) {
+  std::unique_lock lock(mutex_);
+  auto editor = editor_.lock();
+  lock.unlock();
+  if (!editor) return refuse(403, "this dashboard is read-only: start it with --dashboard-edit");
+  // No form of another site can send this type, even through a proxy that drops `Origin`.
+  if (!request.header("content-type").starts_with("application/json")) return refuse(415, "expected application/json");
+  std::future<Status> done = editor->submit(request.body);
+  editor.reset();  // its destructor ends the wait
+  if (const Status saved = done.get(); !saved) return refuse(status_of(saved.error().code), saved.error().message);
+  return {.body = "{}"};
 }
 
 Response SitePage::what_if(const std::string& question) {

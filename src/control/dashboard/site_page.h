@@ -29,9 +29,11 @@
 #include "control/dashboard/guard.h"
 #include "control/dashboard/newest_answers.h"
 #include "control/dashboard/past.h"
+#include "control/dashboard/sensor_board.h"
 #include "control/dashboard/site_json.h"
 #include "control/dashboard/visit_history.h"
 #include "control/dashboard/what_if.h"
+#include "control/dashboard/zone_editor.h"
 #include "core/base/result.h"
 #include "net/http/server.h"
 
@@ -58,6 +60,8 @@ class SitePage {
   void set_cluster(Cluster cluster);
   // Lines for people, as they stand in the log.
   void tell(const std::vector<std::string>& events);
+  // Zones can be edited while `editor` lives. kInvalidArgument if other machines can reach the page without a login.
+  Status allow_edits(std::weak_ptr<ZoneEditor> editor);
 
   struct Source {
     std::function<std::shared_ptr<const fleet::FleetView>()> view;  // from any thread
@@ -82,11 +86,13 @@ class SitePage {
   http::Response scrape();
   http::Response follow();
   http::Response what_if(const std::string& question);
+  http::Response edit_zone(const http::Request& request);
 
   ShownSite site_;  // guarded by mutex_
   const PublicUrl proxy_;
   const http::Security security_;
   const std::shared_ptr<NewestAnswers> answers_ = std::make_shared<NewestAnswers>();
+  const std::shared_ptr<SensorBoard> sensors_ = std::make_shared<SensorBoard>();
   std::shared_ptr<VisitHistory> history_;  // may be null; constant after open()
   std::mutex mutex_;
   // Guarded by mutex_:
@@ -95,6 +101,7 @@ class SitePage {
   std::function<std::shared_ptr<const fleet::FleetView>()> view_;  // empty: nothing is shown
   std::shared_ptr<const fleet::FleetView> last_view_;              // for scrapes during a reload
   std::shared_ptr<WhatIf> what_if_;
+  std::weak_ptr<ZoneEditor> editor_;
   Past past_;
   std::deque<PageEvent> events_;
   std::uint64_t events_told_ = 0;

@@ -11,6 +11,19 @@
 #include "runtime/sinks/marked_picture.h"
 
 namespace tideline::page {
+namespace {
+
+std::optional<std::array<double, 4>> box_in_snapshot(const answers::Event& event) {
+  const auto* result = std::get_if<Detections>(event.result.get());
+  if (result == nullptr || !result->is_in_image || result->frames.empty()) return std::nullopt;
+  const Detections::Frame& frame = result->frames.front();
+  if (!frame.size || frame.boxes.empty()) return std::nullopt;
+  const Detection& box = frame.boxes.front();
+  const double width = frame.size->width, height = frame.size->height;
+  return std::array{box.x1 / width, box.y1 / height, box.x2 / width, box.y2 / height};
+}
+
+}  // namespace
 
 VisitHistory::VisitHistory(HistorySettings settings) : settings_(std::move(settings)) { expire(); }
 
@@ -49,7 +62,8 @@ void VisitHistory::store(const answers::Event& event) {
                            .start_ms = visit.start_ms,
                            .end_ms = has_ended ? visit.end_ms : 0,
                            .reason = has_ended ? visit.reason : "",
-                           .snapshot_ms = visit.snapshot_ms};
+                           .snapshot_ms = visit.snapshot_ms,
+                           .box = box_in_snapshot(event)};
   auto marked = answers::marked_picture(event, kSnapshotBytesMax);
   const std::string jpeg = marked ? std::move(*marked) : std::string();
   const std::lock_guard lock(store_mutex_);

@@ -45,6 +45,7 @@ nlohmann::json record_json(const VisitRecord& visit) {
   if (visit.end_ms != 0) json["end_ms"] = visit.end_ms;
   if (!visit.reason.empty()) json["reason"] = visit.reason;
   if (visit.snapshot_ms != 0) json["snapshot_ms"] = visit.snapshot_ms;
+  if (visit.box) json["box"] = *visit.box;
   return json;
 }
 

@@ -9,7 +9,8 @@
 namespace tideline::page {
 namespace {
 
-// Snapshots have a table of their own, so that a search reads none.
+// Snapshots have a table of their own, so that a search reads none. So do boxes, which earlier releases do not know: the trigger
+// deletes them there too.
 constexpr sqlite::Format kVisitFormat{
     .name = "visit history",
     .application_id = 0x54646c56,  // "TdlV"
@@ -19,7 +20,9 @@ constexpr sqlite::Format kVisitFormat{
         " zone TEXT, label TEXT, track INTEGER, start_ms INTEGER, end_ms INTEGER, reason TEXT, snapshot_ms INTEGER,"
         " stored_ms INTEGER, bytes INTEGER);"
         "CREATE INDEX IF NOT EXISTS visits_by_age ON visits (stored_ms);"
-        "CREATE TABLE IF NOT EXISTS snapshots (number INTEGER PRIMARY KEY, jpeg BLOB)",
+        "CREATE TABLE IF NOT EXISTS snapshots (number INTEGER PRIMARY KEY, jpeg BLOB);"
+        "CREATE TABLE IF NOT EXISTS boxes (number INTEGER PRIMARY KEY, x1 REAL, y1 REAL, x2 REAL, y2 REAL);"
+        "CREATE TRIGGER IF NOT EXISTS delete_box AFTER DELETE ON visits BEGIN DELETE FROM boxes WHERE number = old.number; END",
     .shrinks = true};
 
 // A row with its index entries, and the unused part of a snapshot's last page.
@@ -95,6 +98,10 @@ Status VisitStore::put(const VisitRecord& visit, const std::string& jpeg, std::i
     replace.bind(1, number);
     replace.bind(2, static_cast<const void*>(jpeg.data()), static_cast<int>(jpeg.size()));
     replace.exec();
+    SQLite::Statement box(db, "REPLACE INTO boxes VALUES (?, ?, ?, ?, ?)");
+    box.bind(1, number);
+    for (std::size_t i = 0; visit.box && i < visit.box->size(); ++i) box.bind(static_cast<int>(i) + 2, (*visit.box)[i]);
+    box.exec();
   }));
   bytes_ = bytes;
   return {};
@@ -121,8 +128,8 @@ Result<std::vector<VisitRecord>> VisitStore::list(const VisitQuery& query) {
     // The searched text ends with the title that the page shows: "person in drive".
     SQLite::Statement select(
         db,
-        "SELECT number, id, task, source, zone, label, track, start_ms, end_ms, reason, snapshot_ms FROM visits"
-        " WHERE number < ? AND start_ms <= ?"
+        "SELECT number, id, task, source, zone, label, track, start_ms, end_ms, reason, snapshot_ms, x1, y1, x2, y2"
+        " FROM visits LEFT JOIN boxes USING (number) WHERE number < ? AND start_ms <= ?"
         " AND instr(lower(task || ' ' || zone || ' ' || label || ' in ' || zone), lower(?)) > 0"
         " ORDER BY number DESC LIMIT ?");
     select.bind(1, or_any(query.before));
@@ -134,6 +141,8 @@ Result<std::vector<VisitRecord>> VisitStore::list(const VisitQuery& query) {
       const auto number = [&](int column) { return select.getColumn(column).getInt64(); };
       visits.push_back(
           {number(0), text(1), text(2), text(3), text(4), text(5), number(6), number(7), number(8), text(9), number(10)});
+      const auto real = [&](int column) { return select.getColumn(column).getDouble(); };
+      if (!select.getColumn(11).isNull()) visits.back().box = {real(11), real(12), real(13), real(14)};
     }
   }));
   return visits;

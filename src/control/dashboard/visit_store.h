@@ -2,10 +2,12 @@
 // Errors are those of sqlite::Database.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,6 +34,8 @@ struct VisitRecord {
   std::int64_t end_ms = 0;       // 0: it goes on, or its end is not known
   std::string reason = {};       // of its end; empty: it goes on
   std::int64_t snapshot_ms = 0;  // 0: it has no snapshot
+  // The object in the snapshot: x1, y1, x2, y2, from 0 to 1.
+  std::optional<std::array<double, 4>> box = {};
 };
 
 struct VisitQuery {

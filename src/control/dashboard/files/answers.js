@@ -1,14 +1,20 @@
 // The newest answers: pictures as cameras made them, with boxes and names drawn over them.
-import { byId, clock, duration, el, keep, say, set, svg } from './dom.js';
+import { byId, clock, duration, el, keep, plain, say, set, svg } from './dom.js';
+import { stateName } from './state.js';
+import { editZones } from './zones.js';
 
 /**
  * @typedef {import('./state.js').Site} Site
  * @typedef {import('./state.js').Answer} Answer
  * @typedef {import('./state.js').Found} Found
  * @typedef {Record<string, [number, number][]>} Zones
+ * @typedef {{name: string, task: import('./state.js').SiteTask, answer?: Answer}} Tile
  */
 
 const kNamed = 6;
+
+/** By task and source. @type {Map<string, Tile>} */
+let tiles = new Map();
 
 /** @param {Found} found @returns {string} */
 function nameOf(found) {
@@ -83,21 +89,23 @@ function mark(marks, answer, zones) {
     // Above the box where there is room. That text is text is seen.
     const below = y > 1.2 * size ? y - size / 4 : Math.max(y, 0) + size;
     const isNamed = box.label !== undefined || box.class !== undefined;
-    if (isNamed)
-      drawn.push(svg('text', { x: Math.max(x, 0), y: below, 'font-size': size, 'stroke-width': size / 4 }, nameOf(box)));
+    const left = Math.max(0, Math.min(x, width - 0.65 * size * nameOf(box).length));
+    if (isNamed) drawn.push(svg('text', { x: left, y: below, 'font-size': size, 'stroke-width': size / 4 }, nameOf(box)));
   }
   marks.replaceChildren(...drawn);
 }
 
-/** @returns {Element} */
-function make() {
+/** @param {Tile} tile @param {string} key @returns {Element} */
+function make({ name }, key) {
   const marks = svg('svg', { 'aria-hidden': 'true' });
-  return el(
-    'figure',
-    {},
-    el('div', { class: 'picture' }, el('img', { alt: '' }), marks),
-    el('figcaption', {}, el('strong'), el('span'), el('ul')),
-  );
+  const frame = el('div', { class: 'picture' }, el('img', { alt: '', hidden: true }), marks, el('p', { class: 'trouble' }));
+  const edit = el('button', { type: 'button', 'aria-label': `Edit zones of ${name}` }, 'Edit zones');
+  edit.addEventListener('click', () => {
+    const { task, answer } = tiles.get(key) ?? {};
+    const image = /** @type {HTMLImageElement} */ (frame.firstElementChild);
+    if (answer?.answer.picture) editZones(name, task?.zones ?? {}, image, answer.answer.picture);
+  });
+  return el('figure', { class: 'camera' }, frame, el('figcaption', {}, edit, el('strong', {}, name), el('span'), el('ul')));
 }
 
 /**
@@ -106,11 +114,17 @@ function make() {
  */
 function update(figure, answer, zones) {
   const key = `${answer.task} ${answer.time_ms}`;
-  if (figure.getAttribute('data-newest') === key) return;
+  if (figure.getAttribute('data-newest') === key) {
+    // Zones can be edited while the camera is offline.
+    if (figure.getAttribute('data-shown') === key) mark(/** @type {SVGSVGElement} */ (figure.querySelector('svg')), answer, zones);
+    return;
+  }
   figure.setAttribute('data-newest', key);
   const image = el('img', { alt: `Latest frame of ${answer.task}`, class: answer.turned ? '' : 'as-stored' });
   const showIt = () => {
-    if (figure.getAttribute('data-newest') === key) fill(figure, answer, image, zones);
+    if (figure.getAttribute('data-newest') !== key) return;
+    figure.setAttribute('data-shown', key);
+    fill(figure, answer, image, zones);
   };
   image.hidden = answer.picture === undefined;
   if (image.hidden) return showIt();
@@ -131,7 +145,6 @@ function fill(figure, answer, image, zones) {
   /** @type {HTMLElement} */ (figure).style.maxWidth = frame.hidden ? '' : widest;
   figure.querySelector('img')?.replaceWith(image);
   mark(/** @type {SVGSVGElement} */ (figure.querySelector('svg')), answer, zones);
-  say(/** @type {Element} */ (figure.querySelector('strong')), answer.task);
   const at = (answer.sensor ?? answer.source) === answer.task ? '' : ` from ${answer.sensor ?? answer.source}`;
   say(
     /** @type {Element} */ (figure.querySelector('span')),
@@ -141,9 +154,41 @@ function fill(figure, answer, image, zones) {
   /** @type {Element} */ (figure.querySelector('ul')).replaceChildren(...lines);
 }
 
+/**
+ * One for every camera, which keeps its last frame while others have their turn, and one for any other recent result.
+ * @param {Site} site @returns {Map<string, Tile>}
+ */
+function tilesOf(site) {
+  const known = [...tiles.values()].flatMap(({ task, answer }) => (answer && (task.camera || answer.answer.picture) ? [answer] : []));
+  /** @type {Map<string, Tile>} */
+  const all = new Map();
+  for (const answer of [...known, ...Object.values(site.answers)])
+    if (Object.hasOwn(site.tasks, answer.task))
+      all.set(`${answer.task} ${answer.source}`, { name: answer.task, task: site.tasks[answer.task], answer });
+  const answered = new Set([...all.values()].map((tile) => tile.name));
+  for (const [name, task] of Object.entries(site.tasks))
+    if (task.camera && !answered.has(name)) all.set(`${name} ${task.sources[0]}`, { name, task });
+  return all;
+}
+
+/** @param {Answer} [answer] @returns {boolean} whether its row among the sensors says it all */
+function isOfSensor(answer) {
+  return answer !== undefined && answer.picture === undefined && Boolean(answer.answer.values ?? answer.sensor);
+}
+
 /** @param {Site} site */
 export function showAnswers(site) {
-  const answers = Object.entries(site.answers);
-  byId('no-answers').hidden = answers.length > 0;
-  keep(byId('answers'), answers, make, (figure, answer) => update(figure, answer, site.tasks[answer.task]?.zones ?? {}));
+  tiles = tilesOf(site);
+  const shown = [...tiles].filter(([, tile]) => !isOfSensor(tile.answer));
+  shown.sort(([a], [b]) => a.localeCompare(b, [], { numeric: true }));
+  byId('no-answers').hidden = shown.length > 0;
+  byId('answers-section').hidden = shown.length === 0 && Boolean(site.sensors);
+  keep(byId('answers'), shown, make, (figure, { task, answer }) => {
+    const waiting = answer ? '' : 'waiting for a frame';
+    const trouble = task.state === 'running' ? waiting : `${stateName(task)}\n${plain(task.why ?? '')}`;
+    say(/** @type {Element} */ (figure.querySelector('.trouble')), trouble);
+    const canEdit = site.editable && answer?.answer.boxes && answer.answer.picture;
+    set(/** @type {Element} */ (figure.querySelector('button')), { hidden: !canEdit });
+    if (answer) update(figure, answer, task.zones ?? {});
+  });
 }

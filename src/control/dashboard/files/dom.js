@@ -104,9 +104,25 @@ export function clock(ms, seconds = false) {
   return new Date(ms).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', second: seconds ? '2-digit' : undefined });
 }
 
-/** A message without the names of the program's parts. @param {string} message @returns {string} */
+/** With its date, unless that is today. @param {number} ms since 1970 @returns {string} */
+export function moment(ms) {
+  const date = new Date(ms);
+  return (date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString()} `) + clock(ms, true);
+}
+
+/** @param {number} ms @returns {string} "8 s", "3 min", "2 h 5 min" */
+export function stay(ms) {
+  const seconds = Math.max(1, Math.round(ms / 1000));
+  const minutes = Math.round(seconds / 60);
+  if (seconds < 90) return `${seconds} s`;
+  return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/** A message without the names of the program's parts, and in local time. @param {string} message @returns {string} */
 export function plain(message) {
-  return message.replace(/(^|: )\[[a-z]+\] /g, '$1');
+  return message
+    .replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => moment(Date.parse(time)))
+    .replace(/(^|[\s(])(?:\[[a-z][a-z0-9_-]+\] )+/g, '$1');
 }
 
 /** "a", "a and b", "a, b, c and 4 more". @param {string[]} names @returns {string} */

@@ -1,6 +1,7 @@
 // What needs attention now, and what has happened.
-import { byId, clock, el, keep, many, plain, say, some } from './dom.js';
-import { certificates, isInTime, runs } from './state.js';
+import { byId, clock, el, keep, many, moment, plain, say, some } from './dom.js';
+import { alertText, sensorName } from './sensors.js';
+import { certificates, isInTime, runs, stateName } from './state.js';
 
 /** @typedef {import('./state.js').Site} Site */
 
@@ -29,10 +30,23 @@ function fate(site, names) {
   return `: ${parts.length > 1 ? `of its ${many(left.length, kind)} ` : ''}${parts.join(', ')}`;
 }
 
+/** @param {Site} site @returns {[string, {text: string, kind: string}][]} */
+function sensorNotes({ sensors }) {
+  if (!sensors) return [];
+  const texts = sensors.attention.map((sensor) => {
+    const alerts = sensor.values.filter((value) => value.alert).map(alertText);
+    const silence = sensor.silent ? [`silent since ${moment(sensor.time_ms)}`] : [];
+    return `${sensorName(sensor)}: ${[...alerts, ...silence].join('; ')}.`;
+  });
+  if (sensors.alert + sensors.silent > texts.length)
+    texts.push(`In all, ${many(sensors.alert, 'sensor')} in alert and ${sensors.silent} silent.`);
+  if (sensors.full) texts.push(`The dashboard follows ${sensors.count} sensors; others appear only when they alert.`);
+  return texts.map((text, i) => [`sensor ${i}`, { text, kind: 'bad' }]);
+}
+
 /** @param {Site} site */
 export function showNotes(site) {
-  /** @type {[string, {text: string, kind: string}][]} */
-  const notes = [];
+  const notes = sensorNotes(site);
   for (const [name, node] of Object.entries(site.nodes))
     if (node.silent) {
       const text = `${name} has been unreachable since ${clock(node.silent.since_ms)}${fate(site, node.silent.tasks)}.`;
@@ -59,7 +73,7 @@ export function showNotes(site) {
   const late = [];
   for (const [name, task] of Object.entries(site.tasks)) {
     if (task.state !== 'running' && !task.starting) {
-      const why = `${task.state}: ${plain(task.why ?? '')}`;
+      const why = `${stateName(task)}: ${plain(task.why ?? '')}`;
       reasons.set(why, [...(reasons.get(why) ?? []), name]);
     } else if (runs(task) && !isInTime(task)) {
       late.push(name);
@@ -70,8 +84,14 @@ export function showNotes(site) {
   if (reasons.size > 5) notes.push(['more', { text: `${reasons.size - 5} more problems: see the task list.`, kind: 'bad' }]);
   if (late.length > 0)
     notes.push(['late', { text: `${some(late)} missed more than 1 % of their requests in the last 5 minutes.`, kind: 'late' }]);
-  if (notes.length === 0 && Object.keys(site.tasks).length > 0)
-    notes.push(['good', { text: 'All tasks are running and on time.', kind: 'good' }]);
+  notes.sort(([, a], [, b]) => Number(b.kind === 'bad') - Number(a.kind === 'bad'));
+  document.title = `${site.site}${notes.length > 0 ? ` (${notes.length})` : ''} - Tideline`;
+  const starting = Object.keys(site.tasks).filter((name) => site.tasks[name].starting);
+  if (starting.length > 0) notes.push(['starting', { text: `Starting ${some(starting)}.`, kind: 'late' }]);
+  if (notes.length === 0 && Object.keys(site.tasks).length > 0) {
+    const text = `All tasks are running and on time.${site.sensors ? ' No sensor is in alert or silent.' : ''}`;
+    notes.push(['good', { text, kind: 'good' }]);
+  }
   keep(
     byId('notes'),
     notes,

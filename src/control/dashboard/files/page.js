@@ -3,9 +3,11 @@ import { byId, many, say } from './dom.js';
 import { showAnswers } from './answers.js';
 import { showEvents, showNotes } from './events.js';
 import { showMap, showNumbers } from './map.js';
+import { showSensors } from './sensors.js';
 import { showSinks } from './sinks.js';
 import { certificates, follow, isInTime } from './state.js';
 import { filterBy, showTasks } from './tasks.js';
+import { showViews } from './views.js';
 import { showVisits } from './visits.js';
 import { showWhatIf } from './what_if.js';
 
@@ -17,7 +19,6 @@ function showSummary(site) {
   const running = tasks.filter((task) => task.state === 'running');
   const inTime = running.filter(isInTime).length;
   say(byId('site'), site.site);
-  document.title = `${site.site} - Tideline`;
   const scale = site.time_scale ? ` Time is scaled by ${site.time_scale}.` : '';
   const [first] = certificates(site);
   const expiry = first ? ` Certificates are valid until ${new Date(first[1].expiry_ms).toLocaleDateString()}.` : '';
@@ -39,10 +40,12 @@ const show = () => {
   showNumbers(site);
   showTasks(site);
   showSinks(site);
+  showSensors(site);
   showAnswers(site);
   showVisits(site);
   showWhatIf(site);
   showEvents(site);
+  showViews();
 };
 
 let isDue = false;
@@ -56,7 +59,10 @@ follow(
       show();
     });
   },
-  (trouble) => say(byId('connection'), trouble),
+  (trouble) => {
+    say(byId('connection'), trouble);
+    document.body.classList.toggle('stale', trouble !== '');
+  },
 );
 byId('filter').addEventListener('input', show);
 new ResizeObserver(show).observe(byId('map'));

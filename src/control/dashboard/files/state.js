@@ -53,6 +53,11 @@
  * @typedef {{task: string, source: string, time_ms: number, latency_ms: number, nodes: string[], answer: Seen, picture?: number,
  *   turned?: boolean, sensor?: string}} Answer
  * @typedef {{delivered: number, queued: number, lost: number, error?: string, last_error?: string}} SiteSink
+ * @typedef {{name: string, value?: number, unit?: string, above?: number, below?: number, alert?: boolean,
+ *   curve?: [time_ms: number, low: number, high: number][]}} SensorValue
+ * @typedef {{task: string, source: string, sensor?: string, state: 'alert' | 'silent' | 'normal' | 'ended', silent?: boolean,
+ *   time_ms: number, label?: string, values: SensorValue[],
+ *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number}[]}} Sensor
  * @typedef {object} Site
  * @property {1} version
  * @property {string} site
@@ -64,6 +69,8 @@
  * @property {Certificate} [certificate] of the coordinator
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
+ * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
+ * @property {boolean} [editable] zones can be saved
  * @property {Record<string, SiteNode>} nodes
  * @property {Record<string, SiteLink>} links
  * @property {Record<string, SiteTask>} tasks
@@ -90,6 +97,11 @@ export function merged(target, patch) {
 /** @param {SiteTask} task @returns {boolean} */
 export function runs(task) {
   return task.state !== 'refused' && task.state !== 'down';
+}
+
+/** A task's state, for people. @param {SiteTask} task @returns {string} */
+export function stateName(task) {
+  return task.starting ? 'starting' : task.state === 'away' ? 'offline' : task.state;
 }
 
 /**

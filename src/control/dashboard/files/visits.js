@@ -1,10 +1,10 @@
 // Past visits with their snapshots, the newest first.
-import { byId, el, keep, many, plain, say } from './dom.js';
+import { byId, el, keep, many, moment, plain, say, stay } from './dom.js';
 
 /**
  * @typedef {import('./state.js').Site} Site
  * @typedef {{number: number, task: string, source: string, zone: string, label: string, start_ms: number, end_ms?: number,
- *   reason?: string, snapshot_ms?: number}} Visit
+ *   reason?: string, snapshot_ms?: number, box?: number[]}} Visit
  */
 
 const kPageSize = 12;
@@ -17,12 +17,20 @@ let shown = [];
 let revision;
 let requests = 0;
 
-/** @param {number} ms @returns {string} "8 s", "3 min", "2 h 5 min" */
-function stay(ms) {
-  const seconds = Math.max(1, Math.round(ms / 1000));
-  const minutes = Math.round(seconds / 60);
-  if (seconds < 90) return `${seconds} s`;
-  return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+/** Zooms in on the object, with some of its surroundings. @param {HTMLImageElement} image @param {number[]} box */
+function crop(image, [x1, y1, x2, y2]) {
+  const { naturalWidth: width, naturalHeight: height } = image;
+  const side = Math.min(Math.max(1.1 * (x2 - x1) * width, 1.1 * (y2 - y1) * height, width / 16), Math.max(width, height));
+  const percent = (/** @type {number} */ pixels) => `${(100 * pixels) / side}%`;
+  const offset = (/** @type {number} */ middle, /** @type {number} */ size) =>
+    percent(side > size ? (side - size) / 2 : -Math.min(Math.max(middle * size - side / 2, 0), size - side));
+  Object.assign(image.style, {
+    width: percent(width),
+    height: percent(height),
+    left: offset((x1 + x2) / 2, width),
+    // From the box's upper edge: the label that is drawn above it would be cut in half.
+    top: offset(y1 + side / 2 / height, height),
+  });
 }
 
 /** @param {Visit} visit @returns {string} */
@@ -45,7 +53,9 @@ function update(item, visit) {
     visit.snapshot_ms === undefined
       ? el('div', { class: 'snapshot muted' }, 'No snapshot')
       : el('a', { class: 'snapshot', href: address, target: '_blank' }, el('img', { src: address, alt: `Snapshot: ${title}` }));
-  const when = start.toLocaleString([], { dateStyle: 'short', timeStyle: 'medium' });
+  const image = snapshot.querySelector('img');
+  image?.addEventListener('load', () => visit.box && crop(image, visit.box));
+  const when = moment(visit.start_ms);
   item.classList.toggle('open', visit.reason === undefined);
   item.replaceChildren(
     snapshot,
@@ -72,7 +82,7 @@ async function load() {
   const request = ++requests;
   const parameters = query();
   /** @type {{visits?: Visit[], more?: boolean, error?: string}} */
-  const reply = await fetch(`/visits?${parameters}`)
+  const reply = await fetch(`${location.origin}/visits?${parameters}`)
     .then((response) => response.json())
     .catch(() => ({ error: 'no connection' }));
   if (request !== requests) return;

@@ -158,6 +158,7 @@ export function showWhatIf(now) {
   for (const kind of /** @type {Kind[]} */ (Object.keys(sliders))) {
     const { choose } = sliders[kind];
     const choices = choicesOf(now, kind);
+    /** @type {HTMLElement} */ (choose.parentElement).hidden = choices.length === 0;
     const key = choices.map(([name]) => name).join('\n');
     if (choose.dataset.choices === key) continue;
     choose.dataset.choices = key;

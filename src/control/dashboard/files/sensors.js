@@ -1,0 +1,124 @@
+// A row for each sensor, with its curves, thresholds and past alerts. The server puts those that need attention first.
+import { byId, el, keep, many, moment, say, set, stay, svg } from './dom.js';
+
+/**
+ * @typedef {import('./state.js').Sensor} Sensor
+ * @typedef {import('./state.js').SensorValue} SensorValue
+ */
+
+const kRefreshMs = 2000;
+const kFirstRows = 8;
+const kStates = { alert: 'Alert', silent: 'Silent', normal: 'Normal', ended: 'Ended' };
+
+let requests = 0;
+let nextLoad = 0;
+let showsAll = false;
+
+/** @param {Sensor} sensor @returns {string} */
+export function sensorName(sensor) {
+  return sensor.sensor ? `${sensor.sensor} (${sensor.task})` : sensor.task;
+}
+
+/** @param {number | undefined} number @param {string} [unit] @returns {string} */
+function amount(number, unit) {
+  if (number === undefined) return 'not a finite number';
+  return `${Number(Math.abs(number) >= 100 ? number.toFixed(1) : number.toPrecision(4))}${unit ? ` ${unit}` : ''}`;
+}
+
+/** "level is 9 A, above 5 A" @param {SensorValue} value @returns {string} */
+export function alertText({ name, value, unit, above, below }) {
+  const isLow = below !== undefined && (above === undefined || (value ?? 0) < below);
+  return `${name} is ${amount(value, unit)}, ${isLow ? 'below' : 'above'} ${amount(isLow ? below : above, unit)}`;
+}
+
+/** @param {SensorValue} value @returns {Element[]} */
+function plot({ name, unit, above, below, curve }) {
+  if (!curve) return [];
+  const limits = [above, below].filter((limit) => limit !== undefined);
+  const numbers = curve.flatMap(([, low, high]) => [low, high]);
+  const [bottom, top] = [Math.min(...numbers, ...limits), Math.max(...numbers, ...limits)];
+  const [first, last] = [curve[0][0], curve[curve.length - 1][0]];
+  const x = (/** @type {number} */ time) => (last > first ? 1 + (98 * (time - first)) / (last - first) : 99);
+  const y = (/** @type {number} */ number) => (top > bottom ? 92 - (84 * (number - bottom)) / (top - bottom) : 50);
+  const outline = [...curve.map(([t, , high]) => [x(t), y(high)]), ...curve.map(([t, low]) => [x(t), y(low)]).reverse()];
+  const dots = curve.flatMap(([t, low, high]) =>
+    [low, high].filter((each) => each > (above ?? Infinity) || each < (below ?? -Infinity)).map((each) => `M${x(t)},${y(each)}h0`),
+  );
+  const range = `${amount(Math.min(...numbers))} to ${amount(Math.max(...numbers), unit)} since ${moment(first)}`;
+  const chart = svg(
+    'svg',
+    { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': `Curve of ${name}` },
+    ...limits.map((limit) => svg('path', { class: 'threshold', d: `M0,${y(limit)}H100` })),
+    svg('path', { class: 'curve', d: `M${outline.join('L')}Z` }),
+    svg('path', { class: 'beyond', d: dots.join('') }),
+  );
+  return [el('div', {}, chart, el('small', {}, range))];
+}
+
+/** @param {SensorValue} value @returns {Element} */
+function valueLine(value) {
+  const limits = Object.entries({ above: value.above, below: value.below })
+    .filter(([, limit]) => limit !== undefined)
+    .map(([side, limit]) => `${side} ${amount(limit)}`);
+  const text = el(
+    'div',
+    {},
+    `${value.name} `,
+    el('strong', { class: value.alert && 'bad' }, amount(value.value, value.unit)),
+    el('small', {}, limits.length > 0 ? `alerts ${limits.join(' or ')}` : 'no threshold'),
+  );
+  return el('div', { class: 'value' }, text, ...plot(value));
+}
+
+/** @param {Element} row @param {Sensor} sensor */
+function update(row, sensor) {
+  const [head, values, history] = row.children;
+  row.className = sensor.state;
+  head.replaceChildren(
+    el('span', { class: 'badge' }, kStates[sensor.state] + (sensor.silent && sensor.state === 'alert' ? ', silent' : '')),
+    el('strong', {}, sensor.sensor ?? sensor.task),
+    el('small', {}, `${sensor.sensor ? sensor.task : sensor.source}, last result ${moment(sensor.time_ms)}`),
+  );
+  values.replaceChildren(sensor.label ?? '', ...sensor.values.map(valueLine));
+  const alerts = (sensor.alerts ?? []).map(({ value, start_ms, end_ms, peak }) => {
+    const length = end_ms === undefined ? 'ongoing' : stay(end_ms - start_ms);
+    return el('li', {}, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}`);
+  });
+  set(history, { hidden: alerts.length === 0 });
+  say(history.children[0], many(alerts.length, 'recent alert'));
+  history.children[1].replaceChildren(...alerts.reverse());
+}
+
+async function load() {
+  const request = ++requests;
+  nextLoad = Infinity;
+  const find = /** @type {HTMLInputElement} */ (byId('sensor-filter')).value.trim();
+  /** @type {{sensors?: Sensor[], matches: number}} */
+  const reply = await fetch(`${location.origin}/sensors?${new URLSearchParams({ find })}`, { signal: AbortSignal.timeout(30_000) })
+    .then((response) => response.json())
+    .catch(() => ({}));
+  if (request !== requests) return;
+  nextLoad = performance.now() + kRefreshMs;
+  if (!reply.sensors) return say(byId('sensor-count'), 'Cannot load the sensors; retrying.');
+  const rows = reply.sensors.filter((sensor, i) => showsAll || i < kFirstRows || sensor.silent || sensor.state === 'alert');
+  byId('more-sensors').hidden = rows.length === reply.sensors.length;
+  say(byId('sensor-count'), (rows.length < reply.matches ? `${rows.length} of ` : '') + many(reply.matches, 'sensor'));
+  keep(
+    byId('sensors'),
+    rows.map((sensor) => /** @type {[string, Sensor]} */ ([`${sensor.source} ${sensorName(sensor)}`, sensor])),
+    () => el('li', {}, el('div'), el('div'), el('details', {}, el('summary'), el('ol'))),
+    update,
+  );
+}
+
+/** @param {import('./state.js').Site} site */
+export function showSensors(site) {
+  byId('sensors-section').hidden = !site.sensors;
+  if (site.sensors && performance.now() >= nextLoad) void load();
+}
+
+byId('sensor-filter').addEventListener('input', load);
+byId('more-sensors').addEventListener('click', () => {
+  showsAll = true;
+  void load();
+});

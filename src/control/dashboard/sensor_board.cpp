@@ -1,0 +1,195 @@
+#include "control/dashboard/sensor_board.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <cmath>
+#include <limits>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "control/dashboard/limits.h"
+#include "runtime/sinks/value_states.h"
+
+namespace tideline::page {
+namespace {
+
+bool is_alerting(const NamedValue& value) { return value.is_alert.value_or(false); }
+
+void append_point(SensorCurve& curve, const SensorCurve::Point& point) {
+  if (curve.points.empty() || curve.points.back().time_ms / curve.step_ms != point.time_ms / curve.step_ms)
+    return curve.points.push_back(point);
+  SensorCurve::Point& last = curve.points.back();
+  last = {point.time_ms, std::min(last.low, point.low), std::max(last.high, point.high)};
+}
+
+bool contains_in_any_case(std::string_view text, std::string_view part) {
+  const auto is_same = [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); };
+  return part.empty() || std::search(text.begin(), text.end(), part.begin(), part.end(), is_same) != text.end();
+}
+
+}  // namespace
+
+void SensorCurve::add(std::int64_t time_ms, float value) {
+  // The sensor's clock was set back.
+  while (!points.empty() && points.back().time_ms / step_ms > time_ms / step_ms) points.pop_back();
+  append_point(*this, {time_ms, value, value});
+  while (points.size() > kCurvePointsMax && step_ms < kCurveStepMsMax) {
+    step_ms *= 2;
+    for (const Point& point : std::exchange(points, {})) append_point(*this, point);
+  }
+  if (points.size() > kCurvePointsMax) points.erase(points.begin());
+}
+
+void SensorBoard::Sensor::update_alerts() {
+  for (Alert& alert : alerts) {
+    const auto continues = [&](const Value& value) { return value.latest.name == alert.value && is_alerting(value.latest); };
+    if (!alert.end_ms && std::ranges::none_of(values, continues)) alert.end_ms = time_ms;
+  }
+  for (const Value& value : values) {
+    if (!is_alerting(value.latest)) continue;
+    const double number = value.latest.value;
+    const auto open =
+        std::ranges::find_if(alerts, [&](const Alert& each) { return !each.end_ms && each.value == value.latest.name; });
+    if (open == alerts.end())
+      alerts.push_back({.value = value.latest.name, .start_ms = time_ms, .peak = number});
+    else
+      open->peak = value.above && number > *value.above ? std::max(open->peak, number) : std::min(open->peak, number);
+  }
+  for (auto alert = alerts.begin(); alerts.size() > kPastAlertsMax && alert != alerts.end();)
+    alert = alert->end_ms ? alerts.erase(alert) : alert + 1;
+}
+
+// On a full board, an alert takes the place of a sensor without one.
+bool SensorBoard::make_room(bool is_alert) {
+  if (sensors_.size() < kBoardSensorsMax) return true;
+  if (!is_alert) return false;
+  const auto calm = std::ranges::find_if(
+      sensors_, [](const auto& entry) { return std::ranges::none_of(entry.second.values, is_alerting, &Value::latest); });
+  if (calm == sensors_.end()) return false;
+  sensors_.erase(calm);
+  return true;
+}
+
+void SensorBoard::see(const answers::Event& event, const std::vector<ValueSection>& sections, SteadyTime now) {
+  std::vector<NamedValue> values;
+  std::string label;
+  if (const auto* numbers = std::get_if<OutputArrays>(event.result.get())) {
+    values = answers::shown_values(*numbers);
+  } else if (const auto* classes = std::get_if<Classes>(event.result.get())) {
+    if (!classes->rows.empty() && !classes->rows.front().empty()) label = classes->rows.front().front().name();
+  } else {
+    return;
+  }
+  const Sensors::key_type key{event.task, event.source, event.sensor};
+  const std::lock_guard lock(mutex_);
+  if (!sensors_.contains(key) && !make_room(std::ranges::any_of(values, is_alerting))) return;
+  Sensor& sensor = sensors_[key];
+  sensor.liveness.hear(now, true);
+  if (const auto task = tasks_.find(event.task); task != tasks_.end() && task->second.rate_hz > 0) {
+    const Millis periods(1000 * answers::Liveness::kPeriodsMissed / task->second.rate_hz);
+    sensor.liveness.patience = std::max(sensor.liveness.patience, std::chrono::duration_cast<std::chrono::milliseconds>(periods));
+  }
+  sensor.time_ms = event.taken_ms;
+  sensor.label = std::move(label);
+  sensor.values.resize(values.size());
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    Value& value = sensor.values[i];
+    if (value.latest.name != values[i].name || value.latest.unit != values[i].unit) value.curve = {};
+    value.latest = std::move(values[i]);
+    const auto section = std::ranges::find(sections, value.latest.name, &ValueSection::name);
+    value.above = section == sections.end() ? std::nullopt : section->above;
+    value.below = section == sections.end() ? std::nullopt : section->below;
+    if (i < kCurvesPerSensor && std::abs(value.latest.value) <= std::numeric_limits<float>::max())
+      value.curve.add(event.taken_ms, static_cast<float>(value.latest.value));
+  }
+  sensor.update_alerts();
+}
+
+void SensorBoard::set_tasks(std::map<std::string, Task> tasks, SteadyTime now) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(sensors_, [&](const auto& entry) {
+    const std::string& task = std::get<0>(entry.first);
+    const answers::Liveness& liveness = entry.second.liveness;
+    // The first results of a new task may arrive before it is listed.
+    if (!tasks.contains(task)) return tasks_.contains(task) || now - liveness.heard > kPart;
+    return !liveness.is_alive(now - kSensorMemory);
+  });
+  tasks_ = std::move(tasks);
+}
+
+std::vector<SensorBoard::Row> SensorBoard::rows(SteadyTime now) const {
+  std::vector<Row> all;
+  for (const auto& entry : sensors_) {
+    const auto task = tasks_.find(std::get<0>(entry.first));
+    const bool has_ended = task != tasks_.end() && task->second.has_ended;
+    const bool is_silent = !has_ended && !entry.second.liveness.is_alive(now);
+    State state = has_ended ? State::kEnded : State::kNormal;
+    if (is_silent) state = State::kSilent;
+    if (std::ranges::any_of(entry.second.values, is_alerting, &Value::latest)) state = State::kAlert;
+    all.push_back({state, is_silent, &entry});
+  }
+  std::ranges::stable_sort(all, {}, &Row::state);
+  return all;
+}
+
+nlohmann::json SensorBoard::row_json(const Row& row, bool with_history) {
+  constexpr std::array kStates{"alert", "silent", "normal", "ended"};
+  const auto& [task, source, name] = row.entry->first;
+  const Sensor& sensor = row.entry->second;
+  nlohmann::json json{{"task", task},
+                      {"source", source},
+                      {"state", kStates.at(static_cast<std::size_t>(row.state))},
+                      {"time_ms", sensor.time_ms},
+                      {"values", nlohmann::json::array()}};
+  if (!name.empty()) json["sensor"] = name;
+  if (row.is_silent) json["silent"] = true;
+  if (!sensor.label.empty()) json["label"] = sensor.label;
+  for (const Value& value : sensor.values) {
+    nlohmann::json& each = json["values"].emplace_back();
+    each["name"] = value.latest.name;
+    if (std::isfinite(value.latest.value)) each["value"] = value.latest.value;
+    if (!value.latest.unit.empty()) each["unit"] = value.latest.unit;
+    if (value.above) each["above"] = *value.above;
+    if (value.below) each["below"] = *value.below;
+    if (is_alerting(value.latest)) each["alert"] = true;
+    if (!with_history) continue;
+    for (const SensorCurve::Point& point : value.curve.points) each["curve"].push_back({point.time_ms, point.low, point.high});
+  }
+  if (!with_history) return json;
+  for (const Alert& alert : sensor.alerts) {
+    nlohmann::json& each = json["alerts"].emplace_back() = {{"value", alert.value}, {"start_ms", alert.start_ms}};
+    if (std::isfinite(alert.peak)) each["peak"] = alert.peak;
+    if (alert.end_ms) each["end_ms"] = *alert.end_ms;
+  }
+  return json;
+}
+
+nlohmann::json SensorBoard::summary(SteadyTime now) const {
+  const std::lock_guard lock(mutex_);
+  if (sensors_.empty()) return nullptr;
+  nlohmann::json json{{"count", sensors_.size()}, {"attention", nlohmann::json::array()}};
+  std::size_t alerts = 0, silent = 0;
+  for (const Row& row : rows(now)) {
+    if (row.state > State::kSilent) break;
+    if (++(row.state == State::kAlert ? alerts : silent) <= kSensorsNamed) json["attention"].push_back(row_json(row, false));
+  }
+  json.update({{"alert", alerts}, {"silent", silent}});
+  if (sensors_.size() >= kBoardSensorsMax) json["full"] = true;
+  return json;
+}
+
+nlohmann::json SensorBoard::list(std::string_view find, std::size_t count, SteadyTime now) const {
+  nlohmann::json listed = nlohmann::json::array();
+  std::size_t matches = 0;
+  const std::lock_guard lock(mutex_);
+  for (const Row& row : rows(now)) {
+    const auto& [task, source, name] = row.entry->first;
+    if (!contains_in_any_case(task, find) && !contains_in_any_case(name, find)) continue;
+    if (++matches <= count) listed.push_back(row_json(row, true));
+  }
+  return {{"sensors", std::move(listed)}, {"matches", matches}};
+}
+
+}  // namespace tideline::page

@@ -1,0 +1,88 @@
+// SensorBoard: each sensor's latest values, curves and past alerts. It sees every result, whether or not a page is open, and
+// keeps them in memory within limits.h. The JSON is in docs/internals/formats/dashboard-state.md. Thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "models/output/value_section.h"
+#include "runtime/sinks/event.h"
+#include "runtime/sinks/liveness.h"
+
+namespace tideline::page {
+
+// The least and greatest value in each step of time, so that no spike is lost. The step doubles as the curve grows.
+struct SensorCurve {
+  struct Point {
+    std::int64_t time_ms = 0;
+    float low = 0, high = 0;
+  };
+  std::vector<Point> points = {};
+  std::int64_t step_ms = 1000;
+  void add(std::int64_t time_ms, float value);
+};
+
+class SensorBoard {
+ public:
+  struct Task {
+    bool has_ended = false;  // its file has, so its sensors are not silent
+    double rate_hz = 0;
+  };
+
+  // `sections`: the model's values, for their thresholds.
+  void see(const answers::Event& event, const std::vector<ValueSection>& sections, SteadyTime now);
+  // Forgets the sensors of other tasks, and those that have been silent for kSensorMemory.
+  void set_tasks(std::map<std::string, Task> tasks, SteadyTime now);
+
+  // Counts, and the first sensors that need attention, without their history. Null: there is no sensor.
+  nlohmann::json summary(SteadyTime now) const;
+  // Alerts first, then silent sensors. `find`: a part of the task's or the sensor's name, in any case of ASCII.
+  nlohmann::json list(std::string_view find, std::size_t count, SteadyTime now) const;
+
+ private:
+  enum class State : std::uint8_t { kAlert, kSilent, kNormal, kEnded };
+  struct Value {
+    NamedValue latest;
+    std::optional<double> above, below;
+    SensorCurve curve;
+  };
+  struct Alert {
+    std::string value;
+    std::int64_t start_ms = 0;
+    double peak = 0;
+    std::optional<std::int64_t> end_ms = {};
+  };
+  struct Sensor {
+    answers::Liveness liveness;
+    std::int64_t time_ms = 0;
+    std::string label;  // of a classifier
+    std::vector<Value> values;
+    std::vector<Alert> alerts;  // the oldest first
+    void update_alerts();
+  };
+  using Sensors = std::map<std::tuple<std::string, std::string, std::string>, Sensor>;  // by task, source and sensor
+  struct Row {
+    State state;
+    bool is_silent;
+    const Sensors::value_type* entry;
+  };
+  // These require mutex_.
+  bool make_room(bool is_alert);
+  std::vector<Row> rows(SteadyTime now) const;
+  static nlohmann::json row_json(const Row& row, bool with_history);
+
+  mutable std::mutex mutex_;
+  // Guarded by mutex_:
+  Sensors sensors_;
+  std::map<std::string, Task> tasks_;
+};
+
+}  // namespace tideline::page

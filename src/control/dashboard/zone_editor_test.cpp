@@ -1,0 +1,44 @@
+// An edit changes one zone of the file, and only the zone that its author saw. tests/page saves zones in a running fleet.
+#include "control/dashboard/zone_editor.h"
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "control/dashboard/site_page.h"
+
+namespace tideline::page {
+namespace {
+
+constexpr std::string_view kLeftHalf = "[[0, 0], [0.5, 0], [0, 1]]", kWhole = "[[0, 0], [1, 0], [0, 1]]";
+
+std::string zone_edited(const std::string& text, std::string_view before, std::string_view points) {
+  const auto result = with_zone_edit(
+      text, "f.yaml", fmt::format(R"({{"task": "door", "zone": "a", "before": {}, "points": {}}})", before, points));
+  return result ? *result : result.error().message;
+}
+
+TEST(ZoneEdit, AddingAndDeletingRestoresTheFile) {
+  for (const std::string text : {"tasks:\n  - name: door  # front\n  - name: yard\n", "tasks: [{name: door}]",
+                                 "tasks:\n- name: door\n  zones:\n    b: [[0,0],[1,1],[0,1]] # lawn\n"}) {
+    const std::string added = zone_edited(text, "[]", kWhole);
+    EXPECT_THAT(added, testing::HasSubstr(kWhole));
+    EXPECT_EQ(zone_edited(added, kWhole, "[]"), text);
+  }
+}
+
+TEST(ZoneEdit, KeepsOtherKeysAndRefusesConflicts) {
+  const auto file = [](std::string_view points) {
+    return fmt::format("tasks:\n- name: door\n  zones:\n    a: {{points: {}, min_stay: 5s}}\n", points);
+  };
+  EXPECT_EQ(zone_edited(file(kWhole), kWhole, kLeftHalf), file(kLeftHalf));
+  EXPECT_THAT(zone_edited(file(kWhole), kLeftHalf, "[]"), testing::HasSubstr("changed elsewhere"));
+  EXPECT_THAT(zone_edited(file(kWhole), kWhole, "[[0, 0], [1, 1], [1, 0], [0, 1]]"), testing::HasSubstr("cross"));
+}
+
+TEST(ZoneEdit, NeedsALoginBehindAProxy) {
+  EXPECT_TRUE((*SitePage::open("127.0.0.1:0", {}))->allow_edits({}));
+  EXPECT_FALSE((*SitePage::open("127.0.0.1:0", {}, *parse_public_url("https://site.example.org")))->allow_edits({}));
+}
+
+}  // namespace
+}  // namespace tideline::page
