@@ -167,6 +167,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
         return load_setup(reloading, arguments, &running, host, context.interrupted);
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
+  const auto zones =
+      open_zone_editor(page.get(), arguments.page, arguments.file, [&] { return reloader->reload(arguments.file); });
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
     return request && request->command == fleet::ControlCommand::kReload ? reloader->reload(request->file)
@@ -181,6 +183,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     }
     follower.update();
     listener->serve(kServePeriod, answer);
+    if (zones) zones->poll();
     if (take_hang_up()) (void)reloader->reload(arguments.file);
     if (const auto failure = coordinator->failure()) {
       if (owner || !coordinator->is_superseded()) return *failure;
