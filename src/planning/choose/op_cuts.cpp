@@ -46,7 +46,7 @@ class TableMaker {
   Result<OpTable> make() {
     TIDELINE_CHECK_OK(add_cluster());
     table().input_bytes = static_cast<double>(chain_.cuts.front().bytes);
-    table().result_bytes = cost_.result_to == ResultTo::kNowhere ? 0 : static_cast<double>(chain_.cuts.back().bytes);
+    table().result_bytes = cost_.result_to == ResultTo::kNowhere ? 0 : static_cast<double>(cost_.profiles[0]->cuts.back().bytes);
     table().runtime_ms.assign(cost_.cluster->nodes.size(), 0);
     add_entry("input", kNoOp, table().input_bytes);
     for (std::uint32_t k = 0; k < chain_.block_count(); ++k) {

@@ -156,6 +156,12 @@ void check_exits(const LoadedModel& loaded, Profile& profile) {
   profile.exits = std::move(exits);
 }
 
+// The sizes of the input given now, such as its image file. Around output steps the profile's measured sizes stay.
+void use_input_sizes(const Chain& chain, Profile& profile) {
+  const std::size_t end = chain.output_steps.empty() ? chain.cuts.size() : chain.output_cut();
+  for (std::size_t cut = 0; cut < std::min(end, profile.cuts.size()); ++cut) profile.cuts[cut].bytes = chain.cuts[cut].bytes;
+}
+
 Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
   const Chain& chain = loaded.chain;
   for (const auto& profile : inputs.profiles) {
@@ -177,10 +183,9 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
   }
   inputs.input_name = input_name_of(chain);
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
-  // Bytes at the cuts are those of the input given now, for instance of this image's file.
   for (const auto& each : inputs.profiles) {
     check_exits(loaded, *each);
-    for (std::size_t cut = 0; cut < each->cuts.size(); ++cut) each->cuts[cut].bytes = chain.cuts[cut].bytes;
+    use_input_sizes(chain, *each);
   }
   for (const LoadedExit& exit : loaded.exits) note_missing(exit.chain.exit->output, inputs);
   note_gates(loaded.gates, inputs);
@@ -323,8 +328,7 @@ Status find_missing(const Cluster& cluster, const PlanInputArguments& arguments,
     TIDELINE_TRY(Profile profile, load_profile(files[i]));
     // Of this input, and with the exits as they are now.
     check_exits(loaded, profile);
-    for (std::size_t cut = 0; cut < std::min(profile.cuts.size(), loaded.chain.cuts.size()); ++cut)
-      profile.cuts[cut].bytes = loaded.chain.cuts[cut].bytes;
+    use_input_sizes(loaded.chain, profile);
     inputs.profiles.push_back(std::make_unique<Profile>(std::move(profile)));
     inputs.by_node[missing[i]] = inputs.profiles.back().get();
   }

@@ -310,6 +310,15 @@ Profile to_profile(const Engine& engine, const Chain& chain, const Timings& timi
   return profile;
 }
 
+// A chain has the largest sizes that output steps can return, which for boxes is hundreds of times the usual one.
+void use_measured_result_sizes(const SegmentBench& bench, const Chain& chain, Profile& profile) {
+  for (std::size_t cut = chain.output_cut() + 1; cut < chain.cuts.size(); ++cut)
+    if (const auto tensors = bench.cut_values(cut)) {
+      profile.cuts[cut].bytes = 0;
+      for (const Tensor* tensor : *tensors) profile.cuts[cut].bytes += tensor->data.size();
+    }
+}
+
 Result<KernelShares> kernel_shares(SegmentBench& bench, const Model& model, const Chain& chain, Millis whole) {
   TIDELINE_TRY(const std::vector<KernelTime> kernels,
                bench.kernel_times({0, chain.block_count() - 1}, whole > Millis(500) ? kKernelRuns / 3 : kKernelRuns));
@@ -347,6 +356,7 @@ Result<Profile> measure_short(Engine& engine, const Model& model, const Chain& c
   }
   report(options, 1, "");
   Profile profile = to_profile(engine, chain, timings, fit, std::move(op_shares), memory);
+  use_measured_result_sizes(bench, chain, profile);
   profile.is_short = true;
   return profile;
 }
@@ -480,6 +490,7 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
   priors = scaled_priors(std::move(priors), timings.whole.time);
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
   Profile profile = to_profile(engine, chain, timings, fit, std::move(shares.ops), reference.memory_bytes);
+  use_measured_result_sizes(bench, chain, profile);
   profile.codecs = std::move(codecs);
   return profile;
 }
@@ -522,6 +533,7 @@ Result<Profile> predict_profile(Engine& engine, const Model& model, const Chain&
   priors = scaled_priors(std::move(priors), timings.whole.time);
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
   Profile profile = to_profile(engine, chain, timings, fit, std::move(shares.ops), 0);
+  use_measured_result_sizes(bench, chain, profile);
   profile.host = calibration.host;
   profile.threads = calibration.threads;
   profile.engine = calibration.engine;
