@@ -2,7 +2,7 @@
 tideline_library(fleet
   SOURCES admission_search.cpp advice_trials.cpp alone.cpp demand.cpp fleet_reader.cpp frame_origin.cpp mean_site.cpp needs.cpp
           outage.cpp plan_fleet.cpp plan_report.cpp profiles.cpp readmit.cpp refusal.cpp replan.cpp schedulability.cpp
-          power_budget.cpp second_task.cpp site.cpp
+          batch_arrivals.cpp power_budget.cpp second_task.cpp site.cpp
           site_policies.cpp site_use.cpp task_check.cpp task_routes.cpp task_variants.cpp tile_admission.cpp variant_admission.cpp
           waiting_time.cpp task_zones.cpp stealing_admission.cpp fleet_loader.cpp
   DEPENDS tideline_base tideline_endpoints tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule

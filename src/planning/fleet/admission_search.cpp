@@ -47,6 +47,10 @@ constexpr std::size_t kOfferedClasses = 16;
 constexpr double kMaxNoise = 2;
 constexpr double kLastSurcharge = 30;
 constexpr std::size_t kSingleMoves = 6;
+// Latencies within this factor count as equal: profiles are no more exact.
+constexpr double kSameLatency = 1.02;
+// A move to a faster way is weighed against the latency of up to so many other tasks.
+constexpr std::size_t kWeighedTasks = 300;
 
 template <class Function>
 void each_visit(const Cut& cut, const Function& function) {
@@ -72,6 +76,21 @@ double coarse(double value) {
   int exponent = 0;
   const double mantissa = std::frexp(value, &exponent);
   return std::ldexp(std::round(std::ldexp(mantissa, 30)), exponent - 30);
+}
+
+double longest_alone_s(const Cut& cut) { return coarse(std::ranges::max(cut.streams, {}, &StreamDemand::alone_s).alone_s); }
+
+// Bytes a second towards the servers: on metered links, and on all.
+std::pair<double, double> uplink_traffic(const Fleet& fleet, const Demands& demands, const Cut& cut) {
+  double metered = 0, all = 0;
+  each_visit(cut, [&](const Visit& visit) {
+    if (demands.is_engine(visit.place) || visit.place != demands.up(demands.link_of(visit.place))) return;
+    const Link& link = fleet.cluster.links[demands.link_of(visit.place)];
+    const double bytes_per_s = visit.busy_s * visit.rate_hz * link.bytes_per_s;
+    all += bytes_per_s;
+    if (link.metered) metered += bytes_per_s;
+  });
+  return {coarse(metered), coarse(all)};
 }
 
 // The classes that can meet at some place, directly or through others.
@@ -496,6 +515,67 @@ void AdmissionSearch::admit_all(double effort) {
   }
   give_to_first_names();
   is_refused_.assign(is_refused_.size(), false);
+}
+
+void AdmissionSearch::lower_latencies() {
+  Components components(demands_.places());
+  std::vector<std::uint32_t> places;  // one of each class
+  for (std::uint32_t c = 0; c < classes_.size(); ++c) {
+    const auto place = components.add(c, demands_.cuts(classes_[c].front()));
+    // It will need unused nodes for tiles, or room for a variant.
+    if (!place) return;
+    places.push_back(*place);
+  }
+  std::set<std::uint32_t> contested;
+  for (std::uint32_t c = 0; c < classes_.size(); ++c)
+    if (running({&c, 1}) < classes_[c].size()) contested.insert(components.root(places[c]));
+  const auto limit = test_.work() + static_cast<std::uint64_t>(kWorkPerTask * kFullEffortTasks);
+  for (std::uint32_t c = 0; c < classes_.size(); ++c) {
+    if (contested.contains(components.root(places[c]))) continue;
+    std::set<std::uint32_t> settled;  // cuts that an equal task could not improve on
+    for (const std::size_t task : classes_[c])
+      if (test_.work() < limit && !cancel_.cancelled() && !settled.contains(test_.cut(task)) && !lower_latency(task))
+        settled.insert(test_.cut(task));
+  }
+  give_to_first_names();
+}
+
+bool AdmissionSearch::lower_latency(std::size_t task) {
+  const std::vector<Cut>& cuts = demands_.cuts(task);
+  const std::uint32_t before = test_.cut(task);
+  std::uint32_t best = before;
+  const Millis bound_before = test_.latency_bound(task);
+  Millis bound = bound_before;
+  test_.remove(task);
+  std::vector<std::uint32_t> order = cheapest_first(task);
+  std::ranges::stable_sort(order, {}, [&](std::uint32_t cut) { return longest_alone_s(cuts[cut]); });
+  for (const std::uint32_t cut : order) {
+    const double own_s = longest_alone_s(cuts[cut]), best_s = longest_alone_s(cuts[best]);
+    if (own_s > kSameLatency * best_s) break;
+    const bool is_better = kSameLatency * own_s < best_s ||
+                           uplink_traffic(fleet_, demands_, cuts[cut]) < uplink_traffic(fleet_, demands_, cuts[best]);
+    if (!is_better || cuts[cut].routes.size() > cuts[before].routes.size() || !test_.try_add(task, cut)) continue;
+    // A faster machine is no gain if its queue takes the difference.
+    if (const Millis own = test_.latency_bound(task); own <= kSameLatency * bound) std::tie(best, bound) = std::pair(cut, own);
+    test_.remove(task);
+  }
+  // Nor is it one if those whom it joins lose more.
+  std::set<std::size_t> joined;
+  if (best != before)
+    each_visit(cuts[best], [&](const Visit& visit) {
+      for (const std::size_t other : test_.tasks_at(visit.place))
+        if (joined.size() < kWeighedTasks) joined.insert(other);
+    });
+  const auto bounds_with = [&](std::uint32_t cut) {
+    test_.add(task, cut);
+    double sum_ms = 0;
+    for (const std::size_t other : joined) sum_ms += test_.latency_bound(other).count();
+    test_.remove(task);
+    return Millis(coarse(sum_ms));
+  };
+  if (bounds_with(best) + bound > bounds_with(before) + kSameLatency * bound_before) best = before;
+  test_.add(task, best);
+  return best != before;
 }
 
 void AdmissionSearch::improve(const Classes& component, std::int64_t priority, double effort) {

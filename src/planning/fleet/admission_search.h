@@ -24,6 +24,11 @@ class AdmissionSearch {
 
   // Admits as many tasks as it can. With an `effort` below 1 the same search ends earlier. REQUIRES: none runs.
   void admit_all(double effort = 1);
+  // Moves running tasks to ways with a lower latency, or the same latency and less traffic, while all still pass. Tasks that
+  // contend with a refused one keep the ways that leave it the most room.
+  void lower_latencies();
+  // The same for one running task, whoever is refused. Returns whether it has moved.
+  bool lower_latency(std::size_t task);
   // One more task, and nothing else changes.
   bool admit(std::size_t task);
   // One more, with up to so many others moved to another cut.

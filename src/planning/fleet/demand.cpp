@@ -8,6 +8,7 @@
 
 #include "planning/cost/cost.h"
 #include "planning/fleet/power_budget.h"
+#include "planning/fleet/request_cost.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/sums.h"
 
@@ -17,6 +18,24 @@ namespace {
 constexpr std::size_t kReplicasMax = 8;
 // Replicas cost memory and deployment time, so more are offered only while the task keeps some place busier than this.
 constexpr double kHeavyLoad = 0.5;
+
+std::vector<std::uint32_t> shared_feeds(const Fleet& fleet) {
+  using enum FrameOrigin::Kind;
+  std::map<std::tuple<FrameOrigin::Kind, std::string_view, std::size_t>, std::vector<std::size_t>> readers;
+  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
+    const FrameOrigin& frames = fleet.tasks[j].frames;
+    if (frames.kind == kAddress || frames.kind == kCommand || frames.kind == kCamera)
+      readers[{frames.kind, frames.text, frames.kind == kCamera ? fleet.tasks[j].sources.front().node : 0}].push_back(j);
+  }
+  std::vector<std::uint32_t> feeds(fleet.tasks.size());
+  std::uint32_t count = 0;
+  for (const auto& [camera, tasks] : readers) {
+    if (tasks.size() == 1) continue;
+    ++count;
+    for (const std::size_t task : tasks) feeds[task] = count;
+  }
+  return feeds;
+}
 
 // Whether requests with `a` are never longer at any place, nor in all, than with `b`.
 bool beats(const StreamDemand& a, const StreamDemand& b) {
@@ -117,16 +136,18 @@ class ReplicaSearch {
 
 }  // namespace
 
-Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles) : fleet_(fleet), profiles_(profiles) {
+Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
+    : fleet_(fleet), profiles_(profiles), feed_of_(shared_feeds(fleet)) {
   for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node) {
     workers_.push_back(workers_of(fleet, profiles, node));
     capacity_w_.push_back(has_power_budget(fleet, node) ? watts_for_tasks(fleet, node) : std::numeric_limits<double>::infinity());
   }
   if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
-  std::map<std::pair<TaskKind, bool>, std::uint32_t> kinds;
+  std::map<std::tuple<TaskKind, bool, std::uint32_t>, std::uint32_t> kinds;
   for (const FleetTask& task : fleet.tasks) {
     const bool has_no_cuts = task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, {}));
-    const auto [entry, is_new] = kinds.try_emplace({kind_of(task), has_no_cuts}, static_cast<std::uint32_t>(cuts_.size()));
+    const auto [entry, is_new] =
+        kinds.try_emplace({kind_of(task), has_no_cuts, feed(kind_of_.size())}, static_cast<std::uint32_t>(cuts_.size()));
     kind_of_.push_back(entry->second);
     if (is_new) cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
   }
@@ -239,7 +260,7 @@ const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& t
     if (stage.has_segment) {
       const auto node =
           static_cast<std::uint32_t>(stage.node == fleet_.cluster.nodes[route.gateway].name ? route.gateway : route.server);
-      add(node, stage.compute.count() / kMsPerS);
+      add(node, with_handling_ms(stage.compute.count()) / kMsPerS);
       if (fleet_.cluster.nodes[node].memory_bytes) {
         const auto segment = segments_.try_emplace({task.model, stage.first_block, stage.last_block},
                                                    static_cast<std::uint32_t>(segments_.size()));

@@ -77,6 +77,8 @@ class Demands {
 
   // Tasks that ask the same of the same places are of one kind.
   std::uint32_t kind(std::size_t task) const { return kind_of_[task]; }
+  // Tasks with the same number above 0 read one camera, and get each frame at the same moment. Equal for tasks of one kind.
+  std::uint32_t feed(std::size_t task) const { return feed_of_[task]; }
   std::size_t kinds() const { return cuts_.size(); }
   // The ways with which a request that meets no other is in time, but for those that another beats at every place: the cuts on
   // each of the task's paths and then, for a heavy task, sets of replicas.
@@ -110,6 +112,7 @@ class Demands {
   std::vector<double> capacity_w_;      // by node
   std::optional<SiteUse> reserved_;     // by tasks in tiles, if there are any
   std::vector<std::uint32_t> kind_of_;  // by task
+  std::vector<std::uint32_t> feed_of_;  // by task
   std::vector<std::vector<Cut>> cuts_;  // by kind
   std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>,
            std::optional<RouteDemand>>

@@ -35,6 +35,7 @@ class Planning {
     std::optional<AdviceTrials> trials;
     if (options_.policy == "price" || options_.policy == "exhaustive") {
       search.admit_all();
+      search.lower_latencies();
       trials.emplace(fleet_, profiles_, test_, options_.cancel);
     } else {
       // The tasks that the policy takes, with its cuts or others, as far as they are in time.

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "planning/fleet/request_cost.h"
 #include "planning/fleet/site_policies.h"
 
 namespace tideline::fleet {
@@ -37,8 +38,8 @@ class TaskReport {
     };
     for (const TaskRoute& route : routes) {
       const SitePath way = path_of(fleet_.cluster, task, route).value();
-      const double server_cores =
-          rate_on(task, routes, route) / kMsPerSecond * run_ms(fleet_, profiles_, task, route.server, route.blocks, count);
+      const double server_cores = rate_on(task, routes, route) / kMsPerSecond *
+                                  with_handling_ms(run_ms(fleet_, profiles_, task, route.server, route.blocks, count));
       plan.cloud_cores += server_cores;
       if (plan.codec == "raw") plan.codec = crossing_of(fleet_, profiles_, task, way, route.blocks).codec;
       plan.shares.push_back({.gateway = way.gateway, .uplink = way.uplink, .server_cores = server_cores});
@@ -170,8 +171,8 @@ class QueueingShares {
       const SitePath way = path_of(fleet_.cluster, task, route).value();
       const double rate_hz = task.rate_hz / static_cast<double>(replicas_of(cut.routes, route.source));
       FleetShare& share = shares[r];
-      share.cores =
-          room(route.gateway, most) * rate_hz * run_ms(fleet_, profiles_, task, route.gateway, 0, route.blocks) / kMsPerSecond;
+      share.cores = room(route.gateway, most) * rate_hz *
+                    with_handling_ms(run_ms(fleet_, profiles_, task, route.gateway, 0, route.blocks)) / kMsPerSecond;
       share.server_cores *= room(route.server, kServerRoom);
       if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)

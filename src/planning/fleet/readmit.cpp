@@ -29,7 +29,12 @@ class Readmitting {
     for (std::size_t j = 0; j < before_.size(); ++j)
       if (const auto cut = before_[j] ? demands_.with_routes(j, *before_[j]) : std::nullopt) test_.add(j, *cut);
     if (!test_.holds()) return refused("the running tasks no longer fit together");
-    if (search_.admit_with_moves(task_, limits.moves)) return admitted();
+    if (search_.admit_with_moves(task_, limits.moves)) {
+      // While other tasks wait, room counts for more than latency.
+      if (std::ranges::count_if(before_, [](const auto& routes) { return routes.has_value(); }) + 1 >= std::ssize(fleet_.tasks))
+        search_.lower_latency(task_);
+      return admitted();
+    }
     if (limits.may_tile && may_tile(fleet_, profiles_, fleet_.tasks[task_]))
       if (auto tiled = find_tiles(fleet_, profiles_, fleet_.tasks[task_], SiteUse(fleet_, before_)))
         return admitted_in(std::move(*tiled));

@@ -102,7 +102,7 @@ void Schedulability::build(Group& group, const Variant& variant) {
                                             group.traffic[at].flow.service_s == flow.service_s))
         ++at;
       if (at == group.traffic.size()) {
-        group.traffic.push_back({visit.place, from_link, from_engine, flow});
+        group.traffic.push_back({visit.place, from_link, from_engine, flow, demands_.feed(group.example)});
         source_of.push_back(cut.routes[i].source);
       } else {
         group.traffic[at].flow.rate_hz += flow.rate_hz;
@@ -130,10 +130,11 @@ void Schedulability::build(Group& group, const Variant& variant) {
 
 void Schedulability::change(std::uint32_t number, int count) {
   Group& group = groups_[number];
-  for (const auto& [place, from_link, from_engine, flow] : group.traffic) {
+  for (const auto& [place, from_link, from_engine, flow, feed] : group.traffic) {
     Resource& resource = resources_[place];
     resource.queue.add(flow, count);
-    const std::uint64_t origin = std::uint64_t{from_link} << 32 | from_engine;
+    if (feed != 0 && (resource.feeds[{feed, flow}] += count) == 0) resource.feeds.erase({feed, flow});
+    const std::uint64_t origin = hash_with(std::uint64_t{from_link} << 32 | from_engine, std::uint64_t{feed});
     const std::uint64_t hash = hash_with(hash_with(hash_with(origin, flow.service_s), flow.rate_hz), flow.deadline_s);
     resource.state += hash * static_cast<std::uint64_t>(count);
     for (const std::uint32_t from : {from_link, from_engine})
@@ -320,9 +321,19 @@ double Schedulability::worst_wait_s(const Group& group, const Stream& stream) {
   double sum_s = 0;
   for (const Hop& hop : stream.hops) {
     const Traffic& traffic = group.traffic[hop.traffic];
-    sum_s += wait_bound_s(resources_[traffic.place].queue, traffic.flow);
+    const Resource& resource = resources_[traffic.place];
+    sum_s +=
+        resource.feeds.empty() ? wait_bound_s(resource.queue, traffic.flow) : any_phase_bound_s(resource.queue, traffic.flow);
   }
   ++work_;
+  return sum_s;
+}
+
+double Schedulability::wait_for_siblings_s(const Group& group, const Stream& stream) const {
+  double sum_s = 0;
+  for (const Hop& hop : stream.hops)
+    if (const Traffic& traffic = group.traffic[hop.traffic]; traffic.feed != 0)
+      sum_s += wait_in_batch_s(resources_[traffic.place].queue, resources_[traffic.place].feeds, traffic.feed, traffic.flow);
   return sum_s;
 }
 
@@ -360,7 +371,9 @@ WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double sl
       if (known_waits_.size() >= kKnownWaits) known_waits_.clear();
       const auto [known, is_new] = known_waits_.try_emplace(hash_with(hash_with(state, group.id), std::uint64_t{hop.traffic}));
       if (is_new) {
-        known->second = wait_cdf(resource.queue, traffic.flow, slack_s);
+        known->second = resource.feeds.empty()
+                            ? wait_cdf(resource.queue, traffic.flow, slack_s)
+                            : batch_wait_cdf(resource.queue, resource.feeds, traffic.feed, traffic.flow, slack_s);
         work_ += (known->second[0] < 1 ? kWaitBins : 0) + resource.queue.flows.size();
       }
       hop.wait = known->second;
@@ -388,7 +401,9 @@ bool Schedulability::is_within(Group& group, double limit) {
   for (Stream& stream : group.streams) {
     const double slack_s = group.time_left_s * (1 + kRounding) - alone_s(group, stream);
     if (slack_s <= 0) return false;
-    if (worst_wait_s(group, stream) > slack_s && total_wait(group, stream, slack_s).back() < 1 - limit) return false;
+    if (worst_wait_s(group, stream) <= slack_s) continue;
+    const double left_s = slack_s - wait_for_siblings_s(group, stream);
+    if (left_s <= 0 || total_wait(group, stream, left_s).back() < 1 - limit) return false;
   }
   return true;
 }
@@ -400,8 +415,8 @@ Millis Schedulability::latency_bound(std::size_t task) {
   group.bound_for = state;
   group.bound = Millis(0);
   for (Stream& stream : group.streams) {
-    const double least_s = alone_s(group, stream);
-    double wait_s = worst_wait_s(group, stream);
+    const double siblings_s = wait_for_siblings_s(group, stream), least_s = alone_s(group, stream) + siblings_s;
+    double wait_s = worst_wait_s(group, stream) - siblings_s;
     // A wait that is far below the slack is computed again with finer bins.
     double range_s = group.time_left_s * (1 + kRounding) - least_s;
     for (int round = 0; round < kBoundRefinements && wait_s > 0 && range_s > 0; ++round) {

@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "planning/fleet/batch_arrivals.h"
 #include "planning/fleet/demand.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/waiting_time.h"
@@ -87,6 +88,7 @@ class Schedulability {
     std::uint32_t from_link = kNone;    // the place before it, if that is a link
     std::uint32_t from_engine = kNone;  // the last engine before it
     Flow flow = {};
+    std::uint32_t feed = 0;
   };
   struct Hop {
     std::size_t traffic = 0;       // in its group
@@ -115,6 +117,7 @@ class Schedulability {
   };
   struct Resource {
     Queue queue = {};
+    FeedFlows feeds = {};
     std::uint64_t state = 0;                              // a hash of the traffic
     std::vector<std::uint32_t> groups = {};               // that run here
     std::vector<std::uint32_t> suspects = {};             // groups that were late, the last first
@@ -144,6 +147,7 @@ class Schedulability {
   std::uint64_t state_of(const Group& group) const;
   double alone_s(const Group& group, const Stream& stream) const;
   double worst_wait_s(const Group& group, const Stream& stream);
+  double wait_for_siblings_s(const Group& group, const Stream& stream) const;
   Dependence dependence_at(const Group& group, const Traffic& traffic) const;
   WaitCdf total_wait(const Group& group, Stream& stream, double slack_s);
 

@@ -1,7 +1,7 @@
 #include "planning/fleet/task_routes.h"
 
 #include <algorithm>
-#include <span>
+#include <set>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -15,8 +15,7 @@ constexpr std::size_t kNoLink = SitePath::kNoLink;
 
 std::size_t target_of(const Cluster& cluster, std::size_t link) { return static_cast<std::size_t>(cluster.links[link].to); }
 
-// The links from a node to nodes of that tier, widest first. Of equal ones the first leads, and the order of the rest depends on
-// the node, so that nodes with more than kPathsMax links do not all consider the same ones.
+// The links from a node to nodes of that tier, widest first.
 std::vector<std::size_t> links_to_tier(const Cluster& cluster, std::size_t from, Tier tier) {
   const auto range = std::ranges::equal_range(cluster.links, static_cast<NodeId>(from), {}, &Link::from);
   std::vector<std::size_t> links;
@@ -25,11 +24,6 @@ std::vector<std::size_t> links_to_tier(const Cluster& cluster, std::size_t from,
       links.push_back(static_cast<std::size_t>(link - cluster.links.begin()));
   const auto is_wider = [&](std::size_t a, std::size_t b) { return cluster.links[a].bytes_per_s > cluster.links[b].bytes_per_s; };
   std::ranges::stable_sort(links, is_wider);
-  if (links.size() <= kPathsMax) return links;
-  const std::span rest = std::span(links).subspan(1);
-  std::ranges::rotate(rest, rest.begin() + static_cast<std::ptrdiff_t>(from % rest.size()));
-  std::ranges::stable_sort(rest, is_wider);
-  links.resize(kPathsMax);
   return links;
 }
 
@@ -100,7 +94,7 @@ std::vector<SitePath> paths_to_pin(const Cluster& cluster, const FleetTask& task
   if (pin == source || task.keep_on_source > 0 || !task.devices.empty()) return paths;
   for (const std::size_t access : links_to_gateways(cluster, task, source)) {
     const std::size_t via = target_of(cluster, access);
-    if (const std::size_t uplink = link_between(cluster, via, pin); uplink != kNoLink && paths.size() < kPathsMax)
+    if (const std::size_t uplink = link_between(cluster, via, pin); uplink != kNoLink)
       paths.push_back({.gateway = via, .cloud = pin, .access = access, .uplink = uplink, .gateway_computes = false});
   }
   return paths;
@@ -143,9 +137,16 @@ std::vector<SitePath> paths_of(const Fleet& fleet, const FleetTask& task, std::s
                                                                      : paths_of_gateway(fleet.cluster, task, node);
   // The best of each gateway, then the second best of each.
   std::vector<SitePath> paths;
-  for (std::size_t rank = 0; rank < kPathsMax; ++rank)
-    for (const std::vector<SitePath>& list : lists)
-      if (rank < list.size() && paths.size() < kPathsMax) paths.push_back(list[rank]);
+  std::set<std::size_t> reached;
+  std::size_t ranks = 0;
+  for (const std::vector<SitePath>& list : lists) ranks = std::max(ranks, list.size());
+  for (std::size_t rank = 0; rank < ranks; ++rank)
+    for (const std::vector<SitePath>& list : lists) {
+      if (rank >= list.size()) continue;
+      const std::size_t before = reached.size();
+      reached.insert({list[rank].gateway, list[rank].cloud});
+      if (paths.size() < kPathsMax || reached.size() > before) paths.push_back(list[rank]);
+    }
   if (task.avoided.empty()) return paths;
   std::vector<SitePath> others;
   for (SitePath path : paths) {

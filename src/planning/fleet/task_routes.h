@@ -18,7 +18,7 @@
 
 namespace tideline::fleet {
 
-// Paths that are considered for one source, so that planning time does not grow with the links of a node.
+// Beyond so many paths of one source, only those count that reach a further node: gateways times servers would be too many.
 inline constexpr std::size_t kPathsMax = 12;
 
 // It names nodes and no links, so it stays valid when other links of the cluster fail.
@@ -38,7 +38,7 @@ using Placement = std::vector<std::optional<TaskPlacement>>;
 // The link between two nodes, or SitePath::kNoLink. O(log links).
 std::size_t link_between(const Cluster& cluster, std::size_t from, std::size_t to);
 
-// The paths of one of the task's sources (a position in FleetTask::sources), at most kPathsMax, wider links first. A path without
+// The paths of one of the task's sources (a position in FleetTask::sources), wider links first. A path without
 // an uplink is listed only for a gateway that has no server. For a pinned task, only those that end at its node. Empty if
 // the links that it needs are down.
 std::vector<SitePath> paths_of(const Fleet& fleet, const FleetTask& task, std::size_t source);

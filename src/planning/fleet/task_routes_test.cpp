@@ -138,15 +138,42 @@ TEST(TaskRoutes, TasksOfOneModelShareItsMemory) {
   EXPECT_THAT(plan.tasks[3].why, HasSubstr("memory"));
 }
 
-TEST(TaskRoutes, TheWaysOfATaskDoNotGrowWithTheServers) {
-  std::vector<std::string> nodes{"name: gw, tier: edge"};
+TEST(TaskRoutes, EveryServerIsUsed) {
+  std::vector<std::string> nodes{"name: gw, tier: edge, slowdown: 1000"};
   std::vector<std::pair<std::string, std::string>> links;
-  for (int n = 0; n < 60; ++n) {
+  for (int n = 0; n < 20; ++n) {
     nodes.push_back(fmt::format("name: s{}, tier: cloud", n));
     links.emplace_back("gw", fmt::format("s{}", n));
   }
-  const RoutedSite site = routed_site(nodes, links, {"name: t, source: gw, rate: 1/s, deadline: 1s"});
-  EXPECT_EQ(Demands(site.fleet, site.profiles).cuts(0).size(), 3 * kPathsMax + 1);
+  EXPECT_EQ(routed_site(nodes, links, {"name: t, count: 20, source: gw, rate: 75/s, deadline: 1s"}).plan().admitted(), 20);
+}
+
+TEST(TaskRoutes, ALoneTaskTakesTheFasterMachineThoughTheOtherHasMoreRoom) {
+  const RoutedSite site = routed_site({"name: gw, tier: edge", "name: big, tier: cloud, slowdown: 2, workers: 16"},
+                                      {{"gw", "big"}}, {"name: t, source: gw, rate: 1/s, deadline: 1s"});
+  EXPECT_THAT(site.nodes(site.plan().tasks[0]), ElementsAre("gw"));
+}
+
+TEST(TaskRoutes, TasksOfOneCameraMustFitTheDeadlineInARow) {
+  const auto admitted = [](int workers, std::size_t cameras) {
+    RoutedSite site = routed_site({fmt::format("name: gw, tier: edge, workers: {}", workers)}, {},
+                                  {"name: t, count: 8, source: gw, rate: 1/s, deadline: 40ms"});
+    for (std::size_t j = 0; j < site.fleet.tasks.size(); ++j)
+      site.fleet.tasks[j].frames = {.kind = FrameOrigin::Kind::kAddress, .text = fmt::format("{}.mp4", j % cameras)};
+    return site.plan().admitted();
+  };
+  EXPECT_EQ(admitted(1, 8), 8);
+  EXPECT_EQ(admitted(1, 1), 3);
+  EXPECT_EQ(admitted(2, 1), 6);
+  EXPECT_LT(admitted(1, 2), 6) << "a full batch has no time to wait for the other camera's";
+}
+
+TEST(TaskRoutes, ATinyModelIsChargedForTheHandlingOfItsRequests) {
+  // Runs of 12 us would allow 79 such tasks; with 120 us for each request there is room for 7.
+  const RoutedSite site =
+      routed_site({"name: gw, tier: edge"}, {}, {"name: t, count: 20, source: gw, rate: 1000/s, deadline: 1s"},
+                  scaled(made_up_profile(), 1e-3));
+  EXPECT_EQ(site.plan().admitted(), 7);
 }
 
 TEST(TaskRoutes, AnImpossibleRateNamesOneThatIsAdmitted) {

@@ -423,8 +423,10 @@ void Queue::set_scale(double factor) {
 double wait_bound_s(const Queue& queue, const Flow& own) {
   // Chernoff's bound on a busy period of M/D/1 with the longest service time, which no order of service can exceed.
   const double busy_s = queue.longest_s * (1 + kBusyPeriodExponent / (queue.load - 1 - std::log(queue.load)));
-  return queue.periodic ? std::min(busy_s, demand_bound_s(queue, own)) : busy_s;
+  return std::min(busy_s, any_phase_bound_s(queue, own));
 }
+
+double any_phase_bound_s(const Queue& queue, const Flow& own) { return queue.periodic ? demand_bound_s(queue, own) : kUnbounded; }
 
 WaitCdf wait_cdf(const Queue& queue, const Flow& own, double slack_s) {
   const double bound = wait_bound_s(queue, own) / bin_width_s(slack_s);

@@ -48,6 +48,8 @@ inline double bin_width_s(double slack_s) { return slack_s / (static_cast<double
 // A wait that is next to never exceeded: the demand bound of periodic sources, or the length of a rare busy period if that is
 // shorter. REQUIRES here and below: `own` is in the queue, and the load is below 1.
 double wait_bound_s(const Queue& queue, const Flow& own);
+// A wait that is not exceeded whatever the phases of the sources are; infinite for Poisson arrivals.
+double any_phase_bound_s(const Queue& queue, const Flow& own);
 // REQUIRES: slack_s > 0.
 WaitCdf wait_cdf(const Queue& queue, const Flow& own, double slack_s);
 
