@@ -58,6 +58,8 @@ Status prepare_and_compress(Context& context, CompressArguments arguments) {
   std::string trainer;
   if (std::ranges::any_of(request.recipe, &compression::Stage::needs_training)) {
     TIDELINE_TRY(trainer, training_program());
+  } else if (std::ranges::any_of(request.recipe, [](const auto& stage) { return stage.method->prefers_training; })) {
+    if (const auto installed = training_program()) trainer = *installed;
   }
   TIDELINE_CHECK_OK(fetch_model(context, arguments.model.model));
   compression::SampleSources& sources = arguments.sources;

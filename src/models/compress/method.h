@@ -94,6 +94,7 @@ struct Method {
   std::string_view name;
   std::string_view summary;
   bool needs_training = false;
+  bool prefers_training = false;  // it works without Task::trainer, and better with it
   std::span<const Option> options;
   Result<std::unique_ptr<Compressor>> (*prepare)(const Task& task) = nullptr;
   // Without a loss limit, its levels are searched for one that adds at most this loss. None: its default level is used.

@@ -34,8 +34,16 @@ constexpr std::array kBottleneckOptions{
            .help = "how much of the mean scene is subtracted: 1 for a fixed camera, 0 for none (default: fitted)",
            .least = 0,
            .most = 1},
-    Option{.name = "epochs", .help = "of distillation; 0 keeps the closed form (default 1)", .least = 0, .most = 1000},
-    Option{.name = "learning-rate", .help = "relative to the size of the weights (default 0.001)", .least = 1e-6, .most = 1},
+    Option{.name = "epochs",
+           .help = "of distillation; 0 keeps the closed form (default: 1 with tideline-train)",
+           .least = 0,
+           .most = 1000,
+           .needs_training = true},
+    Option{.name = "learning-rate",
+           .help = "relative to the size of the weights (default 0.001)",
+           .least = 1e-6,
+           .most = 1,
+           .needs_training = true},
 };
 
 // A level is a rate: that at which the final layers' outputs have this error. Each level has sqrt(2) times that of the last.
@@ -194,8 +202,7 @@ class Bottleneck final : public Compressor {
     Coder closed = design_.transform.coder(step);
     const double epochs = settings_.number("epochs").value_or(kDefaultEpochs);
     if (!cut_.gradient_obstacle().empty()) {
-      notes.push_back("plain principal components, without training, because the later layers have no gradient: " +
-                      cut_.gradient_obstacle());
+      notes.push_back("plain principal components, without training, because there is no gradient: " + cut_.gradient_obstacle());
       return closed;
     }
     if (epochs == 0) return closed;
@@ -260,7 +267,7 @@ Result<std::unique_ptr<Compressor>> prepare_bottleneck(const Task& task) {
 Method bottleneck_method() {
   return {.name = "bottleneck",
           .summary = "a small entropy-coded tensor at one cut, so that a split sends few bytes",
-          .needs_training = true,
+          .prefers_training = true,
           .options = kBottleneckOptions,
           .prepare = prepare_bottleneck};
 }

@@ -163,6 +163,10 @@ Status FittedCut::build_tail(const onnx::ModelProto& model) {
 }
 
 Status FittedCut::collect_gradients() {
+  if (task_->trainer == nullptr) {
+    gradient_obstacle_ = "tideline-train is not in use";
+    return {};
+  }
   std::vector<Sample> some;
   for (const Sample* sample : spread(Samples(features_).first(fitted_), kGradientSamplesMax)) {
     const Tensor& map = sample->inputs.front();

@@ -235,9 +235,10 @@ class Compression {
   Status apply(const Stage& stage, const onnx::ModelProto& model, std::optional<double> limit) {
     if (stage.needs_training() && trainer_ == nullptr) return Error{ErrorCode::kUnsupported, "it needs tideline-train"};
     TIDELINE_TRY(const LoadedModel loaded, load(compressed_.empty() ? teacher_ : compressed_));
-    const Task task{
-        model,         loaded,  teacher_, samples_.training, stage.settings, stage.needs_training() ? trainer_ : nullptr,
-        request_.seed, control_};
+    const Task task{model,          loaded,
+                    teacher_,       samples_.training,
+                    stage.settings, stage.needs_training() || stage.method->prefers_training ? trainer_ : nullptr,
+                    request_.seed,  control_};
     TIDELINE_TRY(const std::unique_ptr<Compressor> compressor, stage.method->prepare(task));
     if (!limit && stage.method->usual_loss) limit = std::max(loss_so_far(), 0.0) + *stage.method->usual_loss;
     TIDELINE_TRY(Choice choice, choose(*stage.method, *compressor, limit));
