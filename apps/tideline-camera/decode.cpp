@@ -115,15 +115,19 @@ bool read_whole(char* into, std::size_t size) {
 
 }  // namespace
 
+bool read_request(std::string& bytes) {
+  std::array<char, 4> length{};
+  if (!read_whole(length.data(), length.size())) return false;
+  const auto size = get<std::uint32_t>(length.data());
+  if (size > limits::kImageFileBytesMax) return false;
+  bytes.resize(size);
+  return read_whole(bytes.data(), bytes.size());
+}
+
 int decode_pieces() {
   Teller teller;
   PieceDecoder decoder;
-  std::string bytes;
-  for (std::array<char, 4> length{}; read_whole(length.data(), length.size());) {
-    const auto size = get<std::uint32_t>(length.data());
-    if (size > limits::kImageFileBytesMax) return EXIT_FAILURE;
-    bytes.resize(size);
-    if (!read_whole(bytes.data(), bytes.size())) break;
+  for (std::string bytes; read_request(bytes);) {
     const auto made = [&]() -> Result<std::string> {
       TIDELINE_TRY(const VideoPiece piece, parse_video_piece(bytes));
       return decoder.picture(piece);

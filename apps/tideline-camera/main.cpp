@@ -19,6 +19,7 @@
 #include "decode.h"
 #include "http_camera.h"
 #include "microphone.h"
+#include "scaled_coder.h"
 #include "session.h"
 #include "sound_track.h"
 #include "stream.h"
@@ -100,6 +101,10 @@ int main(int argc, char** argv) {
   if (argc == 2 && std::string_view(argv[1]) == "--decode") {
     guard();
     return decode_pieces();
+  }
+  if (argc == 2 && std::string_view(argv[1]) == "--code") {
+    guard();
+    return code_scaled_video();
   }
   const std::size_t sampled = argc == 3 && std::string_view(argv[1]) == "--sample" ? std::strtoull(argv[2], nullptr, 10) : 0;
   if ((argc > 1 && sampled == 0) || ::isatty(STDIN_FILENO)) {

@@ -29,6 +29,7 @@ class Teller {
   }
   // A block as runtime/camera/sound_block.h writes it.
   void sound(std::string_view block, std::int64_t taken_ms) { say(Message::Kind::kSound, taken_ms, block); }
+  void coded(std::string_view bytes, Nanos took) { say(Message::Kind::kCoded, took.count(), bytes); }
   void skipped(int frames) { say(Message::Kind::kSkipped, frames, {}); }
   void note(std::string_view warning);
   void damage(std::string_view why, int frames);

@@ -35,19 +35,36 @@ static_assert(std::all_of(kCodecs.begin(), kCodecs.end(),
 
 constexpr std::size_t kJpegQualityMax = 100;
 
+std::vector<std::string> numbered_names(std::string_view scheme, std::size_t count) {
+  std::vector<std::string> names;
+  for (std::size_t number = 1; number <= count; ++number) names.push_back(fmt::format("{}:{}", scheme, number));
+  return names;
+}
+
 // [quality - 1]
 const std::vector<std::string>& jpeg_names() {
-  static const std::vector<std::string> names = [] {
-    std::vector<std::string> all;
-    for (std::size_t quality = 1; quality <= kJpegQualityMax; ++quality) all.push_back(fmt::format("jpeg:{}", quality));
-    return all;
-  }();
+  static const std::vector<std::string> names = numbered_names("jpeg", kJpegQualityMax);
   return names;
 }
 
 bool is_valid_jpeg(const Codec& codec) {
   return codec.scheme == Scheme::kJpeg && codec.packing == Packing::kNone && codec.quality >= 1 &&
          codec.quality <= kJpegQualityMax;
+}
+
+// [rate factor - 1]
+const std::vector<std::string>& video_names() {
+  static const std::vector<std::string> names = numbered_names("h264", kRateFactorMax);
+  return names;
+}
+
+Result<Codec> find_scaled_video(std::string_view name) {
+  const auto found = std::ranges::find(video_names(), name);
+  if (found == video_names().end())
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[codec] '{}': expected h264:CRF with a rate factor from 1 (best) to {}, such as h264:23",
+                             printable(name), kRateFactorMax)};
+  return Codec{.scheme = kScaledVideo, .quality = static_cast<std::uint8_t>(found - video_names().begin() + 1)};
 }
 
 Result<Codec> find_jpeg(std::string_view name) {
@@ -65,6 +82,10 @@ std::span<const NamedCodec> codecs() { return kCodecs; }
 
 Result<Codec> find_codec(std::string_view name) {
   if (name.starts_with("jpeg")) return find_jpeg(name);
+  if (names_scaled_video(name))
+    return Error{
+        ErrorCode::kUnsupported,
+        "[codec] h264 cannot be measured on one sample: use it with `run --codec`, or measure it with `plan --max-loss`"};
   std::vector<std::string_view> names;
   for (const NamedCodec& known : kCodecs) {
     if (known.name == name) return known.codec;
@@ -77,11 +98,12 @@ Result<Codec> find_codec(std::string_view name) {
 Result<Codec> find_hop_codec(std::string_view name) {
   for (const NamedCodec& known : kCameraCodecs)
     if (known.name == name) return known.codec;
-  return find_codec(name);
+  return names_scaled_video(name) ? find_scaled_video(name) : find_codec(name);
 }
 
 std::string_view name_of(const Codec& codec) {
   if (is_valid_jpeg(codec)) return jpeg_names()[codec.quality - 1U];
+  if (is_scaled_video(codec)) return video_names()[codec.quality - 1U];
   for (const std::span<const NamedCodec> list : {codecs(), std::span<const NamedCodec>(kCameraCodecs)})
     for (const NamedCodec& known : list)
       if (known.codec == codec) return known.name;

@@ -16,7 +16,16 @@ constexpr bool is_video(const Codec& codec) { return codec == kVideo || codec ==
 inline constexpr Codec kOwnCamera{static_cast<Scheme>(6), Packing::kNone};  // the name of the node's camera: "camera"
 constexpr bool is_of_camera(const Codec& codec) { return is_video(codec) || codec == kOwnCamera; }
 
-// What a move of a plan may have: find_codec(), and these three.
+// "h264:CRF": the sending node encodes the images at a cut as one stream (node/daemon/video_hop.h). Codec::quality is the
+// constant rate factor, so lower is better.
+inline constexpr Scheme kScaledVideo = static_cast<Scheme>(8);
+inline constexpr std::uint8_t kRateFactorMax = 51;
+constexpr bool is_scaled_video(const Codec& codec) {
+  return codec.scheme == kScaledVideo && codec.packing == Packing::kNone && codec.quality >= 1 && codec.quality <= kRateFactorMax;
+}
+constexpr bool names_scaled_video(std::string_view name) { return name.starts_with("h264"); }
+
+// What a move of a plan may have: find_codec(), and all of these.
 Result<Codec> find_hop_codec(std::string_view name);
 
 }  // namespace tideline

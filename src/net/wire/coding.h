@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "core/base/cache_rules.h"
+#include "core/codec/video.h"
 #include "core/tensor/strings.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/codec.h"
@@ -30,7 +31,7 @@ void visit(Codec& codec, Ref<Codec, ErrorMessage> message) {
 template <class Codec>
 void visit_hop_codec(Codec& codec, Ref<Codec, tideline::Codec> hop) {
   codec.number(hop.scheme);
-  if (hop.scheme == Scheme::kJpeg)
+  if (hop.scheme == Scheme::kJpeg || hop.scheme == kScaledVideo)
     codec.number(hop.quality);
   else
     codec.number(hop.packing);

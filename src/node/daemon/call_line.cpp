@@ -14,6 +14,7 @@
 #include "node/daemon/core.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/upstream.h"
+#include "node/daemon/video_hop.h"
 
 namespace tideline {
 namespace {
@@ -49,12 +50,16 @@ class OutgoingCall final : public Outgoing {
 
   // The next node may be too busy to read, for as long as its heart beats; expire() breaks off what nobody waits for.
   Status write(Channel& channel) override {
-    const SteadyTime began = Clock::now();
+    SteadyTime began = Clock::now();
     if (const auto reason = over(began)) {
       drop(*reason, true);
       return {};
     }
     run.deadline_us = static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::microseconds>(deadline_ - began).count());
+    if (const Status encoded = encode_video(began); !encoded) {
+      drop(encoded.error(), true);
+      return {};
+    }
     Status sent;
     if (in_pieces_) {
       const Pace pace{.bytes = in_pieces_->piece_bytes(), .before = [&](std::size_t bytes) { wait_for_room(bytes); }};
@@ -88,6 +93,19 @@ class OutgoingCall final : public Outgoing {
   std::optional<std::uint64_t> bytes_of_credit() const override { return tensors_.total_bytes(); }
 
  private:
+  // From here on the request is sent even if it is cancelled, since later frames refer to it. Moves `began` past the encoding.
+  Status encode_video(SteadyTime& began) {
+    VideoHop* const video = stage_->video();
+    if (video == nullptr || !video->encodes()) return {};
+    TIDELINE_CHECK_OK(video->encode(tensors_, line_.opened_ns_));
+    TIDELINE_TRY(run.tensors, announce(tensors_));
+    const Nanos took = Clock::now() - began;
+    began += took;
+    run.deadline_us -= std::min(run.deadline_us - 1, nanoseconds(took) / 1000);
+    line_.has_encoded(id_, tensors_.total_bytes(), took);
+    return {};
+  }
+
   // Until nothing is under way on the link, but not for ever: what has begun comes to its end.
   void wait_for_room(std::size_t bytes) const {
     const SteadyTime latest = Clock::now() + kPieceWaitMost;
@@ -245,6 +263,14 @@ void CallLine::expire(SteadyTime now) {
   if (calls_.empty()) shut_down();
 }
 
+void CallLine::has_encoded(std::uint64_t id, std::uint64_t bytes, Nanos took) {
+  const MutexLock lock(mutex_);
+  if (const auto found = calls_.find(id); found != calls_.end()) {
+    found->second.request->timing.output_bytes = bytes;
+    found->second.request->timing.encode_ns += nanoseconds(took);
+  }
+}
+
 void CallLine::abandon(std::uint64_t id, const Entry& entry) {
   if (entry.credited) return;
   const MutexLock lock(mutex_);
@@ -330,6 +356,10 @@ Status CallLine::handle(const Frame& frame, bool reader) {
     Request::fail(std::move(entry->request), error.error());
     return error.error();
   }
+  // A request that was cancelled or late over there had been decoded before.
+  if (VideoHop* const video = entry->request->stage->video();
+      video != nullptr && error->code != ErrorCode::kCancelled && error->code != ErrorCode::kDeadlineExceeded)
+    video->restart();
   Request::fail(std::move(entry->request), std::move(*error));
   return {};
 }

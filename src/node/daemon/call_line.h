@@ -60,6 +60,7 @@ class CallLine {
   std::optional<Entry> take(std::uint64_t id);
   void has_sent(std::uint64_t id, SteadyTime began);
   void end(const Error& reason);
+  void has_encoded(std::uint64_t id, std::uint64_t bytes, Nanos took);
   // The credit of a call that nobody waits for any more is out until the next node lets go of it.
   void abandon(std::uint64_t id, const Entry& entry);
   std::optional<std::uint64_t> forget(std::uint64_t id);
@@ -68,6 +69,8 @@ class CallLine {
   const std::shared_ptr<Peer> peer_;
   Peer::Line line_;
   Outbox outbox_;
+  // Tells this line from the earlier ones of a stage; never 0.
+  const std::uint64_t opened_ns_ = nanoseconds(std::chrono::steady_clock::now().time_since_epoch());
 
   mutable Mutex mutex_;
   std::map<std::uint64_t, Entry> calls_ TIDELINE_GUARDED_BY(mutex_);

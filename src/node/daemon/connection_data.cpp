@@ -14,6 +14,7 @@
 #include "node/daemon/coding.h"
 #include "node/daemon/connection.h"
 #include "node/daemon/gates.h"
+#include "node/daemon/video_hop.h"
 
 namespace tideline {
 namespace {
@@ -301,7 +302,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     if ((program.segment || !program.gates.empty()) && is_of_camera(program.codec_in))
       TIDELINE_CHECK_OK(check_video(program.codec_in));
     for (const Codec& codec : {program.codec_in, program.codec_out})
-      if (!is_known(codec) && !is_of_camera(codec))
+      if (!is_known(codec) && !is_of_camera(codec) && !is_scaled_video(codec))
         return Error{ErrorCode::kUnsupported,
                      fmt::format("[node] stage {} requires a codec (scheme {}, packing {}) that this node does not support",
                                  program.id, static_cast<int>(codec.scheme), static_cast<int>(codec.packing))};
@@ -315,6 +316,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
       TIDELINE_TRY(next, reach_next_node(core_, caller_->origin(), *caller_->ways(), program.next_node, program.next_address));
       TIDELINE_CHECK_OK(next->prepare(deadline_in(limits::kConnectTimeout)));
     }
+    TIDELINE_TRY(stage_options.video, VideoHop::open(program, core_.options.slowdown));
     stage_options.engine_share = nullptr;
     stage_options.link_share = nullptr;
     if ((segment || !program.gates.empty()) && program.share.compute_ppm > 0) {
@@ -412,6 +414,10 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   ready.geometry = run->geometry;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);
+  if (stage->video() != nullptr) {
+    if (const Status decoded = stage->video()->decode(inputs); !decoded) return fail(decoded.error());
+    ready.timing.decode_ns = nanoseconds(Clock::now() - arrived) - ready.timing.receive_ns;
+  }
   ready.stage = std::move(stage);
   upstream_->post(std::move(*request), false, !pipelined);
   return {};

@@ -9,6 +9,7 @@
 #include "node/daemon/gates.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/slow_engine.h"
+#include "node/daemon/video_hop.h"
 
 namespace tideline {
 namespace {
@@ -116,6 +117,7 @@ Status Stage::timed(Code code, std::uint64_t& ns, SteadyTime deadline, const Can
 }
 
 Leave Stage::leave(SteadyTime now, std::uint64_t bytes) const {
+  if (video() != nullptr && video()->encodes()) bytes = video()->recent_bytes();
   if (options_.link_share) return options_.link_share->leave(now, static_cast<double>(bytes));
   // Who has no share of a link that others have shares of goes when it is free.
   const auto load = options_.shares && next_ ? options_.shares->load_of(next_->name()) : nullptr;

@@ -31,6 +31,7 @@ inline std::uint64_t nanoseconds(std::chrono::steady_clock::duration time) {
 
 class NextNode;
 class StageGates;
+class VideoHop;
 
 // The tensors of one request or result, with whatever keeps their bytes: loans of the pool, or the engine's own memory.
 struct TensorSet {
@@ -54,6 +55,7 @@ struct StageOptions {
   std::string node_name;
   std::size_t waiting_max = limits::kNodeConnectionsMax;  // requests that wait for the engine
   double slowdown = 1;                                    // of coding; the engine has its own
+  std::shared_ptr<VideoHop> video;                        // null: it codes no scaled video
   // What the stage's session has of the node; null: none. `shares` says what it has then, and outlives the stage.
   std::shared_ptr<RateShare> engine_share;
   std::shared_ptr<LinkShare> link_share;
@@ -76,6 +78,7 @@ class Stage {
   bool fires_on_answer() const { return program_.on_answer; }
   std::uint32_t next_stage() const { return program_.next; }
   NextNode* next() const { return next_.get(); }
+  VideoHop* video() const { return options_.video.get(); }
   bool computes() const { return segment_ != nullptr || gates_ != nullptr; }
   // Whether the next request of a connection may begin while this stage computes one.
   bool may_overlap() const;

@@ -389,6 +389,7 @@ class Camera::Reader {
       case Message::Kind::kSkipped: state_.skipped += static_cast<std::uint64_t>(message.number); return;
       case Message::Kind::kNote:
       case Message::Kind::kSound:
+      case Message::Kind::kCoded:
       case Message::Kind::kWaiting: return;
       case Message::Kind::kEnd: state_.has_ended = true; break;
     }

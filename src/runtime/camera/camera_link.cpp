@@ -28,6 +28,7 @@ std::uint64_t bytes_max(Message::Kind kind) {
     case Message::Kind::kNote:
     case Message::Kind::kDamage:
     case Message::Kind::kTrouble: return limits::kCameraSentenceBytesMax;
+    case Message::Kind::kCoded: return limits::kImageFileBytesMax;
     case Message::Kind::kSound: return kSoundMessageBytesMax;
     case Message::Kind::kSkipped:
     case Message::Kind::kWaiting:
@@ -141,7 +142,7 @@ Result<std::optional<Message>> MessageReader::filled(std::size_t count) {
     const auto length = get<std::uint32_t>(head_.data());
     const auto kind = get<std::uint8_t>(head_.data() + 4);
     message_ = {static_cast<Message::Kind>(kind), get<std::int64_t>(head_.data() + 5), {}};
-    if (kind < 1 || kind > static_cast<std::uint8_t>(Message::Kind::kSound) || length > bytes_max(message_.kind))
+    if (kind < 1 || kind > static_cast<std::uint8_t>(Message::Kind::kCoded) || length > bytes_max(message_.kind))
       return damaged();
     message_.bytes.resize(length);
     has_head_ = length > 0;

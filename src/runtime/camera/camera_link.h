@@ -37,6 +37,7 @@ struct Message {
     kSkipped = 10,  // number: so many frames were due, and were skipped to catch up
     kNote = 11,     // bytes: a warning for the log
     kSound = 12,    // number: when its first sample was taken; bytes: a block (runtime/camera/sound_block.h)
+    kCoded = 13,    // number: processor time in ns; bytes: the reply to a CodingRequest (runtime/camera/scaled_video.h)
   };
   Kind kind = Kind::kWaiting;
   std::int64_t number = 0;

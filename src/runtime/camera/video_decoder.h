@@ -1,6 +1,6 @@
 // VideoDecoder: makes pictures of a camera's video that comes piece by piece (runtime/camera/video_piece.h). A program of its own
-// does it, apps/tideline-camera, since strangers send the video. It starts with the first piece, and ends with this object or
-// with the thread that has brought that piece. Not thread-safe. REQUIRES: this process ignores SIGPIPE.
+// does it, apps/tideline-camera, since strangers send the video. It starts with the first piece, and ends with this object.
+// Not thread-safe. REQUIRES: this process ignores SIGPIPE.
 //
 //   VideoDecoder decoder;
 //   TIDELINE_TRY(const std::string jpeg, decoder.picture(piece, deadline, cancel));
@@ -13,7 +13,7 @@
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
-#include "core/platform/process.h"
+#include "runtime/camera/coder_process.h"
 
 namespace tideline::camera {
 
@@ -28,8 +28,7 @@ class VideoDecoder {
   Result<std::string> picture(std::string_view piece, SteadyTime deadline, const CancelToken& cancel);
 
  private:
-  Result<std::string> ask(std::string_view piece, SteadyTime deadline, const CancelToken& cancel);
-  std::optional<Process> program_;
+  CoderProcess program_{"--decode"};
   std::optional<std::uint64_t> next_;  // the frame that it can go on with
 };
 

@@ -1,0 +1,162 @@
+#include "scaled_coder.h"
+
+#include <array>
+#include <cstdlib>
+#include <cstring>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "core/base/limits.h"
+#include "core/platform/host.h"
+#include "decode.h"
+#include "ffmpeg.h"
+#include "runtime/camera/scaled_video.h"
+#include "teller.h"
+
+namespace tideline::camera {
+namespace {
+
+constexpr const char* kEncoderName = "libx264";
+// The encoder weighs its rate factor by the frame rate. A fixed one gives the same quality at any real rate.
+constexpr int kNominalRate = 5;
+// A decoder pads each side by less than this.
+constexpr std::int64_t kPaddedSide = 128;
+
+Error coding_error(std::string why) { return {ErrorCode::kCorrupt, std::move(why)}; }
+
+Result<std::string> name_and_licence(const AVCodec* codec, std::string_view wanted) {
+  if (codec == nullptr) return coding_error(fmt::format("this FFmpeg has no {}", wanted));
+  return fmt::format("{} ({})", codec->name, avcodec_license());
+}
+
+Result<Owned<AVFrame>> blank_frame(AVPixelFormat format, int width, int height) {
+  Owned<AVFrame> frame(av_frame_alloc());
+  if (!frame) return coding_error("out of memory");
+  frame->format = format;
+  frame->width = width;
+  frame->height = height;
+  frame->pts = 0;
+  if (av_frame_get_buffer(frame.get(), 0) < 0) return coding_error("out of memory");
+  std::memset(frame->buf[0]->data, 128, frame->buf[0]->size);
+  return frame;
+}
+
+class ScaledCoder {
+ public:
+  Result<std::string> reply(const CodingRequest& request, std::string_view body) {
+    using enum CodingRequest::Action;
+    if (request.action == kNameEncoder) return name_and_licence(avcodec_find_encoder_by_name(kEncoderName), kEncoderName);
+    if (request.action == kNameDecoder) return name_and_licence(avcodec_find_decoder(AV_CODEC_ID_H264), "H.264 decoder");
+    if (request.starts_run != 0) TIDELINE_CHECK_OK(start(request));
+    if (!context_ || !request.has_size_of(run_) || request.action != run_.action) return coding_error("expected a key frame");
+    return request.action == kEncode ? encode(body) : decode(body, request.starts_run != 0);
+  }
+
+ private:
+  int width() const { return static_cast<int>(run_.width); }
+  int height() const { return static_cast<int>(run_.height); }
+  int row_bytes() const { return width() * run_.channels; }
+
+  Status start(const CodingRequest& request) {
+    context_.reset();
+    if (request.image_bytes() == 0 || request.image_bytes() > limits::kImageFileBytesMax)
+      return coding_error("the image is too large for video");
+    run_ = request;
+    const bool encodes = request.action == CodingRequest::Action::kEncode;
+    const AVPixelFormat packed = request.channels == 1 ? AV_PIX_FMT_GRAY8 : AV_PIX_FMT_RGB24, planar = AV_PIX_FMT_YUV420P;
+    TIDELINE_TRY(image_, blank_frame(packed, width(), height()));
+    // Subsampled colour needs even sides.
+    TIDELINE_TRY(planes_, blank_frame(planar, width() + width() % 2, height() + height() % 2));
+    const int flags = SWS_BILINEAR | (encodes ? 0 : SWS_ACCURATE_RND | SWS_FULL_CHR_H_INT);
+    converter_.reset(sws_getContext(width(), height(), encodes ? packed : planar, width(), height(), encodes ? planar : packed,
+                                    flags, nullptr, nullptr, nullptr));
+    const AVCodec* codec = encodes ? avcodec_find_encoder_by_name(kEncoderName) : avcodec_find_decoder(AV_CODEC_ID_H264);
+    Owned<AVCodecContext> context(codec == nullptr ? nullptr : avcodec_alloc_context3(codec));
+    if (!context || !converter_) return coding_error("FFmpeg cannot code this image as H.264");
+    context->thread_count = 1;
+    Options options;
+    if (encodes) {
+      context->width = planes_->width;
+      context->height = planes_->height;
+      context->pix_fmt = planar;
+      context->time_base = {1, kNominalRate};
+      context->framerate = {kNominalRate, 1};
+      options.set("preset", "veryfast");
+      options.set("tune", "zerolatency");
+      options.set("crf", std::to_string(request.rate_factor).c_str());
+      // The transport is reliable, and a model has no use for what only looks sharper.
+      options.set("x264-params", "keyint=infinite:psy=0");
+    } else {
+      context->flags |= AV_CODEC_FLAG_LOW_DELAY;
+      context->err_recognition = AV_EF_EXPLODE;
+      context->max_pixels = (width() + kPaddedSide) * (height() + kPaddedSide);
+    }
+    if (avcodec_open2(context.get(), codec, options.get()) < 0) return coding_error("FFmpeg cannot code this image as H.264");
+    context_ = std::move(context);
+    return {};
+  }
+
+  Status convert(const AVFrame& from, AVFrame& to) {
+    if (av_frame_make_writable(&to) < 0 ||
+        sws_scale(converter_.get(), from.data, from.linesize, 0, height(), to.data, to.linesize) != height())
+      return coding_error("cannot convert the image's colours");
+    return {};
+  }
+
+  Result<std::string> encode(std::string_view pixels) {
+    if (pixels.size() != run_.image_bytes()) return coding_error("the image does not have the announced size");
+    av_image_copy_plane(image_->data[0], image_->linesize[0], reinterpret_cast<const std::uint8_t*>(pixels.data()), row_bytes(),
+                        row_bytes(), height());
+    TIDELINE_CHECK_OK(convert(*image_, *planes_));
+    ++planes_->pts;
+    const Owned<AVPacket> packet(av_packet_alloc());
+    if (!packet || avcodec_send_frame(context_.get(), planes_.get()) < 0 ||
+        avcodec_receive_packet(context_.get(), packet.get()) < 0)
+      return coding_error("the encoder returned no packet");
+    return std::string(reinterpret_cast<const char*>(packet->data), static_cast<std::size_t>(packet->size));
+  }
+
+  Result<std::string> decode(std::string_view unit, bool is_first) {
+    const Owned<AVPacket> packet(av_packet_alloc());
+    const Owned<AVFrame> frame(av_frame_alloc());
+    if (!packet || !frame || av_new_packet(packet.get(), static_cast<int>(unit.size())) < 0) return coding_error("out of memory");
+    std::memcpy(packet->data, unit.data(), unit.size());
+    if (avcodec_send_packet(context_.get(), packet.get()) < 0 || avcodec_receive_frame(context_.get(), frame.get()) < 0 ||
+        (frame->flags & AV_FRAME_FLAG_CORRUPT) != 0 || frame->decode_error_flags != 0 ||
+        (is_first && frame->pict_type != AV_PICTURE_TYPE_I))
+      return coding_error("a frame of the video is damaged");
+    if (frame->format != planes_->format || frame->width != planes_->width || frame->height != planes_->height)
+      return coding_error("the video's frame size differs from the announced size");
+    TIDELINE_CHECK_OK(convert(*frame, *image_));
+    std::string pixels(run_.image_bytes(), '\0');
+    av_image_copy_plane(reinterpret_cast<std::uint8_t*>(pixels.data()), row_bytes(), image_->data[0], image_->linesize[0],
+                        row_bytes(), height());
+    return pixels;
+  }
+
+  CodingRequest run_;
+  Owned<AVCodecContext> context_;
+  Owned<SwsContext> converter_;
+  Owned<AVFrame> image_, planes_;  // with the padding that the converter reads and writes
+};
+
+}  // namespace
+
+int code_scaled_video() {
+  Teller teller;
+  ScaledCoder coder;
+  for (std::string bytes; read_request(bytes);) {
+    CodingRequest request;
+    if (bytes.size() < sizeof request) return EXIT_FAILURE;
+    std::memcpy(&request, bytes.data(), sizeof request);
+    const Nanos before = thread_cpu_time();
+    if (const auto reply = coder.reply(request, std::string_view(bytes).substr(sizeof request)))
+      teller.coded(*reply, thread_cpu_time() - before);
+    else
+      teller.trouble(reply.error().message);
+  }
+  return EXIT_SUCCESS;
+}
+
+}  // namespace tideline::camera

@@ -1,0 +1,64 @@
+// Scaled video: images at a model's input size as one H.264 stream without delay (docs/internals/codecs.md). tideline-camera does
+// the coding. Not thread-safe. REQUIRES: this process ignores SIGPIPE.
+//
+// A packet, little-endian: "TLV" | u8 version 1 | u64 run | u64 number | one access unit. A run starts with a key frame, which
+// has the number 0. Any other packet is decoded only directly after its predecessor, so a loss never gives a damaged image.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "runtime/camera/coder_process.h"
+
+namespace tideline::camera {
+
+// Precedes the pixels or the access unit on the pipe to `tideline-camera --code`, as it is in memory.
+struct CodingRequest {
+  enum class Action : std::uint8_t { kNameEncoder, kNameDecoder, kEncode, kDecode };
+  Action action = Action::kNameEncoder;
+  std::uint8_t starts_run = 0;
+  std::uint8_t rate_factor = 0;
+  std::uint8_t channels = 0;
+  std::uint32_t width = 0;
+  std::uint32_t height = 0;
+
+  std::size_t image_bytes() const { return std::size_t{width} * height * channels; }
+  bool has_size_of(const CodingRequest& other) const {
+    return width == other.width && height == other.height && channels == other.channels;
+  }
+};
+
+struct CodedFrame {
+  std::string bytes;
+  Nanos processor_time{0};  // of the child
+};
+
+bool is_video_packet(std::string_view bytes);
+
+// One end of a stream: it either encodes or decodes. REQUIRES: holds_images() of each shape; a batch is one tall image.
+class ScaledVideo {
+ public:
+  // Start the child ahead of the first frame, and return the coder's name and licence. kUnsupported says what is missing.
+  Result<std::string> open_encoder() { return open(CodingRequest::Action::kNameEncoder); }
+  Result<std::string> open_decoder() { return open(CodingRequest::Action::kNameDecoder); }
+
+  Result<CodedFrame> encode(std::span<const std::int64_t> shape, std::string_view pixels, std::uint8_t rate_factor);
+  // The next packet starts a run.
+  void restart() { next_ = 0; }
+
+  // kOverloaded: an earlier packet is missing, or the child has exited. kCorrupt: it is no image of that shape.
+  Result<CodedFrame> decode(std::span<const std::int64_t> shape, std::string_view packet);
+
+ private:
+  Result<std::string> open(CodingRequest::Action action);
+  Result<CodedFrame> ask(const CodingRequest& request, std::string_view body);
+
+  CoderProcess program_{"--code"};
+  CodingRequest last_;
+  std::uint64_t run_ = 0;
+  std::uint64_t next_ = 0;
+};
+
+}  // namespace tideline::camera
