@@ -49,7 +49,8 @@ add_executable(tideline
   cmd_operator.cpp
   plan_private.cpp
   cmd_privacy.cpp privacy_command.cpp trainer_child.cpp
-  cmd_place.cpp place_network.cpp)
+  cmd_place.cpp place_network.cpp
+  plan_overview.cpp)
 target_link_libraries(tideline PRIVATE
   tideline_cli_run tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo
   tideline_cluster tideline_tiles tideline_transport tideline_engine tideline_profile tideline_plan tideline_measure tideline_cost

@@ -6,6 +6,7 @@
 
 #include "commands.h"
 #include "control/api/found_config.h"
+#include "control/api/loss_budget.h"
 #include "control/api/missing_profiles.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -13,6 +14,7 @@
 #include "model_options.h"
 #include "models/load/config_lookup.h"
 #include "plan_group.h"
+#include "plan_overview.h"
 #include "plan_page.h"
 #include "plan_print.h"
 #include "plan_private.h"
@@ -21,6 +23,9 @@
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/routes.h"
 #include "planning/cluster/this_machine.h"
+#include "planning/task/rules.h"
+#include "runtime/pipeline/live_input.h"
+#include "runtime/sound/sound_input.h"
 #include "task_options.h"
 #include "trust_option.h"
 
@@ -32,7 +37,35 @@ struct Options : TaskSpec {
   std::string plan_out;
   std::string video;  // bytes of a picture as the camera's own video; empty: it has none
   QuestionArguments question;
+  TwoMachines machines;
+
+  bool shows_overview() const { return machines.is_given() || choice.max_loss; }
 };
+
+Status check_overview_options(const Options& options, const PlanChoice& choice) {
+  if (!options.shows_overview()) return {};
+  const std::string flag = choice.max_loss ? "--max-loss" : "--bandwidth";
+  if (options.machines.is_given() && !(options.machines.bytes_per_s > 0.0))
+    CLI::refuse("--bandwidth", "--slowdown and --rtt need a bandwidth above 0, such as 2Mbit/s");
+  if (options.machines.is_given() && !options.cluster.empty()) CLI::refuse("--bandwidth", "replaces --cluster: give only one");
+  if (!options.table.empty() || choice.with_pairs || !choice.compare.empty())
+    CLI::refuse(flag, "cannot be used with --table, --pairs or --compare");
+  if (!choice.max_loss) return {};
+  if (options.inputs.model.model.empty() || options.inputs.model.input.empty())
+    CLI::refuse(flag, "needs a MODEL, and a camera, a video or a folder of images as --input");
+  if (choice.question.tolerance) CLI::refuse(flag, "replaces --tolerance: give only one");
+  if (!options.plan_out.empty()) CLI::refuse(flag, "its measurements expire, so it has no --plan-out: use `run --max-loss`");
+  TaskSpec spec = static_cast<const TaskSpec&>(options);
+  spec.choice = choice;
+  return check_features(features_of(spec).set(Feature::kPlanner, choice.planner != "auto"));
+}
+
+Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
+  if (options.machines.is_given()) return options.machines.cluster();
+  if (!options.cluster.empty()) return read_cluster(options.cluster);
+  print_note(context, "no --cluster given: planning for this machine alone");
+  return this_machine();
+}
 
 Status print_notes(const Context& context, const Options& options, const PlanAnswer& answer) {
   note_made_up(context, answer.inputs.made_up_inputs);
@@ -40,12 +73,14 @@ Status print_notes(const Context& context, const Options& options, const PlanAns
   for (const std::string& note : answer.inputs.notes) fmt::print(stderr, "note: {}\n", note);
   TIDELINE_TRY(const Routes routes, routes_of(answer.cluster));
   for (const std::string& note : notes_on(answer.cluster, routes)) fmt::print(stderr, "note: {}\n", note);
+  if (is_prose(context) && !options.choice.max_loss && !options.inputs.model.input.empty() && !options.question.is_given &&
+      answer.cluster.nodes.size() > 1 && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
+    print_note(context, "with a video as --input, --max-loss 3% also tries int8, JPEG, H.264 and a bottleneck");
   if (!options.plan_out.empty()) fmt::print(stderr, "wrote {}\n", options.plan_out);
   return {};
 }
 
-Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice choice) {
-  if (options.cluster.empty()) print_note(context, "no --cluster given: planning for this machine alone");
+Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice& choice) {
   const bool is_front = !choice.question.pareto.empty();
   if (is_front && (choice.with_pairs || !options.plan_out.empty()))
     CLI::refuse("--pareto",
@@ -58,7 +93,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
                    fmt::format("--video '{}': expected bytes per frame, such as 20kB", printable(options.video))};
     choice.video_bytes = *bytes;
   }
-  TIDELINE_TRY(Cluster idle, options.cluster.empty() ? this_machine() : read_cluster(options.cluster));
+  TIDELINE_TRY(Cluster idle, cluster_to_plan(context, options));
   TIDELINE_TRY(choice.loads, loads_of(context, options.question, idle));
   PlanInputArguments arguments = options.inputs;
   arguments.compares_host = !is_front;
@@ -74,6 +109,12 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
     arguments.find_profiles = [used](const auto&...) -> Result<std::vector<std::string>> {
       return with_context(used.error(), "cannot profile on the nodes");
     };
+  std::unique_ptr<LiveInput> live;
+  if (const std::string& input = options.inputs.model.input;
+      is_live_input(input) && !reads_sound(input, arguments.model.config)) {
+    TIDELINE_TRY(live, LiveInput::open({.address = input}, StepBar(context).control()));
+    arguments.model.input = live->first();
+  }
   std::optional<FoundConfig> found;
   std::optional<GroupInPlan> group;
   if (!has_profile) {
@@ -84,9 +125,13 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   if (choice.planner == "min-cut") {
     if (is_front) CLI::refuse("--planner", "min-cut optimises one --objective: remove --pareto");
     if (arguments.model.model.empty()) CLI::refuse("--planner", "min-cut needs a MODEL");
+  }
+  if (choice.planner == "min-cut" || choice.max_loss) {
     arguments.model.known_chains = known_chains(idle, arguments.profiles, "");
     TIDELINE_TRY(loaded, load_model(arguments.model, StepBar(context).control()));
   }
+  if (choice.max_loss)
+    TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, *loaded, choice, caller_of(context)));
   TIDELINE_TRY(PlanAnswer answer, choose_plan(choice, arguments, loaded ? &*loaded : nullptr, idle, StepBar(context).control()));
   if (group && answer.why_not.empty() && answer.front.empty()) answer.inputs.notes.push_back(group->text(answer));
   return answer;
@@ -105,6 +150,7 @@ Status plan(Context& context, const Options& options) {
   choice.keep_on_source = options.question.keep_on_source;
   if (!choice.compare.empty() && !choice.question.pareto.empty())
     CLI::refuse("--compare", "needs a single plan to compare with: remove --pareto");
+  TIDELINE_CHECK_OK(check_overview_options(options, choice));
   const bool is_table = !options.table.empty();
   const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty();
   if (!is_table && !has_model)
@@ -124,7 +170,10 @@ Status plan(Context& context, const Options& options) {
   } else {
     if (!options.plan_out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.plan_out, write_plan(answer.plan)));
     TIDELINE_CHECK_OK(write_plan_files(context, options.question, answer));
-    print_plan(context, answer);
+    if (options.shows_overview())
+      TIDELINE_CHECK_OK(print_overview(context, answer, choice.lossy.get()));
+    else
+      print_plan(context, answer);
   }
   return is_table ? Status() : print_notes(context, options, answer);
 }
@@ -140,6 +189,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       ->add_option("--cluster", options->cluster,
                    "Cluster file with the nodes and links (docs/formats/cluster.md); default: this machine")
       ->type_name("FILE");
+  add_two_machine_options(*command, options->machines);
   options->entry = kAtPlan;
   options->choice = {.with_candidates = true, .with_routes = true, .with_changes = true};
   add_task_options(*command, *options);
@@ -171,6 +221,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       "The verdict is \"do not split\" when running everything on one node is best.\n"
       "MODEL is optional when every node has a profile. The exit code is 4 if no placement fits the memory limits.\n\n"
       "Examples:\n"
+      "  tideline plan det.onnx --input street.mp4 --bandwidth 1Mbit/s --slowdown 8 --max-loss 3%\n"
       "  tideline plan det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --plan-out det.plan.json\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml -o json\n"
       "  tideline plan det.onnx --profile camera=pi.profile.json --profile server=xeon.profile.json --cluster home.yaml\n"

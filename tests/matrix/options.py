@@ -76,6 +76,8 @@ RECIPES = [
     Recipe({"tiles": "2x2"}, cluster="tiled", effect=lambda seen: abs(seen.sent - TILE_BYTES) < 100),
     Recipe({"split": True}, cluster="fast", effect=lambda seen: seen.sent),
     Recipe({"codec": "fp16"}, effect=cut_behind("a", 0.5)),
+    # tests/e2e/scaled_video_test.py has a scene that is long enough.
+    Recipe({"max-loss": "3%"}, error="at least 40 frames"),
     Recipe({"keep-on-source": 5}, effect=cut_behind("b")),
     Recipe({"limit": "leakage=0.5"}, effect=cut_behind("c")),
     Recipe({"limit": "leakage=0.5", "leakage-file": "net-b.leakage.json"}, effect=cut_behind("b")),

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "control/api/loss_budget.h"
 #include "control/api/private_task.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
@@ -100,6 +101,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_CHECK_OK(spec.is_private ? check_private_task(spec, cluster, known, caller)
                                     : check_single_view(spec.inputs.model.model));
   TIDELINE_CHECK_OK(settle_config(spec, caller));
+  const std::string source = spec.inputs.model.input;
   std::unique_ptr<LiveInput> live;
   if (!spec.takes_requests()) {
     TIDELINE_TRY(live, open_live_input(spec, caller.control));
@@ -109,6 +111,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_CHECK_OK(check_task(spec, known | features_of(task.loaded)));
   // Only the warm-up has a synthetic window.
   if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
+  if (spec.choice.max_loss)
+    TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.loaded, task.spec.choice, caller));
   task.cluster = std::move(cluster);
   task.credentials = caller.credentials;
   task.live = std::move(live);

@@ -320,7 +320,7 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Lo
     for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
     verification.lossy_codecs = lossy_codecs(any);
   }
-  if (std::ranges::any_of(verification.lossy_codecs, is_jpeg_codec) && loaded.exit_gates.empty())
+  if (std::ranges::any_of(verification.lossy_codecs, is_image_codec) && loaded.exit_gates.empty())
     verification.box_threshold = box_threshold(loaded.chain.output_steps);
   if (route.two_party) verification.lossy_codecs = {"fixed-point arithmetic"};
   verification.allowed = settings.tolerance;

@@ -16,6 +16,7 @@
 #include "models/load/variants.h"
 #include "planning/choose/exit_curve.h"
 #include "planning/choose/leakage_limit.h"
+#include "planning/choose/lossy_options.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/op_cuts.h"
 #include "planning/choose/tiled_choice.h"
@@ -80,7 +81,7 @@ Result<std::optional<Plan>> given_plan(const PlanChoice& choice, const LoadedMod
 Status put_codecs(const std::vector<std::string>& names, Plan& plan) {
   if (names.empty()) return {};
   for (const std::string& name : names)
-    if (const auto known = find_codec(name); !known)
+    if (const auto known = names_scaled_video(name) ? find_hop_codec(name) : find_codec(name); !known)
       return Error{ErrorCode::kInvalidArgument, "--codec: " + known.error().message};
   const std::size_t moves = plan.route.size() - 1;
   const std::size_t up = plan.segments.back().at;
@@ -114,7 +115,10 @@ Status estimate_given(PlanAnswer& answer) {
   answer.is_predicted = !codec;
   if (codec) {
     answer.inputs.notes.push_back(
-        fmt::format("no prediction: a profile has no data for codec {0}; `tideline profile --codecs {0}` measures it", *codec));
+        names_scaled_video(*codec)
+            ? "no prediction: the size of video depends on the scene; --max-loss measures it"
+            : fmt::format("no prediction: a profile has no data for codec {0}; `tideline profile --codecs {0}` measures it",
+                          *codec));
     return {};
   }
   TIDELINE_TRY(answer.estimate, estimate(answer.inputs.cost(answer.cluster), answer.plan));
@@ -245,7 +249,7 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
   take(std::move(*result), answer);
   if (choice.codecs.empty()) return {};
   // The JPEG codec stands for "resize, then JPEG": a plan that would send the camera's file resizes first.
-  if (is_jpeg_codec(choice.codecs.front()) && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
+  if (is_image_codec(choice.codecs.front()) && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
     resize_on_source(answer.plan);
   TIDELINE_CHECK_OK(put_codecs(choice.codecs, answer.plan));
   return estimate_given(answer);
@@ -334,8 +338,8 @@ Status look_beside(PlanAnswer& answer, const PlanChoice& choice, const Cluster& 
 std::vector<std::string> lossy_codecs(const Plan& plan) {
   std::vector<std::string> names;
   for (const std::string& name : plan.codecs)
-    if (const auto codec = find_codec(name);
-        codec && codec->is_lossy() && std::find(names.begin(), names.end(), name) == names.end())
+    if (const auto codec = find_hop_codec(name);
+        codec && codec->is_lossy() && !is_of_camera(*codec) && std::find(names.begin(), names.end(), name) == names.end())
       names.push_back(name);
   return names;
 }
@@ -423,6 +427,8 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   if (result_to != ResultTo::kSource)
     for (const auto& profile : answer.inputs.profiles) profile->gates.clear();
   if (choice.counts_energy) use_measured_power(cluster, answer.inputs);
+  if (choice.lossy)
+    for (const auto& profile : answer.inputs.profiles) use_lossy_options(*choice.lossy, *profile);
   if (choice.video_bytes > 0) TIDELINE_CHECK_OK(add_video(choice.video_bytes, answer.inputs));
   answer.cluster = with_loads(cluster, choice.loads);
   std::vector<std::string> blocks;
@@ -464,7 +470,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     answer.plan = std::move(*given);
     return answer;
   }
-  measured.codecs.insert(measured.codecs.end(), choice.codecs.begin(), choice.codecs.end());
+  std::ranges::remove_copy_if(choice.codecs, std::back_inserter(measured.codecs), names_scaled_video);
   TIDELINE_TRY(answer, prepare_plan(wanted, measured, loaded, cluster, control));
   if (given && given->tiling) {
     answer.plan = std::move(*given);

@@ -2,6 +2,7 @@
 // hand, or made now.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -12,6 +13,8 @@
 #include "planning/cluster/cluster.h"
 
 namespace tideline {
+
+struct LossyOptions;
 
 struct PlanChoice {
   std::string plan;                 // a *.plan.json; empty: plan now
@@ -46,6 +49,10 @@ struct PlanChoice {
   // "auto": a tiled plan where it is notably faster, or keeps limits that no cut keeps; "off"; or forced: "strips", "3x4".
   std::string tiles = "auto";
   bool is_pipelined = false;  // several requests will be in flight, so that tiles must not lower the throughput
+
+  // The share of agreement with the original model that a plan may lose, and what was measured for it (lossy_options.h).
+  std::optional<double> max_loss = {};
+  std::shared_ptr<const LossyOptions> lossy = nullptr;
 };
 
 // The names of the codecs of a plan that lose something, each once.

@@ -55,7 +55,7 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const F
                         "`tideline profile {3} --out FILE` and write profiles: {{{1}: FILE}}, or profiles: FILE for all "
                         "nodes of one speed",
                         model.name, name, task.name, model.file));
-      if (is_jpeg_codec(task.codec) && profile->blocks.front().name != to_string(InputStep::kDecode))
+      if (is_image_codec(task.codec) && profile->blocks.front().name != to_string(InputStep::kDecode))
         return asked(fmt::format("task '{}' uses the codec {}, which encodes images, but model '{}' has no input section",
                                  task.name, task.codec, model.name));
       if (task.codec != "raw" && codec_profile(*profile, task.codec) == nullptr)

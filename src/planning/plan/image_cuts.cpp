@@ -8,9 +8,9 @@
 
 namespace tideline {
 
-bool is_jpeg_codec(std::string_view name) {
+bool is_image_codec(std::string_view name) {
   const auto codec = find_hop_codec(name);
-  return codec && codec->scheme == Scheme::kJpeg;
+  return codec && (codec->scheme == Scheme::kJpeg || is_scaled_video(*codec));
 }
 
 bool is_image_cut(const Chain& chain, std::size_t cut) {
@@ -20,7 +20,7 @@ bool is_image_cut(const Chain& chain, std::size_t cut) {
 }
 
 Status check_codec_at_cut(std::string_view codec, const Chain* chain, std::size_t cut) {
-  if (!is_jpeg_codec(codec)) return {};
+  if (!is_image_codec(codec)) return {};
   if (chain != nullptr ? is_image_cut(*chain, cut) : cut == kDecodedCut || cut == kResizedCut) return {};
   if (chain != nullptr && chain->signal)
     return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] the codec {} encodes images, but the model takes {}", codec,

@@ -1,5 +1,5 @@
-// The cuts at which the JPEG codec applies: those between the input steps, where the image is decoded and not yet normalised.
-// Pure; thread-safe.
+// The cuts at which JPEG and scaled video apply: those between the input steps, where the image is decoded and not yet
+// normalised. Pure; thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -12,11 +12,11 @@ namespace tideline {
 inline constexpr std::uint32_t kDecodedCut = 1;
 inline constexpr std::uint32_t kResizedCut = 2;
 
-bool is_jpeg_codec(std::string_view name);
+bool is_image_codec(std::string_view name);
 bool is_image_cut(const Chain& chain, std::size_t cut);
 
-// kInvalidArgument, naming the cut to use, when a JPEG codec is used at a cut that holds no image. Without a chain only the cut's
-// position is checked.
+// kInvalidArgument, naming the cut to use, when an image codec is used at a cut that holds no image. Without a chain only the
+// cut's position is checked.
 Status check_codec_at_cut(std::string_view codec, const Chain* chain, std::size_t cut);
 
 // Moves the decode and resize steps to the source, so that the first hop carries the resized image. REQUIRES: a plan with a

@@ -73,6 +73,8 @@ enum class Feature : std::uint8_t {
   kSecondElsewhere,
   kSecondNoise,
   kSecondSharedCache,
+  // Lossy options
+  kMaxLoss,
   kCount,
 };
 

@@ -13,6 +13,7 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
+#include "core/codec/video.h"
 #include "core/endpoints/hwaccel.h"
 #include "core/endpoints/timeouts.h"
 #include "planning/choose/tiled_choice.h"
@@ -122,12 +123,19 @@ Status read_rate(Spec spec, Text text) {
   return store(spec.choice.rate_per_s, parse_frequency(text, limits::kStreamRateMin, limits::kStreamRateMax));
 }
 
+Status read_max_loss(Spec spec, Text text) {
+  const auto percent = number_in(text.ends_with('%') ? text.substr(0, text.size() - 1) : "", 0.0, 50.0);
+  if (!percent || *percent == 0) return bad_value("a percentage above 0% and up to 50%, such as 3%", text);
+  spec.choice.max_loss = *percent / 100;
+  return {};
+}
+
 Status read_exit_deadline(Spec spec, Text text) { return store(spec.exit_deadline, above_zero(parse_latency(text))); }
 
 std::string codec_choices() {
   std::string text = "NAME,...:{";
   for (const NamedCodec& codec : codecs()) text += fmt::format("{},", codec.name);
-  return text + "jpeg:QUALITY}";
+  return text + "jpeg:QUALITY,h264:CRF}";
 }
 
 using enum Feature;
@@ -178,7 +186,8 @@ Rows placement_rows() {
       {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
-         TIDELINE_CHECK_OK(find_codec(text));
+         // Admission needs a profile of the codec.
+         TIDELINE_CHECK_OK(names_scaled_video(text) && spec.entry != kAtFleet ? find_hop_codec(text) : find_codec(text));
          if (spec.entry == kAtFleet && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
          return store(spec.choice.codecs, text);
        }, kCodec, kCluster, false, "", "codecs"},
@@ -206,6 +215,10 @@ Rows goal_rows() {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
          return set_limit(spec, Objective::kAccuracy, accuracy);
        }, kMinAccuracy, kCluster},
+      {"--max-loss", kAtRun | kAtPlan, kWord, "PERCENT",
+       "Agreement with the original model that a plan may lose, such as 3%. Measures int8, JPEG, video and a bottleneck on the "
+       "frames of --input, and plans with those that stay within it (docs/guides/max-loss.md)",
+       read_max_loss, kMaxLoss, kCluster},
       {"--deadline", kServices | kTask | kAtThen, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},
       {"--deadline", kAtRun, kSetting, "DURATION",

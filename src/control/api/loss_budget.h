@@ -1,0 +1,15 @@
+// --max-loss: turns one budget into variants, codecs and an accuracy limit for the planner (docs/guides/max-loss.md).
+#pragma once
+
+#include <string>
+
+#include "control/api/task.h"
+
+namespace tideline {
+
+// Measures the lossy options on the frames of `source`, or reads them from the cache. Those within the budget become the variants
+// of `loaded` and PlanChoice::lossy. REQUIRES: choice.max_loss; `loaded` was made from `arguments`.
+Status apply_loss_budget(const std::string& source, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
+                         const TaskCaller& caller);
+
+}  // namespace tideline

@@ -1,0 +1,53 @@
+#include "planning/choose/lossy_options.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "core/base/device.h"
+#include "core/codec/codec.h"
+#include "planning/plan/image_cuts.h"
+
+namespace tideline {
+namespace {
+
+// `variant_loss` is already in the profile's accuracy.
+CodecProfile profile_of_option(const LossyOption& option, const Profile& profile, double time_factor, double variant_loss) {
+  const std::size_t cuts = profile.cuts.size();
+  const double loss = std::max(0.0, 1 - option.agreement - variant_loss);
+  std::vector<double> errors(cuts, std::numeric_limits<double>::infinity());
+  errors[option.cut] = loss;
+  CodecProfile codec{option.codec, {},     std::vector<Millis>(cuts), std::vector<Millis>(cuts), errors,
+                     errors,       errors, std::vector<double>(cuts)};
+  for (const CutProfile& cut : profile.cuts) codec.bytes.push_back(cut.bytes);
+  codec.encode[option.cut] = Millis(time_factor * option.encode_ms);
+  codec.decode[option.cut] = Millis(time_factor * option.decode_ms);
+  codec.top1_agreement[option.cut] = 1 - loss;
+  return codec;
+}
+
+void replace_lossy_codecs(const LossyOptions& lossy, double time_factor, double full_accuracy, Profile& profile) {
+  std::erase_if(profile.codecs, [](const CodecProfile& codec) {
+    const auto known = find_codec(codec.name);
+    return known && known->is_lossy();
+  });
+  for (const LossyOption& option : lossy.options) {
+    if (option.variant != profile.variant || !option.is_within_budget || option.cut >= profile.cuts.size()) continue;
+    if (is_image_codec(option.codec))
+      profile.codecs.push_back(profile_of_option(option, profile, time_factor, full_accuracy - profile.accuracy));
+    // Also of a bottleneck, whose code is smaller for the profile's sample than for frames that it was not fitted to.
+    if (const auto codec = std::ranges::find(profile.codecs, option.codec, &CodecProfile::name); codec != profile.codecs.end())
+      codec->bytes[option.cut] = static_cast<Bytes>(option.bytes);
+  }
+}
+
+}  // namespace
+
+void use_lossy_options(const LossyOptions& lossy, Profile& profile) {
+  // Another processor is taken to code as much slower as it runs the model.
+  const bool is_comparable = profile.host != lossy.host && device_of_engine(profile.engine) == "cpu" && lossy.whole_ms > 0;
+  const double time_factor = is_comparable ? profile.whole.count() * profile.threads / lossy.whole_ms : 1;
+  replace_lossy_codecs(lossy, time_factor, profile.accuracy, profile);
+  for (Profile& variant : profile.variants) replace_lossy_codecs(lossy, time_factor, profile.accuracy, variant);
+}
+
+}  // namespace tideline

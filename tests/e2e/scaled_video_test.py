@@ -1,0 +1,109 @@
+"""The codec h264 on real nodes, the short form of `plan`, and --max-loss."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+DIGITS = {"input": {"size": [32, 32], "channels": "grey"}, "output": {"steps": ["softmax"]}}
+MODEL = "digits.onnx --config digits.yaml"
+PLAN = f"plan {MODEL} --profile-time 0.1"
+# The warm-up takes the key frame.
+RUN = f"--links none --warmup 1 {MODEL} --input frames -o json"
+
+
+def site(*names):
+    return {"version": 2, "source": names[0],
+            "nodes": [{"name": name, "tier": "cloud" if name == "server" else "edge", "address": f"127.0.0.1:{number + 1}",
+                       "workers": 2} for number, name in enumerate(names)],
+            "links": [{"from": a, "to": b, "bandwidth": "10kbit/s", "rtt": "1ms"} for a, b in zip(names, names[1:], strict=False)]}
+
+
+class ScaledVideo(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        for name, value in {"digits": DIGITS, "two": site("gateway", "server"), "three": site("gateway", "relay", "server")}.items():
+            (cls.folder / f"{name}.yaml").write_text(json.dumps(value))
+        (cls.folder / "frames").mkdir()
+        subprocess.run("ffmpeg -nostdin -v error -f lavfi -i testsrc=s=128x128:r=5:d=12 frames/%02d.png clip.mp4".split(),
+                       cwd=cls.folder, check=True)
+        cls.tideline("zoo lenet5 -o digits.onnx")
+
+    @classmethod
+    def tideline(cls, words, exit_code=0, program=BINARY):
+        done = subprocess.run([program, *words.split()], cwd=cls.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              env=os.environ | {"XDG_CACHE_HOME": str(cls.folder / "cache")}, timeout=300, check=False)
+        assert done.returncode == exit_code, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
+        return done
+
+    def json_of(self, words):
+        return json.loads(self.tideline(words).stdout)
+
+    def test_overlapping_requests_cross_one_hop_or_two_as_video(self):
+        for cluster, cuts in ("two", "2"), ("three", "2,2"):
+            report = self.json_of(f"local run {cluster}.yaml {RUN} --cuts {cuts} --codec h264:20 -n 40 --in-flight 4 "
+                                  "--verify --tolerance 0.1")
+            self.assertGreater(report["max_rel_diff"], 0)
+            self.assertEqual([hop["bytes"] < 32 * 32 / 4 for hop in report["stages"][:-1]], [True] * len(cuts.split(",")))
+
+    def test_video_needs_an_image_and_a_rate_factor(self):
+        self.assertIn("holds no image", self.tideline(f"local run two.yaml {RUN} --cuts 4 --codec h264:20", 3).stderr)
+        self.assertIn("h264:CRF", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:52", 2).stderr)
+
+    def test_plan_needs_no_cluster_file_and_stays_exact(self):
+        done = self.tideline(f"{PLAN} --input clip.mp4 --bandwidth 1kbit/s")
+        self.assertRegex(done.stdout, "^Best: everything on gateway")
+        self.assertIn("--max-loss", done.stderr)
+        options = self.json_of(f"{PLAN} --input clip.mp4 --bandwidth 1Gbit/s --slowdown 100000 -o json")["options"]
+        self.assertEqual(options[0]["option"], "everything on server")
+        self.assertEqual({option["agreement"] for option in options}, {1})
+
+    def test_a_budget_is_measured_once_and_then_planned_and_run(self):
+        # Fixed times, so that plans do not depend on this machine: the gateway can afford the input steps and no layer.
+        self.tideline(f"profile {MODEL} --input frames/01.png --time 0.1s --out server.json")
+        profile = json.loads((self.folder / "server.json").read_text())
+        for block in profile["blocks"][2:]:
+            block["time_ms"] = 5000
+        (self.folder / "gateway.json").write_text(json.dumps(profile))
+        budget = "--max-loss 20% --profile gateway=gateway.json --profile server=server.json"
+        plan = f"{PLAN} --input frames --cluster two.yaml {budget} -o json"
+        first = self.tideline(plan)
+        self.assertRegex(first.stderr, r"(?s)measured \d+ lossy options.*libx264 \(.*GPL")
+        options = json.loads(first.stdout)["options"]
+        self.assertIn("h264", options[0]["option"])
+        self.assertGreaterEqual(min(option["agreement"] for option in options), 0.8)
+        run = self.tideline(f"local run two.yaml {RUN} {budget} -n 20")
+        self.assertNotIn("lossy options", run.stderr)
+        self.assertLess(json.loads(run.stdout)["stages"][0]["bytes"], 150)
+        measured_here = self.json_of(f"{PLAN} --input frames --cluster two.yaml --max-loss 20% -o json")["options"]
+        self.assertIn("int8: everything on gateway", [option["option"] for option in measured_here])
+
+    def test_few_frames_cannot_prove_a_small_budget(self):
+        options = self.json_of(f"{PLAN} --input clip.mp4 --bandwidth 10kbit/s --max-loss 0.5% -o json")["options"]
+        self.assertEqual([option for option in options if ":" in option["option"]], [])
+
+    def test_a_budget_that_cannot_work_is_refused(self):
+        plan = f"{PLAN} --cluster two.yaml --input"
+        for words, code, message in ((f"{plan} frames --max-loss 0.03", 2, "such as 3%"),
+                                     (f"{plan} frames/01.png --max-loss 3%", 3, "at least 40 frames"),
+                                     (f"{plan} frames --max-loss 3% --keep-on-source 3", 3, "send images"),
+                                     (f"{plan} frames --bandwidth 1Mbit/s", 2, "replaces --cluster"),
+                                     ("serve digits.onnx --max-loss 3%", 2, "--max-loss")):
+            with self.subTest(words):
+                self.assertIn(message, self.tideline(words, code).stderr)
+
+    def test_a_bottleneck_is_fitted_without_the_training_program(self):
+        # Beside `bin`, so that the copy finds the same libraries.
+        alone = self.enterContext(tempfile.TemporaryDirectory(dir=pathlib.Path(BINARY).parents[1]))
+        program = shutil.copy(BINARY, alone)
+        words = f"compress {MODEL} --input frames --method bottleneck --out neck.onnx -o json"
+        self.assertIn("is not installed", self.tideline(f"{words} --set epochs=1", 3, program).stderr)
+        self.assertIn("principal components", self.tideline(words, 0, program).stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
