@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "control/api/loss_budget.h"
 #include "control/api/private_task.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
@@ -102,6 +103,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_CHECK_OK(spec.is_private ? check_private_task(spec, cluster, known, caller)
                                     : check_single_view(spec.inputs.model.model));
   TIDELINE_CHECK_OK(settle_config(spec, caller));
+  const std::string source = spec.inputs.model.input;
   std::unique_ptr<LiveInput> live;
   if (!spec.takes_requests()) {
     TIDELINE_TRY(live, open_live_input(spec, caller.control));
@@ -116,6 +118,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   if (needs_weights_later && depends_on_its_files(task.loaded.model))
     if (const Status moved = move_weights_to_file(task.loaded.model, large_files_folder()); !moved)
       caller.note(moved.error().message + "; do not overwrite the model's files while it runs, or set TMPDIR to a larger disk");
+  if (spec.choice.max_loss)
+    TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.loaded, task.spec.choice, caller));
   task.cluster = std::move(cluster);
   task.credentials = caller.credentials;
   task.live = std::move(live);

@@ -42,8 +42,4 @@ Result<ReadingSource> parse_reading_source(const std::string& text);
 // Makes its relative paths relative to `folder`.
 void resolve_paths(ReadingSource& source, const std::string& folder);
 
-// The end of the message of an entry point that takes no readings.
-inline constexpr std::string_view kReadingsElsewhere =
-    "sensor readings work as `frames` of a fleet's task and as `run --input` (docs/guides/sensors.md)";
-
 }  // namespace tideline::series

@@ -13,7 +13,7 @@ namespace tideline {
 Status put_codecs(const std::vector<std::string>& names, Plan& plan) {
   if (names.empty()) return {};
   for (const std::string& name : names)
-    if (const auto known = find_codec(name); !known)
+    if (const auto known = names_scaled_video(name) ? find_hop_codec(name) : find_codec(name); !known)
       return Error{ErrorCode::kInvalidArgument, "--codec: " + known.error().message};
   if (plan.tiling) {
     plan.codecs = names;
@@ -40,7 +40,7 @@ Status put_codecs(const std::vector<std::string>& names, Plan& plan) {
 
 Status put_codecs(const std::vector<std::string>& names, const Profile& profile, Plan& plan) {
   // The JPEG codec stands for "resize, then JPEG": a plan that would send the camera's file resizes first.
-  if (!names.empty() && is_jpeg_codec(names.front()) && profile.blocks.front().name == to_string(InputStep::kDecode))
+  if (!names.empty() && is_image_codec(names.front()) && profile.blocks.front().name == to_string(InputStep::kDecode))
     resize_on_source(plan);
   return put_codecs(names, plan);
 }
