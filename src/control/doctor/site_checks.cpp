@@ -48,11 +48,14 @@ Status check_access(const std::string& path, int mode) {
 }
 
 Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken& cancel) {
-  const answers::MqttConnection::Settings settings{
-      .config = broker, .client_id = answers::random_client_id(), .will_topic = {}, .falls_back_to_mqtt3 = is_source};
+  answers::MqttConnection::Settings settings{.config = broker, .client_id = answers::random_client_id(), .will_topic = {}};
   TIDELINE_CHECK_OK(answers::MqttConnection::check(settings));
-  TIDELINE_TRY(const auto connection, answers::MqttConnection::open(settings, cancel));
-  connection->disconnect();
+  auto connection = answers::MqttConnection::open(settings, cancel);
+  // A source falls back to MQTT 3.1.1.
+  if (!connection && is_source && std::exchange(settings.config.is_mqtt5, false))
+    connection = answers::MqttConnection::open(settings, cancel);
+  if (!connection) return connection.error();
+  (*connection)->disconnect();
   return {};
 }
 
