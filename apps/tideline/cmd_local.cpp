@@ -101,7 +101,7 @@ Status run(LocalArguments arguments, Context& context) {
   if (task.two_party) arguments.dealer = task.two_party->roles.dealer.name;
   if (!arguments.compare.empty() && (settings.duration.count() == 0 || settings.requests > 0 || task.live))
     return Error{ErrorCode::kInvalidArgument, "--compare needs --duration without -n, and files as --input"};
-  Replay replay;
+  Replay replay{.deadline_ms = task.spec.choice.question.limits.of(Objective::kLatency)};
   if (!arguments.trace.empty()) {
     if (arguments.links != "auto" && arguments.links != "transport")
       return Error{ErrorCode::kInvalidArgument, "--trace needs --links transport"};
@@ -196,13 +196,12 @@ CLI::App& add_local_command(CLI::App& app, Context& context) {
       ->add_option("--trace", run_arguments->trace,
                    "Replay changes of bandwidth, round trip, load and failures (docs/formats/trace.md)")
       ->type_name("FILE");
-  auto* compare =
-      run_command
-          ->add_option(
-              "--compare", run_arguments->compare,
-              "Repeat the run and its trace with a fixed plan as a baseline (repeatable): everything on this node, or a plan "
-              "file. Needs --duration")
-          ->type_name("NODE|FILE");
+  auto* compare = run_command
+                      ->add_option("--compare", run_arguments->compare,
+                                   "Repeat the run and its trace with a fixed plan as a baseline (repeatable): everything on "
+                                   "this node (NODE=jpeg:75 sets a codec), or a plan "
+                                   "file. Needs --duration")
+                      ->type_name("NODE|FILE");
   add_run_options(*run_command, run_arguments->run);
   run_arguments->run.profile_source = ProfileSource::kEmulation;
   compare->excludes("--deadline")->excludes("--then");

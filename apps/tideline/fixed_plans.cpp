@@ -6,7 +6,9 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "planning/choose/manual_codecs.h"
 #include "planning/choose/placement_text.h"
+#include "planning/plan/image_cuts.h"
 #include "runtime/adapt/router.h"
 
 namespace tideline::app {
@@ -14,7 +16,12 @@ namespace {
 
 constexpr std::chrono::milliseconds kRestartPause{100};
 
-bool names_a_node(const std::string& name, const Cluster& cluster) { return node_index(cluster, name) < cluster.nodes.size(); }
+// Of NODE or NODE=CODEC.
+std::string compared_node(const std::string& name) { return name.substr(0, name.find('=')); }
+
+bool names_a_node(const std::string& name, const Cluster& cluster) {
+  return node_index(cluster, compared_node(name)) < cluster.nodes.size();
+}
 
 Result<Candidate> everything_on(const std::string& node, const PlanAnswer& chosen) {
   const auto found = std::ranges::find_if(chosen.candidates, [&](const Candidate& one) {
@@ -24,6 +31,15 @@ Result<Candidate> everything_on(const std::string& node, const PlanAnswer& chose
   return Error{ErrorCode::kInfeasible,
                fmt::format("--compare {}: no plan runs everything on this node{}", printable(node),
                            found == chosen.candidates.end() ? "" : fmt::format(" ({})", found->ruled_out))};
+}
+
+Status use_compared_codec(const std::string& name, const Profile& profile, Candidate& compared) {
+  const std::string codec = name.substr(name.find('=') + 1), option = "--compare " + printable(name);
+  if (compared.plan.segments.front().at == 0)
+    return Error{ErrorCode::kInvalidArgument, option + ": the node is the source, so no link needs a codec"};
+  if (const Status put = put_codecs({codec}, profile, compared.plan); !put) return with_context(put.error(), option);
+  compared.name = fmt::format("{}{} to {}", is_image_codec(codec) ? "resized " : "", codec, compared_node(name));
+  return {};
 }
 
 }  // namespace
@@ -42,7 +58,11 @@ Result<std::vector<PlanAnswer>> fixed_plans(const std::vector<std::string>& name
   for (const std::string& name : names) {
     Candidate& plan = plans.emplace_back();
     if (names_a_node(name, cluster)) {
-      TIDELINE_TRY(plan, everything_on(name, chosen));
+      TIDELINE_TRY(plan, everything_on(compared_node(name), chosen));
+      if (name != compared_node(name)) {
+        TIDELINE_CHECK_OK(use_compared_codec(name, chosen.profile(), plan));
+        continue;
+      }
     } else if (given != chosen.given.end()) {
       plan = *given++;
       if (chosen.question.private_blocks > 0 && !plan.ruled_out.empty())

@@ -63,6 +63,21 @@ std::vector<double> timeline_latencies(const Timeline& run) {
   return values;
 }
 
+std::uint64_t results_on_time(const Timeline& run, double deadline_ms) {
+  if (run.entries.empty()) return 0;
+  const auto sampled =
+      std::ranges::count_if(run.entries, [&](const auto& entry) { return entry.latency.count() <= deadline_ms; });
+  return run.results * static_cast<std::uint64_t>(sampled) / run.entries.size();
+}
+
+std::string deadline_verdict(const RunReport& report, const Replay& replay) {
+  if (!replay.deadline_ms) return {};
+  std::vector<std::string> counts;
+  for (const Timeline& run : timelines_of(report, replay))
+    counts.push_back(fmt::format("{} ({})", results_on_time(run, *replay.deadline_ms), run.name));
+  return fmt::format("Results within {}: {}. ", format_millis(Millis(*replay.deadline_ms)), fmt::join(counts, ", "));
+}
+
 std::string trace_event_text(const TraceEvent& event, const Cluster& cluster) {
   const auto name = [&](auto node) { return cluster.nodes[static_cast<std::size_t>(node)].name; };
   std::vector<std::string> changes;
@@ -154,17 +169,22 @@ nlohmann::json timeline_json(const RunReport& report, const Replay& replay) {
 }
 
 report::Table comparison_table(const RunReport& report, const Replay& replay) {
-  report::Table table({{"plan", "plan", report::Table::kLeft},
-                       {"results", "requests"},
-                       {"median latency", "median_ms"},
-                       {"p99", "p99_ms"},
-                       {"time without results", "outage_s"}});
+  std::vector<report::Table::Column> columns({{"plan", "plan", report::Table::kLeft},
+                                              {"results", "requests"},
+                                              {"median latency", "median_ms"},
+                                              {"p99", "p99_ms"},
+                                              {"time without results", "outage_s"}});
+  if (replay.deadline_ms) columns.push_back({"within " + format_millis(Millis(*replay.deadline_ms)), "on_time"});
+  report::Table table(std::move(columns));
   for (const Timeline& run : timelines_of(report, replay)) {
     const std::vector<double> values = timeline_latencies(run);
     const Percentiles latency = values.empty() ? Percentiles{} : percentiles(values);
     const auto time = [&](double ms) { return values.empty() ? std::string() : format_millis(Millis(ms)); };
     const double outage = outage_seconds(run, timeline_end(report, replay));
-    table.add({run.name, run.results, time(latency.median), time(latency.p99), fmt::format("{:.1f} s", outage)});
+    std::vector<report::Table::Cell> row{run.name, run.results, time(latency.median), time(latency.p99),
+                                         fmt::format("{:.1f} s", outage)};
+    if (replay.deadline_ms) row.emplace_back(results_on_time(run, *replay.deadline_ms));
+    table.add(std::move(row));
   }
   return table;
 }
@@ -180,7 +200,7 @@ void add_timeline(const RunReport& report, const Replay& replay, const Cluster& 
     for (const Timeline::Entry& entry : run.entries)
       figure.series.back().latencies_ms.push_back({timeline_seconds(entry.at), entry.latency.count()});
   }
-  page.lead(timeline_verdict(report, replay));
+  page.lead(deadline_verdict(report, replay) + timeline_verdict(report, replay));
   page.figure(render(figure), replay.compared.empty()
                                   ? "The measured latency of each result, at the time of its arrival."
                                   : "All lines are measured. Each fixed plan ran separately under the same events, and was "

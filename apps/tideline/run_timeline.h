@@ -1,6 +1,7 @@
 // A run over time, beside the same run with fixed plans: as JSON, as a table, and as the opening section of the report.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,7 @@ struct Timeline {
 struct Replay {
   std::vector<TraceEvent> trace = {};
   std::vector<Timeline> compared = {};
+  std::optional<double> deadline_ms = {};  // of --limit latency
 
   bool empty() const { return trace.empty() && compared.empty(); }
 };

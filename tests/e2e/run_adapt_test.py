@@ -145,6 +145,13 @@ class Adapt(unittest.TestCase):
         self.assertIn("With everything on server,", text_of(self.folder / "run.html"))
         self.assertIn("--duration", self.tideline(f"local {RUN} --compare camera", exit_code=3).stderr)
 
+    def test_a_comparison_takes_a_codec_and_counts_results_within_the_latency_limit(self):
+        report = json.loads(self.tideline(f"local {RUN} --links none --duration 0.3s --warmup 0 --limit latency=100s "
+                                          "--compare server=fp16 --report run.html").stdout)
+        self.assertIn(f"{report['requests']} (this run), {report['compared'][0]['requests']} (fp16 to server)",
+                      text_of(self.folder / "run.html"))
+        self.assertIn("is the source", self.tideline(f"local {RUN} --duration 1s --compare camera=fp16", exit_code=3).stderr)
+
     def test_the_example_traces_fit_their_cluster(self):
         folder = pathlib.Path(__file__).resolve().parents[2] / "examples" / "traces"
         traces = sorted(folder.glob("*.csv"))
