@@ -9,6 +9,7 @@
 #include "control/api/loss_budget.h"
 #include "control/api/missing_profiles.h"
 #include "core/base/text.h"
+#include "core/endpoints/reading_source.h"
 #include "core/platform/files.h"
 #include "hub_models.h"
 #include "model_options.h"
@@ -111,7 +112,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
     };
   std::unique_ptr<LiveInput> live;
   if (const std::string& input = options.inputs.model.input;
-      is_live_input(input) && !reads_sound(input, arguments.model.config)) {
+      is_live_input(input) && !series::names_readings(input) && !reads_sound(input, arguments.model.config)) {
     TIDELINE_TRY(live, LiveInput::open({.address = input}, StepBar(context).control()));
     arguments.model.input = live->first();
   }

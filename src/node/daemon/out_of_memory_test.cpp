@@ -35,6 +35,10 @@ namespace {
 
 TEST_F(NodesTest, RequestsWithoutRoomInTheQueueAreAnswered) {
   constexpr int kRequests = 400;
+  // Requests that take only microseconds bypass the queue.
+  options_[0].slowdown = 30;
+  nodes_[0].reset();
+  start(0);
   RawCaller caller(*transport_, options_[0].listen, wire::ConnectionKind::kData, wire::random_session_id());
   const Segment all = *extract_segment(*model_, chain_, 0, chain_.block_count() - 1);
   ClusterClient client(*transport_, cluster_);
