@@ -1,5 +1,5 @@
 // FLOPs of an op from its measured shapes: 2 x multiply-accumulates where an op has them, so that a figure here is twice the
-// "MACs" of papers. docs/internals/cuts.md repeats this table. Internal to model/.
+// "MACs" of papers. Internal to model/.
 //
 //   Conv            2 x outputs x (channels in / group) x kernel          + outputs when it has a bias
 //   ConvTranspose   2 x inputs x (channels out / group) x kernel          + outputs when it has a bias
