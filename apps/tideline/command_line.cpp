@@ -347,7 +347,7 @@ void App::set_help_all_flag(const std::string& names, const std::string& help) {
 void App::parse(int argc, char** argv) {
   std::vector<std::string> words = FreeWords(*this, {argv + std::min(argc, 1), argv + argc}).take();
   if (app_->get_name() == "tideline" && (words.empty() || words.front() == "help")) {
-    if (words.size() <= 1) return fmt::print("{}", wrap_help(overview_of(*app_), help_width()));
+    if (words.size() <= 1) return fmt::print(words.empty() ? stderr : stdout, "{}", wrap_help(overview_of(*app_), help_width()));
     words.erase(words.begin());
     // An unknown command is refused as it is without `help`.
     if (!app_->get_subcommands([&](::CLI::App* each) { return each->check_name(words.front()); }).empty())

@@ -77,7 +77,8 @@ int run(int argc, char** argv) {
       fmt::print(stderr, "tideline: {}\n", word);
     return kExitUsage;
   }
-  return context.exit_code;
+  // Without a command, the overview is a usage message.
+  return argc > 1 ? context.exit_code : kExitUsage;
 }
 
 // What was printed must have arrived: a full disk may show itself only now.

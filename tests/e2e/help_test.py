@@ -57,8 +57,8 @@ class Help(unittest.TestCase):
         self.assertIn("Subcommands:", self.tideline("fleet --help"))
 
     def test_without_a_command_the_everyday_ones_are_listed(self):
-        self.assertEqual(self.tideline(""), self.tideline("help"))
-        self.assertEqual(len(re.findall(r"^  [a-z]+  ", self.tideline(""), re.M)), 12)
+        self.assertEqual(self.tideline("", 2), self.tideline("help"))
+        self.assertEqual(len(re.findall(r"^  [a-z]+  ", self.tideline("help"), re.M)), 12)
         self.assertEqual(self.tideline("help fleet up"), self.tideline("fleet up --help"))
         self.assertIn("did you mean 'watch'?", self.tideline("help wach", 2))
 
