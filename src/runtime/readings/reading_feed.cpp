@@ -211,6 +211,7 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
     frame.follows_gap = window.follows_gap;
   };
   const bool is_taken = windows_->add(reading, arrival, emit);
+  if (is_taken && arrival.at) usual_pause_.hear(*arrival.at);
   lock.unlock();
   if (!is_taken) {
     if (!arrival.is_retained) rejected("no reading is usable: " + windows_->counts().last_problem);
@@ -322,7 +323,7 @@ void ReadingFeed::finish(std::string why) {
 std::optional<FedFrame> ReadingFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
   std::optional<FedFrame> frame = StoredFeed::wait(deadline, cancel);
   if (!logs_) return frame;
-  const FrameCounts state = StoredFeed::counts();
+  const FrameCounts state = counts();
   if (was_away_.exchange(state.is_away) != state.is_away && !state.ended)
     log(LogLevel::kWarning, state.is_away ? "[readings] " + state.why : "[readings] readings arrive again");
   return frame;
@@ -332,6 +333,11 @@ FrameCounts ReadingFeed::counts() const {
   FrameCounts counts = StoredFeed::counts();
   const std::lock_guard lock(windows_mutex_);
   counts.readings = windows_->counts();
+  if (counts.is_away && counts.why == silence_ && source_.timeout == camera::kDefaultTimeout &&
+      usual_pause_.covers(std::chrono::steady_clock::now())) {
+    counts.is_away = false;
+    counts.why.clear();
+  }
   return counts;
 }
 

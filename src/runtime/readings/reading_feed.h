@@ -16,6 +16,7 @@
 #include "core/series/source_clock.h"
 #include "models/load/input_template.h"
 #include "runtime/pipeline/stored_feed.h"
+#include "runtime/readings/usual_pause.h"
 
 namespace tideline {
 
@@ -109,6 +110,7 @@ class ReadingFeed : public StoredFeed {
   std::deque<std::pair<std::uint64_t, SteadyTime>> receipts_;  // guarded by log_mutex()
   mutable std::mutex windows_mutex_;
   std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
+  UsualPause usual_pause_;                          // guarded by windows_mutex_
 };
 
 }  // namespace tideline
