@@ -51,8 +51,10 @@ Pace Supervisor::next_pace(const fleet::FleetView& view, SteadyTime now) {
   // Profiles do not show that the node is still slow.
   if (before_raise_) return *std::exchange(before_raise_, std::nullopt);
   const auto has = [&](fleet::TaskState state) { return std::ranges::count(view.tasks, state, &fleet::TaskView::state) > 0; };
-  return has(fleet::TaskState::kDown) && !has(fleet::TaskState::kRefused) ? slowed_pace(view)
-                                                                          : measured_pace(view, site_.pace.rate_hz);
+  if (has(fleet::TaskState::kDown) && !has(fleet::TaskState::kRefused))
+    return std::ranges::any_of(view.tasks, &fleet::TaskView::runs) ? slowed_pace(view) : relaxed_pace(view);
+  const Pace lowered = measured_pace(view, site_.pace.rate_hz);
+  return {.rate_hz = lowered.rate_hz, .deadline = std::max(lowered.deadline, site_.pace.deadline)};
 }
 
 // By the profile and the cost of decoding as they are known now. If nothing fits, the coordinator has logged why.
@@ -64,7 +66,19 @@ Pace Supervisor::measured_pace(const fleet::FleetView& view, double max_rate_hz)
     if (!task.submitted) measured.tasks.push_back(task.task);
   if (measured.tasks.empty()) return site_.pace;
   const auto pace = choose_pace(std::move(measured), *view.profiles, max_rate_hz);
-  return pace ? Pace{.rate_hz = pace->rate_hz, .deadline = std::max(pace->deadline, site_.pace.deadline)} : site_.pace;
+  return pace ? *pace : site_.pace;
+}
+
+// The controller has stopped every task, since none can meet its deadline. The user chose no deadline, and late results are
+// better than none. The deadline returns when the rate is raised.
+Pace Supervisor::relaxed_pace(const fleet::FleetView& view) const {
+  // Ends the search when the tasks are down for another reason.
+  constexpr std::chrono::minutes kRelaxedDeadlineMax{1};
+  if (view.switches.empty() || site_.pace.deadline >= kRelaxedDeadlineMax ||
+      std::ranges::any_of(view.tasks, &fleet::TaskView::is_starting) ||
+      std::ranges::count(view.silent, site_.node, &fleet::SilentNode::name) > 0)
+    return site_.pace;
+  return {.rate_hz = equal_rate_hz(site_.pace.rate_hz, 2), .deadline = 3 * site_.pace.deadline};
 }
 
 // On a slow node the controller keeps the first tasks at their rates and stops the last. Once for each of its plans, so that a

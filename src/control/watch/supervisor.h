@@ -29,6 +29,7 @@ class Supervisor {
  private:
   Pace next_pace(const fleet::FleetView& view, SteadyTime now);
   Pace measured_pace(const fleet::FleetView& view, double max_rate_hz) const;
+  Pace relaxed_pace(const fleet::FleetView& view) const;
   Pace slowed_pace(const fleet::FleetView& view);
 
   Site site_;

@@ -31,6 +31,18 @@ TEST(WatchSupervisor, ALoweredRateReturnsOnceItHolds) {
   EXPECT_EQ(rate_after(6, one, kDown), lowered);
   EXPECT_EQ(rate_after(60, one, kRunning), lowered);
   EXPECT_EQ(rate_after(600, one, kRunning), 20);
+
+  // So slow that the controller stops every task. Without the source's node, no pace helps.
+  EXPECT_EQ(rate_after(600, one, kRunning), 20);
+  view.switches.emplace_back();
+  view.silent.emplace_back().name = site.node;
+  EXPECT_EQ(rate_after(6, one, kDown), 20);
+  view.silent.clear();
+  EXPECT_EQ(rate_after(6, one, kDown), 6.6);
+  for (int review = 0; review < 10; ++review) rate_after(6, one, kDown);
+  EXPECT_EQ(supervisor.site().pace.deadline, std::chrono::seconds(81));
+  rate_after(600, one, kRunning);
+  EXPECT_EQ(supervisor.site().pace, site.pace);
 }
 
 }  // namespace
