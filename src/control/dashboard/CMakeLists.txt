@@ -9,8 +9,9 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
                            "-DFILES=${page_names}" -P "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake"
                    DEPENDS ${page_paths} embed.cmake)
 tideline_library(dashboard
-  SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp sensor_board.cpp site_json.cpp site_page.cpp
-          visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp zone_editor.cpp "${page_source}"
+  SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp sensor_board.cpp sensor_history.cpp sensor_record.cpp
+          site_json.cpp site_page.cpp visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp zone_editor.cpp
+          "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
   PRIVATE tideline_sqlite tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)

@@ -36,6 +36,10 @@ inline constexpr std::int64_t kCurveStepMsMax = 1'024'000;
 inline constexpr std::size_t kPastAlertsMax = 20;
 // A sensor that has been silent for this long was removed.
 inline constexpr std::chrono::days kSensorMemory{7};
+// What a crash may lose: of sensors and their alerts, and of curves, which change with every result and would wear out an SD
+// card.
+inline constexpr std::chrono::seconds kBetweenSensorSaves{10};
+inline constexpr std::chrono::minutes kStoredCurveAgeMax{15};
 // Of those in alert, and again of the silent ones, at the top of the page.
 inline constexpr std::size_t kSensorsNamed = 3;
 // Rows in one response; a search finds the others.

@@ -45,17 +45,21 @@ void SensorCurve::add(std::int64_t time_ms, float value) {
 void SensorBoard::Sensor::update_alerts() {
   for (Alert& alert : alerts) {
     const auto continues = [&](const Value& value) { return value.latest.name == alert.value && is_alerting(value.latest); };
-    if (!alert.end_ms && std::ranges::none_of(values, continues)) alert.end_ms = time_ms;
+    if (alert.end_ms || std::ranges::any_of(values, continues)) continue;
+    alert.end_ms = time_ms;
+    ++alert_changes;
   }
   for (const Value& value : values) {
     if (!is_alerting(value.latest)) continue;
     const double number = value.latest.value;
     const auto open =
         std::ranges::find_if(alerts, [&](const Alert& each) { return !each.end_ms && each.value == value.latest.name; });
-    if (open == alerts.end())
+    if (open == alerts.end()) {
+      ++alert_changes;
       alerts.push_back({.value = value.latest.name, .start_ms = time_ms, .peak = number});
-    else
+    } else {
       open->peak = value.above && number > *value.above ? std::max(open->peak, number) : std::min(open->peak, number);
+    }
   }
   for (auto alert = alerts.begin(); alerts.size() > kPastAlertsMax && alert != alerts.end();)
     alert = alert->end_ms ? alerts.erase(alert) : alert + 1;
@@ -82,10 +86,12 @@ void SensorBoard::see(const answers::Event& event, const std::vector<ValueSectio
   } else {
     return;
   }
-  const Sensors::key_type key{event.task, event.source, event.sensor};
+  const Key key{event.task, event.source, event.sensor};
   const std::lock_guard lock(mutex_);
   if (!sensors_.contains(key) && !make_room(std::ranges::any_of(values, is_alerting))) return;
   Sensor& sensor = sensors_[key];
+  // The time for which the site was stopped is no interval of the sensor.
+  if (std::exchange(sensor.is_restored, false)) sensor.liveness.heard = now;
   sensor.liveness.hear(now, true);
   if (const auto task = tasks_.find(event.task); task != tasks_.end() && task->second.rate_hz > 0) {
     const Millis periods(1000 * answers::Liveness::kPeriodsMissed / task->second.rate_hz);

@@ -13,6 +13,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "core/base/result.h"
 #include "models/output/value_section.h"
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/liveness.h"
@@ -47,18 +48,33 @@ class SensorBoard {
   // Alerts first, then silent sensors. `find`: a part of the task's or the sensor's name, in any case of ASCII.
   nlohmann::json list(std::string_view find, std::size_t count, SteadyTime now) const;
 
+  // For SensorHistory. `now_ms` is the wall clock at `now`.
+  using Key = std::tuple<std::string, std::string, std::string>;  // task, source and sensor
+  struct Revision {
+    SteadyTime heard = {};
+    std::uint64_t alert_changes = 0;
+    std::chrono::milliseconds patience{0};
+  };
+  std::map<Key, Revision> revisions() const;
+  // Empty: the sensor has no row.
+  std::string record(const Key& key, SteadyTime now, std::int64_t now_ms) const;
+  // kInvalidArgument for a damaged record, kOverloaded on a full board.
+  Status restore(const Key& key, std::string_view record, SteadyTime now, std::int64_t now_ms);
+
  private:
   enum class State : std::uint8_t { kAlert, kSilent, kNormal, kEnded };
   struct Value {
     NamedValue latest;
     std::optional<double> above, below;
     SensorCurve curve;
+    Status read(const nlohmann::json& json);
   };
   struct Alert {
-    std::string value;
+    std::string value = {};
     std::int64_t start_ms = 0;
     double peak = 0;
     std::optional<std::int64_t> end_ms = {};
+    Status read(const nlohmann::json& json);
   };
   struct Sensor {
     answers::Liveness liveness;
@@ -66,9 +82,11 @@ class SensorBoard {
     std::string label;  // of a classifier
     std::vector<Value> values;
     std::vector<Alert> alerts;  // the oldest first
+    std::uint64_t alert_changes = 0;
+    bool is_restored = false;  // and has had no result since
     void update_alerts();
   };
-  using Sensors = std::map<std::tuple<std::string, std::string, std::string>, Sensor>;  // by task, source and sensor
+  using Sensors = std::map<Key, Sensor>;
   struct Row {
     State state;
     bool is_silent;

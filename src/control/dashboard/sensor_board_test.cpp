@@ -1,10 +1,16 @@
 // Every sensor has a row, those that need attention first, within the board's limits. Time is virtual.
 #include "control/dashboard/sensor_board.h"
 
+#include <cstdlib>
+#include <filesystem>
+
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
 #include "control/dashboard/limits.h"
+#include "control/dashboard/sensor_history.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline::page {
 namespace {
@@ -43,6 +49,60 @@ TEST(SensorBoard, AFullBoardStillShowsANewAlert) {
   nlohmann::json summary = board.summary(at_second(0));
   EXPECT_EQ(summary["count"], kBoardSensorsMax);
   EXPECT_EQ(summary["attention"][0]["sensor"], "late");
+}
+
+TEST(SensorBoard, ARestoredRowKeepsItsHistoryAndItsInterval) {
+  constexpr std::int64_t kDay = 86'400;
+  SensorBoard before, after;
+  for (int second = 0; second < 1000; ++second) report_level(before, "a", second % 300 == 7 ? 9.5 : 0.1, second);
+  const SensorBoard::Key key{"pumps", "", "a"};
+  // A day later, after a reboot.
+  ASSERT_TRUE(after.restore(key, before.record(key, at_second(1000), 0), at_second(5), 1000 * kDay));
+  EXPECT_EQ(after.list("", 1, at_second(5)), before.list("", 1, at_second(1000 + kDay)));
+  EXPECT_EQ(after.summary(at_second(5))["silent"], 1);
+  report_level(after, "a", 1, 6);
+  EXPECT_EQ(after.summary(at_second(36))["silent"], 0);
+  EXPECT_EQ(after.summary(at_second(37))["silent"], 1);
+}
+
+TEST(SensorHistory, SavesAlertsAtOnceAndHealsAfterDamage) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string disk = folder.path() + "/disk", file = disk + "/sensors";
+  const auto after_a_crash = [&] {
+    const TempFolder copy = TempFolder::make("tideline-test").value();
+    std::filesystem::copy(disk, copy.path());
+    SensorBoard restored;
+    const SensorHistory history(copy.path() + "/sensors", restored);
+    return restored.summary(at_second(0));
+  };
+  constexpr std::chrono::years kNever{100};
+  SensorBoard board;
+  SensorHistory history(file, board);
+  report_level(board, "a", 1, 0);
+  history.save(kNever);  // fails: there is no such folder
+  ASSERT_TRUE(make_folders(disk));
+  ASSERT_TRUE(write_file_atomic(file, std::string("SQLite format 3") + std::string(5000, '\0')));
+  history.save(kNever);
+  EXPECT_EQ(after_a_crash()["count"], 1);
+  report_level(board, "a", 9, 0);
+  history.save(kNever);
+  EXPECT_EQ(after_a_crash()["alert"], 1);
+  board.set_tasks({}, at_second(60));
+  history.save(kNever);
+  EXPECT_TRUE(after_a_crash().is_null());
+}
+
+TEST(SensorHistory, Version1StillOpens) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  std::filesystem::copy(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/sensors-1.sqlite", folder.path());
+  SensorBoard board;
+  const SensorHistory history(folder.path() + "/sensors-1.sqlite", board);
+  nlohmann::json rows = board.list("", 10, std::chrono::steady_clock::now() + std::chrono::days(1))["sensors"];
+  EXPECT_EQ(rows[0]["sensor"], "west");
+  EXPECT_EQ(rows[0]["values"][0]["above"], 5);
+  EXPECT_EQ(rows[1]["state"], "silent");
+  EXPECT_EQ(rows[1]["alerts"][0]["peak"], 8);
+  EXPECT_EQ(rows[1]["values"][0]["curve"].size(), 3U);
 }
 
 TEST(SensorCurve, KeepsASpikeForADay) {

@@ -130,6 +130,8 @@ class SiteWriter {
       for (const auto& [entry, count] : fleet::account_of(task, *view_.stored).entries()) json["account"].push_back(count);
     if (task.outage >= std::chrono::seconds(1)) json["outage_ms"] = rounded(task.outage.count());
     if (task.is_starting) json["starting"] = true;
+    if (task.frames && task.frames->readings && task.totals && task.totals->latency.count() == 0)
+      json["waiting_readings"] = task.frames->readings->waiting;
     const auto origin = task.task.frames.kind;
     if ((origin == fleet::FrameOrigin::Kind::kAddress || origin == fleet::FrameOrigin::Kind::kCamera) &&
         !task.task.frames.has_readings())

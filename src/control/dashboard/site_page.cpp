@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <utility>
 
 #include <fmt/format.h>
@@ -74,6 +75,8 @@ Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, Sho
     TIDELINE_TRY(wanted, parse_address(address));
   }
   std::unique_ptr<SitePage> page(new SitePage(std::move(site), std::move(proxy), std::move(security)));
+  if (history && !history->file.empty())
+    page->sensor_history_.emplace(std::filesystem::path(history->file).replace_extension(".sensors").string(), *page->sensors_);
   if (history) page->history_ = std::make_shared<VisitHistory>(std::move(*history));
   const auto handler = [raw = page.get(), own_name = wanted.host](const http::Request& request) {
     return raw->answer(request, own_name);
@@ -290,7 +293,8 @@ Response SitePage::edit_zone(const http::Request& request) {
   std::unique_lock lock(mutex_);
   auto editor = editor_.lock();
   lock.unlock();
-  if (!editor) return refuse(403, "this dashboard is read-only: start it with --dashboard-edit");
+  if (!editor)
+    return refuse(403, "this dashboard is read-only: start it with --dashboard-edit, and beyond loopback with --login-file");
   // No form of another site can send this type, even through a proxy that drops `Origin`.
   if (!request.header("content-type").starts_with("application/json")) return refuse(415, "expected application/json");
   std::future<Status> done = editor->submit(request.body);

@@ -29,7 +29,7 @@
 #include "control/dashboard/guard.h"
 #include "control/dashboard/newest_answers.h"
 #include "control/dashboard/past.h"
-#include "control/dashboard/sensor_board.h"
+#include "control/dashboard/sensor_history.h"
 #include "control/dashboard/site_json.h"
 #include "control/dashboard/visit_history.h"
 #include "control/dashboard/what_if.h"
@@ -47,6 +47,7 @@ class SitePage {
   // `address`: as parse_address() has it. Empty: loopback at kDefaultPort, or the next port that is free and no node of the
   // site's. kOverloaded when the address that was asked for is taken.
   // `proxy`: where browsers open the page, if it is behind a reverse proxy. `history`: none: visits are not recorded.
+  // Sensors are kept beside its file, with the extension .sensors.
   static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site, PublicUrl proxy = {},
                                                 http::Security security = {}, std::optional<HistorySettings> history = {});
   ~SitePage();
@@ -94,6 +95,7 @@ class SitePage {
   const std::shared_ptr<NewestAnswers> answers_ = std::make_shared<NewestAnswers>();
   const std::shared_ptr<SensorBoard> sensors_ = std::make_shared<SensorBoard>();
   std::shared_ptr<VisitHistory> history_;  // may be null; constant after open()
+  std::optional<SensorHistory> sensor_history_;
   std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable changed_;

@@ -1,6 +1,7 @@
 // Goal: the visit history keeps each visit once, stays within its limits, and survives restarts and damage.
 #include "control/dashboard/visit_history.h"
 
+#include <cstdlib>
 #include <filesystem>
 #include <random>
 
@@ -30,6 +31,14 @@ std::vector<std::string> listed_ids(VisitHistory& history, const std::string& qu
   std::vector<std::string> ids;
   for (const auto& visit : listed["visits"]) ids.push_back(visit["id"]);
   return ids;
+}
+
+TEST(VisitStore, StoredBoxesStillOpen) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  std::filesystem::copy(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-1-whole", folder.path());
+  const auto visits = VisitStore::open(folder.path() + "/fleet.yaml.state.visits").value().list({}).value();
+  ASSERT_EQ(visits.size(), 1U);
+  EXPECT_THAT(visits[0].box.value(), testing::Pointwise(testing::DoubleNear(1e-3), {0.4, 0.375, 0.45, 0.4375}));
 }
 
 TEST(VisitStore, AnEnterThatIsSentAgainKeepsTheEndAndTheSnapshot) {

@@ -88,6 +88,11 @@ export function showNotes(site) {
   document.title = `${site.site}${notes.length > 0 ? ` (${notes.length})` : ''} - Tideline`;
   const starting = Object.keys(site.tasks).filter((name) => site.tasks[name].starting);
   if (starting.length > 0) notes.push(['starting', { text: `Starting ${some(starting)}.`, kind: 'late' }]);
+  const filling = Object.entries(site.tasks).filter(([, task]) => task.state === 'running' && task.waiting_readings !== undefined);
+  for (const [name, { waiting_readings: count = 0 }] of filling.slice(0, 5)) {
+    const text = `${name} has no result yet: it needs a full window, and has ${many(count, 'reading')}.`;
+    notes.push([`filling ${name}`, { text, kind: 'late' }]);
+  }
   if (notes.length === 0 && Object.keys(site.tasks).length > 0) {
     const text = `All tasks are running and on time.${site.sensors ? ' No sensor is in alert or silent.' : ''}`;
     notes.push(['good', { text, kind: 'good' }]);

@@ -13,6 +13,7 @@
  * @property {string} [why]
  * @property {string[]} [notes] settings that are not in effect
  * @property {boolean} [starting]
+ * @property {number} [waiting_readings]
  * @property {boolean} [camera]
  * @property {Record<string, [number, number][]>} [zones] polygons, in coordinates from 0 to 1
  * @property {number} [priority]
