@@ -131,6 +131,13 @@ void collect(const YAML::Node& node, Path path, Nodes& nodes) {
   }
 }
 
+// parse_yaml() takes it for the end of a line, and yaml-cpp does not.
+bool has_lone_return(const std::string& text) {
+  for (std::size_t at = text.find('\r'); at != kNowhere; at = text.find('\r', at + 1))
+    if (text[at + 1] != '\n') return true;
+  return false;
+}
+
 // Throws if the text, before or after the edit, is not what the scanner took it for.
 bool edit_and_compare(std::string& text, const Path& path, const std::optional<std::string>& value) {
   Nodes expected, found;
@@ -139,8 +146,8 @@ bool edit_and_compare(std::string& text, const Path& path, const std::optional<s
   if (map == expected.end() || !map->second.IsMap()) return false;
   edit_map(text, map->second, path.back(), value);
   std::erase_if(expected, [&](const auto& each) { return std::ranges::mismatch(path, each.first).in1 == path.end(); });
+  if (!parse_yaml(text, "") || (value && !parse_yaml(*value, ""))) return false;
   if (value) collect(YAML::Load(*value), path, expected);
-  if (!parse_yaml(text, "")) return false;
   collect(YAML::Load(text), {}, found);
   return std::ranges::equal(expected, found, [](const auto& a, const auto& b) {
     return a.first == b.first && a.second.Type() == b.second.Type() && a.second.Scalar() == b.second.Scalar();
@@ -161,7 +168,7 @@ Result<std::string> edit_yaml(const std::string& text, std::string_view name, co
   const std::size_t mark = text.starts_with("\xef\xbb\xbf") ? 3 : 0;
   std::string edited = text.substr(mark);
   try {
-    if (!edit_and_compare(edited, path, value)) return refusal;
+    if (has_lone_return(text) || !edit_and_compare(edited, path, value) || has_lone_return(edited)) return refusal;
   } catch (const std::exception&) {
     return refusal;
   }
