@@ -77,7 +77,7 @@ Status settle_kind_of_input(const WatchArguments& arguments, watch::Site& site, 
                                                                             : "images";
         sent != taken)
       return Error{ErrorCode::kInvalidArgument,
-                   config.empty()
+                   config.empty() || site.files.contains(watch::kConfigFile)
                        ? fmt::format("{} has {}: give --config a model.yaml with such an input section (docs/formats/model.md)",
                                      source.shown, sent)
                        : fmt::format("{} has {}, but the input section of {} is for {}", source.shown, sent,
@@ -216,6 +216,8 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
   TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
   site.config = absolute_path_of(arguments.config);
   site.task = arguments.task;
+  std::string& leakage_file = site.task.choice.question.limits.leakage_file;
+  leakage_file = absolute_path_of(leakage_file);
   site.task.cluster = absolute_path_of(site.task.cluster);
   if (!site.task.cluster.empty()) {
     TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
@@ -225,7 +227,6 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
   }
   if (arguments.device != "cpu") site.device = arguments.device;
   TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
-  // A site would remember them.
   if (const std::string& address = arguments.page.address; !address.empty() && address != "off" && !arguments.site.empty())
     if (const auto parsed = parse_address(address); !parsed) return with_context(parsed.error(), "--dashboard");
   return site;
@@ -305,10 +306,7 @@ Result<std::string> lasting_history(const Context& context, const WatchArguments
 Status save_site(const Context& context, const WatchArguments& arguments, watch::Site site, const std::string& draft) {
   const std::string& folder = arguments.lasting_folder();
   site.max_rate_hz = site.fixed_rate_hz > 0 ? 0 : arguments.max_rate_hz;
-  site::Texts options = options_to_store(arguments.page);
-  // With --save, the dashboard's address and login concern this run only.
-  if (arguments.site.empty()) std::erase_if(options, [](const auto& option) { return !option.first.starts_with("history"); });
-  TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site, options)));
+  TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site)));
   print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
                                   printable(folder, 400)));
   if (arguments.site.empty() || !site.task.cluster.empty()) return {};
@@ -370,7 +368,7 @@ Status update_site(const Context& context, const WatchArguments& arguments, watc
         TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
     return {};
   };
-  return print_site_notes(context, watch::extend_site(folder, site, options_to_store(arguments.page), verify));
+  return print_site_notes(context, watch::extend_site(folder, site, verify));
 }
 
 Status run_site(Context& context, const WatchArguments& arguments) {
@@ -386,6 +384,7 @@ Status run_site(Context& context, const WatchArguments& arguments) {
   const fleet::FleetTask& first = fleet.tasks.front();
   watch::Site site{.pace = {.rate_hz = first.rate_hz, .deadline = first.deadline},
                    .has_images = !fleet.models.front().input.empty(),
+                   .node = fleet.cluster.nodes[static_cast<std::size_t>(fleet.cluster.source)].name,
                    .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
                    .max_rate_hz = settings.max_rate_hz};
   Status ended = supervise(context, *host, owned, site);
@@ -400,6 +399,16 @@ Status run_site(Context& context, const WatchArguments& arguments) {
   return supervise(context, *host, owned, std::move(site));
 }
 
+// Only options that have worked are stored: a refused one would stop every later start.
+void store_accepted_options(const Context& context, WatchArguments& arguments) {
+  site::Texts options = options_to_store(arguments.page);
+  // With --save, the dashboard's address and login concern this run only.
+  if (arguments.site.empty()) std::erase_if(options, [](const auto& option) { return !option.first.starts_with("history"); });
+  arguments.page.on_accepted = [&context, options, folder = arguments.lasting_folder()] {
+    return print_site_notes(context, watch::store_dashboard(folder, options));
+  };
+}
+
 Status run_watch(Context& context, WatchArguments arguments) {
   if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
@@ -412,6 +421,7 @@ Status run_watch(Context& context, WatchArguments arguments) {
                                                  : fmt::format("there is no site in {} yet; name a source to create it",
                                                                printable(arguments.site, 400)));
   TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
+  if (!arguments.lasting_folder().empty()) store_accepted_options(context, arguments);
   TIDELINE_CHECK_OK(resumes ? update_site(context, arguments, std::move(site))
                             : start_new_site(context, arguments, std::move(site)));
   return arguments.site.empty() ? Status() : run_site(context, arguments);

@@ -153,6 +153,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   TIDELINE_TRY(const auto page,
                open_page(context, arguments.page, arguments.file, setup.fleet, security, 1,
                          arguments.history_file.empty() ? setup.state_file + ".visits" : arguments.history_file));
+  if (arguments.page.on_accepted) TIDELINE_CHECK_OK(arguments.page.on_accepted());
   if (page) setup.watcher = page->watcher();
   site::Reception reception(host, setup.fleet.cluster_file);
   const auto transport = make_node_transport(context.credentials);

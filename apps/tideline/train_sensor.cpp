@@ -41,7 +41,9 @@ void print_sensor_model(const Context& context, const nlohmann::json& trained, c
   fmt::print("\nAlerts: {}", thresholds_text(made.at("thresholds")));
   if (made.at("thresholds") != made.at("suggested"))
     fmt::print(" (your edit is kept; suggested: {})", thresholds_text(made.at("suggested")));
-  fmt::print(". Change that in {0}/model.yaml.\n\nNext:\n  tideline watch {0} mqtt://BROKER/TOPIC --site DIR\n", out);
+  fmt::print(
+      ". Change that in {0}/model.yaml.\n\nNext, and after each change:\n  tideline watch {0} mqtt://BROKER/TOPIC --site DIR\n",
+      out);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 """Site folders: `watch --site`, the default detector, `fleet invite` and `doctor`."""
+import base64
 import json
 import os
 import shlex
@@ -7,11 +8,12 @@ import signal
 import socket
 import subprocess
 import unittest
+import urllib.error
 import urllib.request
 import wave
 
 import onnx.parser
-from watch_test import BINARY, PASSWORD, QUICK, TIMEOUT_S, Commands, MockHub, reader_files
+from watch_test import BINARY, PASSWORD, QUICK, TESTS, TIMEOUT_S, Commands, MockHub, reader_files
 
 OFF = ("--dashboard", "off", *QUICK)
 ZONE = ("--zone", "all=0,0,1,0,1,1,0,1")
@@ -46,17 +48,24 @@ class Sites(Commands):
         report = json.loads(self.tideline("doctor", site, "--no-links", "-o", "json", exit_code=exit_code))
         return sorted(finding["check"] for finding in report["findings"] if finding["severity"] == "error")
 
-    def visits(self, *words):
-        """Runs the command until its dashboard has a visit."""
+    def open_dashboard(self, *words):
+        """Starts the command. Returns its process, and a function that gets or posts JSON."""
         self.log.write_text("")
         process = self.start(BINARY, *words, *QUICK)
-        url = self.logged(process, r"dashboard.* at (http://\S+)") + "visits"
+        url = self.logged(process, r"dashboard.* at (http://\S+)")
 
-        def listed():
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=TIMEOUT_S) as reply:
-                return {visit["id"] for visit in json.load(reply)["visits"]}
+        def ask(path, body=None, **headers):
+            request = urllib.request.Request(url + path, body and json.dumps(body).encode(),
+                                             {"Content-Type": "application/json", **headers})
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_S) as reply:
+                return json.load(reply)
 
-        found = self.wait_for(process, listed)
+        return process, ask
+
+    def visits(self, *words):
+        """Runs the command until its dashboard has a visit."""
+        process, ask = self.open_dashboard(*words)
+        found = self.wait_for(process, lambda: {visit["id"] for visit in ask("visits")["visits"]})
         process.send_signal(signal.SIGINT)
         # Stored visits are listed before the tasks have started.
         self.assertIn(process.wait(TIMEOUT_S), (0, 130))
@@ -100,6 +109,47 @@ class Sites(Commands):
         self.wait_for_person(service, {"door", "yard"}, "moved/events.jsonl")
         self.refused("already running", "watch", "--site", "moved", exit_code=7)
 
+    def test_a_stored_site_keeps_accepted_options_and_takes_zones_with_a_login(self):
+        shutil.copytree(TESTS / "stored/site-folder-1-whole", self.folder / "home")
+        self.environment["CAMERA"] = self.camera("--user", "viewer", "--password", "test").removeprefix("http://")
+        settings = (self.folder / "home/tideline-site.yaml").read_text()
+        self.refused("at least 1 MB", "watch", "--site", "home", "--history-bytes", "3", *QUICK)
+        proxied = ("watch", "--site", "home", "--dashboard-url", "https://site.example.org", "--dashboard-edit")
+        self.refused("needs a login", *proxied, *QUICK)
+        self.assertEqual((self.folder / "home/tideline-site.yaml").read_text(), settings)
+
+        (self.folder / "home/logins").write_text("admin:" + self.finish(self.start("openssl", "passwd", "-6", "test")))
+        login = {"Authorization": "Basic " + base64.b64encode(b"admin:test").decode()}
+
+        def draw(zone, *command):
+            process, ask = self.open_dashboard(*command)
+            self.wait_for(process, lambda: ask("state", **login).get("editable"))
+            edit = {"task": "door", "zone": zone, "before": [], "points": [[0, 0], [1, 0], [1, 1], [0, 1]]}
+            with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
+                ask("zones", edit)
+            ask("zones", edit, **login)
+            self.wait_for(process, lambda: zone in {visit["zone"] for visit in ask("visits", **login)["visits"]})
+            self.stop(process)
+
+        draw("lawn", *proxied, "--login-file", "home/logins")
+        draw("drive", "fleet", "up", "home")
+        self.assert_person(self.events("home/events.jsonl"))
+
+    def test_a_sensor_keeps_its_row_across_a_restart(self):
+        self.write_model("1, 2, 1", "input: {window: {length: 2, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
+        readings = self.folder / "readings"
+        readings.write_text('{"v": 7}\n' * 2)
+        watch, ask = self.open_dashboard("watch", "pump", "pump={command: tail -f readings, fields: [v]}", "--site", "plant",
+                                         "--dashboard", "127.0.0.1:0")
+        rows = self.wait_for(watch, lambda: ask("sensors")["sensors"])
+        self.assertEqual(rows[0]["state"], "alert")
+        self.stop(watch)
+        readings.write_text('{"v": 1}\n')
+        shutil.rmtree(self.folder / "plant/fleet.yaml.state.inputs")
+        watch, ask = self.open_dashboard("watch", "--site", "plant")
+        self.wait_for(watch, lambda: ask("state")["tasks"].get("pump", {}).get("waiting_readings") == 1)
+        self.assertEqual(ask("sensors")["sensors"], rows)
+
     def test_a_site_from_a_faster_machine_lowers_its_rate(self):
         self.visits("watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "0.5", *ZONE,
                     "--events", "events.jsonl", "--dashboard", "127.0.0.1:0")
@@ -137,6 +187,7 @@ class Sites(Commands):
         self.logged(watch, r"(added node 'server')[\s\S]*reloaded.*server")
         self.tideline(*join, "--store", "other", stdin=token(), exit_code=6)
         self.stop(server)
+        self.assertIn("with its --trust or --join", self.tideline("doctor", "home", "--no-links", exit_code=5))
         self.assertIn("listening", self.start(BINARY, *join).stdout.readline())
         self.start(BINARY, *invite("far", "--address", f"127.0.0.1:{self.reserve_port()}", "--out", "far-trust"), "--store", "far")
         self.logged(watch, r"(added node 'far')[\s\S]*reloaded.*far")
@@ -197,6 +248,7 @@ class Sites(Commands):
         with wave.open(str(self.folder / "hall.wav"), "wb") as file:
             file.setparams((1, 2, 8000, 0, "NONE", ""))
             file.writeframes(b"\0\x20" * 4000)
+        self.refused("hall.wav has sound: give --config", "watch", "yolov8n.onnx", "hall.wav")
         self.assertIn('"hum"', self.tideline("watch", "pump", "hall.wav", "--site", "plant", "--events", "-", *OFF))
         shutil.rmtree(self.folder / "pump")
         (self.folder / "labels.txt").unlink()

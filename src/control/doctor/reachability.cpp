@@ -57,7 +57,7 @@ void add_denial(Examination& examination, const Node& node, const Error& error) 
           : "pass --trust FOLDER");
 }
 
-std::string fix_for_silent(const Node& node, const Error& error) {
+std::string fix_for_silent(const Node& node, const Error& error, bool has_tls) {
   switch (error.code) {
     case ErrorCode::kNotFound: return "correct its address in the cluster file, or the --name of the node at that address";
     case ErrorCode::kOverloaded: return "try again; if it persists, raise --connections on the node or `ulimit -n` here";
@@ -65,9 +65,9 @@ std::string fix_for_silent(const Node& node, const Error& error) {
     case ErrorCode::kCorrupt: return "another program listens there: correct the port in the cluster file";
     default:
       return fmt::format(
-          "start `tideline node --name {0} --listen ADDRESS:{1}` there, and allow TCP port {1} in its firewall. If "
+          "start `tideline node --name {0} --listen ADDRESS:{1}` there{2}, and allow TCP port {1} in its firewall. If "
           "it is behind NAT, run this command and the coordinator on its side",
-          node.name, node.port);
+          node.name, node.port, has_tls ? " with its --trust or --join option" : "");
   }
 }
 
@@ -92,7 +92,7 @@ void check_node(Examination& examination, std::size_t index, const std::optional
                            fmt::format("repair '{}' first", cluster.nodes[*seen.hidden_by].name));
   // The direct error has the address and the system's reason, which a forwarding node withholds.
   examination.add(Severity::kUnreachable, Check::kReachability, node.name, cause_of(*seen.direct_error),
-                  fix_for_silent(node, *seen.direct_error));
+                  fix_for_silent(node, *seen.direct_error, examination.options.credentials != nullptr));
 }
 
 // A remote node that is given a loopback address calls its own machine, where it may find itself.

@@ -227,8 +227,7 @@ std::string placement_yaml(const TaskSpec& task) {
   std::map<std::string, std::string> values;
   for (const auto& [option, text] : task.texts)
     if (option->needs == Feature::kCluster) values[option->key()] += (values[option->key()].empty() ? "" : ",") + text;
-  if (std::error_code ignored; values.contains("leakage_file"))
-    values["leakage_file"] = fs::absolute(task.choice.question.limits.leakage_file, ignored).string();
+  if (values.contains("leakage_file")) values["leakage_file"] = task.choice.question.limits.leakage_file;
   std::string keys;
   for (const auto& [key, text] : values)
     keys += fmt::format("    {}: {}\n", key, text.find_first_not_of("0123456789.") == std::string::npos ? text : yaml_text(text));

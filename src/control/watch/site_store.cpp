@@ -166,7 +166,7 @@ struct Import {
     return {};
   }
 
-  Status take(Site& site, site::Texts& dashboard) {
+  Status take(Site& site) {
     files = site.files;
     TIDELINE_CHECK_OK(take_model(site.model, site.config, "models"));
     TaskSpec::Second& then = site.task.then;
@@ -175,6 +175,10 @@ struct Import {
       then.config = input_config_beside(then.model);
     }
     TIDELINE_CHECK_OK(take_model(then.model, then.config, "models/second"));
+    if (std::string& file = site.task.choice.question.limits.leakage_file; !make_relative(file)) {
+      const std::string name = "models/leakage/" + fs::path(file).filename().string();
+      copies[name] = std::exchange(file, name);
+    }
     refer_to(site.task.cluster);
     for (Source& source : site.sources) {
       if (!source.address.starts_with("/dev/")) refer_to(source.address);
@@ -184,8 +188,6 @@ struct Import {
       refer_to(sink.target);
       for (std::string* path : {&sink.password_file, &sink.token_file, &sink.ca_file}) copy_secret(*path);
     }
-    // Not copied: a renewed certificate or a removed login must take effect.
-    for (auto& [flag, value] : dashboard) refer_to(value);
     return {};
   }
 };
@@ -324,27 +326,29 @@ Status write_draft(const std::string& folder, const Site& site) {
   return {};
 }
 
-Result<std::vector<std::string>> create_site(const std::string& folder, Site site, const site::Texts& dashboard) {
+Result<std::vector<std::string>> create_site(const std::string& folder, Site site) {
   site::Settings settings = settings_of(site);
-  settings.dashboard = dashboard;
   Import imported{folder};
-  TIDELINE_CHECK_OK(imported.take(site, settings.dashboard));
+  TIDELINE_CHECK_OK(imported.take(site));
   settings.origins = origins_of(site, imported);
   if (!site.secrets.empty()) imported.files[site::kSecretsFile] = site::with_secrets("", secret_values(site));
   TIDELINE_CHECK_OK(write_new_files(folder, with_site_files(imported.files, site, settings), imported.copies));
+  if (imported.files.contains(site.config))
+    imported.notes.push_back(
+        fmt::format("the site runs a copy of the model, with the settings in {}; after a change of the "
+                    "original, repeat this command",
+                    printable(path_in(folder, site.config), 400)));
   return imported.notes;
 }
 
-Result<std::vector<std::string>> extend_site(const std::string& folder, Site site, const site::Texts& dashboard,
-                                             const std::function<Status()>& verify) {
+Result<std::vector<std::string>> extend_site(const std::string& folder, Site site, const std::function<Status()>& verify) {
   const std::string file = path_in(folder, site::kFleetFile);
   TIDELINE_TRY(const site::Settings before, site::read_settings(folder));
   TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
   TIDELINE_TRY(const std::string original, read_file(file, limits::kYamlFileBytesMax));
   site::Settings settings = before;
-  settings.dashboard = dashboard;
   Import imported{folder};
-  TIDELINE_CHECK_OK(imported.take(site, settings.dashboard));
+  TIDELINE_CHECK_OK(imported.take(site));
   site.node = fleet.cluster.nodes[static_cast<std::size_t>(fleet.cluster.source)].name;
   site.pace = {.rate_hz = fleet.tasks.front().rate_hz, .deadline = fleet.tasks.front().deadline};
   TIDELINE_CHECK_OK(check_same_setup(folder, site, fleet, before));
@@ -381,9 +385,19 @@ Result<std::vector<std::string>> extend_site(const std::string& folder, Site sit
     if (!stored || *stored != secrets) TIDELINE_CHECK_OK(put_file(folder, site::kSecretsFile, secrets));
   }
   settings.origins.insert(before.origins.begin(), before.origins.end());
-  settings.dashboard.insert(before.dashboard.begin(), before.dashboard.end());
   if (settings != before) TIDELINE_CHECK_OK(put_file(folder, site::kSettingsFile, site::settings_yaml(settings)));
   if (text != original) TIDELINE_CHECK_OK(put_file(folder, site::kFleetFile, text));
+  return imported.notes;
+}
+
+Result<std::vector<std::string>> store_dashboard(const std::string& folder, site::Texts options) {
+  TIDELINE_TRY(site::Settings settings, site::read_settings(folder));
+  Import imported{folder};
+  // Not copied: a renewed certificate or a removed login must take effect.
+  for (auto& [flag, value] : options) imported.refer_to(value);
+  options.insert(settings.dashboard.begin(), settings.dashboard.end());
+  if (std::exchange(settings.dashboard, options) != options)
+    TIDELINE_CHECK_OK(put_file(folder, site::kSettingsFile, site::settings_yaml(settings)));
   return imported.notes;
 }
 

@@ -12,6 +12,7 @@
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "planning/task/options.h"
 
 namespace tideline::watch {
 namespace {
@@ -109,6 +110,17 @@ TEST(WatchSite, SettingsOfVersion1StillOpen) {
   // With another text for the same task, a repeated command would be refused after an upgrade.
   const Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
   EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0])));
+}
+
+TEST(WatchSite, ALeakageFileMovesWithTheSite) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string original = folder.path() + "/mine.json", home = folder.path() + "/home";
+  ASSERT_TRUE(write_file_atomic(original, "measured"));
+  Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
+  ASSERT_TRUE(set_option(site.task, *find_option("--leakage-file", kAtWatch), original));
+  ASSERT_TRUE(create_site(home, site));
+  EXPECT_THAT(read_file(home + "/fleet.yaml", 10'000).value(), HasSubstr("leakage_file: \"models/leakage/mine.json\""));
+  EXPECT_EQ(read_file(home + "/models/leakage/mine.json", 100).value(), "measured");
 }
 
 TEST(WatchPace, ANewPaceKeepsCommentsAndYieldsToEdits) {
