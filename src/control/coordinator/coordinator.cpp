@@ -235,7 +235,7 @@ void Coordinator::begin_streams() {
   const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
   for (const auto& task : tasks_) {
     names.push_back(task->task.name);
-    by_name[task->task.name] = {task->task, sink_of(*task, cluster)};
+    by_name[task->task.name] = {task->task, sink_of(*task)};
   }
   auto listener_for = [by_name = std::move(by_name), cluster, publisher = publisher_](const SiteStreams::Retired& stream) {
     const auto& [task, sink] = by_name.at(stream.task);
@@ -302,7 +302,7 @@ Status Coordinator::feed(Task& task) {
                                                    .transport = transport_,
                                                    .cluster = *cluster,
                                                    .streams = *streams_,
-                                                   .sink = sink_of(task, cluster)}));
+                                                   .sink = sink_of(task)}));
     return {};
   }
   const auto fallback = [this, own = task.task, name = model.name](const Plan& plan, const Cluster& seen, bool may_use_variants) {
@@ -318,7 +318,7 @@ Status Coordinator::feed(Task& task) {
                                                 .cluster = *cluster,
                                                 .fallback = fallback,
                                                 .streams = *streams_,
-                                                .sink = sink_of(task, cluster),
+                                                .sink = sink_of(task),
                                                 .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles),
                                                 .owner = owner_}));
   return {};
@@ -344,7 +344,7 @@ std::optional<Standby> Coordinator::fallback_of(FleetTask task, const std::strin
   return fallback_plan(plan, *site, std::move(task), seen, *profiles);
 }
 
-RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const {
+RequestSink Coordinator::sink_of(const Task& task) const {
   const auto observer = setup_.trial ? setup_.trial->on_result : nullptr;
   const std::function retried = [tally = task.tally, traffic = task.traffic](const Error& error) {
     tally->retried(error);
@@ -368,10 +368,13 @@ RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster
               },
           .dropped = [tally = task.tally](std::uint64_t count) { tally->dropped(count); },
           .sent_tiles =
-              [use = use_, cluster](const Link& link, Bytes bytes) {
-                for (std::size_t i = 0; i < cluster->links.size(); ++i)
-                  if (cluster->links[i].from == link.from && cluster->links[i].to == link.to)
-                    use->add(link_name(*cluster, i), static_cast<double>(bytes));
+              [use = use_](const TilingDetails& tiling) {
+                const auto present = use->cluster();
+                for (const TilingDetails::Transfer& sent : tiling.transfers) {
+                  // A stored result may be older than the cluster file.
+                  const std::size_t link = link_between(*present, node_index(*present, sent.from), node_index(*present, sent.to));
+                  if (link != SitePath::kNoLink) use->add(link_name(*present, link), static_cast<double>(sent.sent_bytes));
+                }
               },
           .retried = setup_.trial ? nullptr : retried};
 }
@@ -568,7 +571,7 @@ void Coordinator::begin(Task& task) {
                                 .transport = transport_,
                                 .pool = *pool_,
                                 .cluster = task.place->cluster,
-                                .sink = sink_of(task, std::make_shared<const Cluster>(setup_.fleet.cluster)),
+                                .sink = sink_of(task),
                                 .crops = feeds_.crops_of(task.task),
                                 .tile_pool = tile_pool_};
   const SourceTiming timing{

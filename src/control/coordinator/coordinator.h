@@ -261,8 +261,8 @@ class Coordinator {
   Status feed(Task& task);
   // Closes the queues of tasks that are gone, and commits the others.
   void tend_inputs();
-  // Counts the task's requests, and what they use of the site. It keeps the task's model and `cluster` alive.
-  RequestSink sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const;
+  // Counts the task's requests, and what they use of the site. It keeps the task's model alive.
+  RequestSink sink_of(const Task& task) const;
   std::optional<Standby> fallback_of(FleetTask task, const std::string& model, const Plan& plan, const Cluster& seen) const;
   void rest(Task& task);
   // Has the nodes of a task watched; kOverloaded when the system gives no threads for that.

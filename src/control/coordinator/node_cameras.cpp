@@ -106,6 +106,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     }
     InferResponse& made = stored->response;
     if (const auto* tiling = std::any_cast<TilingDetails>(&made.details)) {
+      if (sink_.sent_tiles) sink_.sent_tiles(*tiling);
       const std::lock_guard lock(mutex_);
       tile_counts_ += steal_counts(*tiling, events_.source);
     }

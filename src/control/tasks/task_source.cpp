@@ -126,14 +126,6 @@ std::string left_out(const FleetModel& model, const LoadedModel& loaded, const s
   return text.empty() ? text : fmt::format("{}: {}", model.name, text);
 }
 
-void count_tile_bytes(const Cluster& cluster, const TilingDetails& tiling, const RequestSink& sink) {
-  for (const TilingDetails::Transfer& transfer : tiling.transfers) {
-    // The result of an earlier plan may have crossed a link that has failed since.
-    const std::size_t link = link_between(cluster, node_index(cluster, transfer.from), node_index(cluster, transfer.to));
-    if (link != SitePath::kNoLink) sink.sent_tiles(cluster.links[link], transfer.sent_bytes);
-  }
-}
-
 }  // namespace
 
 bool ModelInputs::is_answer(std::uint64_t number, const RunAnswer& answer, double tolerance) const {
@@ -428,7 +420,7 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   if (tiling == nullptr) return;
   const MutexLock lock(mutex_);
   tile_counts_ += steal_counts(*tiling, cluster_->nodes[static_cast<std::size_t>(cluster_->source)].name);
-  if (sink.sent_tiles) count_tile_bytes(*cluster_, *tiling, sink);
+  if (sink.sent_tiles) sink.sent_tiles(*tiling);
 }
 
 void add_use(const Cluster& cluster, const RunAnswer& answer,

@@ -23,6 +23,7 @@
 #include "planning/fleet/plan_fleet.h"
 #include "runtime/cascade/crop_feed.h"
 #include "runtime/deploy/task_host.h"
+#include "runtime/executors/tiling_executor.h"
 #include "runtime/gating/gated_reference.h"
 #include "runtime/pipeline/pipeline.h"
 
@@ -80,8 +81,8 @@ struct RequestSink {
   std::function<void(Millis latency, const RunAnswer& answer, bool is_right)> answered;
   std::function<void(const Error& error)> failed;
   std::function<void(std::uint64_t count)> dropped;
-  // Bytes of tiles and strips, which no stage reports, by link; may be empty.
-  std::function<void(const Link& link, Bytes bytes)> sent_tiles = {};
+  // For the bytes of tiles and strips, which no stage reports; may be empty.
+  std::function<void(const TilingDetails& tiling)> sent_tiles = {};
   // An attempt has failed, and its window has returned to the queue. Empty: the request fails instead.
   std::function<void(const Error& error)> retried = {};
 };

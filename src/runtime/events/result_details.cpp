@@ -144,6 +144,12 @@ void write_tile_work(const InferResponse& response, proto::ResultDetails& messag
     for (const MissingNode& missing : response.missing)
       if (missing.node == work.node) worker.set_failure(missing.why);
   }
+  for (const TilingDetails::Transfer& transfer : tiling->transfers) {
+    auto& link = *message.add_transfers();
+    link.set_caller(transfer.from);
+    link.set_callee(transfer.to);
+    link.set_sent_bytes(transfer.sent_bytes);
+  }
 }
 
 void read_tile_work(const proto::ResultDetails& message, InferResponse& response) {
@@ -154,6 +160,8 @@ void read_tile_work(const proto::ResultDetails& message, InferResponse& response
     tiling.nodes.push_back({.node = node, .tiles = static_cast<std::size_t>(worker.tiles())});
     if (worker.has_failure()) response.missing.push_back({node, printable(worker.failure(), limits::kWireMessageBytesMax)});
   }
+  for (const auto& link : message.transfers())
+    tiling.transfers.push_back({.from = link.caller(), .to = link.callee(), .sent_bytes = link.sent_bytes()});
   response.details = std::move(tiling);
 }
 

@@ -90,14 +90,24 @@ Cluster seen_from_origin(Cluster cluster, const TileSharing& sharing) {
   return cluster;
 }
 
-void add_transfers(const std::vector<std::string>& route, Bytes sent, Bytes returned, TilingDetails& details) {
-  for (std::size_t at = 0; at < route.size() / 2 && sent > 0; ++at) {
-    auto link = std::ranges::find_if(details.transfers, [&](const TilingDetails::Transfer& known) {
-      return known.from == route[at] && known.to == route[at + 1];
-    });
-    if (link == details.transfers.end()) link = details.transfers.insert(link, {.from = route[at], .to = route[at + 1]});
-    link->sent_bytes += sent;
-    link->returned_bytes += returned;
+void add_transfer(const TilingDetails::Transfer& more, std::vector<TilingDetails::Transfer>& transfers) {
+  auto link = std::ranges::find_if(transfers, [&](const auto& known) { return known.from == more.from && known.to == more.to; });
+  if (link == transfers.end()) link = transfers.insert(link, {.from = more.from, .to = more.to});
+  link->sent_bytes += more.sent_bytes;
+  link->returned_bytes += more.returned_bytes;
+}
+
+// The calls of one request as its nodes report them, so with their codecs and with the delivery to a gateway.
+void add_transfers(const RunAnswer& answer, std::vector<TilingDetails::Transfer>& transfers) {
+  std::vector<std::string_view> callers;
+  for (std::size_t i = 0; i + 1 < answer.stages.size(); ++i) {
+    const StageReport& stage = answer.stages[i];
+    const std::string& next = answer.stages[i + 1].node;
+    callers.emplace_back(stage.node);
+    if (const auto back = std::ranges::find(callers, next); back != callers.end())
+      callers.erase(back, callers.end());
+    else
+      add_transfer({stage.node, next, stage.bytes, tensor_bytes(answer.outputs)}, transfers);
   }
 }
 
@@ -304,6 +314,7 @@ Result<RunAnswer> DividedExecutor::run_step(std::size_t index, std::size_t step,
   const MutexLock lock(mutex_);
   Usage& usage = usage_[index];
   ++usage.requests;
+  add_transfers(answer, usage.transfers);
   usage.sent_bytes += tensor_bytes(inputs);
   usage.returned_bytes += tensor_bytes(answer.outputs);
   for (const StageReport& stage : answer.stages) {
@@ -335,7 +346,7 @@ Result<std::vector<Tensor>> DividedExecutor::run_undivided(const Undivided& bloc
     stage.overhead += reported.overhead;
   }
   stage.node = node.name();
-  add_transfers(node.route(), tensor_bytes(inputs), tensor_bytes(answer->outputs), details);
+  add_transfers(*answer, details.transfers);
   return std::move(answer->outputs);
 }
 
@@ -368,7 +379,7 @@ void DividedExecutor::add_workers(Merged& merged, InferResponse& response) {
     work.sent_bytes = usage.sent_bytes;
     work.returned_bytes = usage.returned_bytes;
     work.requests = usage.requests;
-    add_transfers(nodes_[i]->route(), usage.sent_bytes, usage.returned_bytes, merged.details);
+    for (const TilingDetails::Transfer& transfer : usage.transfers) add_transfer(transfer, merged.details.transfers);
     if (usage.requests > 0)
       response.stages.push_back(
           {.node = name, .queue = usage.queue, .compute = usage.compute, .stage = divided_stage(node_index(cluster_, name))});

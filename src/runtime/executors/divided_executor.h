@@ -87,6 +87,7 @@ class DividedExecutor : public BlockingExecutor {
     Millis compute{0};
     Bytes sent_bytes = 0;
     Bytes returned_bytes = 0;
+    std::vector<TilingDetails::Transfer> transfers;
   };
 
   Result<InferResponse> execute(const InferRequest& request) final;

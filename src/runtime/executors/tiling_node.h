@@ -42,7 +42,6 @@ class TilingNode {
   TilingNode(Transport& transport, const Cluster& cluster, Setup setup);
 
   const std::string& name() const { return setup_.name; }
-  const std::vector<std::string>& route() const { return setup_.route; }
   // Opens a new session and pushes what the node lacks. Once; after a failure it is repeated in the background.
   Status deploy(const Control& control, DeployReport& report);
   // Why it has no session; nothing: it has one.
