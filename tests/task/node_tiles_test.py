@@ -3,6 +3,7 @@
 import contextlib
 import json
 import signal
+import subprocess
 import sys
 import unittest
 
@@ -131,11 +132,32 @@ class NodeTiles(SiteTest):
         self.start()
         self.expect_thief("cam2")
         self.assertIn("cam2 -> hub", site.run("fleet", "plan", "fleet.yaml"))
+
+        def used_links():
+            links = json.loads(site.run("fleet", "status", "fleet.yaml", "-o", "json"))["links"]
+            return {link["name"] for link in links if link["used_mbit_s"] > 0}
+
+        site.wait_for(used_links, lambda: used_links() == {"cam1 -> cam2", "cam1 -> cam3", "cam1 -> hub", "cam2 -> hub"})
         site.coordinator.stop(signal.SIGKILL)
         self.expect_thief("cam3")
         self.assert_results_are_right()
         self.assertTrue(direct.has_seen(ENCODED))
         self.assertEqual(list((self.folder / "results").iterdir()), [])
+
+    def test_a_recording_waits_for_its_gateway_without_the_coordinator(self):
+        site, hub, count = self.site, self.site.services["hub"], 15
+        subprocess.run("ffmpeg -v error -f image2pipe -c:v mjpeg -i - -c copy clip.avi".split(), cwd=self.folder, check=True,
+                       input=b"".join(frames.jpeg(CAMERAS["cam1"], number) for number in range(count)))
+        site.write("cameras.yaml", {"clip": "clip.avi"})
+        self.tasks = {"cam1": self.tasks["cam1"] | {"frames": {"camera": "clip"}, "drop": "none"}}
+        self.start()
+        site.wait_for_events(NODE, "cam1", 1)
+        site.coordinator.stop(signal.SIGKILL)
+        hub.stop(signal.SIGKILL)
+        site.wait_for("no outage is logged",
+                      lambda: any("frames wait" in line for line in site.lines) or len(site.events(NODE, "cam1")) == count)
+        hub.start()
+        self.assertEqual([frames.frame_of(event) for event in site.wait_for_events(NODE, "cam1", count)], list(range(count)))
 
     def test_admission_refuses_strips_and_sources_of_both_kinds(self):
         site = self.site

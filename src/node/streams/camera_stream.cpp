@@ -17,6 +17,7 @@
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
+#include "runtime/deploy/waiting_request.h"
 #include "runtime/events/result_details.h"
 #include "runtime/events/stored_result.h"
 #include "runtime/gating/source_rules.h"
@@ -121,10 +122,18 @@ class CameraStream::Routes final : public Executor {
     std::unique_lock lock(stream_.mutex_);
     timed.timeout = std::chrono::microseconds(stream_.now_->request.patience_us);
     // A replaced client must end with its last request: the next plan may need its shares.
-    const std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
+    std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
     const std::shared_ptr<SourceGates> gates = stream_.gates_;
+    // A piece of video cannot be repeated without its predecessors.
+    const bool waits = stream_.camera_ && stream_.camera_->is_lossless() && !request.frame.is_video;
     lock.unlock();
     if (!plan) return is_being_moved();
+    const auto next_plan = [&stream = stream_](const Error& error) {
+      stream.note_retry(error);
+      const std::lock_guard guard(stream.mutex_);
+      return stream.plans_.executor();
+    };
+    if (waits) plan = waiting_out_outages(std::move(plan), next_plan, stream_.stop_);
     return gates ? gates->start(plan, timed) : plan->start(timed);
   }
 
@@ -492,7 +501,8 @@ void CameraStream::note_retry(const Error& error) {
   if (error.code == ErrorCode::kOverloaded || error.code == ErrorCode::kCancelled) return;
   const std::lock_guard lock(mutex_);
   if (!std::exchange(outage_, error))
-    log(LogLevel::kWarning, fmt::format("task '{}': its windows wait: {}", now_->request.task, error.message));
+    log(LogLevel::kWarning,
+        fmt::format("task '{}': its {} wait: {}", now_->request.task, camera_ ? "frames" : "windows", error.message));
   if (error.code == ErrorCode::kNotFound) ++plans_missing_;
 }
 
@@ -565,10 +575,10 @@ CameraStream::State CameraStream::state() const {
                     .has_ended = counts.ended,
                     .trouble = counts.why};
     state.counts = write_source_counts(counts);
-    if (outage_) {
-      state.camera.is_up = state.camera.has_ended = false;
-      state.camera.trouble = "its windows wait: " + outage_->message;
-    }
+  }
+  if (outage_) {
+    state.camera.is_up = state.camera.has_ended = false;
+    state.camera.trouble = fmt::format("its {} wait: {}", camera_ ? "frames" : "windows", outage_->message);
   }
   state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);
   state.is_on_fallback = plans_.both && plans_.both->is_on_fallback();
