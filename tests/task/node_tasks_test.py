@@ -383,6 +383,13 @@ class FilterModel(SiteTest):
         site.coordinator.start()
         self.assert_coordinator_agrees("door")
 
+    def test_its_own_yaml_is_found(self):
+        # With this mean, white is what black is with the main model's preprocessing.
+        self.site.write("bright.yaml", {"input": {"size": [2, 2], "mean": 1}})
+        self.start({"filter": "bright.onnx", "no": 0.1})
+        self.colour, before = "white", len(self.site.events(NODE, "door"))
+        self.assertEqual(self.site.wait_for_events(NODE, "door", before + 20)[-1].get("gate"), "filter bright.onnx")
+
     def test_checks_count_what_it_misses(self):
         self.start({"filter": "bright.onnx", "no": 0.1, "check": 1})
         self.expect("black", None, 4)

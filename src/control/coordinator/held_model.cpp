@@ -10,6 +10,7 @@
 #include "control/coordinator/state_keys.h"
 #include "core/base/hash.h"
 #include "core/platform/files.h"
+#include "models/load/config_lookup.h"
 
 namespace tideline::fleet {
 namespace {
@@ -24,7 +25,8 @@ std::string fingerprint_of(const FleetModel& model, const HeldModel& held) {
   if (model.is_private) files.push_back(model.file);
   if (held.group != nullptr) files.insert(files.end(), {held.group->config, held.group->device.model});
   for (const GateSection& gate : loaded.gates)
-    if (const auto* filter = std::get_if<ModelGate>(&gate)) files.insert(files.end(), {filter->file, filter->config});
+    if (const auto* filter = std::get_if<ModelGate>(&gate))
+      files.insert(files.end(), {filter->file, filter->config.empty() ? input_config_beside(filter->file) : filter->config});
   std::string all = fmt::format("{} {}\n{}\n", held.key, model.is_live, fmt::join(loaded.labels, "\n"));
   for (const LoadedVariant& variant : loaded.variants) all += variant.loaded ? model_key(*variant.loaded) : "";
   for (const std::string& file : files) {

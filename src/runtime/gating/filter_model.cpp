@@ -10,6 +10,7 @@
 
 #include "core/base/text.h"
 #include "models/hub/resolve.h"
+#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/model/exit_rule.h"
 #include "models/model/logits.h"
@@ -67,7 +68,10 @@ Result<InputSection> section_for(const std::string& file, InputSection section) 
 Result<LoadedModel> load_small(const LoadedModel& large, const ModelGate& gate) {
   // Not in configure(), which nodes also call on the files that their clients send.
   TIDELINE_TRY(const hub::ResolvedModel filter, hub::resolve_model(gate.file, {}));
-  const ModelArguments arguments{.model = filter.file, .config = gate.config, .needs_sample = false, .needs_labels = false};
+  const ModelArguments arguments{.model = filter.file,
+                                 .config = gate.config.empty() ? input_config_beside(filter.file) : gate.config,
+                                 .needs_sample = false,
+                                 .needs_labels = false};
   TIDELINE_TRY(Configured configured, configure(arguments));
   if (!configured.section) {
     TIDELINE_TRY(configured.section, section_for(filter.file, *large.chain.input));
