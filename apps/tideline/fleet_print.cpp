@@ -88,6 +88,7 @@ std::string placement_text(const std::string& cut, const std::string& tiles) {
   if (!tiles.empty()) return fmt::format("in {}{}", tiles, tiling_named(tiles) ? "" : " tiles");
   if (cut == "the output") return "runs on gateway";
   if (cut == "the input") return "runs on server";
+  if (cut == "private") return "runs privately";
   return cut.empty() ? "-" : "split after " + cut;
 }
 

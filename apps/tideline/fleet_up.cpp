@@ -70,6 +70,7 @@ struct UpArguments {
   std::string camera;
   std::int64_t count = 0, priority = 0, keep_on_source = 0;
   double tolerance = 0;
+  bool is_private = false;
   std::optional<double> min_accuracy;
   std::string svg;
   bool is_temporary = false;  // this and the next as in OwnedFleet
@@ -579,6 +580,7 @@ Status submit(Context& context, const UpArguments& arguments) {
     TIDELINE_TRY(task[key], task_map_json(map));
   }
   if (task.contains("via")) task["via"] = task["via"] == "[]" ? UpJson::array() : UpJson::array({task["via"]});
+  if (arguments.is_private) task["private"] = true;
   if (arguments.tolerance != 0) task["tolerance"] = arguments.tolerance;
   if (arguments.min_accuracy) task["min_accuracy"] = *arguments.min_accuracy;
   if (arguments.count != 0) task["count"] = arguments.count;
@@ -720,6 +722,13 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
                    "A second model on the task's boxes, as in fleet.yaml: '{model: plates, rate: 10/s}'")
       ->type_name("MAP");
   submit_command->add_option("--codec", arguments->task["codec"], "Codec for the tensors that the gateway forwards");
+  submit_command->add_option("--limit", arguments->task["limit"], "Limit on what may leave the source, as in leakage=0.5");
+  submit_command->add_flag("--private", arguments->is_private,
+                           "Two-party inference, with the model and the nodes of another such task");
+  submit_command->add_option("--server", arguments->task["server"], "With --private: the node with the weights")
+      ->type_name("NODE");
+  submit_command->add_option("--dealer", arguments->task["dealer"], "With --private: the node that supplies randomness")
+      ->type_name("NODE");
   submit_command->add_option("--node", arguments->task["node"], "Pin the task to this node");
   submit_command
       ->add_option("--via", arguments->task["via"], "With --node: the gateway that forwards to it, or [] for the direct link")

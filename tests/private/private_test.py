@@ -210,10 +210,10 @@ class Private(unittest.TestCase):
         self.check_results()
         self.check_material_is_used_once()
 
-    def write_fleet(self, *tasks):
+    def write_fleet(self, *tasks, file="net.public", site="site.yaml"):
         common = {"model": "net", "source": "device", "rate": 2, "deadline": "30s", "private": True}
-        models = [{"name": "net", "file": "net.public", "config": "net.yaml", "input": "images"}]
-        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": models, "tasks": [
+        models = [{"name": "net", "file": file, "config": "net.yaml", "input": "images"}]
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": site, "models": models, "tasks": [
             common | {"name": f"task{i}"} | task for i, task in enumerate(tasks)], "events": [{"file": "fleet.jsonl"}]})
 
     def test_a_fleet_runs_a_public_file_and_outlasts_its_dealer(self):
@@ -225,15 +225,19 @@ class Private(unittest.TestCase):
             wait_for(lambda: "\n".join(log), lambda: len({event["task"] for event in events()[before + 2:]}) == 2)
 
         self.start_node("device", "device")
-        self.write_fleet({}, {})
+        self.write_fleet({})
         (self.folder / "fleet.jsonl").touch()
         log, command = [], [BINARY, *"fleet up fleet.yaml --dashboard off --profile-time 0.1".split()]
         with contextlib.closing(Service("fleet", command, "", lambda *words: log.append(str(words)), self.folder)) as fleet:
             fleet.start()
+            wait_for(lambda: "\n".join(log), lambda: any("control at" in line for line in log))
+            submit = "fleet submit fleet.yaml task1 --model net --source device --rate 2 --deadline 30s".split()
+            self.refused("all tasks of model 'net' need", *submit)
+            self.tideline(*submit, "--private")
             wait_for_both_tasks()
             self.starter.submit(self.nodes["dealer"].close).result()
             try:
-                wait_for(lambda: "\n".join(log), lambda: any("down" in line and "task0" in line for line in log))
+                wait_for(lambda: "\n".join(log), lambda: any("task0: down: node 'dealer' cannot" in line for line in log))
             finally:
                 self.starter.submit(self.nodes["dealer"].start).result()
             wait_for_both_tasks()
@@ -255,6 +259,32 @@ class Private(unittest.TestCase):
         self.assertEqual({task["admitted"] for task in crowd}, {True, False})
         self.write_fleet({}, {"private": False})
         self.refused("all tasks of model 'net' need `private`", "fleet", "plan", "fleet.yaml")
+
+    def export_wide(self, width, *options):
+        node, shapes = helper.make_node, {"a": (64, width), "b": (width, 4), "c": (4, 5)}
+        save_model(self.folder / "wide.onnx", [node("Flatten", ["x"], ["f"]), node("MatMul", ["f", "a"], ["g"]),
+                                               node("MatMul", ["g", "b"], ["h"]), node("MatMul", ["h", "c"], ["y"])],
+                   {name: np.full(shape, 0.01, np.float32) for name, shape in shapes.items()}, ["n", 1, 8, 8], ["n", 5])
+        return self.export("wide", "wide.onnx", "--shape", "x=1,1,8,8", *options)
+
+    def plan_with_memory(self, node, memory, count=1, code=0):
+        site = cluster(address("server"), address("dealer"))
+        next(each for each in site["nodes"] if each["name"] == node)["memory"] = memory
+        write_json(self.folder / "small.yaml", site)
+        self.write_fleet({"count": count, "rate": "1/min"}, site="small.yaml", file="wide.public")
+        return self.tideline(*"fleet plan fleet.yaml --profile-time 0.1 -o json".split(), code=code)
+
+    def test_admission_counts_the_memory_of_each_party(self):
+        self.export_wide(200)
+        for node in ("device", "server", "dealer"):
+            refusal = self.plan_with_memory(node, "100kB", code=4).stderr
+            number, unit = re.search(rf"would need (\S+) (\w+) on node '{node}'", refusal).groups()
+            tasks = json.loads(self.plan_with_memory(node, f"{2.2 * float(number):.1f}{unit}", count=3).stdout)["tasks"]
+            self.assertEqual([task["admitted"] for task in tasks], [True, True, False])
+
+    def test_admission_counts_the_layers_before_the_cut_of_a_public_file(self):
+        self.assertEqual(self.export_wide(40_000, "--cuts", "3")["hidden_weights"], 20)
+        self.assertIn("MB on node 'device'", self.plan_with_memory("device", "10MB", code=4).stderr)
 
     def test_device_is_killed_within_a_request(self):
         device = Service("device", [BINARY, *self.run_arguments()], "", lambda *_: None, self.folder)

@@ -224,7 +224,7 @@ std::string Coordinator::placement_text(const Task& task) const {
   if (!task.place) return "not running";
   std::vector<std::string> names;
   for (const std::size_t node : task.plan.nodes) names.push_back(setup_.fleet.cluster.nodes[node].name);
-  if (task.plan.tiled && !task.task.parties) return fmt::format("tiles on {}", fmt::join(names, ", "));
+  if (task.plan.tiled) return fmt::format("{} on {}", task.task.parties ? "private" : "tiles", fmt::join(names, ", "));
   std::string text = fmt::format("on {}", fmt::join(names, " and "));
   if (names.size() > 1) text += ", cut at " + task.plan.cut;
   if (!task.plan.variant.empty()) text += " as variant " + task.plan.variant;

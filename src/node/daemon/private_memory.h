@@ -5,7 +5,6 @@
 
 #include "core/base/memory_budget.h"
 #include "core/base/result.h"
-#include "models/twoparty/cost.h"
 
 namespace tideline {
 
@@ -14,8 +13,5 @@ Result<std::shared_ptr<void>> reserve_private(const std::shared_ptr<MemoryBudget
 
 // kOverloaded if `bytes` exceed the whole budget, so that waiting for other requests would not help.
 Status check_private_fits(const std::shared_ptr<MemoryBudget>& budget, Bytes bytes);
-
-// An estimate from above of what one request takes at a server or a dealer, without the weights.
-Bytes private_request_bytes(const twoparty::Circuit& circuit, const twoparty::Cost& cost);
 
 }  // namespace tideline

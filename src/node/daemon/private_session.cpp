@@ -6,14 +6,12 @@
 
 #include "core/base/error_kinds.h"
 #include "core/base/log.h"
+#include "models/private_model/party_memory.h"
 #include "models/twoparty/party.h"
 #include "node/daemon/private_memory.h"
 
 namespace tideline {
 namespace {
-
-// A decoded gate is larger than its encoding.
-constexpr Bytes kCircuitGrowth = 4;
 
 Error private_misuse(const std::string& reason) { return {ErrorCode::kInvalidArgument, "[node] " + reason}; }
 
@@ -102,7 +100,7 @@ Status PrivateSession::open_model() {
   }
   if (model->circuit_hash != open.circuit) return private_misuse("the public file and the weights have different circuits");
   // Now, so that the device does not retry what can never fit.
-  const Bytes weights = model->cost.weights * sizeof(twoparty::Word);
+  const Bytes weights = private_weights_bytes(model->model.circuit);
   TIDELINE_CHECK_OK(check_private_fits(core_.options.memory, weights + private_request_bytes(model->model.circuit, model->cost)));
   TIDELINE_TRY(dealer_, reach_next_node(core_, caller_.origin(), *caller_.ways(), open.dealer, open.dealer_address));
   TIDELINE_CHECK_OK(reach_dealer(deadline_in(limits::kConnectTimeout)));

@@ -651,8 +651,17 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
         return root.error("a submitted task uses the sinks of the fleet file: remove `answers` or `events`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
-    if (task.parties || !task.leakage_file.empty())
-      return root.error("add a task with `private` or `leakage_file` to the fleet file, and run `tideline fleet reload`");
+    if (!task.leakage_file.empty())
+      return root.error("add a task with `leakage_file` to the fleet file, and run `tideline fleet reload`");
+    // The file says who is trusted with each role, and its links have been checked for encryption.
+    const auto has_same_parties = [&](const FleetTask& other) {
+      return other.parties == task.parties && other.model == task.model &&
+             other.sources.front().node == task.sources.front().node;
+    };
+    if (task.parties && std::ranges::none_of(fleet.tasks, has_same_parties))
+      return root.error(
+          "a submitted task with `private` needs the model, source, server and dealer of another private task: add it to the "
+          "fleet file, and run `tideline fleet reload`");
     if (task.frames.kind == FrameOrigin::Kind::kModel || task.frames.kind == FrameOrigin::Kind::kCamera) continue;
     if (task.frames.kind == FrameOrigin::Kind::kCrops) continue;
     if (task.frames.kind == FrameOrigin::Kind::kReadings)

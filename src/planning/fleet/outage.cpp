@@ -32,12 +32,19 @@ std::string loss_of_tiles(const Fleet& whole, const FleetProfiles& profiles, con
   return "";
 }
 
+std::string loss_of_parties(const Cluster& cluster, const Outage& outage, const FleetTask& task) {
+  const std::size_t source = task.sources.front().node, dealer = node_index(cluster, task.parties->dealer);
+  const std::string loss = loss_along(cluster, outage, source, node_index(cluster, task.parties->server), dealer);
+  return loss.empty() ? loss_along(cluster, outage, source, source, dealer) : loss;
+}
+
 std::string down_on_paths(const Fleet& whole, const Outage& outage, const FleetTask& task) {
   // A source that responds again may still count as down, and then has no links.
   for (const FleetSource& source : task.sources)
     if (outage.sources.contains(source.node) || outage.nodes.contains(source.node))
       return unreachable_text(whole.cluster, source.node);
   if (outage.nodes.empty() && outage.links.empty()) return "";
+  if (task.parties) return loss_of_parties(whole.cluster, outage, task);
   for (std::size_t i = 0; i < task.sources.size(); ++i)
     for (const SitePath& path : paths_of(whole, task, i))
       if (std::string loss = loss_along(whole.cluster, outage, task.sources[i].node, path.gateway, path.cloud); !loss.empty())
@@ -116,6 +123,7 @@ std::optional<Stop> what_stops(const Fleet& whole, const Fleet& site, const Flee
   if (!loss.empty())
     return Stop{.is_outage = true, .error = {ErrorCode::kInfeasible, loss_and(whole, outage, task, possible.error().message)}};
   loss = loss_of_tiles(whole, profiles, outage, task);
+  if (loss.empty()) return Stop{.is_outage = true, .error = possible.error()};
   return Stop{.is_outage = true,
               .error = {ErrorCode::kInfeasible, fmt::format("{}, and without it: {}", loss, possible.error().message)}};
 }

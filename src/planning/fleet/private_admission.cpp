@@ -1,6 +1,7 @@
 #include "planning/fleet/private_admission.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -22,10 +23,35 @@ Millis longest_private_request(const std::vector<FleetTask>& tasks, const FleetT
   return sum;
 }
 
-// The protocol, and the profiled blocks on the device: of a public file, these are the input and output steps.
+std::uint32_t last_block_in(const Profile& profile) { return static_cast<std::uint32_t>(profile.blocks.size() - 1); }
+
+// The protocol, and the blocks on the device. The profile of a public file has only its input and output steps.
 Millis private_latency(const PrivateParts& parts, const PrivateRoles& roles, const Profile& profile) {
   return predict_private(parts.model.device.circuit, roles, parts.computing).total() +
-         roles.device.slowdown * segment_time(profile, 0, static_cast<std::uint32_t>(profile.blocks.size() - 1));
+         roles.device.slowdown * (parts.head_time + segment_time(profile, 0, last_block_in(profile)));
+}
+
+// With one request of each task in flight.
+Bytes private_memory_on(const Fleet& fleet, const FleetProfiles& profiles, const std::vector<FleetTask>& tasks,
+                        std::size_t node) {
+  const std::string& name = fleet.cluster.nodes[node].name;
+  std::set<std::size_t> served;
+  Bytes sum = 0;
+  for (const FleetTask& task : tasks) {
+    const PrivateParts& parts = *fleet.models[task.model].private_parts;
+    if (task.sources.front().node == node) {
+      sum += parts.head_bytes + parts.request_bytes;
+      if (const Profile* const profile = profiles.of_task(task)[node])
+        sum += segment_memory_bytes(*profile, 0, last_block_in(*profile));
+    } else if (task.parties->dealer == name) {
+      sum += parts.circuit_bytes + parts.request_bytes;
+    } else if (task.parties->server == name) {
+      // Tasks share a weights file, but each trial sends its own weights.
+      const bool loads = served.insert(task.model).second || parts.model.server.has_value();
+      sum += loads ? parts.weights_bytes + std::max(parts.weights_bytes, parts.request_bytes) : parts.request_bytes;
+    }
+  }
+  return sum;
 }
 
 }  // namespace
@@ -63,6 +89,13 @@ Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& pr
         std::ranges::none_of(all, [&](const FleetTask& other) { return holds_privately(other, resource); }))
       return refusal("only tasks with `private` can share its nodes, and " + use.user_of(resource));
   all.emplace_back(task).tiled = placed;
+  for (const std::size_t node : {source, server, dealer}) {
+    const Node& host = fleet.cluster.nodes[node];
+    if (!host.memory_bytes) continue;
+    if (const Bytes needed = private_memory_on(fleet, profiles, all, node); needed > *host.memory_bytes)
+      return refusal(fmt::format("private inference would need {} on node '{}', whose `memory` is {}", format_bytes(needed),
+                                 host.name, format_bytes(*host.memory_bytes)));
+  }
   for (const FleetTask& each : all) {
     const Millis longest = fleet.profile_margin * longest_private_request(all, each);
     placed.bound = queueing_bound(longest, each.rate_hz, fleet.periodic);

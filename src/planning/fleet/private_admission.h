@@ -13,11 +13,18 @@ namespace tideline::fleet {
 struct PrivateParts {
   PrivateModel model;
   PrivateTimes computing;  // of time_parties()
+  // Of the layers before a public file's cut, which the model's profile lacks.
+  Millis head_time{0};
+  Bytes head_bytes = 0;
+  // Of party_memory.h.
+  Bytes circuit_bytes = 0;
+  Bytes weights_bytes = 0;
+  Bytes request_bytes = 0;
 };
 
 // Errors of private_roles(). REQUIRES: task.parties, as all below.
 Result<PrivateRoles> roles_of(Cluster cluster, const FleetTask& task);
-// kInfeasible with the reason, unless it and the tasks that it meets keep their deadlines and rates.
+// kInfeasible with the reason, unless it and the tasks that it meets keep their deadlines and rates, and fit the nodes' memory.
 Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
                                      const SiteUse& use);
 // Beside all placed tasks of the fleet. REQUIRES: it is one of them.

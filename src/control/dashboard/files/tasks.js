@@ -126,6 +126,7 @@ function whereOf({ tasks }) {
   const cuts = oneOrMany(
     running.map(({ task }) => {
       if (task.tiles) return /^\d/.test(task.tiles) ? `in ${task.tiles} tiles` : `in ${task.tiles}`;
+      if (task.cut === 'private') return 'private';
       return task.cut === 'the output' ? 'not split' : task.cut === 'the input' ? 'fully offloaded' : `split after ${task.cut}`;
     }),
   );
