@@ -90,6 +90,31 @@ class TiledPlans(unittest.TestCase):
             self.assertEqual([one["class"] for one in ours], [one["class"] for one in whole])
             self.assertAlmostEqual(ours[0]["score"], whole[0]["score"], places=4)
 
+    def test_tiles_and_strips_end_at_an_exit(self):
+        self.tideline("zoo branchy-lenet -o branchy.onnx")
+        self.write("branchy.yaml", CONFIG | {"input": {"size": [28, 28], "channels": "grey"}, "accuracy": 0.9,
+                                             "exits": [{"output": "exit1", "accuracy": 0.8}]})
+        model = "branchy.onnx --config branchy.yaml --input images"
+        self.tideline(f"plan {model} --cluster site.yaml --profile-out branchy.json --profile-time 0.1")
+        profile = self.read("branchy.json")
+        head = profile["exits"][0]
+        segment = {"at": 0, "node": "gateway", "first_block": 0, "last_block": head["after"] + len(head["blocks"]) - 1}
+        self.write("early.json", {"version": 3, "planner": "tiles", "exit": "exit1", "route": ["gateway"], "segments": [segment],
+                                  "model_sha256": profile["model_sha256"], "chain_sha256": head["chain_sha256"],
+                                  "tiling": {"kind": "tiles", "rows": 2, "columns": 2}})
+
+        def scores(options):
+            done = self.tideline(f"run {model} --cluster up.yaml -n 1 --warmup 0 --verify --events - {options}")
+            return [one["score"] for one in json.loads(done.stdout.splitlines()[0])["answer"]["classes"]]
+
+        profiled = "--profile branchy.json"
+        early = scores(f"{profiled} --exit exit1 --tiles off")
+        self.assertNotAlmostEqual(early[0], scores(f"{profiled} --tiles 2x2")[0], delta=1e-3)
+        for options in ("--plan early.json", f"{profiled} --plan early.json", f"{profiled} --exit exit1 --tiles 2x2",
+                        f"{profiled} --exit exit1 --tiles strips"):
+            for ours, untiled in zip(scores(options), early, strict=True):
+                self.assertAlmostEqual(ours, untiled, delta=2e-4, msg=options)
+
     def test_the_planner_prefers_tiles_and_saves_them(self):
         plan = self.json(f"{PLAN} --plan-out tiled.json -o json")
         self.assertEqual(plan["tiling"]["nodes"], NODES)

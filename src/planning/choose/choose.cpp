@@ -234,7 +234,8 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
 Status check_given_tiling(const Plan& plan, const TilesMode& tiles, const LoadedModel& loaded, const Cluster& cluster) {
   if (tiles.is_off)
     return Error{ErrorCode::kInvalidArgument, fmt::format("the plan file has {}: leave out --tiles off", describe(*plan.tiling))};
-  return check_tiled_plan(plan, cluster, shape_of(loaded.chain));
+  TIDELINE_TRY(const Chain* chain, chain_to(loaded, plan.exit.value_or("")));
+  return check_tiled_plan(plan, cluster, shape_of(*chain));
 }
 
 bool is_same_plan(const Plan& chosen, const Candidate& candidate) {
@@ -446,6 +447,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   std::ranges::remove_copy_if(choice.codecs, std::back_inserter(measured.codecs), names_scaled_video);
   TIDELINE_TRY(answer, prepare_plan(wanted, measured, loaded, cluster, control));
   if (given && given->tiling) {
+    TIDELINE_CHECK_OK(end_and_cut(*given, *loaded, answer.inputs));
     answer.plan = std::move(*given);
     predict_given_tiling(*loaded, answer);
     return answer;

@@ -8,6 +8,7 @@
 
 #include "core/base/text.h"
 #include "core/platform/own_address.h"
+#include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "planning/plan/tiling.h"
 
@@ -17,7 +18,7 @@ namespace {
 // A prediction that is as far off as this would make tiles the wrong choice.
 constexpr double kNotablySooner = 0.9;
 
-// What tiles are predicted for: the whole model, with the result at the source, by latency and period alone.
+// What tiles are predicted for: the result at the source, by latency and period alone.
 std::string question_conflict(const Question& question) {
   if (!question.pareto.empty()) return "--pareto";
   if (question.objective != Objective::kLatency && question.objective != Objective::kPeriod)
@@ -30,7 +31,6 @@ std::string question_conflict(const Question& question) {
 
 std::string answer_conflict(const PlanAnswer& answer) {
   if (answer.inputs.result_to != ResultTo::kSource) return "--result-to: tiles return their result at the source";
-  if (answer.profile().exit) return "--exit";
   if (answer.profile().noise_cut > 0) return "`noise` in model.yaml";
   return question_conflict(answer.question);
 }
@@ -39,7 +39,6 @@ std::string answer_conflict(const PlanAnswer& answer) {
 std::string choice_conflict(const PlanChoice& choice) {
   if (!choice.plan.empty()) return "--plan";
   if (!choice.cuts.empty()) return "--cuts";
-  if (!choice.exit.empty()) return "--exit";
   if (choice.split) return "--split";
   if (choice.video_bytes > 0) return "--video";
   return choice.planner == "auto" ? "" : "--planner";
@@ -93,7 +92,7 @@ class TiledChoice {
 
   // The best tiles whatever the question, if it is worth looking for them.
   std::optional<TileOffer> prefer(bool is_allowed) {
-    const bool is_comparable = answer_conflict(answer_).empty();
+    const bool is_comparable = answer_conflict(answer_).empty() && !answer_.profile().exit;
     if (has_cuts_ && !(is_comparable && (is_allowed || choice_.with_candidates))) return std::nullopt;
     // Each divided layer passes twice through the caller, whose distance from the source no prediction includes.
     const Node& source = answer_.cluster.nodes[static_cast<std::size_t>(answer_.cluster.source)];
@@ -137,7 +136,7 @@ class TiledChoice {
   bool has_node_gates() {
     if (model() == nullptr) return !answer_.profile().gates.empty();
     const auto caches = gated_caches(*model());
-    return !model()->exit_gates.empty() || !caches || !caches->empty();
+    return !gated_exits(*model()).empty() || !caches || !caches->empty();
   }
 
   Result<TileOffer> checked_offer(const TileConstraints& constraints) {
@@ -160,6 +159,7 @@ class TiledChoice {
   void adopt(const TileOffer& offer) {
     if (has_cuts_) answer_.best_cuts = static_cast<const Candidate&>(answer_);
     answer_.plan = plan_of(offer, cost_);
+    answer_.plan.exit = cost_.profiles.front()->exit;
     take_offer(offer, answer_);
     // All of this was relative to the plan with cuts.
     std::erase_if(answer_.inputs.notes, [](const std::string& note) { return note.starts_with(kRateNoteStart); });

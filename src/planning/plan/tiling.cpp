@@ -62,7 +62,7 @@ std::vector<std::size_t> delivery_path(const Cluster& cluster, const std::vector
 std::string tiling_conflict(const Plan& plan) {
   if (!plan.tiling) return "";
   if (plan.route.size() > 1 || plan.segments.size() != 1) return "a tiled plan has one segment, and the source as its route";
-  if (plan.exit || !plan.inner_cuts.empty()) return "a tiled plan has no exit and no inner_cuts";
+  if (!plan.inner_cuts.empty()) return "a tiled plan has no inner_cuts";
   if (plan.result_to != ResultTo::kSource) return "a tiled plan returns its result at the source";
   if (std::string conflict = neurons_conflict(*plan.tiling); !conflict.empty()) return conflict;
   if (std::string conflict = codec_conflict(*plan.tiling, plan.codecs); !conflict.empty()) return conflict;

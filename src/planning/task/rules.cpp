@@ -36,7 +36,7 @@ std::span<const TaskRule> task_rules() {
       // Tiles, strips and divided layers
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
       {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
-      {kTiles, {kPlan, kCuts, kExit, kSplit}, kInvalid, "that asks for another plan"},
+      {kTiles, {kPlan, kCuts, kSplit}, kInvalid, "that asks for another plan"},
       {kTiles, {kResultElsewhere}, kInvalid, "tiles return their result at the source"},
       {kTiles, {kCameraVideo}, kInvalid, "the source decodes the frames that it cuts"},
       {kTiles, {kSound, kSeries, kState}, kInvalid, "a node cuts only single images", kNodeCamera},
