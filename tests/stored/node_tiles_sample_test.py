@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Today's nodes resume the tiles of node-tiles-1 (README.md). `--write FOLDER` writes such a sample."""
+"""Today's nodes resume the tiles of node-tiles-1 and node-tiles-merged-1 (README.md). `--write FOLDER` writes the latter."""
 import pathlib
 import shutil
 import signal
@@ -11,7 +11,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "task"))
 
 from node_tasks_test import NODE, Site, frames
 
-SAMPLE = pathlib.Path(__file__).resolve().parent / "node-tiles-1"
+SAMPLES = pathlib.Path(__file__).resolve().parent
 # Part of the sample: its plans name it.
 HOST = "127.77.0.14"
 
@@ -21,7 +21,7 @@ def write_sample(target):
         site.write_model(swapped=False)
         site.models = [{"name": "net", "file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg",
                         "profiles": site.profiles("")}]
-        site.write_tasks(door={"model": "net", "tiles": "2x3", "work_stealing": {"nodes": ["server"]}})
+        site.write_tasks(door={"model": "net", "tiles": "2x3", "work_stealing": {"nodes": ["server"], "gateway": "server"}})
         site.write("cameras.yaml", {"door": site.cameras.url(0)})
         site.start()
         site.wait_for_events(NODE, "door", 1)
@@ -36,8 +36,14 @@ def write_sample(target):
 
 class StoredTiles(unittest.TestCase):
     def test_the_source_and_its_peer_compute_a_new_camera(self):
+        self.resume("node-tiles-1")
+
+    def test_the_peer_merges_the_tiles(self):
+        self.assertEqual(self.resume("node-tiles-merged-1")["nodes"][-1], "server")
+
+    def resume(self, sample):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        shutil.copytree(SAMPLE, folder, dirs_exist_ok=True)
+        shutil.copytree(SAMPLES / sample, folder, dirs_exist_ok=True)
         site = self.enterContext(Site(folder, HOST))
         site.write("cameras.yaml", {"door": site.cameras.url(5)})
         site.server.start()
@@ -46,6 +52,7 @@ class StoredTiles(unittest.TestCase):
             event for event in site.events(NODE, "door")
             if "server" in event["nodes"] and event["answer"]["boxes"][0]["label"] == frames.LABELS[5]])
         self.assertLessEqual(frames.frame_of(events[0]), site.clock.frame())
+        return events[0]
 
 
 if __name__ == "__main__":
