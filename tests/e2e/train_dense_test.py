@@ -164,8 +164,8 @@ class StageMemory(DenseTest):
     def test_each_worker_with_columns_holds_the_whole_model(self):
         self.write_model("m", [9, 500, 500, 3])
         job = {"strategy": {"name": "column-parallel", "batch": 8}, "rounds": 1}
-        self.assertIn("on worker 1, which has 5", self.refusal(self.describe("11MB", "5MB", "11MB"), **job))
-        self.train(self.describe("11MB", "11MB", "11MB"), **job)
+        self.assertIn("on worker 1, which has 11", self.refusal(self.describe("20MB", "11MB", "20MB"), **job))
+        self.train(self.describe("20MB", "20MB", "20MB"), **job)
 
     def test_cuts_follow_the_memory_of_the_nodes(self):
         # Blocks 3, 5 and 7 have 1 MB of weights each, and with momentum need nine times that.

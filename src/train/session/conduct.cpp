@@ -195,8 +195,12 @@ Result<std::vector<Bytes>> memory_of_workers(const Job& job, const RunRequest& r
 // Each worker holds the whole model, so that it can restore any other, but only the first runs all layers.
 Status check_column_memory(const Job& job, NetModel& model, std::span<const Bytes> memory) {
   TIDELINE_TRY(std::vector<BlockForm> forms, block_forms(model));
+  // Beyond a stage, a worker loads the whole model file and all-reduces its state. Measured: 4 to 8 more copies of the weights.
+  constexpr Bytes kFurtherCopies = 8;
+  Bytes further = 0;
+  for (const BlockForm& form : forms) further += kFurtherCopies * sizeof(float) * count_of(form.parameters);
   for (std::size_t worker = 0; worker < memory.size(); ++worker) {
-    const Bytes needed = StageMemory(job, forms).of({0, static_cast<std::uint32_t>(forms.size())}, 1, 1);
+    const Bytes needed = further + StageMemory(job, forms).of({0, static_cast<std::uint32_t>(forms.size())}, 1, 1);
     if (needed > memory[worker])
       return Error{ErrorCode::kInfeasible, fmt::format("[train] column-parallel needs about {} of memory on worker {}, which has "
                                                        "{}: lower `batch`, or use a smaller model",
