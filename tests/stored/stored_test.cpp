@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <limits>
 #include <tuple>
 
@@ -16,6 +17,7 @@
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "models/engine/engine.h"
 #include "models/model/model_config.h"
 #include "models/model/segment.h"
 #include "node/daemon/segment_store.h"
@@ -269,6 +271,28 @@ void expect_store(const std::string& name, std::uint64_t uploaded) {
 TEST(StoredSegment, IsInItsStore) {
   expect_store("store-1", 0);
   expect_store("store-1-a3fde85", 5);
+}
+
+// Three tables of 720 MB end with 1, 10 and 100, the last beyond 2 GiB. Their zeros become holes in the file.
+TEST(StoredSegment, Version2) {
+  const auto folder = TempFolder::make("stored-test");
+  ASSERT_TRUE(folder);
+  const std::string path = folder->path() + "/segment";
+  std::ofstream file(path, std::ios::binary);
+  for (const auto& part : std::filesystem::directory_iterator(stored("segment-2")))
+    file.seekp(std::stoll(part.path().stem().string())) << text_of("segment-2/" + part.path().filename().string());
+  file.close();
+  EXPECT_EQ(text_of("segment-2/0.bin").substr(0, 5), "TLSG\2");
+  const auto engine = good(make_engine({}));
+  const auto session = good(engine->load_file(path, {}));
+  ASSERT_TRUE(session);
+  ASSERT_THAT(session->inputs(), ElementsAre(TensorSpec{"x", DType::kInt64, {1}}));
+  const std::array<std::int64_t, 1> last{-1};
+  const std::array inputs{TensorView{session->inputs().data(), std::as_bytes(std::span(last))}};
+  std::vector<RunOutput> outputs(1);
+  ASSERT_TRUE(session->run(inputs, outputs, {}));
+  const std::array sum{111.0F};
+  EXPECT_TRUE(std::ranges::equal(outputs[0].bytes, std::as_bytes(std::span(sum))));
 }
 
 TEST(StoredSegment, WithDetections) {
