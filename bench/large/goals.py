@@ -3,10 +3,12 @@
 `generated` needs 13 GB of disk and 8 GB of memory. The trained models are downloaded once (470 MB).
 """
 import argparse
+import json
 import shutil
 import statistics
 import sys
 import tempfile
+import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -54,10 +56,18 @@ def write_text(folder: Path, tokens: int) -> Path:
     return folder
 
 
-def serve_once(repository: Path) -> rig.Ended:
+def serve_once(repository: Path, sample: Path | None = None) -> rig.Ended:
     port = rig.free_port()
     server = rig.Metered(rig.TIDELINE, "serve", "--models", repository, "--listen", f"{rig.HOST}:{port}", "--threads", 1)
     server.wait_until_ready(port, "/v2/models/net/ready")
+    if sample:
+        values = {file.stem: numpy.load(file) for file in sample.iterdir()}
+        inputs = [{"name": name, "shape": x.shape, "datatype": "FP32" if x.dtype.kind == "f" else "INT64", "data": x.ravel().tolist()}
+                  for name, x in values.items()]
+        body = json.dumps({"inputs": inputs, "parameters": {"binary_data_output": True}}).encode()
+        request = urllib.request.Request(f"http://{rig.HOST}:{port}/v2/models/net/infer", body, {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request) as reply:
+            reply.read()
     return server.stop()
 
 
@@ -75,7 +85,8 @@ def loading(folder: Path, cache: Path) -> Iterator[Row]:
                 ended = rig.tideline(*command, model, "--input", sample, "-o", "json")
                 ended.json()
                 yield f"{name}: peak memory of `{command[0]}` over Python's", ended.megabytes / stock[0].megabytes, 1.1
-        yield f"{name}: peak memory of `serve` over Python's", served[0].megabytes / stock[0].megabytes, 1.1
+        asked = serve_once(folder / "models", sample)
+        yield f"{name}: peak memory of `serve` with one request over Python's", asked.megabytes / stock[0].megabytes, 1.1
         ratio = statistics.median(own.seconds for own in served) / statistics.median(other.json() for other in stock)
         yield f"{name}: processor time of `serve`, start to exit, over onnxruntime's load", ratio, 1.3
 
