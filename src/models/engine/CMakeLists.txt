@@ -6,7 +6,7 @@ tideline_library(engine
           onnxruntime/arena.cpp onnxruntime/binary_operator.cpp onnxruntime/default_locale.cpp
           onnxruntime/engine.cpp onnxruntime/environment.cpp onnxruntime/error.cpp onnxruntime/graph_session.cpp
           onnxruntime/kernel_profile.cpp onnxruntime/lookup_operator.cpp onnxruntime/noise_operator.cpp
-          onnxruntime/mapped_weights.cpp onnxruntime/provider.cpp onnxruntime/safe_names.cpp onnxruntime/telemetry.cpp
+          onnxruntime/mapped_weights.cpp onnxruntime/separate_allocations.cpp onnxruntime/provider.cpp onnxruntime/safe_names.cpp onnxruntime/telemetry.cpp
           openvino/api.cpp openvino/compiled_session.cpp openvino/openvino_engine.cpp
   DEPENDS tideline_base tideline_model tideline_input tideline_output
   PRIVATE tideline_engine_binary tideline_engine_lookup tideline_platform fmt::fmt onnxruntime onnx_proto nlohmann_json::nlohmann_json

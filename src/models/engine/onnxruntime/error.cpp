@@ -60,6 +60,10 @@ ErrorCode code_of(OrtErrorCode code, std::string_view message) {
 }  // namespace
 
 Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view doing) {
+  // Only kernel profiles write files.
+  if (contains_any(message, {"Failed to write external initializers", "Protobuf serialization failed"}))
+    return Error{ErrorCode::kOverloaded,
+                 "[engine] cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
   const ErrorCode code = code_of(ort_code, message);
   // What the arena throws (arena.h) says nothing to a user.
   const bool is_ours = message.find("bad_alloc") != std::string_view::npos;

@@ -1,6 +1,7 @@
 #include "models/engine/onnxruntime/graph_session.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <functional>
 
 #include "core/base/guard.h"
@@ -13,10 +14,14 @@
 #include "models/engine/onnxruntime/lookup_operator.h"
 #include "models/engine/onnxruntime/noise_operator.h"
 #include "models/engine/onnxruntime/safe_names.h"
+#include "models/engine/onnxruntime/separate_allocations.h"
 #include "models/noise/noise_section.h"
 
 namespace tideline::ort {
 namespace {
+
+// Smaller models leave the allocator as it is: their holes are small beside the process.
+constexpr Bytes kSeparateFromBytes = 32 << 20;
 
 // Compressed weights are expanded once, at load time, or each run would decode them. So the limit on one folded tensor grows with
 // the model's size: a small file still cannot claim much memory outside the arena.
@@ -45,7 +50,9 @@ Ort::SessionOptions make_options(const Environment& environment, const SessionOp
   if (!profile_folder.empty()) {
     result.EnableProfiling((profile_folder + "/kernels").c_str());
     result.SetOptimizedModelFilePath((profile_folder + "/optimized.onnx").c_str());
-    // The graph is wanted, not its weights.
+    // The graph is wanted, not its weights. Without symbolic links they go to the disk.
+    std::error_code unsupported;
+    std::filesystem::create_symlink("/dev/null", profile_folder + "/weights.bin", unsupported);
     result.AddConfigEntry("session.optimized_model_external_initializers_file_name", "weights.bin");
     result.AddConfigEntry("session.optimized_model_external_initializers_min_size_in_bytes", "256");
   }
@@ -102,6 +109,8 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
                                                          const SessionOptions& options, const std::string& weights_folder,
                                                          Bytes weights_bytes) {
   if (onnx.empty()) return Error{ErrorCode::kCorrupt, "[engine] the model is empty"};
+  std::optional<SeparateAllocations> separate;
+  if (onnx.size() + weights_bytes >= kSeparateFromBytes) separate.emplace();
   std::unique_ptr<GraphSession> session(new GraphSession(std::move(environment)));
   if (options.kernel_profile) {
     TIDELINE_TRY(session->profile_folder_, TempFolder::make("tideline-profile"));

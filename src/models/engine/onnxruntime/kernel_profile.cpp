@@ -107,7 +107,8 @@ void describe(const onnx::NodeProto& node, const std::vector<Shape>& outputs, st
 Result<std::vector<KernelTime>> read_kernel_profile(const std::string& trace_path, const std::string& optimized_model_path) {
   TIDELINE_TRY(const std::string text, read_file(trace_path, limits::kKernelTraceBytesMax));
   const nlohmann::json trace = nlohmann::json::parse(text, nullptr, false);
-  if (!trace.is_array()) return Error{ErrorCode::kInternal, "[engine] the engine's profile is not readable"};
+  if (!trace.is_array())
+    return Error{ErrorCode::kInternal, "[engine] the engine's profile is not readable: check that TMPDIR has free space"};
   std::vector<std::string> order;
   std::unordered_map<std::string, Samples> samples;
   for (const auto& event : trace) {
