@@ -30,8 +30,8 @@ def weight(name, *shape):
     return numpy_helper.from_array((RANDOM.normal(size=shape) / shape[0] ** 0.5).astype("f4"), name)
 
 
-def graph(nodes, inputs, outputs, weights=()):
-    ends = [[helper.make_tensor_value_info(name, 1, shape) for name, shape in side.items()] for side in (inputs, outputs)]
+def graph(nodes, inputs, outputs, weights=(), kind=1):
+    ends = [[helper.make_tensor_value_info(name, kind, shape) for name, shape in side.items()] for side in (inputs, outputs)]
     return helper.make_graph(nodes, "net", *ends, weights)
 
 
@@ -137,6 +137,41 @@ class Large(unittest.TestCase):
             self.assertEqual(len(ended.json()["blocks"]), layers)
             return ended.megabytes
         self.assertLess(peak(16), peak(2) + 100)  # a layer has 36 MB
+
+    def layers(self, op, count, shape, x, **attributes):
+        """Their weights are zeros in a sparse file."""
+        kind, size = helper.np_dtype_to_tensor_dtype(x.dtype), int(numpy.prod(shape)) * x.itemsize
+        with (self.folder / "zeros").open("wb") as file:
+            file.truncate(count * size)
+        weights = [onnx.TensorProto(name=f"w{i}", data_type=kind, dims=shape, data_location=1, external_data=[
+            {"key": "location", "value": "zeros"}, {"key": "offset", "value": str(i * size)}]) for i in range(count)]
+        nodes = [node(op, [f"t{i}", f"w{i}"], [f"t{i + 1}"], **attributes) for i in range(count)]
+        return self.save(nodes, {"t0": x.shape}, {f"t{count}": None}, weights, kind)
+
+    def planned_bytes(self, model):
+        blocks = rig.tideline("profile", model, "--time", "1ms", "--memory", "128MB", "-o", "json").json()["blocks"]
+        return sum(block["parameter_bytes"] for block in blocks) + max(block["activation_bytes"] for block in blocks)
+
+    def test_a_node_with_exactly_the_planned_memory_runs(self):
+        model = self.layers("MatMul", 130, [256, 256], X)
+        with rig.cluster(self.folder, 2, f"{self.planned_bytes(model)}B"):
+            rig.run(model, X, self.folder, "--cuts", 130).json()
+
+    def test_float16_weights_are_planned_as_float32(self):
+        model = self.layers("MatMul", 128, [1024, 1024], numpy.ones((1, 1024), "f2"))
+        self.assertGreater(self.planned_bytes(model), 128 * 1024 * 1024 * 4)
+
+    def test_reordered_weights_are_in_memory_once(self):
+        x = numpy.ones((1, 256, 4, 4), "f4")
+        model = self.layers("Conv", 50, [256, 256, 3, 3], x, pads=[1] * 4)
+        with rig.cluster(self.folder, 2, "1GB") as (busy, idle):
+            rig.run(model, x, self.folder, "--cuts", 50).json()
+        self.assertLess(busy.wait().megabytes - idle.wait().megabytes, 1.4 * 118)
+
+    def test_profiling_writes_no_weights(self):
+        model = self.layers("MatMul", 16, [256, 256], X)
+        ended = rig.Metered("prlimit", "--fsize=2000000", rig.TIDELINE, "profile", model, "--time", "1ms", "-o", "json").wait()
+        self.assertEqual(len(ended.json()["blocks"]), 16)
 
     def test_a_decoder_with_a_cache_is_split(self):
         nodes, inputs, outputs = [], {"x0": [1, 512]}, {"x6": None}

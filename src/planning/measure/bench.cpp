@@ -20,6 +20,14 @@ constexpr std::uint32_t kWarmups = 2;
 // Timed runs of advance(), after one warm-up: as many as fit into the time, and at least one.
 constexpr std::size_t kPassRunsMax = 5;
 constexpr Millis kPassTime{60};
+// Long runs vary less, so fewer of them give the kernel times.
+constexpr Millis kSlowRun{500};
+constexpr std::uint32_t kSlowKernelRuns = 4;
+
+// Otherwise every loaded segment holds its last results, also during its next run.
+void release(std::vector<RunOutput>& outputs) {
+  for (RunOutput& output : outputs) output = {};
+}
 
 }  // namespace
 
@@ -142,6 +150,7 @@ Status SegmentBench::fill_from_model(const std::vector<SegmentRange>* only) {
 
 Result<SegmentBench::Reference> SegmentBench::load_reference() {
   Reference result;
+  trim_heap();  // or the model would fill pages that are resident already
   const Bytes before = resident_bytes();
   const auto start = Clock::now();
   TIDELINE_TRY(Loaded loaded, load({0, chain_.block_count() - 1}, {}));
@@ -150,6 +159,7 @@ Result<SegmentBench::Reference> SegmentBench::load_reference() {
   for (std::uint32_t i = 0; i <= kWarmups; ++i) {
     TIDELINE_TRY(const Times times, run(*reference_));
     result.time = times.time;
+    release(reference_->outputs);
   }
   const Bytes after = resident_bytes();
   result.memory_bytes = after > before ? after - before : 0;
@@ -171,12 +181,14 @@ Result<std::vector<SegmentTiming>> SegmentBench::measure(const std::vector<Segme
   for (std::uint32_t i = 0; i < kWarmups; ++i) {
     for (Loaded* loaded : all) {
       TIDELINE_TRY([[maybe_unused]] const Times times, run(*loaded));
+      release(loaded->outputs);
     }
   }
   const auto start = Clock::now();
   for (std::uint32_t round = 0; round < effort.rounds_max; ++round) {
     for (Loaded* loaded : all) {
       TIDELINE_TRY(const Times times, run(*loaded));
+      release(loaded->outputs);
       loaded->samples.push_back(times.time.count());
       loaded->wall.push_back(times.wall.count());
     }
@@ -222,6 +234,7 @@ Result<std::vector<Tensor>> SegmentBench::Tail::run(const std::vector<Tensor>& v
     spec.name = loaded_.session->outputs()[i].name;
     made.push_back({std::move(spec), Buffer::copy_of(loaded_.outputs[i].bytes)});
   }
+  release(loaded_.outputs);
   return made;
 }
 
@@ -232,7 +245,9 @@ Result<std::vector<KernelTime>> SegmentBench::kernel_times(SegmentRange range, s
   TIDELINE_TRY(Loaded loaded, load(range, {.kernel_profile = true}));
   for (std::uint32_t i = 0; i < runs; ++i) {
     TIDELINE_CHECK_OK(check_cancelled());
-    TIDELINE_TRY([[maybe_unused]] const Times times, run(loaded));
+    TIDELINE_TRY(const Times times, run(loaded));
+    release(loaded.outputs);
+    if (i + 1 >= kSlowKernelRuns && times.time > kSlowRun) break;
   }
   return loaded.session->kernel_times();
 }

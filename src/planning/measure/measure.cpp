@@ -290,11 +290,12 @@ Profile to_profile(const Engine& engine, const Graph& graph, const Chain& chain,
   profile.date = utc_now();
   for (std::uint32_t k = 0; k < chain.block_count(); ++k) {
     const Block& block = chain.blocks[k];
-    profile.blocks.push_back({.name = block.name,
-                              .time = fit.blocks[k],
-                              .parameter_bytes = block.parameter_bytes,
-                              .activation_bytes = working_bytes(graph, block),
-                              .op_shares = std::move(op_shares[k])});
+    profile.blocks.push_back(
+        {.name = block.name,
+         .time = fit.blocks[k],
+         .parameter_bytes = engine.device() == "cpu" ? weight_bytes_on_cpu(graph, block) : block.parameter_bytes,
+         .activation_bytes = working_bytes(graph, block),
+         .op_shares = std::move(op_shares[k])});
   }
   for (const SegmentTiming& timing : timings.segments) {
     if (timing.range.first == timing.range.last) profile.blocks[timing.range.first].spread = timing.spread;
@@ -325,9 +326,8 @@ void use_measured_result_sizes(const SegmentBench& bench, const Chain& chain, Pr
     }
 }
 
-Result<KernelShares> kernel_shares(SegmentBench& bench, const Model& model, const Chain& chain, Millis whole) {
-  TIDELINE_TRY(const std::vector<KernelTime> kernels,
-               bench.kernel_times({0, chain.block_count() - 1}, whole > Millis(500) ? kKernelRuns / 3 : kKernelRuns));
+Result<KernelShares> kernel_shares(SegmentBench& bench, const Model& model, const Chain& chain) {
+  TIDELINE_TRY(const std::vector<KernelTime> kernels, bench.kernel_times({0, chain.block_count() - 1}, kKernelRuns));
   return attribute_kernels(model.graph(), chain, kernels);
 }
 
@@ -484,8 +484,9 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
   report(options, 0, "inputs of every block");
   TIDELINE_CHECK_OK(bench.fill_cuts(sample));
   report(options, kProgressCuts, "kernels");
+  // Before the reference, so that the model is not in memory twice beside the trace.
+  TIDELINE_TRY(KernelShares shares, kernel_shares(bench, model, chain));
   TIDELINE_TRY(const SegmentBench::Reference reference, bench.load_reference());
-  TIDELINE_TRY(KernelShares shares, kernel_shares(bench, model, chain, reference.time));
   std::vector<Millis> priors = std::move(shares.blocks);
   // Kernel times are the CPU's. On an accelerator they say only how the time divides among blocks.
   const bool is_accelerated = engine.device() != "cpu";
@@ -540,7 +541,10 @@ Result<SizeProfile> measure_size(Engine& engine, const Model& model, const Chain
   SegmentBench bench(engine, model, chain, options.cancel);
   bench.set_sample(input);
   TIDELINE_CHECK_OK(bench.load_reference());
-  TIDELINE_TRY(const std::vector<SegmentTiming> timings, bench.measure({}, {.time_max = options.time}));
+  // It uses all its time: five runs of a short input agree with each other, but show only one moment of the host's caches.
+  constexpr std::uint32_t kSizeRoundsMax = 200;
+  TIDELINE_TRY(const std::vector<SegmentTiming> timings,
+               bench.measure({}, {.rounds_max = kSizeRoundsMax, .relative_error = 0, .time_max = options.time}));
   size.blocks = scaled_priors(std::move(size.blocks), timings.back().time);
   return size;
 }

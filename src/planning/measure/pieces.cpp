@@ -17,10 +17,25 @@ constexpr Bytes kMeasuredPieceBytesMax = 64'000'000;
 // A full profile loads the weights dozens of times.
 constexpr Bytes kWholeProfileBytesMax = 1'000'000'000;
 
+constexpr Bytes kMarginFromBytes = 32 << 20;
+
+// The CPU computes most float16 ops in float32, and converts their weights when it loads them.
+Bytes widened_bytes(const Graph& graph, const Op& op) {
+  const auto is_half = [&](TensorId id) {
+    return graph.tensor(id).is_constant && graph.tensor(id).spec.dtype == DType::kFloat16;
+  };
+  return op.type != "Gather" && std::ranges::any_of(op.inputs, is_half) ? op.parameter_bytes : 0;
+}
+
 Bytes packed_bytes(const Graph& graph, const Block& block) {
   Bytes most = 0;
-  for (const OpId id : block.ops)
-    if (graph.op(id).type != "Gather") most = std::max(most, graph.op(id).parameter_bytes);
+  for (const OpId id : block.ops) {
+    const Op& op = graph.op(id);
+    // Reordering the weights of a 2-D convolution goes through further copies.
+    const bool is_reordered = op.type == "Conv" && graph.tensor(op.inputs.front()).measured_shape.size() == 4;
+    const Bytes copies = op.type == "Gather" ? 0 : is_reordered ? 3 : 1;
+    most = std::max(most, copies * op.parameter_bytes + 3 * widened_bytes(graph, op));
+  }
   return most;
 }
 
@@ -40,19 +55,29 @@ std::string work_of(const Graph& graph, const Block& block) {
 
 }  // namespace
 
+Bytes weight_bytes_on_cpu(const Graph& graph, const Block& block) {
+  Bytes bytes = block.parameter_bytes;
+  if (graph.parameter_bytes >= kLargeModelBytes)
+    for (const OpId id : block.ops) bytes += widened_bytes(graph, graph.op(id));
+  return bytes;
+}
+
 Bytes working_bytes(const Graph& graph, const Block& block) {
-  if (graph.parameter_bytes < kLargeModelBytes || block.is_step()) return block.activation_bytes;
+  if (graph.parameter_bytes < kMarginFromBytes || block.is_step()) return block.activation_bytes;
+  // A node's budget also pays for the graph, the kernels' scratch space and the arena's rounding.
+  if (graph.parameter_bytes < kLargeModelBytes) return block.activation_bytes * 5 / 4 + graph.parameter_bytes / 100;
   // The quarter is for the heap's fragments, which grow with the matrices.
   return block.activation_bytes + kProcessBytes + packed_bytes(graph, block) * 5 / 4;
 }
 
 bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
   // The reference, a batch of segments and the copies made while loading; and the values of all cuts, which are kept.
-  Bytes bytes = kProcessBytes + 3 * graph.parameter_bytes +
-                3 * std::ranges::max(chain.blocks, {}, &Block::activation_bytes).activation_bytes;
+  Bytes bytes = kProcessBytes + 3 * std::ranges::max(chain.blocks, {}, &Block::activation_bytes).activation_bytes;
+  Bytes weights = graph.parameter_bytes;
+  for (const Block& block : chain.blocks) weights += weight_bytes_on_cpu(graph, block) - block.parameter_bytes;
   Bytes cuts = 0;
   for (const Cut& cut : chain.cuts) cuts += cut.bytes;
-  bytes += cuts;
+  bytes += 3 * weights + cuts;
   // Cuts through long attention matrices. Models of images keep the full profile, because their plans depend on codecs.
   const bool has_images =
       std::ranges::any_of(chain.cuts[chain.input_cut()].tensors, [](const TensorSpec& spec) { return spec.shape.size() >= 4; });
@@ -63,7 +88,7 @@ bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
 bool can_measure(const Graph& graph, const Chain& chain, SegmentRange range, Bytes memory) {
   Bytes weights = 0, working = 0;
   for (std::uint32_t k = range.first; k <= range.last; ++k) {
-    weights += chain.blocks[k].parameter_bytes;
+    weights += weight_bytes_on_cpu(graph, chain.blocks[k]);
     working = std::max(working, chain.blocks[k].activation_bytes + packed_bytes(graph, chain.blocks[k]));
   }
   return kProcessBytes + weights + working <= std::max(memory, kMeasuringMemoryMin);

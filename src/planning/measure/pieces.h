@@ -7,6 +7,9 @@
 
 namespace tideline {
 
+// A block's weights once they are loaded: in a large model, float16 counts as float32.
+Bytes weight_bytes_on_cpu(const Graph& graph, const Block& block);
+
 // What a node needs for a block beside its weights: its activations, and for a large model also the process itself and the second
 // copy of a matrix while the engine packs it.
 Bytes working_bytes(const Graph& graph, const Block& block);
