@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -20,6 +21,12 @@ def site(*names):
             "nodes": [{"name": name, "tier": "cloud" if name == "server" else "edge", "address": f"127.0.0.1:{number + 1}",
                        "workers": 2} for number, name in enumerate(names)],
             "links": [{"from": a, "to": b, "bandwidth": "10kbit/s", "rtt": "1ms"} for a, b in zip(names, names[1:], strict=False)]}
+
+
+def children(pid):
+    found = subprocess.run(["grep", "-ls", f"^PPid:.{pid}$", *pathlib.Path("/proc").glob("[0-9]*/status")], capture_output=True,
+                           check=False)
+    return [int(path.split(b"/")[2]) for path in found.stdout.split()]
 
 
 class ScaledVideo(unittest.TestCase):
@@ -49,6 +56,16 @@ class ScaledVideo(unittest.TestCase):
                                   "--verify --tolerance 0.1")
             self.assertGreater(report["max_rel_diff"], 0)
             self.assertEqual([hop["bytes"] < 32 * 32 / 4 for hop in report["stages"][:-1]], [True] * len(cuts.split(",")))
+
+    def test_no_request_is_lost_with_a_decoder(self):
+        words = f"local run two.yaml --links none {MODEL} --input frames --cuts 2 --codec h264:20 --rate 20 --duration 200s --events -"
+        run = self.enterContext(subprocess.Popen([BINARY, *words.split()], cwd=self.folder, stdout=subprocess.PIPE))
+        self.addCleanup(run.terminate)
+        first = json.loads(run.stdout.readline())
+        decoder, = (coder for node in children(run.pid) for coder in children(node)
+                    if b"name\0server" in pathlib.Path(f"/proc/{node}/cmdline").read_bytes().replace(b"=", b"\0"))
+        os.kill(decoder, signal.SIGKILL)
+        self.assertEqual([json.loads(run.stdout.readline())["number"] - first["number"] for _ in range(40)], list(range(1, 41)))
 
     def test_video_needs_an_image_and_a_rate_factor(self):
         self.assertIn("holds no image", self.tideline(f"local run two.yaml {RUN} --cuts 4 --codec h264:20", 3).stderr)

@@ -5,6 +5,7 @@
 #include "control/api/request_model.h"
 #include "control/api/task.h"
 #include "core/base/limits.h"
+#include "core/codec/video.h"
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
@@ -65,7 +66,9 @@ Status check_codec_is_measured(Task& task, const TaskCaller& caller) {
   const std::string& codec = spec.choice.codecs.front();
   const auto has_codec = [&](const Profile* profile) { return codec_profile(*profile, codec) != nullptr; };
   if (codec == "raw" || std::ranges::all_of(task.chosen.inputs.by_node, has_codec)) return {};
-  const std::string why = "re-planning needs profiles with the codec: run `tideline profile --codecs " + codec + "`";
+  const std::string why = names_scaled_video(codec)
+                              ? "re-planning needs the size of h264 frames, which only `run --max-loss` measures"
+                              : "re-planning needs profiles with the codec: run `tideline profile --codecs " + codec + "`";
   if ((spec.entry & (kAtServe | kAtDetector)) == 0) return Error{ErrorCode::kInvalidArgument, why};
   caller.note(why);
   spec.adapts = false;

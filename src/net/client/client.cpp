@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/video_gap.h"
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
 #include "net/wire/string_tensors.h"
@@ -223,7 +224,9 @@ Result<RunAnswer> ClusterClient::end_run(std::unique_ptr<Ticket> ticket, const s
     auto answer = finish(*ticket);
     if (answer || tries == kTriesMax) return answer;
     // Nothing was computed either when a connection that had been idle has ended unnoticed.
-    if (!ticket->may_try_again_ && !ticket->peer_->may_try_again(*ticket->pending_, answer.error())) return answer;
+    if (!ticket->may_try_again_ && !is_video_gap(answer.error()) &&
+        !ticket->peer_->may_try_again(*ticket->pending_, answer.error()))
+      return answer;
     ticket.reset();
     RunRequest rest = request;
     rest.timeout -= Clock::now() - began;

@@ -3,6 +3,7 @@
 #include <random>
 
 #include "core/base/text.h"
+#include "core/base/video_gap.h"
 #include "runtime/camera/little_endian.h"
 
 namespace tideline::camera {
@@ -64,13 +65,13 @@ Result<CodedFrame> ScaledVideo::encode(std::span<const std::int64_t> shape, std:
 Result<CodedFrame> ScaledVideo::decode(std::span<const std::int64_t> shape, std::string_view packet) {
   if (!is_video_packet(packet)) return Error{ErrorCode::kCorrupt, "[camera] expected a packet of scaled video"};
   const auto run = get<std::uint64_t>(&packet[kRunAt]), number = get<std::uint64_t>(&packet[kNumberAt]);
-  if (number != 0 && (run != run_ || number != next_))
-    return Error{ErrorCode::kOverloaded, "[camera] an earlier video frame is missing: the sender continues with a key frame"};
+  if (number != 0 && (run != run_ || number != next_)) return video_gap("[camera] an earlier video frame is missing");
   CodingRequest request = request_for(CodingRequest::Action::kDecode, shape);
   request.starts_run = number == 0 ? 1 : 0;
   restart();
-  TIDELINE_TRY(CodedFrame frame, ask(request, packet.substr(kPacketHeadBytes)));
-  if (frame.bytes.size() != request.image_bytes())
+  Result<CodedFrame> frame = ask(request, packet.substr(kPacketHeadBytes));
+  if (!frame) return frame.error().code == ErrorCode::kOverloaded ? video_gap(frame.error().message) : frame.error();
+  if (frame->bytes.size() != request.image_bytes())
     return Error{ErrorCode::kCorrupt, "[camera] a decoded frame has the wrong size"};
   run_ = run;
   next_ = number + 1;
