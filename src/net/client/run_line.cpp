@@ -6,7 +6,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
-#include "net/client/send_batch.h"
+#include "core/platform/batch_scope.h"
 
 namespace tideline {
 namespace {
@@ -169,7 +169,7 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
     MutexLock lock(mutex_);
     if (!has_room(call->bytes)) {
       const MutexPause pause(mutex_);
-      SendBatch::flush();
+      BatchScope::flush();
     }
     while (!has_room(call->bytes) && !ended_ && !call->cancel.cancelled() && Clock::now() < call->deadline)
       serve(lock, std::min(call->deadline, deadline_in(kAnswerGrace / 5)),
@@ -186,7 +186,7 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
   Status sent;
   {
     const MutexLock lock(send_mutex_);
-    channel_->cork(SendBatch::add(*this));
+    channel_->cork(BatchScope::defer(weak_from_this(), [](RunLine& line) { line.flush(); }));
     sent = channel_->send(call->id, run, payload, call->deadline);
   }
   const MutexLock lock(mutex_);
@@ -203,7 +203,7 @@ void RunLine::flush() {
 }
 
 bool RunLine::abandon(const std::shared_ptr<Call>& call) {
-  SendBatch::flush();
+  BatchScope::flush();
   MutexLock lock(mutex_);
   while (call->receiving) changed_.wait(lock);
   if (calls_.erase(call->id) == 0) return false;
@@ -213,7 +213,7 @@ bool RunLine::abandon(const std::shared_ptr<Call>& call) {
 }
 
 Result<wire::RunResult> RunLine::wait(const std::shared_ptr<Call>& call) {
-  SendBatch::flush();
+  BatchScope::flush();
   MutexLock lock(mutex_);
   SteadyTime until = call->deadline;
   bool given_up = false;

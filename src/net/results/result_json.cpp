@@ -12,8 +12,15 @@ using Json = nlohmann::ordered_json;
 
 Json finite_or_null(double value) { return std::isfinite(value) ? Json(value) : Json(nullptr); }
 
-Json detection_json(const Detection& box) {
+// An ordered object copies its members whenever it grows.
+Json object_for(std::size_t keys) {
   Json json = Json::object();
+  json.get_ref<Json::object_t&>().reserve(keys);
+  return json;
+}
+
+Json detection_json(const Detection& box) {
+  Json json = object_for(8);
   if (box.corners.empty()) {
     json["x1"] = finite_or_null(box.x1);
     json["y1"] = finite_or_null(box.y1);
@@ -76,10 +83,13 @@ Json json_of(const Classes& classes) {
 }
 
 Json json_of(const OutputArrays& outputs) {
-  Json json = Json::object();
+  Json json = object_for(4);
   Json& list = json["outputs"] = Json::array();
   for (const auto& [spec, values, strings] : outputs.arrays) {
-    Json& output = list.emplace_back(Json{{"name", spec.name}, {"type", to_string(spec.dtype)}, {"shape", spec.shape}});
+    Json& output = list.emplace_back(object_for(4));
+    output["name"] = spec.name;
+    output["type"] = to_string(spec.dtype);
+    output["shape"] = spec.shape;
     if (strings) output["values"] = *strings;
     if (const auto* integers = std::get_if<std::vector<std::int64_t>>(&values)) output["values"] = *integers;
     if (const auto* floats = std::get_if<std::vector<float>>(&values)) {

@@ -2,7 +2,7 @@
 // Method: a node on loopback TCP; connections, threads, bytes and writes are counted, never timed.
 #include <future>
 
-#include "net/client/send_batch.h"
+#include "core/platform/batch_scope.h"
 #include "net/client/uploads.h"
 #include "net/wire/link_messages.h"
 #include "node/daemon/nodes_fixture.h"
@@ -93,7 +93,7 @@ TEST_F(SharedLinks, ABatchBeyondTheCreditGivesEveryRequestItsOwnResult) {
     return views();
   };
   std::vector<std::unique_ptr<ClusterClient::Ticket>> tickets;
-  const SendBatch batch;
+  const BatchScope batch;
   while (tickets.size() < std::size_t{3} * wire::kCreditRequests)
     tickets.push_back(client.start(input(tickets.size()), {}).value());
   for (std::size_t i = 0; i < tickets.size(); ++i)

@@ -157,6 +157,12 @@ class CameraStream::Current final : public Source, public Executor {
     return polled;
   }
 
+  Poll poll_waiting(const CancelToken& stop) override {
+    const TaskProgram& task = hosted_->program.task;
+    // With state or a second model, one request waits for another.
+    return hosted_->windows && task.state.empty() && !task.then ? source_->poll_waiting(stop) : Source::poll_waiting(stop);
+  }
+
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
     // A window, or a request with state, may wait, and takes the plan of that moment.
     if (auto plan = std::move(executor_); camera_ && hosted_->program.task.state.empty()) routes_->pin(std::move(plan));
@@ -329,6 +335,7 @@ Status CameraStream::start_pipeline() {
   PipelineOptions options = pipeline_options();
   options.source = current;
   options.executor = current;
+  options.may_batch = true;
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool_, std::move(options)));
   const std::lock_guard lock(mutex_);
   pipeline_ = std::move(pipeline);

@@ -8,7 +8,7 @@
 
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
-#include "net/client/send_batch.h"
+#include "core/platform/batch_scope.h"
 
 namespace tideline {
 namespace {
@@ -132,7 +132,7 @@ void Pipeline::finish(std::unique_ptr<Executor::Pending> pending, Completion& co
 
 std::optional<SteadyTime> Pipeline::start_frames(std::uint64_t count, std::vector<Started>& batch) {
   if (!guarded("taking a frame", [&] { batch.reserve(count); })) return std::chrono::steady_clock::now() + kSourceRetryDelay;
-  std::optional<SendBatch> together;
+  std::optional<BatchScope> together;
   if (count > 1) together.emplace();
   while (true) {
     Source::Poll polled = poll(batch.empty());
@@ -181,11 +181,23 @@ bool Pipeline::step() {
 void Pipeline::deliver() {
   Lock lock(mutex_);
   while (auto completion = results_.next()) {
-    lock.unlock();
-    if (options_.on_result) guarded("delivering a result", [&] { options_.on_result(*completion); });
-    completion.reset();
-    lock.lock();
-    ++delivered_;
+    // Brief results that are waiting wake their sinks once. room() bounds their number.
+    std::optional<BatchScope> together;
+    if (is_brief_) together.emplace();
+    std::uint64_t count = 0;
+    for (; completion; ++count) {
+      lock.unlock();
+      if (options_.on_result) guarded("delivering a result", [&] { options_.on_result(*completion); });
+      completion.reset();
+      lock.lock();
+      if (together) completion = results_.next();
+    }
+    if (together) {
+      lock.unlock();
+      together.reset();
+      lock.lock();
+    }
+    delivered_ += count;
     advance(lock);
     lock.lock();
   }

@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/platform/batch_scope.h"
 #include "core/platform/no_threads.h"
 #include "runtime/pipeline/executor_fixture.h"
 
@@ -68,6 +69,31 @@ TEST(Pipeline, ResultsComeInOrderOnTheCallingThread) {
   };
   EXPECT_FALSE(run_pipeline({.source = clock_source({.frames = 40}), .executor = executor, .in_flight = 4}, sink).error);
   EXPECT_EQ(next, 40U);
+}
+
+TEST(Pipeline, WaitingResultsWakeTheirSinkTogether) {
+  struct Backlog final : Source {
+    Poll poll(const CancelToken& stop) override { return frames->poll(stop); }
+    Poll poll_waiting(const CancelToken& stop) override { return poll(stop); }
+    std::shared_ptr<Source> frames = clock_source({.frames = 200});
+  };
+  const auto brief = executor_of([](const InferRequest&) -> Result<InferResponse> {
+    InferResponse response;
+    response.stages.emplace_back();
+    return response;
+  });
+  std::uint64_t queued = 0;
+  const auto woken_at = std::make_shared<std::vector<std::uint64_t>>();
+  const auto on_result = [&](Completion& done) {
+    EXPECT_EQ(done.request.frame.number, queued++);
+    EXPECT_TRUE(BatchScope::defer(std::weak_ptr(woken_at), [&](auto& counts) { counts.push_back(queued); }));
+  };
+  ThreadPool pool;
+  const PipelineOptions options{
+      .source = std::make_shared<Backlog>(), .executor = brief, .in_flight = 8, .on_result = on_result, .may_batch = true};
+  Pipeline::start(pool, options).value()->wait();
+  EXPECT_LT(woken_at->size(), 200U);
+  EXPECT_EQ(woken_at->back(), 200U);
 }
 
 TEST(Pipeline, SeveralAreInFlightAndNotMore) {

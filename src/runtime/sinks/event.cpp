@@ -30,7 +30,11 @@ Json visit_json(const Visit& visit) {
 
 std::string event_json(const Event& event) {
   TIDELINE_CHECK(event.result != nullptr);
-  Json json{{"id", event.id}};
+  // An ordered object copies its members whenever it grows.
+  constexpr std::size_t kUsualKeys = 12;
+  Json json = Json::object();
+  json.get_ref<Json::object_t&>().reserve(kUsualKeys);
+  json["id"] = event.id;
   if (!event.task.empty()) {
     json["task"] = event.task;
     json["source"] = event.source;

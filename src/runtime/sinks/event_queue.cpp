@@ -8,6 +8,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/text.h"
+#include "core/platform/batch_scope.h"
 #include "core/sqlite/database.h"
 
 namespace tideline::answers {
@@ -57,13 +58,14 @@ void EventQueue::push(Event event, std::uint64_t sequence) {
     health_.count_lost(1, fmt::format("the queue in memory is full ({} MB)", limits_.memory_bytes / 1'000'000));
   }
   lock.unlock();
-  consumer_wakes_.notify_one();
+  const auto notify = [](std::condition_variable& consumer) { consumer.notify_one(); };
+  if (!BatchScope::defer(std::weak_ptr(consumer_wakes_), notify)) notify(*consumer_wakes_);
 }
 
 EventQueue::Entries EventQueue::peek(std::chrono::milliseconds timeout) {
   std::unique_lock lock(mutex_);
-  consumer_wakes_.wait_for(lock, timeout,
-                           [this] { return is_woken_ || !loaded_.empty() || (unloaded_ == 0 && !memory_.empty()); });
+  consumer_wakes_->wait_for(lock, timeout,
+                            [this] { return is_woken_ || !loaded_.empty() || (unloaded_ == 0 && !memory_.empty()); });
   is_woken_ = false;
   Entries entries;
   const auto take_from = [&](const std::deque<std::shared_ptr<Entry>>& part) {
@@ -82,7 +84,7 @@ EventQueue::Entries EventQueue::peek(std::chrono::milliseconds timeout) {
 void EventQueue::wake() {
   const std::lock_guard lock(mutex_);
   is_woken_ = true;
-  consumer_wakes_.notify_one();
+  consumer_wakes_->notify_one();
 }
 
 void EventQueue::remove(const Entries& entries) {
@@ -279,7 +281,7 @@ void EventQueue::read_ahead() {
     health_.count_lost(unloaded_, "missing from the spool");
     set_unloaded(0);
   }
-  consumer_wakes_.notify_one();
+  consumer_wakes_->notify_one();
 }
 
 // The file is damaged, or without `damage` has been deleted. What can be read returns to memory, and from there to a new file.
@@ -309,7 +311,7 @@ void EventQueue::replace_spool(const std::optional<Error>& damage) {
   loaded_.clear();
   set_unloaded(0);
   removed_rows_.clear();
-  consumer_wakes_.notify_one();
+  consumer_wakes_->notify_one();
 }
 
 // REQUIRES: every event in it has been removed from the queue.

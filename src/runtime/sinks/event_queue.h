@@ -111,7 +111,8 @@ class EventQueue {
   SteadyTime last_write_;
 
   mutable std::mutex mutex_;
-  std::condition_variable consumer_wakes_;
+  // Shared with a BatchScope, which may outlive the queue.
+  const std::shared_ptr<std::condition_variable> consumer_wakes_ = std::make_shared<std::condition_variable>();
   std::condition_variable spooler_wakes_;
   // Guarded by mutex_:
   std::deque<std::shared_ptr<Entry>> loaded_;
