@@ -14,7 +14,8 @@ ComputeSlot::Turn ComputeSlot::give(const std::shared_ptr<Shared>& shared, const
   std::optional<CancelToken> wanted;
   if (position.beyond_share) {
     wanted = CancelToken();
-    shared->preemptible.emplace(number, Preemptible{.wanted = *wanted, .workers = position.workers});
+    shared->preemptible.emplace(number,
+                                Preemptible{.wanted = *wanted, .workers = position.workers, .spare_order = position.spare_order});
   }
   shared->free -= position.workers;
   shared->load.set(std::chrono::steady_clock::now(), 1 - static_cast<double>(shared->free) / shared->workers);
@@ -27,21 +28,22 @@ ComputeSlot::Turn ComputeSlot::give(const std::shared_ptr<Shared>& shared, const
 
 std::vector<CancelToken> ComputeSlot::choose_preempted(Shared& shared) {
   std::vector<CancelToken> chosen;
-  if (shared.preemptible.empty()) return chosen;
-  int lacking = -shared.free;
-  for (const QueuePosition& position : shared.waiting)
-    if (!position.beyond_share) lacking += position.workers;
-  for (const auto& [number, run] : shared.preemptible)
-    if (run.is_preempted) lacking -= run.workers;
-  for (auto it = shared.preemptible.rbegin(); it != shared.preemptible.rend() && lacking > 0; ++it) {
-    Preemptible& run = it->second;
-    if (run.is_preempted) continue;
+  while (true) {
+    int lacking = -shared.free;
+    Preemptible* last = nullptr;
+    for (auto& [number, run] : shared.preemptible) {
+      if (run.is_preempted)
+        lacking -= run.workers;
+      else if (last == nullptr || run.spare_order >= last->spare_order)
+        last = &run;
+    }
+    if (last == nullptr) return chosen;
+    for (const QueuePosition& position : shared.waiting)
+      if (!position.beyond_share || position.spare_order < last->spare_order) lacking += position.workers;
     // Without memory for the list the run goes on, and the request waits for its end.
-    if (!guarded("preempting a run", [&] { chosen.push_back(run.wanted); })) break;
-    run.is_preempted = true;
-    lacking -= run.workers;
+    if (lacking <= 0 || !guarded("preempting a run", [&] { chosen.push_back(last->wanted); })) return chosen;
+    last->is_preempted = true;
   }
-  return chosen;
 }
 
 Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const CancelToken& cancel, std::size_t waiting_max,
@@ -61,7 +63,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
                    fmt::format("[node] the queue is full ({} requests); send fewer at once", waiting_max)};
     place.ticket = shared_->next_ticket++;
     shared_->waiting.insert(place);
-    if (!place.beyond_share) preempted = choose_preempted(*shared_);
+    preempted = choose_preempted(*shared_);
   }
   // Without the mutex: what waits for the word may be anybody's.
   for (const CancelToken& run : preempted) run.cancel();

@@ -2,7 +2,8 @@
 // the others (node/daemon/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline
 // are, the one that came first. A run within its share is never preempted. One beyond it is when a request within its share finds
 // no free worker: it then gives its turn back, and its work is lost. A request that waits beyond its share is within it once that
-// has caught up. Hedges are beyond any share for good, and wait behind all others, by rank. Thread-safe.
+// has caught up. Hedges are beyond any share for good, and wait behind all others, by rank. A hedge is preempted for any
+// request that stands before it. Thread-safe.
 #pragma once
 
 #include <compare>
@@ -79,12 +80,13 @@ class ComputeSlot {
  private:
   // Both with the mutex.
   static Turn give(const std::shared_ptr<Shared>& shared, const QueuePosition& position);
-  // The runs that must stop so that every waiting request within its share gets a worker; the newest, which lose least.
+  // The runs that must stop for waiting requests: the lowest ranks first, then the newest, which lose least.
   static std::vector<CancelToken> choose_preempted(Shared& shared);
 
   struct Preemptible {
     CancelToken wanted;
     int workers = 1;
+    std::uint32_t spare_order = 0;
     bool is_preempted = false;
   };
   struct Shared {

@@ -63,6 +63,20 @@ TEST(WorkerSlots, HedgesYieldToOtherRequestsAndGoByRank) {
   EXPECT_EQ(order, std::vector({0, 2, 1}));
 }
 
+TEST(WorkerSlots, AHedgePreemptsOnlyTheLowestRankBelowItsOwn) {
+  ComputeSlot slot(2);
+  const CancelToken never;
+  const auto hedge = [&](std::uint16_t rank) {
+    return slot.acquire(deadline_in(std::chrono::milliseconds(1)), never, 10, ComputeSlot::Beyond{.spare_rank = rank});
+  };
+  const auto low = hedge(1), middle = hedge(2);
+  EXPECT_FALSE(hedge(1));
+  EXPECT_FALSE(low->wanted()->cancelled());
+  EXPECT_FALSE(hedge(3));
+  EXPECT_TRUE(low->wanted()->cancelled());
+  EXPECT_FALSE(middle->wanted()->cancelled());
+}
+
 TEST(WorkerSlots, AnExclusiveTurnTakesAllWorkers) {
   ComputeSlot slot(2);
   const CancelToken never;

@@ -96,7 +96,10 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
     log(LogLevel::kInfo, fmt::format("{}starting with '{}' while the model is uploaded", log_prefix(options_),
                                      options_.planner->name(*options_.meanwhile)));
     const InstallId id = state.adopt(*options_.meanwhile);
-    installed_[id] = std::make_shared<Route>(Route{.id = id, .plan = *options_.meanwhile, .executor = std::move(*local)});
+    installed_[id] = std::make_shared<Route>(Route{.id = id,
+                                                   .plan = *options_.meanwhile,
+                                                   .executor = std::move(*local),
+                                                   .name = options_.planner->name(*options_.meanwhile)});
     switching_.set_routes({installed_[id]});
     transport_.shared<Uploads>().run_in_background();
     return pool_.post([this, state] { control(state); }) ? Status() : no_thread();

@@ -63,6 +63,7 @@ class AdaptiveExecutor final : public Executor {
   // Nothing while no plan is ready.
   std::optional<PlanId> active() const { return switching_.active(); }
   bool is_on_standby() const { return switching_.standby_in_use().has_value(); }
+  void retire() { switching_.retire(); }
   AdaptReport report() const;
 
  private:

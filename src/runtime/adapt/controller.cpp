@@ -356,6 +356,9 @@ class Step {
     if (const Installation* active = by_id(state_.active)) wanted.insert(active->plan);
     if (state_.candidate) want(*state_.candidate, "better than the active plan", wanted);
     if (state_.recovery) want(*state_.recovery, "to detect the recovery of a slow node", wanted);
+    // A planner that has found nothing gives no reason to drop a standby.
+    for (const Installation& one : state_.installations)
+      if (state_.proposed.empty() && outlook(one.plan)) wanted.insert(one.plan);
     for (const PlanId plan : state_.proposed) {
       if (!outlook(plan)) continue;
       const Installation* const other = state_.settings.keeps_all ? nullptr : stand_in(plan);

@@ -14,6 +14,7 @@ constexpr PlanId kRemote = 0, kLocal = 1;
 class TwoPlans final : public Replanner {
  public:
   std::vector<PlanId> propose(const Conditions& conditions) override {
+    if (finds_nothing) return {};
     const auto remote = outlook(kRemote, conditions);
     return remote && remote->cost < 100 ? std::vector{kRemote, kLocal} : std::vector{kLocal};
   }
@@ -24,6 +25,7 @@ class TwoPlans final : public Replanner {
     return Outlook{.cost = latency, .latency = Millis(latency), .links = {0}};
   }
   std::string name(PlanId plan) const override { return plan == kRemote ? "remote" : "local"; }
+  bool finds_nothing = false;
 };
 
 class Controller : public testing::Test {
@@ -86,6 +88,13 @@ TEST_F(Controller, KeepsAStandbyAndDoesNotProbeABusyLink) {
   EXPECT_EQ(routes_.size(), 2U);
   EXPECT_EQ(probes_, 1);
   EXPECT_TRUE(switches_.empty());
+}
+
+TEST_F(Controller, KeepsItsStandbyWhileThePlannerFindsNothing) {
+  planner_.finds_nothing = true;
+  bandwidth_ = 0.5;
+  run_for(Millis(3000));
+  EXPECT_EQ(routes_.size(), 2U);
 }
 
 TEST_F(Controller, LeavesASlowLinkAndReturnsWhenItRecovers) {

@@ -176,7 +176,11 @@ std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
 }
 
 std::vector<PlanId> ModelReplanner::propose(const Conditions& conditions) {
-  const std::optional<PlanId> first = best(conditions);
+  Conditions alone = conditions;
+  for (LinkCondition& link : alone.links) link.is_up = false;
+  std::optional<PlanId> first = best(conditions);
+  // The given codec may not fit the best cut.
+  if (!first && !codecs_.empty()) first = best(alone);
   if (!first) return {};
   std::vector<PlanId> plans{*first};
   const auto add_best = [&](const Conditions& reduced) {
@@ -190,8 +194,6 @@ std::vector<PlanId> ModelReplanner::propose(const Conditions& conditions) {
     without.nodes[node_index(cluster_, hop->to)].is_up = false;
     add_best(without);
   }
-  Conditions alone = conditions;
-  for (LinkCondition& link : alone.links) link.is_up = false;
   add_best(alone);
   return plans;
 }

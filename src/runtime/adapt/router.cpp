@@ -11,6 +11,8 @@ constexpr std::size_t kLatenciesKept = 100;
 constexpr std::size_t kLatenciesMin = 8;
 constexpr double kTypicalFactor = 1.5;
 constexpr double kHighFactor = 1.2;
+// In latencies of the standby. A longer tail comes from outages, and must not delay the hedges of the next one.
+constexpr double kTailMax = 3;
 // What a busy scheduler adds to any request.
 constexpr Millis kHedgeSlack{50};
 constexpr Millis kUnknownLatency{500};
@@ -64,7 +66,9 @@ std::vector<InstallId> Router::open_routes(std::span<const InstallId> overdue_on
     bool is_suspended = false;
     for (const auto& [id, known] : known_) {
       if (!depends_on(route, id)) continue;
-      is_blocked = is_blocked || known.overdue > 0 || std::ranges::find(overdue_on, id) != overdue_on.end();
+      // An overdue request may queue on the source, where it fills no socket and can be cancelled.
+      const bool may_queue = !overdue_on.empty() && known.facts.links.empty();
+      is_blocked = is_blocked || (known.overdue > 0 && !may_queue) || std::ranges::find(overdue_on, id) != overdue_on.end();
       is_suspended = is_suspended || known.suspended_since;
     }
     if (!is_blocked) (is_suspended ? suspended : open).push_back(route);
@@ -81,9 +85,9 @@ Millis Router::hedge_delay(InstallId route) const {
   if (usual <= Millis(0)) usual = kUnknownLatency;
   const Millis least = std::max(kTypicalFactor * usual, usual + kHedgeSlack);
   const Millis standby = standby_latency(route).value_or(Millis(0));
+  const Millis tail = std::min(kHighFactor * known.high, standby > Millis(0) ? least + kTailMax * standby : Millis::max());
   // Leaving for a much slower standby pays only after a wait of the same order.
-  const Millis wanted =
-      std::max({known.latencies.size() < kLatenciesMin ? 2 * least : least, kHighFactor * known.high, standby / 2});
+  const Millis wanted = std::max({known.latencies.size() < kLatenciesMin ? 2 * least : least, tail, standby / 2});
   if (!hedging_->deadline || standby > *hedging_->deadline) return wanted;
   const Millis latest = std::max(least, *hedging_->deadline - kTypicalFactor * standby - kHedgeSlack);
   return hedging_->is_last_resort ? latest : std::min(wanted, latest);

@@ -56,6 +56,20 @@ TEST(Router, SkipsAllRoutesBehindAnOverdueOne) {
   EXPECT_FALSE(router.has_standby(kOnSource));
 }
 
+TEST(Router, AnOutageDoesNotBecomeTheUsualTail) {
+  Router router = three_tiers();
+  for (int n = 0; n < 30; ++n) router.won(kOnServer, Millis(n < 25 ? 100 : 5000));
+  EXPECT_EQ(router.hedge_delay(kOnServer), Millis(150 + 3 * 300));
+}
+
+TEST(Router, ABusySourceStillTakesOverdueRequests) {
+  Router router = three_tiers();
+  for (const InstallId route : router.routes()) router.count_overdue(route, 1);
+  EXPECT_THAT(router.open_routes(), ElementsAre());
+  EXPECT_THAT(router.open_routes(std::vector{kOnServer}), ElementsAre(kOnSource));
+  EXPECT_THAT(router.open_routes(std::vector{kOnServer, kOnSource}), ElementsAre());
+}
+
 TEST(Router, ReturnsOnlyAfterATimelyTrial) {
   Router router = three_tiers();
   EXPECT_TRUE(router.lost(kOnServer, kOnGateway, Millis(0)));

@@ -122,7 +122,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     attempt->by_abort.emplace(attempt->route->abort.source(), [cancel = attempt->request.cancel] { cancel.cancel(); });
     if (!is_hedged_) return attempt;
     attempt->due = attempt->began + std::chrono::duration_cast<Nanos>(owner_.router_.hedge_delay(id));
-    if (id != preferred_) attempt->request.spare_rank = policy().spare_rank;
+    if (id != preferred_ && !owner_.is_retired_) attempt->request.spare_rank = policy().spare_rank;
     return attempt;
   }
 
@@ -142,7 +142,8 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     Router& router = owner_.router_;
     round_began_ = SwitchClock::now();
     if (rounds_++ > 0) ++owner_.options_.extra->retries;
-    preferred_ = choose(router.routes());
+    const auto starved = std::ranges::find_if(router.routes(), [&](InstallId id) { return id == starved_on_; });
+    preferred_ = starved != router.routes().end() ? *starved : choose(router.routes());
     is_hedged_ = may_hedge_ && router.has_standby(preferred_);
     const std::vector<InstallId> open = is_hedged_ ? router.open_routes() : std::vector<InstallId>();
     const bool skips = !open.empty() && std::ranges::find(open, preferred_) == open.end();
@@ -206,15 +207,19 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     }
   }
 
-  // With the lock; all attempts are overdue. False: the standby has become the first route, whose requests would starve a hedge.
+  // With the lock; all attempts are overdue. False: the standby now takes ordinary requests, which would starve a hedge.
   bool hedge(const std::vector<InstallId>& tried) {
     const std::vector<InstallId>& routes = owner_.router_.routes();
     if (routes.empty()) return true;
     if (!owner_.options_.choose) preferred_ = routes.front();
     const auto is_starved = [&](const auto& attempt) {
-      return !attempt->outcome && attempt->id == preferred_ && attempt->request.spare_rank > 0 && owner_.traffic_.in_flight > 1;
+      return !attempt->outcome && attempt->request.spare_rank > 0 &&
+             (owner_.is_retired_ || (attempt->id == preferred_ && owner_.traffic_.in_flight > 1));
     };
-    if (std::ranges::any_of(attempts_, is_starved)) return false;
+    if (const auto starved = std::ranges::find_if(attempts_, is_starved); starved != attempts_.end()) {
+      starved_on_ = (*starved)->id;
+      return false;
+    }
     const std::vector<InstallId> open = owner_.router_.open_routes(tried);
     if (!open.empty() && attempts_.size() < kAttemptsMax) (void)launch(make_attempt(choose(open)));
     return true;
@@ -281,6 +286,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
   std::uint32_t rounds_ = 0;
   bool may_hedge_;
   std::optional<InstallId> failed_on_;
+  std::optional<InstallId> starved_on_;
   std::optional<Error> last_error_;
   std::condition_variable_any has_outcome_;
   // Of the present round:

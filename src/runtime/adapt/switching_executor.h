@@ -77,6 +77,8 @@ class SwitchingExecutor final : public Executor {
   void set_routes(const std::vector<std::shared_ptr<const Route>>& routes, const std::map<InstallId, RouteFacts>& facts = {});
   // The route is down: its requests are retried on the others.
   void abort(InstallId route);
+  // Another executor takes the new requests, which would starve this one's hedges. Those become ordinary requests.
+  void retire() { is_retired_ = true; }
   // Whether a route has failed, and has not been replaced.
   bool has_lost_route() const;
   // Cancels the attempts that have outlived their requests, and waits for them.
@@ -107,6 +109,7 @@ class SwitchingExecutor final : public Executor {
 
   const SwitchingOptions options_;
   const std::shared_ptr<ThreadPool> pool_;  // of hedged attempts; null without hedging
+  std::atomic<bool> is_retired_ = false;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable_any has_route_;

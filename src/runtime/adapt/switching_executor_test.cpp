@@ -158,6 +158,17 @@ TEST_F(Hedging, AFullStandbyFailsNoRequest) {
   EXPECT_EQ(winner(), 1U);
 }
 
+TEST_F(Hedging, AStarvedHedgeOfARetiredExecutorBecomesAnOrdinaryRequest) {
+  open([&](const InferRequest& request) -> Result<InferResponse> {
+    if (request.spare_rank == 0) return InferResponse();
+    switching_->retire();
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  EXPECT_EQ(winner(), 2U);
+  EXPECT_EQ(sent_, 1);
+}
+
 TEST_F(Hedging, NoiseAndVideoRunOnce) {
   for (const bool is_video : {false, true}) {
     healed_ = CancelToken();

@@ -99,6 +99,8 @@ Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& tran
   return std::shared_ptr<FallbackExecutor>(new FallbackExecutor(std::move(first), std::move(fallback), std::move(*adaptive)));
 }
 
+FallbackExecutor::~FallbackExecutor() { adaptive_->retire(); }
+
 Result<std::unique_ptr<Executor::Pending>> FallbackExecutor::start(const InferRequest& request) {
   return start_keeping(adaptive_, request);
 }
