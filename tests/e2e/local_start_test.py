@@ -19,6 +19,7 @@ PASSED_BYTES = 150_000
 
 class Proxy(socketserver.ThreadingTCPServer):
     daemon_threads = True
+    message_bytes_max = 65536  # a larger one ends its connection
 
     class Handler(socketserver.BaseRequestHandler):
         def handle(self):
@@ -26,6 +27,8 @@ class Proxy(socketserver.ThreadingTCPServer):
             with contextlib.suppress(OSError), socket.create_connection(self.server.target) as node:
                 while data := (end := select.select([self.request, node], [], [])[0][0]).recv(65536):
                     sent += len(data) * (end is self.request)
+                    if len(data) > self.server.message_bytes_max:
+                        return
                     if sent > PASSED_BYTES:
                         self.server.released.wait()
                     (node if end is self.request else self.request).sendall(data)
@@ -76,10 +79,10 @@ class LocalStart(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, self.text("caller.log"))
             time.sleep(0.3)
 
-    def write_profiles(self):
-        """The gateway meets the deadline, but not the rate."""
+    def write_profiles(self, gateway_ms=600):
+        """By default the gateway meets the deadline, but not the rate."""
         profile = json.loads(self.tideline("profile m.onnx --time 0.1s --codecs none -o json"))
-        for name, block_ms in ("server", 0.1), ("gateway", 600):
+        for name, block_ms in ("server", 0.1), ("gateway", gateway_ms):
             for block in profile["blocks"]:
                 block.update(time_ms=block_ms, spread_ms=0)
             whole_ms = block_ms * len(profile["blocks"])
@@ -88,11 +91,14 @@ class LocalStart(unittest.TestCase):
     def task(self):
         return json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
 
-    def start_fleet(self, **model):
+    def spawn_fleet(self, **model):
         self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", **model}],
                                   "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "2/s", "deadline": "30s"}],
                                   "events": [{"file": "events.jsonl"}]})
         self.spawn("fleet up fleet.yaml --dashboard off", "caller")
+
+    def start_fleet(self, **model):
+        self.spawn_fleet(**model)
         self.wait_for(lambda: self.text("events.jsonl") and "uploading to node 'server'" in json.dumps(self.task()))
         self.assertEqual(self.task()["nodes"], ["gateway"])
         self.assertNotIn("cannot be reached", self.text("caller.log"))
@@ -111,6 +117,24 @@ class LocalStart(unittest.TestCase):
         self.start_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
         self.wait_for(lambda: self.task()["nodes"] == ["server"])
         self.assertEqual(self.task()["failed"], 0)
+
+    def test_a_move_that_keeps_failing_does_not_stop_the_task(self):
+        self.write_site("1Gbit/s")
+        self.write_profiles(gateway_ms=20)
+        self.proxy.released.set()
+        self.tideline("run m.onnx --cluster site.yaml --profile server.json --cuts 0 -n 1")
+        self.proxy.message_bytes_max = 0
+        self.spawn_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
+        self.wait_for(lambda: self.text("events.jsonl"))
+        # The server has its segment. Probes pass, and the warm-up does not.
+        self.proxy.message_bytes_max = 2000
+        self.wait_for(lambda: "t on server" in self.text("caller.log"))
+        count = self.text("events.jsonl").count("\n") + 12
+        self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
+        self.assertEqual(json.loads(self.text("events.jsonl").splitlines()[count])["number"], count)
+        self.assertIn("could not be deployed yet", str(self.task()["notes"]))
+        self.proxy.message_bytes_max = Proxy.message_bytes_max
+        self.wait_for(lambda: '"server"' in self.text("events.jsonl"))
 
     def test_run_adapt_starts_on_the_source(self):
         self.write_profiles()

@@ -661,6 +661,10 @@ bool Coordinator::take_results() {
       // Its requests wait meanwhile. Shares may become free, or a probe finds the node dead and the task moves.
       task->failing_since = task->failing_since.value_or(now);
       task->again = deployment->cancel.cancelled() ? now : now + kRoomRetry;
+    } else if (task->runner && is_offline(done.error()) &&
+               task->traffic->silence() < task->task.deadline + Millis(1e3 / (task->task.rate_hz * task->rate_share))) {
+      // The previous plan or its standby still gives results.
+      task->again = now + kRetryPeriod;
     } else {
       task->runner.reset();
       let_go(std::move(deployment->runner));

@@ -18,6 +18,8 @@ constexpr double kStallFactor = 2;
 // A node that is so much busier than planned, while its tasks are stalled, is the cause.
 constexpr double kStuckFactor = 2;
 constexpr double kStuckCoresMin = 0.2;
+// Beyond the deadline. By then a silent link has been noticed, and a request on a slow one has timed out.
+constexpr Millis kLinkVerdictTime{10'000};
 // In switch intervals. A congested link may look dead, and is measured when its tasks have left it.
 constexpr double kSuspectIntervals = 3;
 // A lost packet or a busy scheduler keeps a task on its standby for less.
@@ -107,6 +109,8 @@ void Coordinator::add_stuck_nodes(const std::vector<const Task*>& stalled, Fleet
         if (!status || compute <= Millis(0) ||
             (sampled != nodes_sampled_.end() && seen.now - sampled->second < task->traffic->silence() / 2))
           continue;
+        // A gateway is also busy when it runs the standby, whose results wait for an earlier request on a bad link.
+        if (node != route.server && task->traffic->silence() < task->task.deadline + kLinkVerdictTime) continue;
         const double busy_cores = 1e-6 * status->load_ppm * status->workers;
         const double known = std::max(1.0, controller_->conditions().nodes[node].slowdown);
         if (busy_cores < std::max(kStuckCoresMin, kStuckFactor * planned_cores[node])) continue;
@@ -172,6 +176,8 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
     // Hedges bridge a short fault. After that the task needs a plan with reservations.
     const std::optional<Millis> on_standby = task->place ? task->traffic->time_on_standby() : std::nullopt;
+    for (const TaskRoute& route : on_standby ? task->plan.routes : TaskPlacement())
+      nodes_sampled_[route.gateway] = std::max(nodes_sampled_[route.gateway], seen.now - task->traffic->silence());
     const bool is_hedged = on_standby >= std::max(setup_.switch_interval, kStandbyTimeMin);
     for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {

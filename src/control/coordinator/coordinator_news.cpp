@@ -159,6 +159,9 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
     view.notes.push_back(fmt::format("it runs on its gateway until the model has reached {}", fmt::join(view.nodes, ", ")));
     view.nodes = view.gateways;
     view.bound.reset();
+  } else if (task.runner && task.failing_since) {
+    view.notes.emplace_back("its new plan could not be deployed yet; any results come from the previous one");
+    view.bound.reset();
   }
   if (view.frames && view.frames->ended && view.frames->readings) {
     view.state = TaskState::kEnded;
