@@ -16,22 +16,27 @@ SAMPLE = pathlib.Path(__file__).resolve().parent / "node-tiles-1"
 HOST = "127.77.0.14"
 
 
+def save_stores(site, target):
+    """After the first event of the task `door`."""
+    site.write("cameras.yaml", {"door": site.cameras.url(0)})
+    site.start()
+    site.wait_for_events(NODE, "door", 1)
+    for service in (site.coordinator, site.gateway):
+        service.stop(signal.SIGTERM)
+    for pattern in ("*/*.segment", "gateway/streams/gateway.sqlite"):
+        for path in site.folder.glob(pattern):
+            copy = target / path.relative_to(site.folder)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(path, copy)
+
+
 def write_sample(target):
     with tempfile.TemporaryDirectory() as folder, Site(pathlib.Path(folder), HOST) as site:
         site.write_model(swapped=False)
         site.models = [{"name": "net", "file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg",
                         "profiles": site.profiles("")}]
         site.write_tasks(door={"model": "net", "tiles": "2x3", "work_stealing": {"nodes": ["server"]}})
-        site.write("cameras.yaml", {"door": site.cameras.url(0)})
-        site.start()
-        site.wait_for_events(NODE, "door", 1)
-        for service in (site.coordinator, site.gateway):
-            service.stop(signal.SIGTERM)
-        for pattern in ("*/*.segment", "gateway/streams/gateway.sqlite"):
-            for path in site.folder.glob(pattern):
-                copy = target / path.relative_to(folder)
-                copy.parent.mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(path, copy)
+        save_stores(site, target)
 
 
 class StoredTiles(unittest.TestCase):
