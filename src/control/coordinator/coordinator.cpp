@@ -661,9 +661,9 @@ bool Coordinator::take_results() {
       // Its requests wait meanwhile. Shares may become free, or a probe finds the node dead and the task moves.
       task->failing_since = task->failing_since.value_or(now);
       task->again = deployment->cancel.cancelled() ? now : now + kRoomRetry;
-    } else if (task->runner && is_offline(done.error()) &&
+    } else if (task->runner && done.error().code == ErrorCode::kDisconnected &&
                task->traffic->silence() < task->task.deadline + Millis(1e3 / (task->task.rate_hz * task->rate_share))) {
-      // The previous plan or its standby still gives results.
+      // The previous plan or its standby still gives results. Not after a timeout: those results would hide a stuck node.
       task->again = now + kRetryPeriod;
     } else {
       task->runner.reset();
