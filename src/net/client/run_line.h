@@ -49,7 +49,7 @@ class RunLine : public std::enable_shared_from_this<RunLine> {
 
   // Waits until the peer has room, at most until the call's deadline, and sends. After an error nothing of it will come.
   Status send(const std::shared_ptr<Call>& call, const wire::Run& run, ConstPieces payload);
-  // Sends what a SendBatch has collected.
+  // Sends what a BatchScope has collected.
   void flush();
   // The answer; kCancelled or kDeadlineExceeded when it did not come before. Once per call that was sent.
   Result<wire::RunResult> wait(const std::shared_ptr<Call>& call);
