@@ -167,10 +167,9 @@ double class_agreement(const ResultPart& part, const TensorView& reference, cons
   return static_cast<double>(equal) / static_cast<double>(std::max(expected.size(), found.size()));
 }
 
-// Class 0 is left out: it is usually the background, and its wrong pixels count against another class.
-double mask_agreement(const ResultPart& part, const TensorView& reference, const TensorView& result) {
-  const auto [expected, found] = labels_in(part, reference, result);
-  if (expected.size() != found.size()) return 0;
+// Intersection over union. Class 0 is left out: it is usually the background, and its wrong pixels count against another class.
+// REQUIRES: equal sizes.
+std::map<double, double> mask_overlaps(const Numbers& expected, const Numbers& found) {
   struct Pixels {
     double both = 0, either = 0;
   };
@@ -181,9 +180,18 @@ double mask_agreement(const ResultPart& part, const TensorView& reference, const
     ++(expected[i] == found[i] ? by_class[found[i]].both : by_class[found[i]].either);
   }
   by_class.erase(0);
+  std::map<double, double> overlaps;
+  for (const auto& [label, pixels] : by_class) overlaps[label] = pixels.both / pixels.either;
+  return overlaps;
+}
+
+double mask_agreement(const ResultPart& part, const TensorView& reference, const TensorView& result) {
+  const auto [expected, found] = labels_in(part, reference, result);
+  if (expected.size() != found.size()) return 0;
+  const std::map<double, double> overlaps = mask_overlaps(expected, found);
   double sum = 0;
-  for (const auto& [label, pixels] : by_class) sum += pixels.both / pixels.either;
-  return by_class.empty() ? 1 : sum / static_cast<double>(by_class.size());
+  for (const auto& [label, overlap] : overlaps) sum += overlap;
+  return overlaps.empty() ? 1 : sum / static_cast<double>(overlaps.size());
 }
 
 double mean_cosine(const TensorView& reference, const TensorView& result) {
@@ -307,6 +315,26 @@ Agreement::Loss Agreement::loss_of(const TensorView& reference, const TensorView
     loss.lost += (expected[i] - found[i]) * (expected[i] - found[i]);
   }
   return loss;
+}
+
+std::map<std::int64_t, Agreement::Loss> Agreement::losses_by_class(const TensorView& reference, const TensorView& result,
+                                                                   double sure_score) const {
+  std::map<std::int64_t, Loss> losses;
+  if (part_.type == ResultType::kBoxes)
+    for (const auto& [label, matches] : match_boxes_by_class(reference, result, sure_score))
+      losses[label] = {static_cast<double>(matches.boxes - matches.matched) / 2, static_cast<double>(matches.boxes) / 2};
+  if (part_.type != ResultType::kClasses && part_.type != ResultType::kMasks) return losses;
+  const auto [expected, found] = labels_in(part_, reference, result);
+  if (expected.size() != found.size()) return losses;
+  if (part_.type == ResultType::kMasks) {
+    for (const auto& [label, overlap] : mask_overlaps(expected, found)) losses[std::llround(label)] = {1 - overlap, 1};
+    return losses;
+  }
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    Loss& loss = losses[std::llround(expected[i])];
+    loss = {loss.lost + (expected[i] == found[i] ? 0 : 1), loss.total + 1};
+  }
+  return losses;
 }
 
 void Agreement::add(std::span<const TensorView> reference, std::span<const TensorView> result) {

@@ -9,6 +9,7 @@
 //   values      they differ by a thousandth of the largest      1 - RMS error / RMS
 #pragma once
 
+#include <map>
 #include <span>
 #include <vector>
 
@@ -40,12 +41,15 @@ class Agreement {
   bool is_empty() const;
 
  private:
+  friend class SceneAgreement;
   // Every measure is a function of sum(lost) / sum(total).
   struct Loss {
     double lost = 0;
     double total = 0;
   };
   Loss loss_of(const TensorView& reference, const TensorView& result) const;
+  // Of boxes, classes and masks. `sure_score`: as match_boxes_by_class() has it.
+  std::map<std::int64_t, Loss> losses_by_class(const TensorView& reference, const TensorView& result, double sure_score) const;
 
   ResultPart part_;
   std::vector<Loss> samples_;

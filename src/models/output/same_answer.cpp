@@ -135,18 +135,33 @@ double box_difference(const TensorView& reference, const TensorView& result, dou
   return largest;
 }
 
-BoxMatches match_boxes(const TensorView& reference, const TensorView& result) {
+std::map<std::int64_t, BoxMatches> match_boxes_by_class(const TensorView& reference, const TensorView& result,
+                                                        double sure_score) {
   const std::vector<std::vector<Box>> expected = boxes_by_picture(reference);
   std::vector<std::vector<Box>> found = boxes_by_picture(result);
   found.resize(std::max(expected.size(), found.size()));
-  BoxMatches matches;
-  for (const std::vector<Box>& boxes : found) matches.boxes += boxes.size();
+  std::map<std::int64_t, BoxMatches> classes;
+  std::vector<Box> unmatched;
   for (std::size_t i = 0; i < expected.size(); ++i)
     for (const Box& box : expected[i]) {
-      ++matches.boxes;
-      if (take_partner(box, found[i])) matches.matched += 2;
+      if (!take_partner(box, found[i])) {
+        unmatched.push_back(box);
+        continue;
+      }
+      BoxMatches& matches = classes[std::llround(box.label)];
+      matches = {matches.boxes + 2, matches.matched + 2};
     }
-  return matches;
+  for (const std::vector<Box>& boxes : found) unmatched.insert(unmatched.end(), boxes.begin(), boxes.end());
+  for (const Box& box : unmatched)
+    if (!(static_cast<double>(box.score) < sure_score)) ++classes[std::llround(box.label)].boxes;
+  return classes;
+}
+
+BoxMatches match_boxes(const TensorView& reference, const TensorView& result) {
+  BoxMatches sum;
+  for (const auto& [label, matches] : match_boxes_by_class(reference, result, -HUGE_VAL))
+    sum = {sum.boxes + matches.boxes, sum.matched + matches.matched};
+  return sum;
 }
 
 }  // namespace tideline
