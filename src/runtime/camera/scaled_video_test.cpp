@@ -3,10 +3,13 @@
 #include "runtime/camera/scaled_video.h"
 
 #include <cmath>
+#include <cstdlib>
 #include <thread>
 #include <vector>
 
 #include <gtest/gtest.h>
+
+#include "core/platform/files.h"
 
 namespace tideline::camera {
 namespace {
@@ -40,6 +43,16 @@ TEST(ScaledVideo, EachPacketShowsItsOwnImageAtAnyShape) {
        {std::vector<std::int64_t>{48, 64, 3}, {33, 45, 3}, {31, 40, 1}, {2, 32, 32, 3}}) {
     ends.shape = shape;
     for (int step = 0; step < 3; ++step) EXPECT_TRUE(ends.shows(ends.packet(step), step)) << shape[0] << " " << step;
+  }
+}
+
+TEST(ScaledVideo, StoredPacketsOfVersion1AreDecoded) {
+  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
+  ASSERT_NE(source, nullptr) << "run by ctest";
+  VideoEnds ends;
+  for (const int step : {0, 1}) {
+    const std::string file = std::string(source) + "/tests/stored/video-packets-1/" + std::to_string(step) + ".tlv";
+    EXPECT_TRUE(ends.shows(read_file(file, 1 << 20).value(), step));
   }
 }
 
