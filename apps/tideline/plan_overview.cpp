@@ -107,8 +107,8 @@ void print_rejected(const LossyOptions& lossy) {
   for (const LossyOption& option : lossy.options) {
     if (option.is_within_budget) continue;
     const std::string codec = is_image_codec(option.codec) ? option.codec + " " : "";
-    rejected.push_back(
-        fmt::format("{}{}{}({:.1f} %)", option.variant, option.variant.empty() ? "" : " ", codec, 100 * option.agreement));
+    rejected.push_back(fmt::format("{}{}{}({:.1f} %{})", option.variant, option.variant.empty() ? "" : " ", codec,
+                                   100 * option.agreement, option.failed_class.empty() ? "" : "; " + option.failed_class));
   }
   if (!rejected.empty()) fmt::print("\nNot safely within the budget: {}\n", fmt::join(rejected, ", "));
 }

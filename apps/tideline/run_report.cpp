@@ -161,6 +161,7 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
   json["gates"] = nlohmann::json(gates_json(report.gates));
   if (report.tiling) json["tiling"] = nlohmann::json::parse(write_plan({.tiling = report.tiling}))["tiling"];
   if (!report.variants.empty()) json["variants"] = report.variants;
+  if (!report.agreement.empty()) json["agreement"] = agreement_json(report.agreement);
   if (report.deadline) json["deadline"] = deadline_json(report);
   if (report.adaptation) {
     json["switches"] = nlohmann::json::array();
@@ -515,6 +516,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   if (report.deadline) print_deadline(context, report);
   for (const auto& [variant, count] : report.variants)
     fmt::print("variant {} computed {} of {} results\n", variant, count, report.answered);
+  for (const MeasuredAgreement& option : report.agreement) fmt::print("{}\n", option.text());
   if (report.adaptation) print_switches(report);
   if (!replay.compared.empty()) {
     fmt::print("\n");

@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "control/api/lossy_store.h"
 #include "control/coordinator/store.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
@@ -56,6 +57,18 @@ template <typename T>
 T good(Result<T> result) {
   EXPECT_TRUE(result) << (result ? "" : result.error().message);
   return result ? std::move(*result) : T();
+}
+
+TEST(StoredLossyOptions, Version1) {
+  const LossyOptions lossy = read_lossy_options(stored("max-loss-1"));
+  const Json json = Json::parse(text_of("max-loss-1/options.json"));
+  ASSERT_EQ(lossy.options.size(), json["options"].size());
+  EXPECT_EQ(lossy.fitted_ms, json["fitted_ms"]);
+  EXPECT_EQ(lossy.options[0].bytes, json["options"][0]["bytes"]);
+  std::vector<std::string> within;
+  for (const LossyOption& option : lossy.options)
+    if (option.is_within_budget) within.push_back(option_name(option));
+  EXPECT_THAT(within, testing::IsSupersetOf({"jpeg:30", "h264:35", "int8"}));
 }
 
 TEST(StoredCluster, Version1) {

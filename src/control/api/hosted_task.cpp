@@ -21,7 +21,8 @@ TaskHostOptions host_options(const Task& task, const Hosting& hosting) {
                     .source = Features().set(Feature::kMixedSources, task.spec.is_shared),
                     .runs_untiled_here = task.spec.entry == kAtTiles,
                     .tile_sharing = hosting.tile_sharing,
-                    .policy = {.kept_blocks = chosen.question.keep_on_source.value_or(0)}},
+                    .policy = {.kept_blocks = chosen.question.keep_on_source.value_or(0)},
+                    .loss_check = hosting.loss_check},
           .keeps_state = !task.spec.is_shared};
 }
 

@@ -18,6 +18,7 @@ struct Hosting {
   bool fetches = true;                // results that another node keeps
   bool shapes_links = false;          // emulates the links of this process in private inference
   TileSharing tile_sharing = {};
+  std::shared_ptr<LossCheck> loss_check = nullptr;
 };
 
 // A longer time means for ever.

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "control/api/task.h"
+#include "planning/choose/lossy_options.h"
 
 namespace tideline {
 
@@ -11,5 +12,12 @@ namespace tideline {
 // of `loaded` and PlanChoice::lossy. REQUIRES: choice.max_loss; `loaded` was made from `arguments`.
 Status apply_loss_budget(const std::string& source, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
                          const TaskCaller& caller);
+
+// The second half of that, for options that are measured already.
+Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
+                       const Control& control);
+
+// kUnsupported for a model whose loss cannot be judged.
+Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& loaded);
 
 }  // namespace tideline

@@ -2,16 +2,23 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
+#include <functional>
+#include <map>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/api/lossy_store.h"
 #include "core/codec/video.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
+#include "core/platform/wall_time.h"
 #include "models/compress/run/compress.h"
+#include "models/compress/run/level_search.h"
 #include "models/compress/run/methods.h"
 #include "models/input/input_steps.h"
+#include "models/output/same_answer.h"
 #include "planning/measure/bench.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/camera/scaled_video.h"
@@ -19,49 +26,71 @@
 namespace tideline {
 namespace {
 
-// By falling quality. A ladder ends at its first codec outside the budget.
+// By falling quality.
 constexpr std::array kJpegLadder{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"};
-constexpr std::array kVideoLadder{"h264:17", "h264:23", "h264:26", "h264:29", "h264:32", "h264:35"};
-// Of the budget, what a compression method may use. The rest is for the uncertainty of its agreement.
-constexpr double kMethodShare = 0.8;
+constexpr std::array kVideoLadder{"h264:17", "h264:20", "h264:23", "h264:26", "h264:29", "h264:32", "h264:35"};
 constexpr Bytes kHeldOutBytesMax = Bytes{512} << 20U;
-
-std::string variant_file(const std::string& folder, const std::string& name) { return fmt::format("{}/{}.onnx", folder, name); }
-
-std::vector<TensorView> views_of_result(const std::vector<Tensor>& tensors) {
-  std::vector<TensorView> views;
-  for (const Tensor& tensor : tensors) views.push_back(view(tensor));
-  return views;
-}
+// Held-out frames in which the original finds something.
+constexpr std::uint64_t kEvidenceFramesMin = 20;
+// A trial ends early from here on, once it is clearly outside the budget.
+constexpr std::size_t kTrialFramesMin = 16;
+// int8 is combined with other options only if it leaves at most this part of the model's time.
+constexpr double kInt8TimeMax = 0.85;
+// Video is also measured on every so many frames.
+constexpr std::size_t kSparseStep = 4;
 
 class LossyTrials {
  public:
-  LossyTrials(const ModelArguments& arguments, const LoadedModel& loaded, const SceneSample& scene, double max_loss,
-              const std::string& folder, const Control& control)
-      : arguments_(arguments), loaded_(loaded), scene_(scene), max_loss_(max_loss), folder_(folder), control_(control) {}
+  LossyTrials(const LossBudget& budget, const SceneSample& scene, const Control& control)
+      : budget_(budget), scene_(scene), control_(control) {
+    if (arguments_.input.empty()) arguments_.input = scene.fitted.path();
+  }
 
   Result<LossyOptions> run() {
-    const Nanos before = thread_cpu_time();
-    TIDELINE_CHECK_OK(resize_frames());
-    LossyOption exact;
-    TIDELINE_TRY(reference_, results_of(loaded_, exact));
-    found_.host = host_name();
-    found_.whole_ms = Millis(thread_cpu_time() - before).count() / static_cast<double>(images_.size());
-    if (std::ranges::all_of(agreements_with(reference_), &Agreement::is_empty))
-      return Error{ErrorCode::kInvalidArgument,
-                   "the model finds nothing in these frames, so they cannot show a loss: give a scene with its usual objects"};
+    TIDELINE_CHECK_OK(run_original());
     const auto encoder = encoder_.open_encoder();
-    has_video_ = static_cast<bool>(encoder);
     found_.notes.push_back(encoder ? "h264 is encoded by " + *encoder : "no video: " + encoder.error().message);
-    TIDELINE_CHECK_OK(try_codecs(loaded_));
-    TIDELINE_TRY(const bool has_int8, try_methods({"int8"}));
-    TIDELINE_TRY(const bool has_bottleneck, try_methods({"bottleneck"}));
-    if (has_int8 && has_bottleneck) TIDELINE_CHECK_OK(try_methods({"bottleneck", "int8"}));
+    TIDELINE_TRY(jpeg_, try_ladder(loaded_, {}, kJpegLadder));
+    if (encoder) {
+      TIDELINE_TRY(video_, try_ladder(loaded_, {}, kVideoLadder));
+    }
+    if (budget_.builds_variants) {
+      TIDELINE_CHECK_OK(try_methods({"int8"}));
+      TIDELINE_TRY(const bool has_bottleneck, try_methods({"bottleneck"}));
+      if (has_fast_int8_ && has_bottleneck) TIDELINE_CHECK_OK(try_methods({"bottleneck", "int8"}));
+    }
+    found_.rate_hz = scene_.rate_hz;
+    found_.fitted_ms = wall_ms();
+    found_.folder = budget_.folder;
     return std::move(found_);
   }
 
  private:
-  using Results = std::vector<std::vector<Tensor>>;
+  using Ladder = std::span<const char* const>;
+  // Takes the result of a frame, and returns whether to go on.
+  using OnResult = std::function<bool(std::size_t frame, std::vector<Tensor> result)>;
+
+  SceneAgreement no_evidence() const { return {loaded_.result_parts, box_threshold(loaded_.chain.output_steps), images_.size()}; }
+
+  Status run_original() {
+    const Nanos before = thread_cpu_time();
+    TIDELINE_CHECK_OK(resize_frames());
+    LossyOption exact;
+    SceneAgreement own = no_evidence();
+    TIDELINE_CHECK_OK(run_frames(loaded_, exact, [&](std::size_t, std::vector<Tensor> result) {
+      own.add(result, result);
+      reference_.push_back(std::move(result));
+      return true;
+    }));
+    found_.host = host_name();
+    found_.whole_ms = Millis(thread_cpu_time() - before).count() / static_cast<double>(images_.size());
+    if (own.frames() >= kEvidenceFramesMin) return {};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format(
+            "the model finds nothing in {} of {} frames, so they cannot show a loss: it needs a scene with its usual objects",
+            images_.size() - own.frames(), images_.size())};
+  }
 
   Status resize_frames() {
     TIDELINE_TRY(const std::vector<std::string> files, input_files(loaded_, scene_.held_out.path()));
@@ -102,61 +131,74 @@ class LossyTrials {
     return Tensor{image.spec, Buffer::copy_of(std::as_bytes(std::span(decoded.bytes)))};
   }
 
-  Result<Results> results_of(const LoadedModel& model, LossyOption& option) {
+  Status run_frames(const LoadedModel& model, LossyOption& option, const OnResult& take) {
     SegmentBench bench(*model.engine, model.model, model.chain, &control_.cancel);
     bench.set_sample(model.sample);
     TIDELINE_CHECK_OK(bench.advance({0, kResizedCut - 1}));
     TIDELINE_TRY(SegmentBench::Tail tail, bench.load_tail(kResizedCut));
     encoder_.restart();
     const std::string title = fmt::format("{} {}", option.variant, option.codec);
-    Results results;
-    for (const Tensor& image : images_) {
-      control_.report({"Measuring agreement", results.size(), images_.size(), title});
+    for (std::size_t i = 0; i < images_.size(); ++i) {
+      TIDELINE_CHECK_OK(control_.check());
+      control_.report({"Measuring agreement", i, images_.size(), title});
       std::vector<Tensor> inputs(1);
-      TIDELINE_TRY(inputs[0], transmit(image, 1 / static_cast<double>(images_.size()), option));
+      TIDELINE_TRY(inputs[0], transmit(images_[i], 1 / static_cast<double>(images_.size()), option));
       inputs[0].spec.name = model.chain.cuts[kResizedCut].tensors[picture_].name;
       TIDELINE_TRY(std::vector<Tensor> made, tail.run(inputs));
-      std::vector<Tensor>& result = results.emplace_back();
+      std::vector<Tensor> result;
       for (const TensorSpec& wanted : model.chain.cuts.back().tensors) {
         const auto output = std::ranges::find_if(made, [&](const Tensor& each) { return each.spec.name == wanted.name; });
         if (output == made.end()) return Error{ErrorCode::kUnsupported, "the model returns one of its inputs"};
         result.push_back({output->spec, std::move(output->data)});
       }
-    }
-    return results;
-  }
-
-  std::vector<Agreement> agreements_with(const Results& results) const {
-    std::vector<Agreement> parts(loaded_.result_parts.begin(), loaded_.result_parts.end());
-    for (Agreement& part : parts)
-      for (std::size_t i = 0; i < results.size(); ++i) part.add(views_of_result(reference_[i]), views_of_result(results[i]));
-    return parts;
-  }
-
-  // Records the option, and returns whether it is within the budget.
-  Result<bool> judge(const LoadedModel& model, LossyOption option) {
-    TIDELINE_TRY(const Results results, results_of(model, option));
-    for (const Agreement& part : agreements_with(results)) {
-      if (part.is_empty()) continue;
-      const EstimatedShare share = part.estimate();
-      option.agreement = std::min(option.agreement, share.value);
-      // About one standard error of margin: of many options, the smallest that passes has usually been lucky.
-      if (!((share.value + share.low) / 2 >= 1 - max_loss_)) option.is_within_budget = false;
-    }
-    return found_.options.emplace_back(std::move(option)).is_within_budget;
-  }
-
-  Status try_ladder(const LoadedModel& model, std::span<const char* const> ladder) {
-    for (const char* codec : ladder) {
-      TIDELINE_TRY(const bool holds, judge(model, {.variant = model.variant, .codec = codec, .cut = kResizedCut}));
-      if (!holds) break;
+      if (!take(i, std::move(result))) break;
     }
     return {};
   }
 
-  Status try_codecs(const LoadedModel& model) {
-    TIDELINE_CHECK_OK(try_ladder(model, kJpegLadder));
-    return has_video_ ? try_ladder(model, kVideoLadder) : Status();
+  Result<SceneAgreement> measure(const LoadedModel& model, LossyOption& option) {
+    SceneAgreement agreement = no_evidence();
+    TIDELINE_CHECK_OK(run_frames(model, option, [&](std::size_t frame, const std::vector<Tensor>& result) {
+      agreement.add(reference_[frame], result);
+      return frame + 1 < kTrialFramesMin || !agreement.is_outside(budget_.max_loss);
+    }));
+    return agreement;
+  }
+
+  // Returns whether it is within the budget.
+  bool record(LossyOption option, const SceneAgreement& agreement) {
+    const MeasuredAgreement measured = measured_agreement("", agreement, loaded_.labels);
+    option.agreement = measured.overall;
+    option.is_within_budget = agreement.is_within(budget_.max_loss);
+    if (measured.of_worst_class < 1 - budget_.max_loss)
+      option.failed_class = fmt::format("{}: {:.1f} %", measured.worst_class, 100 * measured.of_worst_class);
+    return found_.options.emplace_back(std::move(option)).is_within_budget;
+  }
+
+  Status measure_growth(LossyOption& option) {
+    if (!is_scaled_video(*find_hop_codec(option.codec))) return {};
+    encoder_.restart();
+    LossyOption sparse{.codec = option.codec};
+    // The key frame weighs as much as in the full sequence.
+    for (std::size_t i = 0; i < images_.size(); i += kSparseStep)
+      TIDELINE_CHECK_OK(
+          transmit(images_[i], static_cast<double>(i == 0 ? 1 : kSparseStep) / static_cast<double>(images_.size()), sparse));
+    option.growth = std::clamp(std::log(sparse.bytes / option.bytes) / std::log(kSparseStep), 0.0, 1.0);
+    return {};
+  }
+
+  // Returns the ladder down to its last codec within the budget. `file`: the option that `model` is.
+  Result<Ladder> try_ladder(const LoadedModel& model, const LossyOption& file, Ladder ladder) {
+    std::size_t within = 0;
+    TIDELINE_CHECK_OK(compression::search_levels(ladder.size(), ladder.size() / 2, [&](std::size_t level) -> Result<bool> {
+      LossyOption option{.variant = file.variant, .codec = ladder[level], .cut = kResizedCut, .sha256 = file.sha256};
+      TIDELINE_TRY(const SceneAgreement agreement, measure(model, option));
+      if (!record(std::move(option), agreement)) return true;
+      within = level + 1;
+      TIDELINE_CHECK_OK(measure_growth(found_.options.back()));
+      return false;
+    }));
+    return ladder.first(within);
   }
 
   // Whether they give a variant within the budget.
@@ -170,51 +212,56 @@ class LossyTrials {
   }
 
   Result<bool> try_variant(const std::string& name, const std::vector<std::string>& methods) {
+    const auto load = [&](std::string_view onnx) { return load_model_bytes(onnx, name + ".onnx", arguments_, control_); };
+    LossyOption option{.variant = name};
+    std::map<std::string, SceneAgreement> levels;  // by the hash of the file
     compression::Request request{.model = arguments_,
-                                 .sources = {.input = scene_.fitted.path(), .test_input = scene_.held_out.path()},
-                                 .max_loss = kMethodShare * max_loss_};
+                                 .sources = {.input = scene_.fitted.path(), .test_input = scene_.few_held_out.path()},
+                                 .max_loss = budget_.max_loss};
+    request.accepts = [&](std::string_view onnx, double limit) -> Result<bool> {
+      TIDELINE_TRY(const LoadedModel level, load(onnx));
+      TIDELINE_TRY(const SceneAgreement agreement, measure(level, option));
+      levels.emplace(sha256(onnx).hex(), agreement);
+      // A method before the last gets a part of the budget, which so few frames could not prove.
+      return agreement.is_within(budget_.max_loss) && agreement.overall() >= 1 - limit;
+    };
     TIDELINE_TRY(request.recipe, compression::parse_recipe(compression::methods(), methods, {}));
     TIDELINE_TRY(const compression::Outcome outcome, compression::compress(request, nullptr, control_));
-    TIDELINE_CHECK_OK(write_file_atomic(variant_file(folder_, name), outcome.onnx));
-    TIDELINE_TRY(const LoadedVariant variant, load_built_variant(arguments_, folder_, name, control_));
-    LossyOption option{.variant = name};
-    const std::vector<Cut>& cuts = variant.loaded->chain.cuts;
+    if (outcome.applied.size() < methods.size()) return false;
+    option.sha256 = sha256(outcome.onnx).hex();
+    TIDELINE_TRY(const LoadedModel variant, load(outcome.onnx));
+    const std::vector<Cut>& cuts = variant.chain.cuts;
     for (std::uint32_t cut = 0; outcome.cut && cut < cuts.size() && option.codec.empty(); ++cut)
       if (std::ranges::count(cuts[cut].tensors, outcome.cut->tensor, &TensorSpec::name) > 0)
-        option = {.variant = name, .codec = outcome.cut->codec, .cut = cut, .bytes = outcome.cut_bytes};
-    TIDELINE_TRY(const bool holds, judge(*variant.loaded, option));
-    if (holds && !outcome.cut) TIDELINE_CHECK_OK(try_codecs(*variant.loaded));
-    return holds;
+        option = {.variant = name, .codec = outcome.cut->codec, .cut = cut, .bytes = outcome.cut_bytes, .sha256 = option.sha256};
+    if (!record(option, levels.at(option.sha256))) return false;
+    TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
+    if (outcome.cut || outcome.after.time > kInt8TimeMax * outcome.before.time) return true;
+    has_fast_int8_ = true;
+    for (const Ladder ladder : {jpeg_, video_}) TIDELINE_CHECK_OK(try_ladder(variant, option, ladder));
+    return true;
   }
 
-  const ModelArguments& arguments_;
-  const LoadedModel& loaded_;
+  const LossBudget& budget_;
   const SceneSample& scene_;
-  const double max_loss_;
-  const std::string& folder_;
   const Control& control_;
+  ModelArguments arguments_ = budget_.arguments;
+  const LoadedModel& loaded_ = *budget_.loaded;
   const std::size_t picture_ = picture_tensor(loaded_.chain).value_or(0);
   std::vector<Tensor> images_;  // held out, at the model's size
-  Results reference_;
+  std::vector<std::vector<Tensor>> reference_;
   camera::ScaledVideo encoder_, decoder_;
-  bool has_video_ = false;
+  Ladder jpeg_, video_;  // within the budget for the original
+  bool has_fast_int8_ = false;
   LossyOptions found_;
 };
 
 }  // namespace
 
-Result<LossyOptions> try_lossy_options(const ModelArguments& arguments, const LoadedModel& loaded, const SceneSample& scene,
-                                       double max_loss, const std::string& folder, const Control& control) {
-  return LossyTrials(arguments, loaded, scene, max_loss, folder, control).run();
-}
-
-Result<LoadedVariant> load_built_variant(ModelArguments arguments, const std::string& folder, const std::string& name,
-                                         const Control& control) {
-  arguments.model = variant_file(folder, name);
-  TIDELINE_TRY(LoadedModel loaded, load_model(arguments, control));
-  loaded.variant = name;
-  loaded.variants.clear();
-  return LoadedVariant{name, arguments.model, 1, std::make_shared<const LoadedModel>(std::move(loaded))};
+Result<LossyOptions> try_lossy_options(const LossBudget& budget, SceneFrames frames, const Control& control) {
+  TIDELINE_TRY(const SceneSample scene, sample_scene(std::move(frames)));
+  TIDELINE_CHECK_OK(make_lossy_folder(budget.folder));
+  return LossyTrials(budget, scene, control).run();
 }
 
 }  // namespace tideline

@@ -1,6 +1,7 @@
 // Builds the lossy options of an image model, and judges each on a scene's held-out frames against the original.
 #pragma once
 
+#include <memory>
 #include <string>
 
 #include "control/api/scene_sample.h"
@@ -8,13 +9,18 @@
 
 namespace tideline {
 
-// Writes the variants to `folder`. A method that does not apply becomes a note. kInvalidArgument if the original finds nothing in
-// the frames. REQUIRES: `loaded` was made from `arguments`, and has a picture_tensor().
-Result<LossyOptions> try_lossy_options(const ModelArguments& arguments, const LoadedModel& loaded, const SceneSample& scene,
-                                       double max_loss, const std::string& folder, const Control& control);
+// One model on one scene.
+struct LossBudget {
+  ModelArguments arguments;
+  // Made from `arguments`, and has a picture_tensor(). It keeps their temporary files, or outlives the budget's users.
+  std::shared_ptr<const LoadedModel> loaded;
+  double max_loss = 0;
+  std::string folder;           // lossy_folder()
+  bool builds_variants = true;  // false: only codecs are tried
+};
 
-// One of those variants, with the accuracy 1.
-Result<LoadedVariant> load_built_variant(ModelArguments arguments, const std::string& folder, const std::string& name,
-                                         const Control& control);
+// Writes the variants to the budget's folder. A method that does not apply becomes a note. kInvalidArgument if the original finds
+// too little in the frames.
+Result<LossyOptions> try_lossy_options(const LossBudget& budget, SceneFrames frames, const Control& control);
 
 }  // namespace tideline

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/budgeted_run.h"
 #include "control/api/node_settings.h"
 #include "control/api/task_events.h"
 #include "core/base/limits.h"
@@ -89,7 +90,7 @@ void verify(const Request& request, const RunAnswer& answer, Verification& verif
 class Run {
  public:
   Run(const RunSettings& settings, const Task& task, const HostedTask& hosted, std::vector<Request> requests, EventSource events,
-      RunReport& report, const Control& control, UnsplitModels& unsplit)
+      RunReport& report, const Control& control, UnsplitModels& unsplit, const Hosting& hosting)
       : settings_(settings),
         task_(task),
         hosted_(hosted),
@@ -97,7 +98,8 @@ class Run {
         report_(report),
         control_(control),
         unsplit_(unsplit),
-        events_(std::move(events)) {}
+        events_(std::move(events)),
+        budgeted_(hosting.loss_check ? std::make_shared<BudgetedRun>(task, hosted, hosting) : nullptr) {}
 
   Status warm_up() {
     for (std::uint32_t i = 0; i < settings_.warmup; ++i) {
@@ -118,7 +120,7 @@ class Run {
     if (!source) return std::move(source).error();
     PipelineEnd end = run_pipeline(
         {.source = std::move(*source),
-         .executor = hosted_.executor(),
+         .executor = budgeted_ ? budgeted_ : hosted_.executor(),
          .in_flight = settings_.in_flight,
          .timeout = bounded_timeout(task_.spec.timeout),
          .cancel = control_.cancel,
@@ -180,7 +182,8 @@ class Run {
         task_.second || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
     TIDELINE_TRY(feed_, live_->start(loaded_, {wants_whole, settings_.rate_per_s, settings_.drop}));
     if (!feed_->is_paced()) options.rate_per_s = 0;
-    return std::shared_ptr<Source>(std::make_shared<LiveSource>(feed_, options, begin, [this] { return model_.takes_pixels(); }));
+    return std::shared_ptr<Source>(std::make_shared<LiveSource>(
+        feed_, options, begin, [this] { return budgeted_ ? budgeted_->takes_pixels() : model_.takes_pixels(); }));
   }
 
   Request live_request(const InferRequest& sent) const {
@@ -262,7 +265,11 @@ class Run {
     const Millis wait = is_paced ? Millis(done.started - frame.arrived) : Millis(0);
     response.latency += wait;
     if (by_deadline_ != nullptr) by_deadline_->add(response, response.latency);
-    if (kept_.next(report_.answers, report_.waits_ms, report_.finished_ms)) {
+    if (response.plan == kRevisedPlan) {
+      if (!std::exchange(is_revised_, true))
+        report_.notes.push_back(
+            fmt::format("--max-loss changed the plan after {} results; latencies and stages are of those", report_.answered - 1));
+    } else if (kept_.next(report_.answers, report_.waits_ms, report_.finished_ms)) {
       report_.finished_ms.push_back(Millis(done.finished - began_).count());
       report_.waits_ms.push_back(wait.count());
       report_.answers.push_back(std::move(static_cast<RunAnswer&>(response)));
@@ -295,6 +302,8 @@ class Run {
   UnsplitModels& unsplit_;                                                      // of live input that is verified
   DeadlineExecutor* const by_deadline_ = model_.reporters().by_deadline.get();  // null: all requests take the plan
   EventSource events_;
+  const std::shared_ptr<BudgetedRun> budgeted_;  // null: results are not checked
+  bool is_revised_ = false;
   std::shared_ptr<FrameFeed> feed_;  // of live_
   ReferenceState reference_state_{loaded_};
   std::set<std::string> missed_;  // nodes that a note names
@@ -447,6 +456,10 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
                    .private_run = task.two_party};
   TIDELINE_TRY(std::vector<Request> requests, read_requests(task.spec.inputs.model.input, loaded, report.unread, control));
   hosting.fetches = settings.verify || !settings.save_output.empty() || settings.publisher != nullptr || task.second;
+  // --verify compares every result with the files of one plan.
+  if (task.spec.choice.lossy && !settings.verify && hosting.fixed == nullptr) {
+    TIDELINE_TRY(hosting.loss_check, open_loss_check(task, control.cancel));
+  }
   TIDELINE_TRY(const auto hosted, HostedTask::open(task, hosting, control));
   ModelExecutor& model = hosted->model();
   report.deployed = hosted->deployed();
@@ -459,11 +472,12 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
         "the unsplit model is too large to load here: --verify compared with all its blocks, run in this process a few at a "
         "time");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
-  Run run(settings, task, *hosted, std::move(requests), std::move(events), report, control, unsplit);
+  Run run(settings, task, *hosted, std::move(requests), std::move(events), report, control, unsplit, hosting);
   TIDELINE_CHECK_OK(run.warm_up());
   if (settings.on_start) settings.on_start();
   const SteadyTime began = std::chrono::steady_clock::now();
   report.ended = run.run(began);
+  if (hosting.loss_check) report.agreement = hosting.loss_check->measured();
   report.gates = model.tally().counts();
   for (std::string& note : model.notes()) report.notes.push_back(std::move(note));
   if (report.answers.empty() && report.ended) return std::move(*report.ended);

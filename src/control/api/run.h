@@ -17,6 +17,7 @@
 #include "net/client/client.h"
 #include "planning/cost/cost.h"
 #include "runtime/adapt/deadline_executor.h"
+#include "runtime/deploy/measured_agreement.h"
 #include "runtime/gating/gate_counts.h"
 #include "runtime/pipeline/stream.h"
 
@@ -99,6 +100,7 @@ struct RunReport {
   std::optional<series::ReadingCounts> readings = {};  // of an input of sensor readings
   std::shared_ptr<const PrivateReport> two_party = nullptr;
   std::shared_ptr<const PrivateRun> private_run = nullptr;
+  std::vector<MeasuredAgreement> agreement = {};  // with --max-loss
 
   // Whether some answers came early: latencies are then no longer those of the plan alone.
   bool has_early_answers() const;

@@ -11,23 +11,15 @@
 namespace tideline {
 namespace {
 
-constexpr std::size_t kSceneFramesMin = 40, kSceneFramesMax = 160;
-constexpr Bytes kSceneBytesMax = Bytes{256} << 20U;
-
-struct SceneFrames {
-  std::vector<std::string> files;
-  Bytes bytes = 0;
-
-  bool is_full() const { return files.size() >= kSceneFramesMax || bytes >= kSceneBytesMax; }
-  void add(std::string file) { bytes += files.emplace_back(std::move(file)).size(); }
-};
+constexpr std::size_t kSceneFramesMin = 40;
+constexpr std::size_t kFewFrames = 10;
 
 Result<SceneFrames> record_frames(const std::string& address, double rate_hz, const Control& control) {
   const camera::CameraSettings settings{.address = address, .rate_hz = rate_hz, .real_time = !camera::is_video_file(address)};
   TIDELINE_TRY(const auto reader, camera::Camera::open(settings));
   SceneFrames frames;
   while (!frames.is_full()) {
-    control.report({"Sampling frames", frames.files.size(), kSceneFramesMax, ""});
+    control.report({"Sampling frames", frames.files.size(), SceneFrames::kCountMax, ""});
     auto frame =
         reader->wait(std::chrono::steady_clock::now() + settings.timeout + camera::frame_gap_max(settings), control.cancel);
     TIDELINE_CHECK_OK(control.check());
@@ -51,24 +43,32 @@ Result<SceneFrames> read_frames(const std::string& folder, const LoadedModel& lo
 
 }  // namespace
 
-Result<SceneSample> sample_scene(const std::string& source, double rate_hz, const LoadedModel& loaded, const Control& control) {
-  TIDELINE_TRY(const SceneFrames frames,
-               is_live_input(source) ? record_frames(source, rate_hz, control) : read_frames(source, loaded));
-  const std::size_t count = frames.files.size();
+Result<SceneFrames> read_scene(const std::string& source, double rate_hz, const LoadedModel& loaded, const Control& control) {
+  TIDELINE_TRY(SceneFrames frames, is_live_input(source) ? record_frames(source, rate_hz, control) : read_frames(source, loaded));
+  frames.rate_hz = rate_hz;
+  return frames;
+}
+
+Result<SceneSample> sample_scene(SceneFrames frames) {
+  const std::size_t count = frames.files.size(), fitted_count = count * 3 / 8;
   if (count < kSceneFramesMin)
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format(
-            "expected at least {} frames, found {}: give --input a camera, a folder of images, or a video of {:.0f} s or more",
-            kSceneFramesMin, count, kSceneFramesMin / rate_hz)};
+            "expected at least {} frames, found {}: it takes up to {} a second from a camera or video, or a folder of images",
+            kSceneFramesMin, count, SceneFrames::kRateMax)};
   TIDELINE_TRY(TempFolder fitted, TempFolder::make("tideline-fitted"));
   TIDELINE_TRY(TempFolder held_out, TempFolder::make("tideline-held-out"));
+  TIDELINE_TRY(TempFolder few, TempFolder::make("tideline-held-out"));
   for (std::size_t i = 0; i < count; ++i) {
-    const bool is_png = image_format(std::as_bytes(std::span(frames.files[i]))) == ImageFormat::kPng;
-    const TempFolder& folder = i < count * 3 / 8 ? fitted : held_out;
-    TIDELINE_CHECK_OK(write_file_atomic(fmt::format("{}/{:04}.{}", folder.path(), i, is_png ? "png" : "jpg"), frames.files[i]));
+    const std::string file = std::move(frames.files[i]);
+    const std::string name =
+        fmt::format("/{:04}.{}", i, image_format(std::as_bytes(std::span(file))) == ImageFormat::kPng ? "png" : "jpg");
+    TIDELINE_CHECK_OK(write_file_atomic((i < fitted_count ? fitted : held_out).path() + name, file));
+    if (i >= fitted_count && i % ((count - fitted_count) / kFewFrames) == 0)
+      TIDELINE_CHECK_OK(write_file_atomic(few.path() + name, file));
   }
-  return SceneSample{std::move(fitted), std::move(held_out)};
+  return SceneSample{std::move(fitted), std::move(held_out), std::move(few), frames.rate_hz};
 }
 
 }  // namespace tideline

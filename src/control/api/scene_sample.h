@@ -5,15 +5,20 @@
 
 #include "core/platform/temp_folder.h"
 #include "models/load/load.h"
+#include "runtime/deploy/loss_check.h"
 
 namespace tideline {
 
 struct SceneSample {
   TempFolder fitted;
   TempFolder held_out;
+  TempFolder few_held_out;  // some of those, evenly spread
+  double rate_hz = 0;
 };
 
-// `source`: a camera, a video or a folder of images. kInvalidArgument if it has too few frames.
-Result<SceneSample> sample_scene(const std::string& source, double rate_hz, const LoadedModel& loaded, const Control& control);
+// `source`: a camera, a video or a folder of images.
+Result<SceneFrames> read_scene(const std::string& source, double rate_hz, const LoadedModel& loaded, const Control& control);
+// kInvalidArgument if they are too few.
+Result<SceneSample> sample_scene(SceneFrames frames);
 
 }  // namespace tideline

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/budget_keeper.h"
 #include "control/coordinator/fallback_plan.h"
 #include "control/coordinator/group_cameras.h"
 #include "control/coordinator/node_cameras.h"
@@ -87,6 +88,9 @@ Status Coordinator::check_options(const CoordinatorSetup& setup) {
     return Error{ErrorCode::kInvalidArgument,
                  "[fleet] `fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
                  "comparisons only"};
+  if (setup.trial && std::ranges::any_of(setup.fleet.tasks, [](const FleetTask& task) { return task.max_loss.has_value(); }))
+    return Error{ErrorCode::kUnsupported,
+                 "[fleet] `max_loss` changes the plan while it runs, and a trial keeps one: use `fleet up`"};
   return {};
 }
 
@@ -111,6 +115,7 @@ std::vector<std::string> Coordinator::stop() {
     changed_.notify_all();
   }
   if (thread_.joinable()) thread_.join();
+  if (budgets_) budgets_->stop();
   stop_search_.cancel();
   searching_.reset();
   costs_.reset();
@@ -209,6 +214,7 @@ Status Coordinator::open() {
   TIDELINE_CHECK_OK(watch_->check_access(deadline_in(kAccessCheckTime)));
   shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
   site_ = without_tasks(setup_.fleet);
+  keep_budgets();
   if (!setup_.trial)
     costs_ = std::make_unique<PlanCosts>(setup_.fleet, setup_.models, setup_.profiles, setup_.pending_profiles, transport_);
   take_snapshot();
@@ -570,7 +576,8 @@ void Coordinator::begin(Task& task) {
                                 .cluster = task.place->cluster,
                                 .sink = sink_of(task, std::make_shared<const Cluster>(setup_.fleet.cluster)),
                                 .crops = feeds_.crops_of(task.task),
-                                .tile_pool = tile_pool_};
+                                .tile_pool = tile_pool_,
+                                .loss_check = budgets_->check_of(task.task.lossy.folder)};
   const SourceTiming timing{
       .number = task.number, .periodic = setup_.fleet.periodic, .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)};
   if (!task.runner) {
@@ -672,7 +679,7 @@ bool Coordinator::take_results() {
       task->state = TaskState::kDown;
       task->why = done.error().message;
       task->why_code = done.error().code;
-      avoid_old_node(*task, done.error());
+      if (!drop_refused_video(*task, done.error())) avoid_old_node(*task, done.error());
       if (done.error().code == ErrorCode::kOverloaded && now - task->failing_since.value_or(now) < kRoomPatience) {
         task->failing_since = task->failing_since.value_or(now);
         task->again = now + kRoomRetry;

@@ -67,6 +67,11 @@
 #include "planning/fleet/profiles.h"
 #include "planning/fleet/replan.h"
 
+namespace tideline {
+class BudgetKeeper;
+struct KeptBudget;
+}  // namespace tideline
+
 namespace tideline::fleet {
 
 // Nodes that are waited for: each is asked twice before it counts as dead, and connecting takes its time too.
@@ -107,6 +112,11 @@ struct CoordinatorSetup {
   NodeWatch::Probe probe = nullptr;
   std::string input_folder = {};  // of the input spools; empty: input is not stored
   bool is_stepped = false;        // for simulation: it decides, probes and deploys only in step()
+  // Of the tasks with `max_loss`; null: there are none.
+  std::shared_ptr<const std::vector<KeptBudget>> budgets = nullptr;
+  // With budgets: loads the same fleet with the lossy options that are stored by then. It does not read the fleet file again.
+  std::function<Result<CoordinatorSetup>(const CancelToken& cancel)> load_again = nullptr;
+  std::shared_ptr<const Fleet> revises = nullptr;  // reload() fails unless this is still FleetView::site; null: any
 };
 
 class Coordinator {
@@ -125,7 +135,7 @@ class Coordinator {
   // One request of control.h as a line, and its answer: of `status` within a moment, whatever nodes and disks do.
   std::future<std::string> answer(std::string_view line);
   // Applies an edited fleet, waits for the tasks that it starts, and returns what has changed as JSON. After an error other than
-  // kCancelled nothing has changed. State file, spools, watcher, clock and limits stay those of start(). One call at a time.
+  // kCancelled nothing has changed. State file, spools, watcher, clock and limits stay those of start().
   // REQUIRES: next.fleet is with_node_indices_of() view()->site.
   Result<std::string> reload(CoordinatorSetup next, const CancelToken& cancel);
   bool is_ending() const { return ending_; }
@@ -311,6 +321,13 @@ class Coordinator {
   void try_slow_nodes();
   std::string placement_text(const Task& task) const;
 
+  // Tasks with `max_loss`.
+  void keep_budgets();
+  Status revise_budgets(const CancelToken& cancel);
+  void add_budget_view(const Task& task, TaskView& view) const;
+  // Whether a node has refused the task's H.264, which it then does without.
+  bool drop_refused_video(Task& task, const Error& refusal);
+
   // Tasks in tiles.
   Status watch_tile_nodes(const FleetTask& task);
   Place tiled_place(const FleetTask& task, const TiledPlacement& tiled, std::shared_ptr<const Cluster> cluster) const;
@@ -454,12 +471,14 @@ class Coordinator {
   std::shared_ptr<const FleetView> view_ = std::make_shared<FleetView>();
   std::vector<std::string> news_;
   std::optional<Error> failure_;
+  std::function<Result<CoordinatorSetup>(const CancelToken& cancel)> load_revision_;
   TrialProgress trial_progress_;
 
   // Last, so that they end first: they use the others.
   std::unique_ptr<ThreadPool> pool_ = std::make_unique<ThreadPool>();
   std::unique_ptr<SiteStreams> streams_;
   std::unique_ptr<ThreadPool> deploying_, uploading_, ending_runners_, searching_;
+  std::shared_ptr<BudgetKeeper> budgets_;  // shared only because the type is incomplete here
   std::thread thread_;
 };
 

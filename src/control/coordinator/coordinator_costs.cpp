@@ -1,6 +1,7 @@
 // Keeps the costs that a coordinator plans with up to date (plan_costs.h).
 #include <iterator>
 
+#include "control/api/budget_keeper.h"
 #include "control/coordinator/coordinator.h"
 
 namespace tideline::fleet {
@@ -45,7 +46,10 @@ void Coordinator::observe_cameras() {
 bool Coordinator::update_costs() {
   if (!costs_) return false;
   // Not before: measurements would slow down the first deployments.
-  if (has_started_) costs_->refine();
+  if (has_started_) {
+    costs_->refine();
+    (void)budgets_->start();
+  }
   std::optional<PlanCosts::Update> update = costs_->take_update();
   if (!update) {
     observe_cameras();

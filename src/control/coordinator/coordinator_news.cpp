@@ -131,6 +131,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   for (const std::size_t node : awaited)
     std::ranges::move(transport_.shared<Uploads>().progress(setup_.fleet.cluster.nodes[node].name),
                       std::back_inserter(view.notes));
+  add_budget_view(task, view);
   if (task.state != TaskState::kRunning) return view;
   view.rate_share = task.rate_share;
   if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);

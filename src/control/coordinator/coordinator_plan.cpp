@@ -104,7 +104,7 @@ Coordinator::Reachable Coordinator::reachable() {
     }
     FleetTask asked = with_variant(setup_.fleet, least, task.place ? task.plan.variant : "");
     const bool has_run = task.home || task.has_settled_variant;
-    const bool may_lower_rate = (has_run || task.was_admitted) && can_lower_rate(least, setup_.fleet);
+    const bool may_lower_rate = (has_run || task.was_admitted || task.task.max_loss) && can_lower_rate(least, setup_.fleet);
     if (task.place) asked.rate_hz *= task.rate_share;
     // What it could do at any rate.
     if (may_lower_rate) least.rate_hz /= kRateSteps;
@@ -143,7 +143,9 @@ Status Coordinator::first_plan() {
   (void)follow_site(false);
   Reachable now = reachable();
   // With nothing but impossible tasks there is nothing to supervise.
-  const auto is_impossible = [](const auto& task) { return !task->removed && task->state == TaskState::kRefused; };
+  const auto is_impossible = [](const auto& task) {
+    return !task->removed && task->state == TaskState::kRefused && !task->task.max_loss;
+  };
   const bool awaits_server = std::ranges::any_of(setup_.pending_profiles, &PendingProfiles::has_deferred_upload);
   if (!setup_.leadership && !awaits_server && !tasks_.empty() && std::ranges::all_of(tasks_, is_impossible))
     return Error{tasks_.front()->why_code, tasks_.front()->why};
@@ -190,7 +192,8 @@ Coordinator::Place Coordinator::routed_place(const Reachable& now, const FleetPl
     place.ways.push_back({.plan = plan_of(now.fleet, setup_.profiles, asked, route),
                           .shares = shares_of(now.fleet, setup_.profiles, plan, task, place.ways.size()),
                           .source = route.source,
-                          .replica = replica});
+                          .replica = replica,
+                          .turns = route.turns});
     // A node that reads the camera gets its standby from NodeCameras, which knows what that node supports.
     if (route.server != route.gateway && !setup_.trial && !asked.frames.is_on_node() && asked.devices.empty() &&
         has_spare_memory(now.fleet, setup_.profiles, route.gateway)) {
@@ -235,10 +238,11 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
     task.rate_note = task.rate_share < 1 ? fmt::format("its rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
                                                        asked.rate_hz, loss.empty() ? "the full rate no longer fits" : loss)
                                          : "";
-    task.variant_note = task.plan.variant.empty() ? ""
-                                                  : fmt::format("it runs the variant '{}', with an accuracy of {}: {}",
-                                                                task.plan.variant, now.fleet.models[asked.model].accuracy,
-                                                                loss.empty() ? "the full model does not fit" : loss);
+    task.variant_note =
+        task.plan.variant.empty() || asked.max_loss
+            ? ""
+            : fmt::format("it runs the variant '{}', with an accuracy of {}: {}", task.plan.variant,
+                          now.fleet.models[asked.model].accuracy, loss.empty() ? "the full model does not fit" : loss);
     task.tile_nodes.clear();
     if (tiled) {
       task.tile_nodes = tiled->tiling.nodes;

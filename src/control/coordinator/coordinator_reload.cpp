@@ -96,6 +96,8 @@ std::optional<Result<std::string>> Coordinator::go_on_with_reload(Asked& asked) 
 }
 
 Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
+  if (edit.setup.revises && edit.setup.revises != site_)
+    return Error{ErrorCode::kOverloaded, "[fleet] another reload came first"};
   TIDELINE_CHECK_OK(carry_models(edit));
   take_snapshot();
   const std::shared_ptr<const StoredFleet> stored = told_;
@@ -137,6 +139,9 @@ Status Coordinator::carry_models(Edit& edit) const {
     std::shared_ptr<HeldModel>& model = edit.models[m];
     model->inputs.publisher = publisher_;
     const std::size_t present = model_index(setup_.fleet, model->name);
+    // Otherwise each scene's variants would keep all models of another load in memory.
+    if (const FleetModel& own = edit.setup.fleet.models[m]; own.is_fitted && edit.models[own.full_model]->owner == model->owner)
+      continue;
     if (present < models_.size() && models_[present]->fingerprint == model->fingerprint) model = models_[present];
     if (edit.setup.fleet.models[m].is_live && !model->inputs.frames)
       return Error{ErrorCode::kUnsupported,
@@ -318,6 +323,9 @@ void Coordinator::replace_site(Edit& edit) {
     shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
     site_ = without_tasks(setup_.fleet);
   }
+  setup_.budgets = std::move(next.budgets);
+  setup_.load_again = std::move(next.load_again);
+  keep_budgets();
   if (has_new_cluster) {
     use_->set_cluster(setup_.fleet.cluster);
     streams_->set_cluster(setup_.fleet.cluster);

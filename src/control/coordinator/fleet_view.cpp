@@ -51,6 +51,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"why", text_or_null(task.why)},
           {"model", task.model},
           {"variant", text_or_null(task.runs() ? task.variant : "")},
+          {"agreement", agreement_json(task.agreement)},
           {"priority", task.task.priority},
           {"submitted", task.submitted},
           {"cut", task.runs() ? Json(task.cut) : Json(nullptr)},

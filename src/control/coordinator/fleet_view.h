@@ -17,6 +17,7 @@
 #include "net/trust/standing.h"
 #include "net/wire/messages.h"
 #include "planning/fleet/plan_fleet.h"
+#include "runtime/deploy/measured_agreement.h"
 #include "runtime/executors/tile_sharing.h"
 #include "runtime/gating/gate_counts.h"
 #include "runtime/sinks/sink_status.h"
@@ -74,6 +75,7 @@ struct TaskView {
   // Since this process started:
   Millis outage{0};  // in any state but running and ended
   std::optional<Millis> since_result = {};
+  std::vector<MeasuredAgreement> agreement = {};  // of the lossy options in its plan
 
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };

@@ -20,7 +20,7 @@ std::vector<TaskRunner::SourcePlan> ways_from(std::size_t source, std::vector<Ta
 TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
   for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i)
     sources_.push_back(std::make_shared<TaskSource>(setup_.task, i, setup_.loaded, setup_.inputs, setup_.feed, setup_.transport,
-                                                    setup_.fails_over, setup_.crops, setup_.tile_pool));
+                                                    setup_.fails_over, setup_.crops, setup_.tile_pool, setup_.loss_check));
 }
 
 Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel) {
@@ -32,7 +32,8 @@ Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<
 Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
                                  const CancelToken& cancel) {
   std::vector<PlanRoute> plans;
-  for (const SourcePlan& way : ways) plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby});
+  for (const SourcePlan& way : ways)
+    plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby, way.turns});
   if (setup_.cameras)
     setup_.cameras->set_rate_share(ways.front().rate_share);
   else

@@ -25,6 +25,7 @@ class TaskRunner {
     std::size_t replica = 0;  // among its routes
     double rate_share = 1;    // of the task's rate; the other frames are dropped
     std::optional<Standby> standby = {};
+    std::uint32_t turns = 1;  // as in TaskRoute
     bool operator==(const SourcePlan&) const = default;
   };
   struct Setup {
@@ -39,8 +40,9 @@ class TaskRunner {
     ThreadPool& pool;
     std::shared_ptr<const Cluster> cluster;
     RequestSink sink;
-    std::shared_ptr<CropFeed> crops = nullptr;      // as TaskSource has it
-    std::shared_ptr<TilePool> tile_pool = nullptr;  // the same
+    std::shared_ptr<CropFeed> crops = nullptr;        // as TaskSource has it
+    std::shared_ptr<TilePool> tile_pool = nullptr;    // the same
+    std::shared_ptr<LossCheck> loss_check = nullptr;  // of a task with `max_loss`
   };
   // Everything that `setup` refers to must outlive it. kOverloaded when a node has no capacity. Nodes read their cameras from now
   // on; sources in this process wait for start().

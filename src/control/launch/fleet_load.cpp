@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/launch/fleet_budgets.h"
 #include "control/launch/fleet_devices.h"
 #include "control/launch/fleet_private.h"
 #include "control/tasks/camera_loads.h"
@@ -53,6 +54,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   TIDELINE_TRY(FleetGroups groups, take_groups(caller, fleet, profiling == Profiling::kLocal, profile_seconds));
   TIDELINE_TRY(auto found, infer_configs(caller, fleet));
   TIDELINE_CHECK_OK(load_private_parts(caller, fleet, profiling == Profiling::kLocal));
+  TIDELINE_CHECK_OK(load_lossy_options(caller, fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(caller, fleet, profiling, profile_seconds));
   // Tasks that wait for a node's profile are checked by the coordinator.
   Fleet measured = fleet;
@@ -67,20 +69,29 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
 
 Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet fleet, const FleetPlanOptions& plan,
                                                 double profile_seconds, const std::string& weights_folder) {
-  TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, std::move(fleet), Profiling::kToStart, profile_seconds));
+  TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, fleet, Profiling::kToStart, profile_seconds));
   const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
   // A coordinator needs weights only while it pushes segments. The folder for temporary files may be in memory itself.
   for (LoadedModel& model : loaded->models)
     if (const Status moved = move_weights_to_file(model.model, weights_folder); !moved)
       log(LogLevel::kWarning, fmt::format("{}; they stay in memory or in the model's files", moved.error().message));
-  return CoordinatorSetup{.fleet = std::move(loaded->fleet),
-                          .profiles = std::move(loaded->profiles),
-                          .models = loaded->models,
-                          .groups = loaded->groups,
-                          .plan = plan,
-                          .pending_profiles = loaded->pending,
-                          .owner = loaded,
-                          .credentials = caller.credentials};
+  TIDELINE_TRY(std::vector<KeptBudget> budgets, budgets_of(fleet, loaded, caller.control.cancel));
+  CoordinatorSetup setup{.fleet = std::move(loaded->fleet),
+                         .profiles = std::move(loaded->profiles),
+                         .models = loaded->models,
+                         .groups = loaded->groups,
+                         .plan = plan,
+                         .pending_profiles = loaded->pending,
+                         .owner = loaded,
+                         .credentials = caller.credentials};
+  if (budgets.empty()) return setup;
+  setup.budgets = std::make_shared<const std::vector<KeptBudget>>(std::move(budgets));
+  setup.load_again = [credentials = caller.credentials, fleet = std::move(fleet), plan, profile_seconds,
+                      weights_folder](const CancelToken& cancel) {
+    return load_coordinator_setup({.control = {.cancel = cancel}, .credentials = credentials}, fleet, plan, profile_seconds,
+                                  weights_folder);
+  };
+  return setup;
 }
 
 Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet, double profile_seconds) {
@@ -88,6 +99,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   TIDELINE_CHECK_OK(take_groups(caller, fleet, false, profile_seconds));
   TIDELINE_TRY(const auto found, infer_configs(caller, fleet));
   TIDELINE_CHECK_OK(load_private_parts(caller, fleet, false));
+  TIDELINE_CHECK_OK(load_lossy_options(caller, fleet));
   TIDELINE_TRY(AddedProfiles added,
                add_missing_profiles(caller, fleet, fleet.is_local ? Profiling::kLocal : Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));

@@ -131,6 +131,8 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
         if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
+      } else if (model.is_fitted) {
+        caller.note(fmt::format("planning without {} until node '{}' has profiled it", model.name, name));
       } else if (found[i].is_deferred && avoid(fleet, m, nodes[i])) {
         caller.note(fmt::format("starting without node '{}', which gets {} in the background", name, model.name));
         pending.has_deferred_upload = true;

@@ -48,6 +48,7 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
                         fmt::format("[fleet] variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",
                                     model.variant, model.file, fleet.models[model.full_model].name));
   TIDELINE_TRY(LoadedModel loaded, std::move(read));
+  loaded.variant = model.variant;
   // The profile's sample may have had another number of boxes, which a chain's identity counts; plans carry the profile's.
   for (const Profile* profile : profiles)
     if (profile != nullptr && profile->model_sha256 == loaded.model.sha256() &&
@@ -80,6 +81,7 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
     LoadedModel& full = models[fleet.models[m].full_model];
     if (Status fits = check_variant(full, models[m]); !fits)
       return with_context(std::move(fits).error(), fmt::format("[fleet] model '{}'", of_full.name));
+    if (const FleetModel& own = fleet.models[m]; own.is_fitted) full.variants.push_back({own.variant, own.file, own.accuracy});
     for (LoadedVariant& variant : full.variants)
       if (variant.name == models[m].variant) variant.loaded = {std::shared_ptr<void>(), &models[m]};
   }

@@ -16,7 +16,7 @@ namespace tideline::fleet {
 
 // What a model of the fleet is loaded from.
 inline ModelArguments arguments_of(const FleetModel& model) {
-  return {.model = model.file, .config = model.config, .input = model.input, .variant = model.variant};
+  return {.model = model.file, .config = model.config, .input = model.input, .variant = model.is_fitted ? "" : model.variant};
 }
 // The model of that number, with a made-up picture where cameras give the real ones.
 // `profiles`: of its nodes, where there are some; a null one is none.

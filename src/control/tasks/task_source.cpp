@@ -18,6 +18,7 @@
 #include "planning/choose/gated_exits.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/site.h"
+#include "planning/fleet/task_budget.h"
 #include "planning/plan/program.h"
 #include "planning/schedule/random.h"
 #include "runtime/executors/private_executor.h"
@@ -86,7 +87,8 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
 
-TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, bool fails_over, std::shared_ptr<TilePool> tiles) {
+TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, bool fails_over, std::shared_ptr<TilePool> tiles,
+                             std::shared_ptr<LossCheck> loss_check) {
   Features source;
   source.set(Feature::kMixedSources, task.frames.kind == FrameOrigin::Kind::kListen);
   source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
@@ -98,7 +100,8 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
                     .tile_sharing =
                         task.stealing ? TileSharing{.pool = std::move(tiles), .gateway = task.stealing->gateway} : TileSharing(),
                     .policy = {.kept_blocks = task.keep_on_source},
-                    .standby = switching},
+                    .standby = switching,
+                    .loss_check = std::move(loss_check)},
           .switching = switching,
           .warm_up = InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)}};
 }
@@ -224,7 +227,8 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   if (fleet.periodic) {
     const double run_s = run_ms(fleet, profiles, own, way.gateway, 0, taken.blocks) / 1e3;
     cores = std::min(cores, kPeriodicRoom * rate_hz * run_s);
-    bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * crossing_of(fleet, profiles, own, way, taken.blocks).bytes);
+    bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * sparse_factor(fleet, own, taken.blocks, rate_hz) *
+                                            crossing_of(fleet, profiles, own, way, taken.blocks).bytes);
   }
   if (taken.blocks > 0) gateway.compute_ppm = engine_ppm(way.gateway, cores);
   if (bytes_per_s > 0) share_link(gateway, bytes_per_s, fleet.cluster.links[way.uplink].bytes_per_s);
@@ -242,14 +246,14 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
 
 TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
                        std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops,
-                       std::shared_ptr<TilePool> tile_pool)
+                       std::shared_ptr<TilePool> tile_pool, std::shared_ptr<LossCheck> loss_check)
     : task_(std::move(task)),
       source_(source),
       inputs_(inputs),
       feed_(std::move(feed)),
       crops_(std::move(crops)),
       transport_(transport),
-      host_(loaded, transport, host_options(task_, inputs, fails_over, std::move(tile_pool))),
+      host_(loaded, transport, host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check))),
       events_(inputs.publisher ? event_source_of(task_, "", signature_of(loaded)) : EventSource()) {}
 
 Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel) {

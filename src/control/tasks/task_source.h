@@ -93,7 +93,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   // tasks with `work_stealing`.
   TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
              std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops = nullptr,
-             std::shared_ptr<TilePool> tile_pool = nullptr);
+             std::shared_ptr<TilePool> tile_pool = nullptr, std::shared_ptr<LossCheck> loss_check = nullptr);
 
   // TaskHost::apply() for these plans, one for each replica. `cluster`: with addresses that work from here.
   Status deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel);

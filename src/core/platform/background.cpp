@@ -19,4 +19,10 @@ void give_way() {
   if (score) (void)!::write(score.get(), "1000", 4);
 }
 
+void lower_thread_priority() {
+  // About a tenth of a contended core.
+  constexpr int kNiceness = 10;
+  if (::getpriority(PRIO_PROCESS, 0) < kNiceness) (void)::setpriority(PRIO_PROCESS, 0, kNiceness);
+}
+
 }  // namespace tideline

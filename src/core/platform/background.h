@@ -7,4 +7,7 @@ namespace tideline {
 // for the disks, and when memory runs out. What the system does not allow is left as it is.
 void give_way();
 
+// Only a lower priority for the processor, for a thread of a process that has more important work.
+void lower_thread_priority();
+
 }  // namespace tideline

@@ -6,6 +6,8 @@
 #include "core/base/device.h"
 #include "core/codec/codec.h"
 #include "planning/plan/image_cuts.h"
+#include "planning/plan/plan.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 namespace {
@@ -48,6 +50,30 @@ void use_lossy_options(const LossyOptions& lossy, Profile& profile) {
   const double time_factor = is_comparable ? profile.whole.count() * profile.threads / lossy.whole_ms : 1;
   replace_lossy_codecs(lossy, time_factor, profile.accuracy, profile);
   for (Profile& variant : profile.variants) replace_lossy_codecs(lossy, time_factor, profile.accuracy, variant);
+}
+
+std::string option_name(const LossyOption& option) {
+  std::string name = option.variant.substr(0, option.variant.find(kSceneSeparator));
+  if (is_image_codec(option.codec)) name += (name.empty() ? "" : "+") + option.codec;
+  return name;
+}
+
+std::string option_name(const Plan& plan) {
+  const auto codec = std::ranges::find_if(plan.codecs, is_image_codec);
+  return option_name(LossyOption{.variant = plan.variant, .codec = codec == plan.codecs.end() ? "" : *codec});
+}
+
+bool withdraw_option(const std::string& name, LossyOptions& lossy) {
+  const auto failed = std::ranges::find(lossy.options, name, [](const LossyOption& option) { return option_name(option); });
+  if (failed == lossy.options.end() || !failed->is_within_budget) return false;
+  for (const LossyOption& base : lossy.options) {
+    if (base.agreement > failed->agreement || (!base.is_within_budget && &base != &*failed)) continue;
+    // With the combinations that it is a part of.
+    for (LossyOption& option : lossy.options)
+      if (option_name(option).find(option_name(base)) != std::string::npos) option.is_within_budget = false;
+  }
+  lossy.fitted_ms = 0;
+  return true;
 }
 
 }  // namespace tideline

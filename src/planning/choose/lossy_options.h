@@ -1,12 +1,14 @@
 // What --max-loss has measured on a source's own frames (control/api/loss_budget.h), and how that enters profiles. Values.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
-#include "planning/profile/profile.h"
-
 namespace tideline {
+
+struct Plan;
+struct Profile;
 
 // A model file and a codec, judged together against the original model.
 struct LossyOption {
@@ -18,6 +20,10 @@ struct LossyOption {
   double decode_ms = 0;
   double agreement = 1;
   bool is_within_budget = true;
+  std::string sha256 = {};        // of the variant's file
+  std::string failed_class = {};  // a class that is outside the budget, with its agreement
+  double growth = 0;              // a frame of video at 1 / n of the sampled rate takes n to this power times `bytes`
+  bool operator==(const LossyOption&) const = default;
 };
 
 struct LossyOptions {
@@ -25,9 +31,26 @@ struct LossyOptions {
   std::string host;     // whose times these are
   double whole_ms = 0;  // of the original model there
   std::vector<std::string> notes;
+  double rate_hz = 0;          // of the sampled frames
+  std::int64_t fitted_ms = 0;  // since 1970; 0: never, or the scene has changed since
+  std::string folder = {};     // where they are stored
+  bool operator==(const LossyOptions&) const = default;
 };
 
 // Replaces the lossy codecs of a profile and its variants, which know one sample only, by the options within the budget.
 void use_lossy_options(const LossyOptions& lossy, Profile& profile);
+
+inline std::string variant_file(const std::string& folder, const LossyOption& option) {
+  return folder + "/" + option.sha256 + ".onnx";
+}
+
+// In a fleet, this and a hash follow the name of a variant, because each scene has its own.
+inline constexpr char kSceneSeparator = '.';
+// As in events: "int8", "h264:23", "int8+jpeg:75". Empty for an exact plan.
+std::string option_name(const LossyOption& option);
+std::string option_name(const Plan& plan);
+
+// The option of that name has left the budget. Rules out all that are no safer. False if it was ruled out already.
+bool withdraw_option(const std::string& name, LossyOptions& lossy);
 
 }  // namespace tideline

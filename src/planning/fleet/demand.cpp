@@ -9,8 +9,10 @@
 #include "planning/cost/cost.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/request_cost.h"
+#include "planning/fleet/route_mix.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/sums.h"
+#include "planning/fleet/task_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -18,6 +20,8 @@ namespace {
 constexpr std::size_t kReplicasMax = 8;
 // Replicas cost memory and deployment time, so more are offered only while the task keeps some place busier than this.
 constexpr double kHeavyLoad = 0.5;
+// Lighter tasks fill a site well enough by taking different routes.
+constexpr double kMixedLoadMin = 0.2;
 
 std::vector<std::uint32_t> shared_feeds(const Fleet& fleet) {
   using enum FrameOrigin::Kind;
@@ -175,8 +179,35 @@ std::vector<Cut> Demands::cuts_in_time(const FleetTask& task) {
       if (auto each = cut(task, std::move(routes)); each && std::ranges::all_of(each->streams, is_in_time))
         add_unless_beaten(cuts, std::move(*each));
     }
-  if (replicas_conflict(task).empty()) add_replicas(task, cuts);
+  if (!replicas_conflict(task).empty()) return cuts;
+  if (task.max_loss)
+    add_mixes(task, cuts);
+  else
+    add_replicas(task, cuts);
   return cuts;
+}
+
+double Demands::peak_load(const Cut& cut) const {
+  std::map<std::uint32_t, double> loads;
+  double peak = 0;
+  for (const StreamDemand& stream : cut.streams)
+    for (const Visit& visit : stream.visits)
+      peak = std::max(peak, loads[visit.place] += visit.busy_s * visit.rate_hz / capacity(visit.place));
+  for (const PowerDraw& draw : cut.power) peak = std::max(peak, draw.watts() / capacity_w(draw.node));
+  return peak;
+}
+
+void Demands::add_mixes(const FleetTask& task, std::vector<Cut>& cuts) {
+  std::vector<TaskRoute> routes;
+  for (const Cut& single : cuts) {
+    if (peak_load(single) < kMixedLoadMin) return;
+    routes.push_back(single.routes.front());
+  }
+  const auto peak_of = [&](const TaskPlacement& mix) {
+    const std::optional<Cut> mixed = cut(task, mix);
+    return mixed ? peak_load(*mixed) : std::numeric_limits<double>::infinity();
+  };
+  for (TaskPlacement& mix : route_mixes(routes, peak_of)) cuts.push_back(*cut(task, std::move(mix)));
 }
 
 void Demands::add_replicas(const FleetTask& task, std::vector<Cut>& cuts) {
@@ -217,7 +248,9 @@ std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
     // A gateway and its uplink have room for the task's full rate: a share may grow at the cost of another's.
     for (Visit& visit : result.streams.emplace_back(known->stream).visits) {
       const bool is_gateways = visit.place == route.gateway || (!is_engine(visit.place) && link_of(visit.place) == uplink);
-      visit.rate_hz = is_gateways ? task.rate_hz / static_cast<double>(replicas_of(result.routes, route.source)) : rate_hz;
+      visit.rate_hz = is_gateways ? task.rate_hz / spacing_of(result.routes, route) : rate_hz;
+      if (uplink != SitePath::kNoLink && visit.place == up(uplink))
+        visit.busy_s *= sparse_factor(fleet_, task, route.blocks, rate_hz);
     }
   }
   std::ranges::sort(result.memory);
@@ -244,9 +277,11 @@ std::vector<PowerDraw> Demands::power_on(const FleetTask& task, const TaskPlacem
   return power;
 }
 
-const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, const TaskRoute& route) {
+const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, TaskRoute route) {
+  route.turns = 1;
+  const std::string codec = option_at(fleet_, task, route.blocks) != nullptr ? codec_key(task) : task.codec;
   const auto [entry, is_new] = known_.try_emplace(
-      {task.model, task.camera.format, task.sources[route.source].node, route, task.codec, task.tolerance, video_bytes(task)});
+      {task.model, task.camera.format, task.sources[route.source].node, route, codec, task.tolerance, video_bytes(task)});
   if (!is_new) return entry->second;
   const auto estimated = estimate_alone(fleet_, profiles_, task, route);
   if (!estimated) return entry->second;
@@ -260,7 +295,9 @@ const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& t
     if (stage.has_segment) {
       const auto node =
           static_cast<std::uint32_t>(stage.node == fleet_.cluster.nodes[route.gateway].name ? route.gateway : route.server);
-      add(node, with_handling_ms(stage.compute.count()) / kMsPerS);
+      // Video can be most of a gateway's work.
+      const Millis coding = task.max_loss ? stage.decode + stage.encode : Millis(0);
+      add(node, with_handling_ms((stage.compute + coding).count()) / kMsPerS);
       if (fleet_.cluster.nodes[node].memory_bytes) {
         const auto segment = segments_.try_emplace({task.model, stage.first_block, stage.last_block},
                                                    static_cast<std::uint32_t>(segments_.size()));

@@ -83,6 +83,8 @@ class Demands {
   // The ways with which a request that meets no other is in time, but for those that another beats at every place: the cuts on
   // each of the task's paths and then, for a heavy task, sets of replicas.
   const std::vector<Cut>& cuts(std::size_t task) const { return cuts_[kind_of_[task]]; }
+  // The busy part of its busiest place, on an idle site.
+  double peak_load(const Cut& cut) const;
   // Whether one of the task's cuts takes only the default path of each source.
   bool is_default(std::size_t task, const Cut& cut) const {
     return default_placement(fleet_, profiles_, fleet_.tasks[task], cut.blocks) == cut.routes;
@@ -100,11 +102,12 @@ class Demands {
   };
   std::vector<Cut> cuts_in_time(const FleetTask& task);
   void add_replicas(const FleetTask& task, std::vector<Cut>& cuts);
+  void add_mixes(const FleetTask& task, std::vector<Cut>& cuts);
   std::optional<Cut> cut(const FleetTask& task, TaskPlacement routes);
   // REQUIRES: each route has a demand.
   std::vector<PowerDraw> power_on(const FleetTask& task, const TaskPlacement& routes);
   // Nothing where the nodes lack the memory.
-  const std::optional<RouteDemand>& demand_on(const FleetTask& task, const TaskRoute& route);
+  const std::optional<RouteDemand>& demand_on(const FleetTask& task, TaskRoute route);
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;

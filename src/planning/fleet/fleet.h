@@ -31,6 +31,7 @@
 #include "core/endpoints/camera_load.h"
 #include "core/endpoints/crop_rule.h"
 #include "core/endpoints/zone.h"
+#include "planning/choose/lossy_options.h"
 #include "planning/cluster/cluster.h"
 #include "planning/fleet/frame_origin.h"
 #include "planning/fleet/shared_list.h"
@@ -58,6 +59,7 @@ struct FleetModel {
   double window_hz = 0;          // windows a second from one source of sound or readings; 0: model.yaml does not say
   bool is_private = false;       // its tasks have `private`
   std::shared_ptr<const PrivateParts> private_parts = nullptr;  // of such a model, once it is loaded
+  bool is_fitted = false;  // a variant for one scene (task_budget.h), which model.yaml does not list
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -153,6 +155,8 @@ struct FleetTask {
   std::vector<std::size_t> avoided = {};   // nodes that have turned out to be too old for it; used only if no path is left
   std::string leakage_file = {};           // empty: beside the model
   std::optional<PrivateParties> parties = {};
+  std::optional<double> max_loss = {};  // a fraction
+  LossyOptions lossy = {};              // those within it; set by give_lossy_options()
 
   // Whether admission looks for cuts. Otherwise the task runs only as `tiled` says.
   bool may_cut() const { return !forced_tiling && !parties; }

@@ -346,6 +346,7 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
   task.rate_hz = choice.rate_per_s;
   task.deadline = Millis(limits.by[static_cast<std::size_t>(Objective::kLatency)].value_or(task.deadline.count()));
   task.min_accuracy = limits.by[static_cast<std::size_t>(Objective::kAccuracy)];
+  task.max_loss = choice.max_loss;
   if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
   task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
   task.leakage_file = limits.leakage_file;

@@ -144,9 +144,9 @@ Result<SiteInstance> site_without_tiles(Fleet fleet, const FleetProfiles& profil
                                task.name, task.parties ? "`private` requires" : "tiles require")};
     if (task.min_accuracy)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}': `min_accuracy` requires `model: queueing` and a policy other than all-edge "
+                   fmt::format("[fleet] task '{}': `{}` requires `model: queueing` and a policy other than all-edge "
                                "and all-cloud",
-                               task.name)};
+                               task.name, task.max_loss ? "max_loss" : "min_accuracy")};
     task.allows_tiles = false;
   }
   return site_instance(fleet, profiles);

@@ -10,6 +10,7 @@
 
 #include "planning/fleet/request_cost.h"
 #include "planning/fleet/site_policies.h"
+#include "planning/fleet/task_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -55,7 +56,7 @@ class TaskReport {
  private:
   // Tasks of one group ask the same.
   Result<Millis> alone_once(const FleetTask& task, const TaskRoute& route) {
-    const auto key = std::tuple(task.model, task.camera.format, task.sources[route.source].node, route, task.codec,
+    const auto key = std::tuple(task.model, task.camera.format, task.sources[route.source].node, route, codec_key(task),
                                 task.tolerance, video_bytes(task));
     if (const auto known = alone_.find(key); known != alone_.end()) return known->second;
     TIDELINE_TRY(const Millis time, alone(fleet_, profiles_, task, route));
@@ -169,7 +170,7 @@ class QueueingShares {
     for (std::size_t r = 0; r < shares.size(); ++r) {
       const TaskRoute& route = cut.routes[r];
       const SitePath way = path_of(fleet_.cluster, task, route).value();
-      const double rate_hz = task.rate_hz / static_cast<double>(replicas_of(cut.routes, route.source));
+      const double rate_hz = task.rate_hz / spacing_of(cut.routes, route);
       FleetShare& share = shares[r];
       share.cores = room(route.gateway, most) * rate_hz *
                     with_handling_ms(run_ms(fleet_, profiles_, task, route.gateway, 0, route.blocks)) / kMsPerSecond;
@@ -177,6 +178,7 @@ class QueueingShares {
       if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)
         share.mbit_s = room(demands_.up(way.uplink), most) * rate_hz * kMbitPerByte *
+                       sparse_factor(fleet_, task, route.blocks, rate_hz) *
                        crossing_of(fleet_, profiles_, task, way, route.blocks).bytes;
       if (way.access == SitePath::kNoLink) continue;
       // A device's tasks divide the whole of its link.

@@ -10,6 +10,8 @@
 #include "core/codec/video.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/alone.h"
+#include "planning/fleet/task_budget.h"
+#include "planning/plan/image_cuts.h"
 #include "planning/profile/input_codec.h"
 
 namespace tideline::fleet {
@@ -93,9 +95,9 @@ class SiteBuilder {
     const FleetTask& task = *placed.task;
     std::vector<std::size_t> nodes;
     for (const SitePath& way : placed.ways) nodes.insert(nodes.end(), {way.gateway, way.cloud});
-    const auto [entry, is_new] = models_.try_emplace(
-        std::tuple(task.model, task.camera.format, task.keep_on_source, task.codec, task.tolerance, video_bytes(task), nodes),
-        static_cast<std::uint32_t>(site_.instance.models.size()));
+    const auto [entry, is_new] = models_.try_emplace(std::tuple(task.model, task.camera.format, task.keep_on_source,
+                                                                codec_key(task), task.tolerance, video_bytes(task), nodes),
+                                                     static_cast<std::uint32_t>(site_.instance.models.size()));
     if (!is_new) return entry->second;
     schedule::TaskModel model{.name = fleet_.models[task.model].name, .layers = {}};
     const double input_bytes = placed.input_mb * kBytesPerMb;
@@ -225,6 +227,10 @@ Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
             .encode_ms = fleet.cluster.nodes[way.gateway].slowdown * there->encode[blocks].count(),
             .decode_ms = fleet.cluster.nodes[way.cloud].slowdown * back->decode[blocks].count()};
   }
+  // These bytes are of the task's own frames, and not of the profile's sample.
+  if (const LossyOption* option = option_at(fleet, task, blocks);
+      option != nullptr && (option->codec == best.codec || is_image_codec(option->codec)))
+    return {.codec = option->codec, .bytes = option->bytes};
   return best;
 }
 
@@ -291,6 +297,17 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
     for (std::size_t i = 0; i < with_video.size(); ++i) {
       add_input_codec(with_video[i], form.codec, static_cast<Bytes>(form.bytes));
       input.profiles[i] = &with_video[i];
+    }
+  }
+  std::vector<Profile> with_option;
+  if (const LossyOption* option = option_at(fleet, task, route.blocks)) {
+    LossyOptions one = task.lossy;
+    one.options = {*option};
+    for (const Profile* profile : input.profiles) with_option.push_back(*profile);
+    for (std::size_t i = 0; i < with_option.size(); ++i) {
+      with_option[i].variant = option->variant;
+      use_lossy_options(one, with_option[i]);
+      input.profiles[i] = &with_option[i];
     }
   }
   TIDELINE_TRY(Estimate estimated, estimate(input, plan_of(fleet, profiles, task, route)));

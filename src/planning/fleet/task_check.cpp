@@ -75,6 +75,14 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
                              model.name)};
   for (const std::string& conflict : {min_accuracy_conflict(fleet, task), sound_conflict(model, task)})
     if (!conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
+  if (task.max_loss) {
+    if (!may_add_sinks)
+      return Error{ErrorCode::kInvalidArgument, "--max-loss adds models, so write the task into the fleet file and reload"};
+    if (model.is_live)
+      return Error{ErrorCode::kInvalidArgument, "--max-loss reloads the model, and standard input can be opened only once"};
+    // Tiles would reserve the nodes that its lossy options need.
+    task.allows_tiles = false;
+  }
   if (task.max_leakage) {
     // check_kept_inputs() compares the file with the loaded model.
     TIDELINE_TRY(const CutLeakages measured,
@@ -102,6 +110,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   features.set(kFleetTask).set(kThen, task.then.has_value()).set(kNodeSinks, !task.node_sinks.empty());
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
   features.set(kLeakageLimit, task.max_leakage.has_value()).set(kPrivate, task.parties.has_value());
+  features.set(kMaxLoss, task.max_loss.has_value());
   features.set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
   features.set(kKeepOnSource, task.keep_on_source > 0 && !task.max_leakage).set(kMinAccuracy, task.min_accuracy.has_value());
   features.set(kResultElsewhere, fleet.cluster.result_to != "source").set(kResultNowhere, fleet.cluster.result_to == "nowhere");

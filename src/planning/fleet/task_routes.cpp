@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "planning/fleet/site.h"
+#include "planning/fleet/task_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -236,7 +237,8 @@ bool is_valid(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
   for (std::size_t i = 0; i < task.sources.size(); ++i) {
     if (replicas_of(placement, i) == 0) return false;
     const std::vector<SitePath> paths = measured_paths_of(fleet, profiles, task, i);
-    for (const TaskRoute& route : placement) {
+    for (TaskRoute route : placement) {
+      route.turns = 1;
       const auto carries = [&](const SitePath& path) {
         return route_on(profiles, task, i, path, route.blocks, block_count(profiles, task, path)) == route;
       };
@@ -260,8 +262,14 @@ std::size_t replicas_of(const TaskPlacement& placement, std::size_t source) {
   return static_cast<std::size_t>(std::ranges::count(placement, source, &TaskRoute::source));
 }
 
+double spacing_of(const TaskPlacement& placement, const TaskRoute& route) {
+  double turns = 0;
+  for (const TaskRoute& other : placement) turns += other.source == route.source ? other.turns : 0;
+  return turns / route.turns;
+}
+
 double rate_on(const FleetTask& task, const TaskPlacement& placement, const TaskRoute& route) {
-  return task.rate_hz * task.sources[route.source].share / static_cast<double>(replicas_of(placement, route.source));
+  return task.rate_hz * task.sources[route.source].share / spacing_of(placement, route);
 }
 
 TaskKind kind_of(const FleetTask& task) {
@@ -271,7 +279,7 @@ TaskKind kind_of(const FleetTask& task) {
                 .via = task.via,
                 .numbers = {task.rate_hz, task.time_left().count(), task.tolerance, video_bytes(task)},
                 .keep_on_source = task.keep_on_source,
-                .codec = task.codec,
+                .codec = codec_key(task),
                 .tiles = task.allows_tiles ? "auto" : "off",
                 .frames = task.frames.kind,
                 .devices = task.devices,

@@ -27,6 +27,7 @@ struct TaskRoute {
   std::size_t gateway = 0;   // node
   std::size_t server = 0;    // node; the gateway if that runs all blocks
   std::uint32_t blocks = 0;  // on the gateway
+  std::uint32_t turns = 1;   // its requests in each round of the source's replicas
   auto operator<=>(const TaskRoute&) const = default;
 };
 // Where a task runs: sorted, with at least one route for each source. Several routes of one source are replicas, which take its
@@ -67,6 +68,8 @@ bool is_valid(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
 std::string replicas_conflict(const FleetTask& task);
 // The number of routes of that source.
 std::size_t replicas_of(const TaskPlacement& placement, std::size_t source);
+// The route takes one in so many requests of its source.
+double spacing_of(const TaskPlacement& placement, const TaskRoute& route);
 // Requests per second on one route of the placement.
 double rate_on(const FleetTask& task, const TaskPlacement& placement, const TaskRoute& route);
 

@@ -30,7 +30,10 @@ std::size_t full_model_of(const Fleet& fleet, std::size_t model) {
 bool may_run_model(const Fleet& fleet, const FleetTask& task, std::size_t model) {
   if (full_model_of(fleet, model) != full_model_of(fleet, task.model)) return false;
   const FleetModel& asked = fleet.models[model];
-  return asked.variant.empty() || (task.min_accuracy && keeps(Objective::kAccuracy, asked.accuracy, *task.min_accuracy));
+  const bool is_own =
+      asked.is_fitted ? std::ranges::count(task.lossy.options, asked.variant, &LossyOption::variant) > 0 : !task.max_loss;
+  return asked.variant.empty() ||
+         (is_own && task.min_accuracy && keeps(Objective::kAccuracy, asked.accuracy, *task.min_accuracy));
 }
 
 std::vector<std::size_t> models_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
@@ -61,8 +64,10 @@ std::string min_accuracy_conflict(const Fleet& fleet, const FleetTask& task) {
   if (!keeps(Objective::kAccuracy, model.accuracy, *task.min_accuracy))
     return fmt::format("`min_accuracy` is {}, and model '{}' itself has an accuracy of {}", *task.min_accuracy, model.name,
                        model.accuracy);
-  const auto is_its_variant = [&](const FleetModel& other) { return !other.variant.empty() && other.full_model == task.model; };
-  if (std::ranges::none_of(fleet.models, is_its_variant))
+  const auto is_its_variant = [&](const FleetModel& other) {
+    return !other.variant.empty() && !other.is_fitted && other.full_model == task.model;
+  };
+  if (!task.max_loss && std::ranges::none_of(fleet.models, is_its_variant))
     return fmt::format("`min_accuracy` selects among variants, but model '{}' has no readable `config` that lists any",
                        model.name);
   return "";
@@ -78,7 +83,7 @@ Status check_any_model(const Fleet& fleet, const FleetProfiles& profiles, const 
     tried.model = models[i];
     if (check_alone(fleet, profiles, tried)) return {};
   }
-  if (!task.min_accuracy) return full;
+  if (!task.min_accuracy || task.max_loss) return full;
   return Error{full.error().code, fmt::format("{}; no variant with an accuracy of at least {} can run it either",
                                               full.error().message, *task.min_accuracy)};
 }

@@ -1,12 +1,14 @@
 #include "planning/fleet/variant_admission.h"
 
 #include <algorithm>
+#include <limits>
 #include <optional>
 #include <ranges>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "planning/fleet/demand.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
@@ -77,6 +79,19 @@ class VariantSearch {
     return in && in->admitted;
   }
 
+  // Of the task's models, the one of which the site could carry the most. A bottleneck is no faster, but divides the work.
+  std::size_t lightest_model(std::size_t task) const {
+    Fleet alone = site_;
+    alone.tasks = {site_.tasks[task]};
+    std::pair lightest(std::numeric_limits<double>::infinity(), site_.tasks[task].model);
+    for (const std::size_t model : models_of(site_, profiles_, site_.tasks[task])) {
+      alone.tasks.front().model = model;
+      const Demands demands(alone, profiles_);
+      for (const Cut& cut : demands.cuts(0)) lightest = std::min(lightest, {demands.peak_load(cut), model});
+    }
+    return lightest.second;
+  }
+
   // Of the task's models, the one that takes the least time on the last node of its route.
   std::size_t fastest_model(std::size_t task) const {
     const std::size_t node = placement_[task]->front().server;
@@ -100,7 +115,8 @@ class VariantSearch {
       const FleetTask& other = site_.tasks[j];
       if (!placement_[j] || !other.min_accuracy || other.priority > own.priority || std::ranges::none_of(*placement_[j], is_near))
         continue;
-      if (const std::size_t fastest = fastest_model(j); fastest != other.model) near.emplace_back(j, fastest);
+      if (const std::size_t fastest = other.max_loss ? lightest_model(j) : fastest_model(j); fastest != other.model)
+        near.emplace_back(j, fastest);
     }
     std::ranges::stable_sort(near, {}, [&](const auto& one) { return site_.tasks[one.first].priority; });
     near.resize(std::min(near.size(), kDowngradesMax));

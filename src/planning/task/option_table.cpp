@@ -215,9 +215,9 @@ Rows goal_rows() {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
          return set_limit(spec, Objective::kAccuracy, accuracy);
        }, kMinAccuracy, kCluster},
-      {"--max-loss", kAtRun | kAtPlan, kWord, "PERCENT",
+      {"--max-loss", kAtRun | kAtPlan | kAtWatch | kAtFleet, kWord, "PERCENT",
        "Agreement with the original model that a plan may lose, such as 3%. Measures int8, JPEG, video and a bottleneck on the "
-       "frames of --input, and plans with those that stay within it (docs/guides/max-loss.md)",
+       "source's frames, and plans with those that stay within it (docs/guides/max-loss.md)",
        read_max_loss, kMaxLoss, kCluster},
       {"--deadline", kServices, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},

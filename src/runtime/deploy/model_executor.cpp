@@ -13,10 +13,12 @@
 #include "net/client/stage_cache.h"
 #include "net/client/uploads.h"
 #include "planning/choose/gated_exits.h"
+#include "planning/choose/lossy_options.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/placement_text.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
+#include "runtime/deploy/loss_check.h"
 #include "runtime/executors/cut_executor.h"
 #include "runtime/executors/local_executor.h"
 #include "runtime/executors/private_executor.h"
@@ -164,6 +166,12 @@ Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& lo
   return model;
 }
 
+std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
+  auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
+  if (!options_.loss_check) return executor;
+  return options_.loss_check->watch(std::move(executor), option_name(plan));
+}
+
 void ModelExecutor::add_note(const std::string& note) {
   const MutexLock lock(mutex_);
   if (std::find(notes_.begin(), notes_.end(), note) != notes_.end()) return;
@@ -194,13 +202,14 @@ Result<DeployReport> ModelExecutor::deploy(const ModelRoute& route, const Contro
 }
 
 Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& control) {
-  const auto& [plan, shares, standby] = route;
+  const Plan& plan = route.plan;
+  const NodeShares& shares = route.shares;
   TIDELINE_TRY(ActiveGates active, gates_for(route_features(plan)));
   DeployReport report;
   if (!plan.tiling) {
     TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
     TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
-    use(with_standby(std::make_shared<CutExecutor>(client_, options_.fetches), route, control, active), active);
+    use(with_standby(executor_of(client_, plan), route, control, active), active);
     follow_input_form(plan);
     return report;
   }
@@ -231,7 +240,7 @@ std::shared_ptr<Executor> ModelExecutor::with_standby(std::shared_ptr<Executor> 
         adapt::Route{.id = id, .plan = id, .executor = std::move(executor), .name = placement_text(cluster_, plan)});
   };
   const std::vector routes{route_to(0, route.plan, std::move(first)),
-                           route_to(1, standby.plan, std::make_shared<CutExecutor>(client, options_.fetches))};
+                           route_to(1, standby.plan, executor_of(client, standby.plan))};
   adapt::SwitchingOptions switching = options_.standby;
   switching.waits_for_route = false;
   switching.hedging = standby.policy;
@@ -331,7 +340,7 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
     gates.caches = standby_caches(active.caches, loaded_.chain, known.plan, plans->known(first).plan, cluster_);
     TIDELINE_CHECK_OK(installations->add(
         cancel, [&](const Control& own) { return deploy_cuts(*client, known.plan, {}, own, gates, id != first); }));
-    return std::shared_ptr<Executor>(std::make_shared<CutExecutor>(client, options_.fetches));
+    return executor_of(client, known.plan);
   };
   options.observe = [this, plans](adapt::PlanId id, const InferResponse& response, std::uint32_t others) {
     return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);

@@ -24,6 +24,7 @@
 namespace tideline {
 
 class GroupExecutor;
+class LossCheck;
 class PrivateExecutor;
 
 struct ModelExecutorOptions {
@@ -32,11 +33,12 @@ struct ModelExecutorOptions {
   // A gate that cannot work is switched off, with a warning in the log and in notes(), so that an unattended task keeps running.
   // Otherwise it is an error.
   bool is_unattended = false;
-  Features source = {};                  // such as Feature::kMixedSources, which rules out some gates
-  bool runs_untiled_here = false;        // TilingOptions::runs_rest_here
-  TileSharing tile_sharing = {};         // of a plan with tiles
-  SourcePolicy policy = {};              // checked for every plan before it is installed
-  adapt::SwitchingOptions standby = {};  // of the executor between a plan and its standby
+  Features source = {};                             // such as Feature::kMixedSources, which rules out some gates
+  bool runs_untiled_here = false;                   // TilingOptions::runs_rest_here
+  TileSharing tile_sharing = {};                    // of a plan with tiles
+  SourcePolicy policy = {};                         // checked for every plan before it is installed
+  adapt::SwitchingOptions standby = {};             // of the executor between a plan and its standby
+  std::shared_ptr<LossCheck> loss_check = nullptr;  // of a task with an accuracy budget
 };
 
 // What reports on a route. Those of other kinds of routes are null.
@@ -93,6 +95,7 @@ class ModelExecutor final : public Executor {
   // `first`, hedged on the route's standby if that can be installed.
   std::shared_ptr<Executor> with_standby(std::shared_ptr<Executor> first, const PlanRoute& route, const Control& control,
                                          ActiveGates gates);
+  std::shared_ptr<Executor> executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const;
   void add_note(const std::string& note);
   void follow_input_form(const Plan& plan);
   void use(std::shared_ptr<Executor> executor, const ActiveGates& active);

@@ -35,6 +35,7 @@ struct PlanRoute {
   Plan plan;
   NodeShares shares = {};
   std::optional<Standby> standby = {};
+  std::uint32_t turns = 1;  // among replicas
 };
 
 // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another plan.

@@ -43,8 +43,12 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     if (!report) return report;
   }
   auto next = std::make_shared<adapt::Route>(adapt::Route{.id = ++installations_, .executor = replicas.front()});
-  if (replicas.size() > 1)
-    next->executor = std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas.begin(), replicas.end()));
+  if (replicas.size() > 1) {
+    std::vector<std::uint32_t> turns;
+    for (const ModelRoute& route : routes) turns.push_back(std::get<PlanRoute>(route).turns);
+    next->executor =
+        std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas.begin(), replicas.end()), turns);
+  }
   if (is_new)
     adopt(std::move(replicas));
   else

@@ -208,8 +208,11 @@ class Compression {
     if (on_trial_) on_trial_(outcome_.trials.back());
     const double original = judge_->original_accuracy();
     const double loss = request_.max_loss ? original - verdict.accuracy : weighted_loss(verdict.parts, original);
-    return Choice{
-        std::move(candidate), std::move(file), level, outcome_.trials.size() - 1, loss, !limit || loss <= *limit + kLossRounding};
+    bool is_within = !limit || loss <= *limit + kLossRounding;
+    if (limit && request_.accepts) {
+      TIDELINE_TRY(is_within, request_.accepts(file, *limit));
+    }
+    return Choice{std::move(candidate), std::move(file), level, outcome_.trials.size() - 1, loss, is_within};
   }
 
   Result<Choice> choose(const Method& method, Compressor& compressor, std::optional<double> limit) {

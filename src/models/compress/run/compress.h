@@ -22,6 +22,8 @@ struct Request {
   Recipe recipe;
   std::optional<double> max_loss = {};  // a fraction; none: each method's default level
   std::uint64_t seed = 1;
+  // With `max_loss`: says in place of the held-out samples whether an ONNX file is within a limit.
+  std::function<Result<bool>(std::string_view onnx, double limit)> accepts = {};
 };
 
 // One level of one method, applied to the result of the methods before it.

@@ -1,0 +1,93 @@
+#include "control/api/lossy_store.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+#include <nlohmann/json.hpp>
+
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/codec/video.h"
+#include "core/platform/files.h"
+#include "core/platform/wall_time.h"
+
+namespace tideline {
+
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LossyOption, variant, codec, cut, bytes, encode_ms, decode_ms, agreement, is_within_budget,
+                                   sha256, failed_class, growth)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LossyOptions, options, host, whole_ms, notes, rate_hz, fitted_ms)
+
+namespace {
+
+constexpr int kLossyStoreVersion = 1;
+
+std::string options_file(const std::string& folder) { return folder + "/options.json"; }
+
+bool is_intact(const std::string& folder, const LossyOption& option) {
+  if (!option.is_within_budget) return true;
+  if (std::min({option.bytes, option.encode_ms, option.decode_ms, option.agreement, option.growth}) < 0) return false;
+  if (std::max(option.agreement, option.growth) > 1 || option.bytes > static_cast<double>(limits::kModelFileBytesMax))
+    return false;
+  if (!option.codec.empty() && !find_hop_codec(option.codec)) return false;
+  if (option.variant.empty()) return true;
+  const auto onnx = read_file(variant_file(folder, option), limits::kModelFileBytesMax);
+  return is_name(option.variant) && onnx && sha256(*onnx).hex() == option.sha256;
+}
+
+}  // namespace
+
+std::string lossy_folder(const std::string& root, const std::string& key, std::chrono::hours life) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(root, ignored))
+    if (entry.last_write_time(ignored) < std::filesystem::file_time_type::clock::now() - life)
+      std::filesystem::remove_all(entry.path(), ignored);
+  return root + "/" + sha256(key).hex();
+}
+
+Status make_lossy_folder(const std::string& folder) {
+  TIDELINE_CHECK_OK(make_folders(folder));
+  std::error_code ignored;
+  std::filesystem::permissions(folder, std::filesystem::perms::owner_all, ignored);
+  return {};
+}
+
+LossyOptions read_lossy_options(const std::string& folder) {
+  LossyOptions lossy;
+  try {
+    if (const auto text = read_file(options_file(folder), limits::kConfigFileBytesMax))
+      if (const auto json = nlohmann::json::parse(*text); json.at("version") == kLossyStoreVersion) json.get_to(lossy);
+  } catch (const nlohmann::json::exception&) {
+    lossy = {};
+  }
+  if (!std::ranges::all_of(lossy.options, [&](const LossyOption& option) { return is_intact(folder, option); })) lossy = {};
+  lossy.folder = folder;
+  return lossy;
+}
+
+Status write_lossy_options(const LossyOptions& lossy) {
+  // Nodes may still be fetching the previous ones.
+  std::set<std::filesystem::path> used;
+  for (const LossyOptions& each : {lossy, read_lossy_options(lossy.folder)})
+    for (const LossyOption& option : each.options) used.insert(variant_file(lossy.folder, option));
+  nlohmann::json json = lossy;
+  json["version"] = kLossyStoreVersion;
+  Status written =
+      write_file_atomic(options_file(lossy.folder), json.dump(1, ' ', false, nlohmann::json::error_handler_t::replace));
+  std::error_code ignored;
+  // A full disk must not keep a withdrawn option in use.
+  if (!written) std::filesystem::remove(options_file(lossy.folder), ignored);
+  // After a withdrawal, a fit may be writing its files.
+  if (lossy.fitted_ms == 0) return written;
+  for (const auto& entry : std::filesystem::directory_iterator(lossy.folder, ignored))
+    if (entry.path().extension() == ".onnx" && !used.contains(entry.path())) std::filesystem::remove(entry.path(), ignored);
+  return written;
+}
+
+bool needs_fit(const LossyOptions& lossy) {
+  const std::int64_t life_ms = std::chrono::milliseconds(kFitLife).count(), now_ms = wall_ms();
+  return lossy.fitted_ms == 0 || lossy.fitted_ms < now_ms - life_ms || lossy.fitted_ms > now_ms + life_ms;
+}
+
+}  // namespace tideline

@@ -1,0 +1,51 @@
+#include "planning/fleet/task_budget.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "planning/fleet/task_variants.h"
+#include "planning/plan/image_cuts.h"
+
+namespace tideline::fleet {
+
+double allowed_loss(const Fleet& fleet, const FleetTask& task) {
+  return std::min(*task.max_loss, fleet.models[task.model].accuracy - task.min_accuracy.value_or(0));
+}
+
+void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
+  constexpr std::size_t kSceneDigits = 8;
+  const double accuracy = fleet.models[task.model].accuracy;
+  task.min_accuracy = accuracy - allowed_loss(fleet, task);
+  std::erase_if(lossy.options, [](const LossyOption& option) { return !option.is_within_budget; });
+  std::ranges::stable_sort(lossy.options, std::greater<>(), &LossyOption::agreement);
+  for (LossyOption& option : lossy.options) {
+    if (option.variant.empty()) continue;
+    option.variant += kSceneSeparator + option.sha256.substr(0, kSceneDigits);
+    // Tasks of one camera share it.
+    if (is_image_codec(option.codec) || with_variant(fleet, task, option.variant).model != task.model) continue;
+    add_variant(fleet, task.model, option.variant, variant_file(lossy.folder, option), accuracy - (1 - option.agreement));
+    fleet.models.back().is_fitted = true;
+  }
+  task.lossy = std::move(lossy);
+}
+
+const LossyOption* option_at(const Fleet& fleet, const FleetTask& task, std::uint32_t blocks) {
+  const LossyOption* smallest = nullptr;
+  for (const LossyOption& option : task.lossy.options) {
+    if (option.cut != blocks || option.codec.empty() || option.variant != fleet.models[task.model].variant) continue;
+    if (smallest == nullptr || option.bytes < smallest->bytes) smallest = &option;
+  }
+  return smallest;
+}
+
+double sparse_factor(const Fleet& fleet, const FleetTask& task, std::uint32_t blocks, double rate_hz) {
+  const LossyOption* const option = option_at(fleet, task, blocks);
+  return option == nullptr ? 1 : std::pow(std::max(1.0, task.lossy.rate_hz / rate_hz), option->growth);
+}
+
+std::string codec_key(const FleetTask& task) {
+  return task.max_loss ? std::to_string(task.lossy.options.size()) + task.lossy.folder : task.codec;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,110 @@
+// Tests: admission with lossy options, and the division of a task's frames. Method: made-up times, and capacities by hand.
+#include "planning/fleet/task_budget.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "planning/fleet/route_mix.h"
+#include "planning/fleet/task_variants.h"
+#include "planning/fleet/test_site.h"
+
+namespace tideline::fleet {
+namespace {
+
+// Each second the gateway runs 10 frames. The uplink carries 1 frame, 30 as video, or 100 behind the bottleneck, of which the
+// gateway can make 40.
+struct TaskBudget : testing::Test {
+  void set_tasks(const std::string& keys) {
+    const auto cluster = parse_cluster(R"(version: 2
+source: gw
+nodes: [{name: gw, tier: edge, address: "127.0.0.1:1", slowdown: 25}, {name: server, tier: cloud, address: "127.0.0.1:2"}]
+links: [{from: gw, to: server, bandwidth: 2.4Mbit/s, rtt: 2ms}])",
+                                       "site.yaml");
+    fleet = parse_fleet(
+                "version: 1\ncluster: site.yaml\nmodels: [{name: net, file: net.onnx}]\n"
+                "tasks: [{name: door, model: net, source: gw, deadline: 2s, tiles: off, max_loss: 3%, " +
+                    keys + "}]",
+                "fleet.yaml", [&](const std::string&) { return Result<Cluster>(cluster); })
+                .value();
+  }
+  void give(std::size_t task, std::vector<LossyOption> options, double rate_hz = 1) {
+    for (LossyOption& option : options) option.sha256 = std::to_string(task);
+    give_lossy_options(fleet, fleet.tasks[task], {.options = options, .rate_hz = rate_hz, .folder = std::to_string(task)});
+  }
+  FleetPlan plan() {
+    Profile profile{.model_name = "net", .host = "test"};
+    for (const auto& [name, ms] : {std::pair{"decode", 1e-4}, {"resize", 1e-4}, {"front", 1.0}, {"back", 3.0}})
+      profile.blocks.push_back({.name = name, .time = Millis(ms)});
+    for (const Bytes bytes : {300'000, 900'000, 500'000, 900'000, 100}) profile.cuts.push_back({.bytes = bytes});
+    FleetProfiles profiles = everywhere(fleet, profile);
+    profile.cuts[3].bytes = 3000;
+    for (std::size_t m = 1; m < fleet.models.size(); ++m) profiles.of[m].assign(2, &profile);
+    return plan_fleet(fleet, profiles, {}).value();
+  }
+
+  Fleet fleet;
+  const LossyOption video{.codec = "h264:23", .cut = 2, .bytes = 10'000, .agreement = 0.99, .growth = 0.5};
+  const LossyOption bottleneck{.variant = "bottleneck", .agreement = 0.98};
+};
+
+TEST_F(TaskBudget, FramesAreDividedByCapacity) {
+  set_tasks("rate: 35/s");
+  EXPECT_EQ(plan().admitted(), 0);
+  give(0, {video, {.codec = "h264:35", .cut = 2, .bytes = 100, .is_within_budget = false}});
+  const FleetTaskPlan door = plan().tasks[0];
+  EXPECT_EQ(door.codec, "h264:23");
+  EXPECT_THAT(door.routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4, 4}, TaskRoute{0, 0, 1, 2, 12}));
+}
+
+TEST_F(TaskBudget, SparseVideoIsLarger) {
+  set_tasks("rate: 35/s");
+  give(0, {video}, 100);
+  EXPECT_DOUBLE_EQ(sparse_factor(fleet, fleet.tasks[0], 2, 25), 2);
+  EXPECT_EQ(plan().admitted(), 0);
+}
+
+TEST_F(TaskBudget, OptionsHoldOnlyForTheirOwnScene) {
+  set_tasks("rate: 14/s, count: 2");
+  give(0, {});
+  give(1, {video, bottleneck});
+  EXPECT_FALSE(may_run_model(fleet, fleet.tasks[0], 1));
+  EXPECT_FALSE(plan().tasks[0].admitted);
+  EXPECT_TRUE(plan().tasks[1].admitted);
+}
+
+TEST_F(TaskBudget, ExactTasksChangeToTheirBottlenecksToMakeRoom) {
+  set_tasks("rate: 4/s, count: 10");
+  for (std::size_t task = 0; task < 10; ++task) give(task, {bottleneck});
+  EXPECT_EQ(plan().admitted(), 9);
+}
+
+TEST_F(TaskBudget, AnAccuracyLimitNarrowsIt) {
+  set_tasks("rate: 1/s, min_accuracy: 0.99");
+  EXPECT_NEAR(allowed_loss(fleet, fleet.tasks[0]), 0.01, 1e-12);
+}
+
+TEST_F(TaskBudget, AWithdrawalLeavesOnlySaferOptions) {
+  LossyOptions lossy{.options = {video,
+                                 bottleneck,
+                                 {.variant = "bottleneck-int8", .agreement = 0.985},
+                                 {.codec = "jpeg:30", .agreement = 0.975}},
+                     .fitted_ms = 1};
+  EXPECT_TRUE(withdraw_option("bottleneck", lossy));
+  EXPECT_FALSE(withdraw_option("bottleneck", lossy));
+  for (const LossyOption& option : lossy.options) EXPECT_EQ(option.is_within_budget, option.codec == video.codec);
+  EXPECT_EQ(lossy.fitted_ms, 0);
+}
+
+TEST(RouteMix, ThreeServersGetTurnsByTheirSpeeds) {
+  const auto peak_of = [](const TaskPlacement& mix) {
+    double peak = 0;
+    for (const TaskRoute& route : mix) peak = std::max(peak, 1 / spacing_of(mix, route) / static_cast<double>(route.server));
+    return peak;
+  };
+  const auto mixes = route_mixes({{.server = 2}, {.server = 5}, {.server = 9}}, peak_of);
+  ASSERT_EQ(mixes.size(), 2);
+  for (const TaskRoute& route : mixes.back()) EXPECT_EQ(route.turns, route.server);
+}
+
+}  // namespace
+}  // namespace tideline::fleet

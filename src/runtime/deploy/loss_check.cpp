@@ -1,0 +1,167 @@
+#include "runtime/deploy/loss_check.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/background.h"
+#include "core/tensor/lists.h"
+#include "models/output/same_answer.h"
+#include "runtime/executors/local_executor.h"
+
+namespace tideline {
+namespace {
+
+// Of an option's results. While its estimate is outside the budget, more are checked, to settle that soon.
+constexpr double kCheckedShare = 0.03, kSuspectShare = 0.2;
+// In checked frames. A longer one would let the past hide a change for more than a thousand frames.
+constexpr std::size_t kCheckWindow = 60;
+constexpr std::chrono::minutes kCheckTimeout{10};
+// With room for a camera's jitter.
+constexpr Millis kRecordedGapMin{900 / SceneFrames::kRateMax};
+constexpr std::chrono::milliseconds kRecordingPoll{200};
+
+}  // namespace
+
+MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& scene, const std::vector<std::string>& labels) {
+  MeasuredAgreement measured{.option = std::move(option), .frames = scene.frames(), .overall = scene.overall()};
+  if (const auto worst = scene.worst_class()) {
+    const auto index = static_cast<std::size_t>(worst->label);
+    measured.worst_class = index < labels.size() ? printable(labels[index]) : "class " + std::to_string(worst->label);
+    measured.of_worst_class = worst->agreement;
+  }
+  return measured;
+}
+
+class LossCheck::Watched final : public Executor {
+ public:
+  Watched(std::shared_ptr<LossCheck> check, std::shared_ptr<Executor> inner, std::string option)
+      : check_(std::move(check)), inner_(std::move(inner)), option_(std::move(option)) {}
+
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    // A warm-up is no frame of the scene.
+    if (request.frame.arrived == SteadyTime()) return inner_->start(request);
+    check_->offer_frame(request);
+    if (option_.empty()) return inner_->start(request);
+    TIDELINE_TRY(auto pending, inner_->start(request));
+    return std::unique_ptr<Pending>(std::make_unique<Call>(*this, request.inputs, std::move(pending)));
+  }
+  std::uint32_t max_in_flight() const override { return inner_->max_in_flight(); }
+
+ private:
+  struct Call final : Pending {
+    Call(const Watched& executor, SharedInputs sent, std::unique_ptr<Pending> started)
+        : owner(executor), inputs(std::move(sent)), pending(std::move(started)) {}
+    Result<InferResponse> wait() override {
+      Result<InferResponse> response = pending->wait();
+      if (!response) return response;
+      response->origin.variant = owner.option_;
+      owner.check_->offer_result(owner.option_, *inputs, response->outputs);
+      return response;
+    }
+    const Watched& owner;
+    const SharedInputs inputs;
+    const std::unique_ptr<Pending> pending;
+  };
+  const std::shared_ptr<LossCheck> check_;
+  const std::shared_ptr<Executor> inner_;
+  const std::string option_;
+};
+
+Result<std::shared_ptr<Executor>> LossCheck::open_exact(const LoadedModel& loaded, const CancelToken& cancel) {
+  return open_local_executor(loaded, {.threads = 1}, cancel);
+}
+
+LossCheck::LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss)
+    : exact_(std::move(exact)),
+      max_loss_(max_loss),
+      picture_(picture_tensor(loaded.chain).value_or(0)),
+      labels_(loaded.labels),
+      unseen_(loaded.result_parts, box_threshold(loaded.chain.output_steps), kCheckWindow) {}
+
+std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> executor, std::string option) {
+  return std::make_shared<Watched>(shared_from_this(), std::move(executor), std::move(option));
+}
+
+void LossCheck::offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs) {
+  const MutexLock lock(mutex_);
+  if (!options_.contains(option)) options_.emplace(option, Checked{unseen_});
+  Checked& checked = options_.at(option);
+  checked.credit += checked.is_suspect ? kSuspectShare : kCheckedShare;
+  if (checked.credit < 1 || is_comparing_) return;
+  // The remainder keeps the checks out of step with a periodic input.
+  checked.credit -= std::floor(checked.credit);
+  // A request may only have borrowed its inputs.
+  is_comparing_ = pool_.post([this, option, sent = share_inputs(copies_of(inputs)), result = share_inputs(copies_of(outputs))] {
+    guarded("checking a result", [&] { compare(option, sent, *result); });
+    const MutexLock done(mutex_);
+    is_comparing_ = false;
+  });
+}
+
+void LossCheck::compare(const std::string& option, const SharedInputs& inputs, const std::vector<Tensor>& outputs) {
+  lower_thread_priority();
+  const auto reference = exact_->run({.inputs = inputs, .timeout = kCheckTimeout, .cancel = stop_});
+  if (!reference && !stop_.cancelled()) log(LogLevel::kWarning, "cannot check a lossy result: " + reference.error().message);
+  const MutexLock lock(mutex_);
+  const auto found = options_.find(option);
+  if (!reference || reference->outputs.size() != outputs.size() || found == options_.end()) return;
+  SceneAgreement& scene = found->second.scene;
+  const std::uint64_t before = scene.frames();
+  scene.add(reference->outputs, outputs);
+  const double least = std::min(scene.overall(), scene.worst_class().value_or(SceneAgreement::OfClass()).agreement);
+  // More checks of an empty scene would settle nothing.
+  found->second.is_suspect = least < 1 - max_loss_ && scene.frames() > before;
+}
+
+std::vector<MeasuredAgreement> LossCheck::measured() const {
+  std::vector<MeasuredAgreement> all;
+  const MutexLock lock(mutex_);
+  for (const auto& [option, checked] : options_)
+    if (checked.scene.frames() > 0) all.push_back(measured_agreement(option, checked.scene, labels_));
+  return all;
+}
+
+std::vector<MeasuredAgreement> LossCheck::take_breaches() {
+  std::vector<MeasuredAgreement> breaches;
+  const MutexLock lock(mutex_);
+  for (const auto& [option, checked] : options_)
+    if (checked.scene.is_outside(max_loss_)) breaches.push_back(measured_agreement(option, checked.scene, labels_));
+  for (const MeasuredAgreement& breach : breaches) options_.erase(breach.option);
+  return breaches;
+}
+
+void LossCheck::forget() {
+  const MutexLock lock(mutex_);
+  options_.clear();
+}
+
+void LossCheck::offer_frame(const InferRequest& request) {
+  const SteadyTime arrived = request.frame.arrived;
+  const MutexLock lock(mutex_);
+  // The gap also leaves out retries and hedges.
+  if (!recording_ || recording_->is_full() || arrived - last_recorded_ < kRecordedGapMin) return;
+  if (recording_->files.empty())
+    first_recorded_ = arrived;
+  else
+    recording_->rate_hz = 1e3 * static_cast<double>(recording_->files.size()) / Millis(arrived - first_recorded_).count();
+  last_recorded_ = arrived;
+  const Buffer& file = (*request.inputs)[picture_].data;
+  recording_->add({reinterpret_cast<const char*>(file.data()), file.size()});
+}
+
+SceneFrames LossCheck::record(Nanos timeout, const CancelToken& cancel) {
+  const MutexLock lock(mutex_);
+  recording_.emplace();
+  last_recorded_ = std::chrono::steady_clock::now();
+  while (!recording_->is_full() && std::chrono::steady_clock::now() - last_recorded_ < timeout && !cancel.cancelled()) {
+    const MutexPause pause(mutex_);
+    (void)cancel.wait_for(kRecordingPoll);
+  }
+  return *std::exchange(recording_, std::nullopt);
+}
+
+}  // namespace tideline

@@ -1,0 +1,85 @@
+// LossCheck: watches the requests of tasks with an accuracy budget. It repeats a few lossy ones with the original model in this
+// process, off their path, and records frames to fit to. Thread-safe; a shared pointer must own it.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/base/mutex.h"
+#include "core/platform/thread_pool.h"
+#include "models/load/load.h"
+#include "models/output/scene_agreement.h"
+#include "runtime/deploy/measured_agreement.h"
+#include "runtime/executors/executor.h"
+
+namespace tideline {
+
+// Consecutive frames of a source, as image files.
+struct SceneFrames {
+  static constexpr std::size_t kCountMax = 160;
+  static constexpr Bytes kBytesMax = Bytes{256} << 20U;
+  // Frames that are closer together add little evidence.
+  static constexpr double kRateMax = 5;
+
+  std::vector<std::string> files = {};
+  Bytes bytes = 0;
+  double rate_hz = 0;
+
+  bool is_full() const { return files.size() >= kCountMax || bytes >= kBytesMax; }
+  void add(std::string file) { bytes += files.emplace_back(std::move(file)).size(); }
+};
+
+MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& scene, const std::vector<std::string>& labels);
+
+class LossCheck : public std::enable_shared_from_this<LossCheck> {
+ public:
+  // The original on one thread of this process. The checks of one model can share it.
+  static Result<std::shared_ptr<Executor>> open_exact(const LoadedModel& loaded, const CancelToken& cancel);
+  // `exact` runs `loaded`, which need not outlive this. REQUIRES: it has a picture_tensor().
+  LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss);
+  ~LossCheck() { stop_.cancel(); }
+  LossCheck(const LossCheck&) = delete;
+  LossCheck& operator=(const LossCheck&) = delete;
+
+  // For the executor of one plan. Its results name `option` as their variant; empty: they are exact.
+  std::shared_ptr<Executor> watch(std::shared_ptr<Executor> executor, std::string option);
+
+  std::vector<MeasuredAgreement> measured() const;
+  // The options that have left the budget. Their measurements start again.
+  std::vector<MeasuredAgreement> take_breaches();
+  // After a new fit.
+  void forget();
+
+  // Waits for the next frames, until they are full or none comes for `timeout`. One call at a time.
+  SceneFrames record(Nanos timeout, const CancelToken& cancel);
+
+ private:
+  class Watched;
+  struct Checked {
+    SceneAgreement scene;
+    double credit = 1;  // a check is due from 1 on
+    bool is_suspect = false;
+  };
+  void offer_frame(const InferRequest& request);
+  void offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs);
+  void compare(const std::string& option, const SharedInputs& inputs, const std::vector<Tensor>& outputs);
+
+  const std::shared_ptr<Executor> exact_;
+  const double max_loss_;
+  const std::size_t picture_;
+  const std::vector<std::string> labels_;
+  const SceneAgreement unseen_;
+  const CancelToken stop_;
+  mutable Mutex mutex_;
+  std::map<std::string, Checked> options_ TIDELINE_GUARDED_BY(mutex_);
+  bool is_comparing_ TIDELINE_GUARDED_BY(mutex_) = false;
+  std::optional<SceneFrames> recording_ TIDELINE_GUARDED_BY(mutex_);
+  SteadyTime first_recorded_ TIDELINE_GUARDED_BY(mutex_);
+  SteadyTime last_recorded_ TIDELINE_GUARDED_BY(mutex_);
+  ThreadPool pool_{1};  // last, so that it ends first
+};
+
+}  // namespace tideline

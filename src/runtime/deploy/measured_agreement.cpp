@@ -1,0 +1,23 @@
+#include "runtime/deploy/measured_agreement.h"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+namespace tideline {
+
+std::string MeasuredAgreement::text() const {
+  return fmt::format("{} has {:.1f} % agreement{} after {} checked frame{}", option, 100 * overall,
+                     worst_class.empty() ? "" : fmt::format(" ({}: {:.1f} %)", worst_class, 100 * of_worst_class), frames,
+                     frames == 1 ? "" : "s");
+}
+
+nlohmann::ordered_json agreement_json(const std::vector<MeasuredAgreement>& options) {
+  auto json = nlohmann::ordered_json::array();
+  for (const MeasuredAgreement& each : options) {
+    json.push_back({{"variant", each.option}, {"frames", each.frames}, {"overall", each.overall}, {"worst_class", nullptr}});
+    if (!each.worst_class.empty()) json.back()["worst_class"] = {{"name", each.worst_class}, {"agreement", each.of_worst_class}};
+  }
+  return json;
+}
+
+}  // namespace tideline

@@ -1,0 +1,25 @@
+// How one lossy option has recently agreed with the original model (loss_check.h). A value.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+namespace tideline {
+
+struct MeasuredAgreement {
+  std::string option;
+  std::uint64_t frames = 0;  // that were checked and not empty
+  double overall = 1;
+  std::string worst_class = {};  // empty: no class disagrees repeatedly
+  double of_worst_class = 1;
+
+  std::string text() const;
+};
+
+// The key `agreement` of `run` and `fleet status`.
+nlohmann::ordered_json agreement_json(const std::vector<MeasuredAgreement>& options);
+
+}  // namespace tideline

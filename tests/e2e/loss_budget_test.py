@@ -1,0 +1,197 @@
+"""An accuracy budget on real nodes while the scene changes, in a fleet and in `run`.
+
+The model tells whether an image has colour. By day it is grey or red. At night red and blue pixels alternate, which video blends.
+"""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+
+import numpy
+import onnx
+from deployment import write_json
+from onnx import TensorProto, helper, numpy_helper
+from PIL import Image
+from processes import wait_for
+
+BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
+SIDE = 32
+PROFILES = {"gateway": "gateway.json", "server": "server.json"}
+
+
+def colour_model():
+    weights = {"w": numpy.tile([[1, 0, -1], [-1, 0, 1]], (4, 1)).reshape(8, 3, 1, 1), "g": [[0, 1]] * 8, "b": [1, 0]}
+    nodes = [helper.make_node("Conv", ["x", "w"], ["c"]), helper.make_node("Relu", ["c"], ["r"]),
+             helper.make_node("GlobalAveragePool", ["r"], ["p"]), helper.make_node("Flatten", ["p"], ["f"]),
+             helper.make_node("Gemm", ["f", "g", "b"], ["y"])]
+    graph = helper.make_graph(nodes, "colour", [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 3, SIDE, SIDE])],
+                              [helper.make_tensor_value_info("y", TensorProto.FLOAT, [1, 2])],
+                              [numpy_helper.from_array(numpy.float32(value), name) for name, value in weights.items()])
+    return helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
+
+
+def label(event):
+    return event["answer"]["classes"][0]["label"]
+
+
+class LossBudget(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")}
+        onnx.save(colour_model(), self.folder / "net.onnx")
+        write_json(self.folder / "net.yaml", {"input": {"size": [SIDE, SIDE]},
+                                              "output": {"steps": ["softmax", {"topk": {"k": 1}}], "labels": ["grey", "colour"]}})
+        self.write_scene(day=64)
+        self.tideline("profile net.onnx --config net.yaml --input frames/0000.png --time 0.1s --out server.json")
+        profile = json.loads((self.folder / "server.json").read_text())
+        # The gateway runs 20 frames a second, and the uplink carries 2 as they are.
+        for node, time_ms in ("server", 1), ("gateway", 50):
+            for number, block in enumerate(profile["blocks"]):
+                block["time_ms"] = time_ms if number == 3 else 0.01
+            write_json(self.folder / PROFILES[node], profile | {"whole_ms": time_ms})
+        self.task = {"name": "door", "model": "net", "source": "gateway", "rate": "40/s", "deadline": "5s", "max_loss": "10%"}
+
+    def write_scene(self, day=0, night=0):
+        (self.folder / "frames").mkdir(exist_ok=True)
+        random = numpy.random.default_rng(1)
+        for number in range(day + night):
+            pixels = numpy.full((SIDE, SIDE, 3), (100, 100, 100) if number < day and number // 8 % 2 else (200, 20, 20))
+            if number >= day:
+                pixels[::2, ::2] = pixels[1::2, 1::2] = (20, 54, 200)
+            Image.fromarray(numpy.uint8(pixels + random.integers(8, size=pixels.shape))).save(self.folder / f"frames/{number:04}.png")
+
+    def tideline(self, words, exit_code=0):
+        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=300, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stderr)
+        return done
+
+    @contextlib.contextmanager
+    def running(self, name, words, program=BINARY):
+        with (self.folder / f"{name}.log").open("w") as log, subprocess.Popen(
+                [program, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=log,
+                stderr=log) as process:
+            try:
+                yield
+            finally:
+                process.terminate()
+
+    def log(self, name="caller"):
+        return (self.folder / f"{name}.log").read_text()
+
+    def wait_for_line(self, pattern, name="caller"):
+        return wait_for(lambda: f"no '{pattern}' in {self.log(name)}", lambda: re.search(pattern, self.log(name)))
+
+    def start_site(self, server=BINARY):
+        nodes = []
+        for name, tier, program in ("gateway", "edge", BINARY), ("server", "cloud", server):
+            self.enterContext(self.running(name, f"node --name {name} --listen 127.0.0.1:0 --store {name}", program))
+            nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(r"127.0.0.1:[1-9]\d+", name)[0]})
+        write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes,
+                                               "links": [{"from": "gateway", "to": "server", "bandwidth": "32kbit/s", "rtt": "1ms"}]})
+
+    def write_fleet(self, **keys):
+        model = {"name": "net", "file": "net.onnx", "config": "net.yaml", "input": "frames"} | keys
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [self.task],
+                                                "events": [{"file": "events.jsonl"}]})
+
+    def fleet(self):
+        (self.folder / "events.jsonl").write_text("")
+        return self.running("caller", "fleet up fleet.yaml --dashboard off --profile-time 0.1")
+
+    def door(self):
+        return json.loads(self.tideline("fleet status fleet.yaml -o json").stdout)["tasks"][0]
+
+    def events(self):
+        return [json.loads(line) for line in (self.folder / "events.jsonl").read_text().split("\n")[:-1]]
+
+    def wait_for_step_back(self):
+        self.wait_for_line(r"h264:\d+ has .*colour: .*outside the budget")
+        wait_for(self.log, lambda: [(label(event), event.get("variant")) for event in self.events()[-20:]] == [("colour", None)] * 20)
+
+    def test_a_fleet_improves_remembers_steps_back_and_fits_again(self):
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("within the budget: .*h264")
+            door = wait_for(self.log, lambda: (door := self.door())["agreement"] and door)
+            self.assertEqual((door["agreement"][0]["overall"], door["lowered_rate_hz"]), (1, None))
+            self.assertIn("100.0 % agreement", self.tideline("fleet status fleet.yaml").stdout)
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()))
+        self.assertIn("h264:35", self.tideline("fleet plan fleet.yaml -o json").stdout)
+        self.write_scene(night=64)
+        with self.fleet():
+            self.wait_for_line("tasks run")
+            # An edit that nobody has applied stays out of it.
+            (self.folder / "fleet.yaml").write_text("unfinished")
+            self.wait_for_step_back()
+            self.assertNotIn("planned exactly", self.log())
+            self.assertLess(self.door()["lowered_rate_hz"], 25)
+            self.assertNotIn("h264", self.wait_for_line("'door': .*within the budget.*")[0])
+
+    def test_frames_are_divided_between_the_gateway_and_video(self):
+        profile = json.loads((self.folder / "server.json").read_text())
+        profile["blocks"][3]["time_ms"] = 30
+        write_json(self.folder / "server.json", profile)
+        self.task["rate"] = "34/s"
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("reloaded")
+            door = wait_for(self.log, lambda: (door := self.door())["agreement"] and door)
+            local, remote = (round(16 * route["rate_hz"] / 34) for route in door["routes"])
+            self.assertLess(local, remote)
+            self.assertIn("frames are divided", " ".join(door["notes"]))
+            wait_for(self.log, lambda: sum("variant" in event for event in self.events()) > 4 * remote)
+            self.assertAlmostEqual(sum("variant" in event for event in self.events()[-48:]), 3 * remote, delta=2)
+
+    def test_nodes_profile_the_variants_and_a_damaged_one_is_fitted_again(self):
+        self.task["rate"] = "5/s"
+        self.start_site()
+        self.write_fleet()
+        with self.fleet():
+            self.wait_for_line(r"reloaded.*net/int8\.")
+        next(self.folder.glob("site.yaml.profiles/max-loss/*/*.onnx")).write_text("damaged")
+        with self.fleet():
+            self.wait_for_line("(?s)planned exactly.*reloaded")
+
+    def test_a_server_without_a_decoder_gets_no_video(self):
+        # Beside `bin`, so that the copy finds the same libraries.
+        alone = self.enterContext(tempfile.TemporaryDirectory(dir=pathlib.Path(BINARY).parents[1]))
+        self.start_site(shutil.copy(BINARY, alone))
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("planned without H.264")
+            wait_for(self.log, lambda: self.door()["state"] == "running")
+
+    def test_an_adaptive_run_steps_back(self):
+        self.test_a_run_steps_back(" --adapt")
+
+    def test_a_run_steps_back(self, flags=""):
+        self.write_scene(day=160, night=800)
+        self.start_site()
+        with self.running("caller", "run net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --rate 100/s "
+                          "-n 20000 --events events.jsonl --profile gateway=gateway.json --profile server=server.json" + flags):
+            self.wait_for_step_back()
+        self.assertIn("changed the plan after", self.log())
+        self.assertEqual(self.events()[0]["variant"], "h264:35")
+
+    def test_what_cannot_be_checked_is_refused(self):
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        self.assertIn("a trial keeps one", self.tideline("local fleet fleet.yaml --links none", 3).stderr)
+        self.task["frames"] = {"camera": "door"}
+        self.write_fleet(profiles=PROFILES)
+        self.assertIn("give the camera's address", self.tideline("fleet plan fleet.yaml", 3).stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
