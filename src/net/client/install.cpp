@@ -171,12 +171,16 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
     }
     if (via.empty()) return too_old("for this plan; update it");
   }
-  const auto installed = target.install(wire::InstallProgram{deployed.epoch, part.stages}, patience, via);
-  if (installed) return {};
-  // It answers questions, and ends the connection at this one.
-  if (!via.empty() && installed.error().code == ErrorCode::kDisconnected && target.status(patience.deadline, via))
-    return too_old("for this plan; update it");
-  return explained(installed.error());
+  // An old node responds to other requests, and ends the connection at this one. So does a route that recovers in between, but
+  // not every time.
+  constexpr int kDisconnectsOfAnOldNode = 3;
+  for (int attempt = 0; attempt < kDisconnectsOfAnOldNode; ++attempt) {
+    const auto installed = target.install(wire::InstallProgram{deployed.epoch, part.stages}, patience, via);
+    if (installed) return {};
+    if (via.empty() || installed.error().code != ErrorCode::kDisconnected || !target.status(patience.deadline, via))
+      return explained(installed.error());
+  }
+  return too_old("for this plan; update it");
 }
 
 Status ClusterClient::install_at(std::size_t node, const std::vector<wire::ProgramStage>& stages, const Patience& patience) {
