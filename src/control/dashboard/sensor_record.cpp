@@ -71,6 +71,7 @@ std::string SensorBoard::record(const Key& key, SteadyTime now, std::int64_t now
   std::unique_lock lock(mutex_);
   const auto found = sensors_.find(key);
   if (found == sensors_.end()) return {};
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it is used after the lock is released
   const Sensors::value_type entry = *found;
   lock.unlock();
   const answers::Liveness& liveness = entry.second.liveness;

@@ -58,7 +58,7 @@ class PieceRunner {
     const auto found = ids_.find(value.spec.name);
     if (found == ids_.end() || graph_.tensor(found->second).is_constant) return;
     bytes_[index(found->second)] = value.bytes.size();
-    live_.try_emplace(found->second, std::move(value));
+    if (!live_.contains(found->second)) live_[found->second] = std::move(value);
   }
 
   Bytes expected_bytes(const Op& op, TensorId output) const {

@@ -20,7 +20,17 @@ void visit(Codec& codec, Ref<Codec, WatchStatus> message) {
   codec.require(message.hold_ms <= kWatchHoldMsMax, "asks to be held for too long");
 }
 
-TIDELINE_WIRE_MESSAGE(SessionControl);
-TIDELINE_WIRE_MESSAGE(WatchStatus);
+template <>
+bool fits_payload(const SessionControl& /*message*/, std::uint64_t payload_bytes) {
+  return payload_bytes == 0;
+}
+
+template <>
+bool fits_payload(const WatchStatus& /*message*/, std::uint64_t payload_bytes) {
+  return payload_bytes == 0;
+}
+
+TIDELINE_WIRE_CODING(SessionControl);
+TIDELINE_WIRE_CODING(WatchStatus);
 
 }  // namespace tideline::wire

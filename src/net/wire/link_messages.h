@@ -34,4 +34,9 @@ struct WatchStatus {
   bool operator==(const WatchStatus&) const = default;
 };
 
+template <>
+bool fits_payload(const SessionControl&, std::uint64_t);
+template <>
+bool fits_payload(const WatchStatus&, std::uint64_t);
+
 }  // namespace tideline::wire

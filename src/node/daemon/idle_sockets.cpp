@@ -27,7 +27,8 @@ bool IdleSockets::watch(int descriptor) const {
 
 bool IdleSockets::add(int socket, std::function<void()> on_ready) {
   const MutexLock lock(mutex_);
-  if (guarded("parking a connection", [&] { callbacks_[socket] = std::move(on_ready); }) && watch(socket)) return true;
+  auto& callbacks = callbacks_;
+  if (guarded("parking a connection", [&] { callbacks[socket] = std::move(on_ready); }) && watch(socket)) return true;
   callbacks_.erase(socket);
   return false;
 }

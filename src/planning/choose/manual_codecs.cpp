@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/codec/codec.h"
+#include "core/codec/video.h"
 #include "planning/plan/image_cuts.h"
 #include "planning/plan/tiling.h"
 
