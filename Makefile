@@ -1,5 +1,5 @@
 # The thin front door. Every target does its own set-up (tools/setup); a second run does nothing twice.
-#   make demo    a real model on a real photograph, split over three nodes of this machine
+#   make demo    a trained model on an emulated site whose uplink narrows and fails
 #   make test    builds and runs every test
 #   make test-full  the same, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes
 #   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
@@ -48,12 +48,12 @@ build: setup
 
 demo:
 	@tools/setup demo
-	$(call compile,release,-DTIDELINE_TESTS=OFF,tideline-demo)
+	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON,tideline-demo tideline-camera)
 	@tools/demo
 
 # Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
 test:
-	@echo "make test: builds everything and runs every test. On two cores the first run takes 40 to 45 minutes, a later one about 20."
+	@echo "make test: builds everything and runs every test. On two cores the first run takes about 50 minutes, a later one about 25."
 	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
 	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON)
 	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error

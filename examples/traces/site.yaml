@@ -1,4 +1,4 @@
-# The cluster that the traces in this folder fit, and that of `make demo`: a camera and a gateway on a site, and a server behind
+# The cluster that the traces in this folder fit: a camera and a gateway on a site, and a server behind
 # the site's uplink. `slowdown` is each node's computing time relative to one core of this host.
 nodes:
   - {name: camera, tier: device, address: "127.0.0.1:7411", threads: 1, slowdown: 40}
