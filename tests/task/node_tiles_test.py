@@ -5,6 +5,7 @@ import json
 import signal
 import subprocess
 import sys
+import time
 import unittest
 
 import numpy as np
@@ -144,7 +145,7 @@ class NodeTiles(SiteTest):
         self.assertTrue(direct.has_seen(ENCODED))
         self.assertEqual(list((self.folder / "results").iterdir()), [])
 
-    def test_a_recording_waits_for_its_gateway_without_the_coordinator(self):
+    def expect_whole_recording(self, fail, heal):
         site, hub, count = self.site, self.site.services["hub"], 15
         subprocess.run("ffmpeg -v error -f image2pipe -c:v mjpeg -i - -c copy clip.avi".split(), cwd=self.folder, check=True,
                        input=b"".join(frames.jpeg(CAMERAS["cam1"], number) for number in range(count)))
@@ -153,11 +154,22 @@ class NodeTiles(SiteTest):
         self.start()
         site.wait_for_events(NODE, "cam1", 1)
         site.coordinator.stop(signal.SIGKILL)
-        hub.stop(signal.SIGKILL)
+        fail(hub)
         site.wait_for("no outage is logged",
                       lambda: any("frames wait" in line for line in site.lines) or len(site.events(NODE, "cam1")) == count)
-        hub.start()
+        heal(hub)
         self.assertEqual([frames.frame_of(event) for event in site.wait_for_events(NODE, "cam1", count)], list(range(count)))
+
+    def test_a_recording_waits_for_its_gateway_without_the_coordinator(self):
+        self.expect_whole_recording(lambda hub: hub.stop(signal.SIGKILL), Service.start)
+
+    def test_peers_behind_a_gateway_that_resumes_are_not_taken_for_old_nodes(self):
+        def resume(hub):
+            time.sleep(17)  # until an installation has failed, and the source asks the peer for its status
+            hub.signal(signal.SIGCONT)
+
+        self.expect_whole_recording(lambda hub: hub.signal(signal.SIGSTOP), resume)
+        self.assertNotIn("too old", json.dumps(self.site.events(NODE, "cam1")))
 
     def test_admission_refuses_strips_and_sources_of_both_kinds(self):
         site = self.site
