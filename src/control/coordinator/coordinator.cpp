@@ -306,7 +306,7 @@ Status Coordinator::feed(Task& task) {
                                                    .behind = *inputs.loaded,
                                                    .inputs = inputs,
                                                    .transport = transport_,
-                                                   .cluster = *cluster,
+                                                   .cluster = cluster,
                                                    .streams = *streams_,
                                                    .sink = sink_of(task)}));
     return {};
@@ -321,7 +321,7 @@ Status Coordinator::feed(Task& task) {
                                                 .loaded = *inputs.loaded,
                                                 .inputs = inputs,
                                                 .transport = transport_,
-                                                .cluster = *cluster,
+                                                .cluster = cluster,
                                                 .fallback = fallback,
                                                 .streams = *streams_,
                                                 .sink = sink_of(task),

@@ -41,7 +41,7 @@ Result<std::shared_ptr<GroupCameras>> GroupCameras::make(Setup setup) {
                                                            .model = *setup.group.model,
                                                            .behind = setup.behind,
                                                            .inputs = setup.inputs,
-                                                           .cluster = setup.cluster,
+                                                           .cluster = *setup.cluster,
                                                            .sink = setup.sink},
                                           output);
   TIDELINE_TRY(const Sha256 id, setup.streams.listen({.task = setup.task.name,
@@ -60,7 +60,7 @@ GroupCameras::~GroupCameras() {
 GroupChoice GroupCameras::choice() const {
   const FleetTask& task = setup_.task;
   GroupChoice choice;
-  for (const std::size_t device : task.devices) choice.devices.push_back(setup_.cluster.nodes[device].name);
+  for (const std::size_t device : task.devices) choice.devices.push_back(setup_.cluster->nodes[device].name);
   choice.cameras.assign(task.devices.size(), task.frames.text);
   choice.patience = std::min(choice.patience, std::chrono::duration_cast<Nanos>(kPatiencePart * task.deadline));
   return choice;

@@ -27,7 +27,7 @@ class GroupCameras final : public TaskCameras {
     const LoadedModel& behind;  // as it was planned
     const ModelInputs& inputs;  // its publisher
     Transport& transport;
-    const Cluster& cluster;
+    std::shared_ptr<const Cluster> cluster;
     SiteStreams& streams;
     RequestSink sink;
   };

@@ -81,7 +81,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
         node_(cameras.setup_.task.sources[index].node),
         format_(cameras.format_),
         events_(
-            event_source_of(cameras.setup_.task, cameras.setup_.cluster.nodes[node_].name, *format_, format_->with_pictures)) {}
+            event_source_of(cameras.setup_.task, cameras.setup_.cluster->nodes[node_].name, *format_, format_->with_pictures)) {}
 
   std::size_t node() const { return node_; }
   Sha256 id;                                   // set by make()
@@ -194,7 +194,7 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(input
   format.with_pictures = format.input && std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
                                                      [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
   notes_ = unused_settings(setup_.task, setup_.loaded, format.with_pictures);
-  if (setup_.cluster.result_to != ResultTo::kSource.place)
+  if (setup_.cluster->result_to != ResultTo::kSource.place)
     notes_.emplace_back("`result_to` has no effect: the node that reads the camera stores its results until they are fetched");
   format_ = std::make_shared<const ResultFormat>(std::move(format));
 }

@@ -31,7 +31,7 @@ class NodeCameras final : public TaskCameras {
     const LoadedModel& loaded;
     const ModelInputs& inputs;  // its publisher
     Transport& transport;
-    const Cluster& cluster;
+    std::shared_ptr<const Cluster> cluster;
     // fallback_plan() with the present profiles; called by deploy().
     std::function<std::optional<Standby>(const Plan& plan, const Cluster& seen, bool may_use_variants)> fallback;
     SiteStreams& streams;
