@@ -236,7 +236,8 @@ TEST_F(Answers, NoneWhereNoneIsWanted) {
   for (const nlohmann::json& candidate : nowhere["candidates"])
     for (const nlohmann::json& hop : candidate["hops"]) EXPECT_EQ(hop["result_bytes"], 0);
   for (const nlohmann::json& candidate : source["candidates"])
-    for (const nlohmann::json& hop : candidate["hops"]) EXPECT_EQ(hop["result_bytes"], 2 * 9 * 4) << "the two boxes of the sample";
+    for (const nlohmann::json& hop : candidate["hops"])
+      EXPECT_EQ(hop["result_bytes"], 2 * 9 * 4) << "the two boxes of the sample";
   // The plan's file remembers.
   EXPECT_EQ(nlohmann::json::parse(slurp(path("plan.json")))["result_to"], "nowhere");
   EXPECT_EQ(run(det(path("text.jpg"), "-o json --plan " + path("plan.json"))).json()["result_to"], "nowhere");

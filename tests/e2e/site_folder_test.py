@@ -78,6 +78,20 @@ class Sites(Commands):
                   str(self.folder / "pump/model.onnx"))
         (self.folder / "pump/model.yaml").write_text(config)
 
+    def test_doctor_warns_of_late_requests(self):
+        shutil.copytree(TESTS / "stored/site-folder-1-whole", self.folder / "home")
+        tasks = [{"name": name, "state": "running", "requests": 200, "late": 1, "dropped": dropped}
+                 for name, dropped in (("door", 1), ("yard", 2))]
+        coordinator = self.enterContext(socket.create_server(str(self.folder / "home/fleet.yaml.sock"), family=socket.AF_UNIX))
+        coordinator.settimeout(TIMEOUT_S)
+        doctor = self.start(BINARY, "doctor", "home", "--no-links", "-o", "json")
+        with coordinator.accept()[0] as request:
+            request.recv(4096)
+            request.sendall(json.dumps({"ok": True, "result": {"tasks": tasks}}).encode() + b"\n")
+        findings = json.loads(doctor.communicate(timeout=TIMEOUT_S)[0])["findings"]
+        self.assertEqual([finding["message"] for finding in findings if finding["check"] == "task"],
+                         ["3 of 200 requests so far were late or dropped"])
+
     def test_the_default_detector_in_a_site_that_grows_and_moves(self):
         self.environment |= reader_files.publish_default_detector(self.enterContext(MockHub()))
         self.environment["XDG_CACHE_HOME"] = str(self.folder / "cache")

@@ -165,12 +165,18 @@ void check_running(const nlohmann::json& status, Report& report) {
     const std::string state = text_at(task, "state"), subject = "task " + text_at(task, "name");
     const std::string why = cause_of({ErrorCode::kDisconnected, text_at(task, "why")});
     const nlohmann::json frames = task.value("frames", nlohmann::json());
+    const auto count = [&](const char* key) { return task.value(key, std::uint64_t{0}); };
+    const std::uint64_t missed = count("late") + count("dropped");
     if (state == "away")
       report.findings.push_back(
           {Severity::kUnreachable, Check::kSource, subject, why, "check the source, and its address and login"});
     else if (state != "running" && state != "ended")
       report.findings.push_back(
           {Severity::kFailed, Check::kTask, subject, fmt::format("{}: {}", state, why), "see docs/guides/fleets.md#task-states"});
+    else if (100 * missed > count("requests"))  // the dashboard's threshold
+      report.findings.push_back({Severity::kWarning, Check::kTask, subject,
+                                 fmt::format("{} of {} requests so far were late or dropped", missed, count("requests")),
+                                 "if the dashboard still shows that, reduce the load on its machines or lower its rate"});
     else if (frames.is_object() && frames.value("read", std::uint64_t{1}) == 0)
       report.findings.push_back({Severity::kWarning, Check::kSource, subject, "no frame or window has arrived yet",
                                  "wait, or look at `tideline fleet status`"});

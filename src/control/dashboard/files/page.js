@@ -21,7 +21,8 @@ function showSummary(site) {
   say(byId('site'), site.site);
   const scale = site.time_scale ? ` Time is scaled by ${site.time_scale}.` : '';
   const [first] = certificates(site);
-  const expiry = first ? ` Certificates are valid until ${new Date(first[1].expiry_ms).toLocaleDateString()}.` : '';
+  const isKnown = Object.values(site.nodes).every((node) => node.certificate);
+  const expiry = first && isKnown ? ` Certificates are valid until ${new Date(first[1].expiry_ms).toLocaleDateString()}.` : '';
   say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them on time.${scale}${expiry}`);
 }
 
