@@ -27,8 +27,12 @@ bool IdleSockets::watch(int descriptor) const {
 
 bool IdleSockets::add(int socket, std::function<void()> on_ready) {
   const MutexLock lock(mutex_);
-  auto& callbacks = callbacks_;
-  if (guarded("parking a connection", [&] { callbacks[socket] = std::move(on_ready); }) && watch(socket)) return true;
+  try {
+    callbacks_[socket] = std::move(on_ready);
+  } catch (const std::bad_alloc&) {
+    return false;
+  }
+  if (watch(socket)) return true;
   callbacks_.erase(socket);
   return false;
 }
