@@ -181,7 +181,7 @@ Result<LossyOptions> BudgetKeeper::fit(const KeptBudget& kept, bool is_first) {
     frames = kept.check->record(std::chrono::duration_cast<Nanos>(timeout), stop_);
   }
   TIDELINE_CHECK_OK(control.check());
-  // The task does not fit without loss, so nobody has its camera open.
+  // The task is not admitted without loss, so its camera is not open.
   if (frames.files.empty() && !kept.source.empty()) {
     TIDELINE_TRY(frames, read());
   }

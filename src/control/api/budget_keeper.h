@@ -1,6 +1,6 @@
 // BudgetKeeper: keeps running tasks within their accuracy budgets, for `run` and for fleets (docs/guides/max-loss.md). It fits
 // their lossy options in the background, withdraws those that fail their checks, and fits again. It only changes what is stored
-// (lossy_store.h); its owner then plans anew from that. Thread-safe.
+// (lossy_store.h); its owner then re-plans from the store. Thread-safe.
 #pragma once
 
 #include <atomic>

@@ -42,7 +42,7 @@ void overwrite_values(DType dtype, Buffer& data) {
 }
 
 Status add_file(ModelFiles& files, FileKind kind, std::string name, const ByteSource& bytes) {
-  // Nobody can send an empty file, and none says anything.
+  // An empty file cannot be uploaded, and holds no data.
   if (bytes.size() == 0) return {};
   TIDELINE_TRY(const Sha256 hash, bytes.hash());
   files.question.files.push_back({kind, std::move(name), hash});

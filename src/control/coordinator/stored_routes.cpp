@@ -4,7 +4,7 @@ namespace tideline::fleet {
 
 void store_placement(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskPlacement& placement,
                      StoredTask& stored) {
-  // Its routes depend on its lossy options, so it is planned anew.
+  // Its routes depend on its lossy options, so it is re-planned.
   if (task.max_loss) return;
   if (default_placement(fleet, profiles, task, placement.front().blocks) == placement) {
     stored.blocks = placement.front().blocks;
