@@ -20,6 +20,7 @@ constexpr std::chrono::milliseconds kKeeperPeriod{500};
 // A recording ends after so many periods without a frame. A fleet may run a task at a sixteenth of its rate.
 constexpr double kSilentPeriodsMax = 50;
 constexpr std::chrono::minutes kSilenceMax{2};
+constexpr std::chrono::hours kLoneSilenceMax{1};
 
 std::string fitted_text(const LossyOptions& lossy) {
   std::vector<std::string> names;
@@ -178,11 +179,11 @@ Result<LossyOptions> BudgetKeeper::fit(const KeptBudget& kept, bool is_first) {
     TIDELINE_TRY(frames, read());
   } else {
     const Millis period(1e3 / rate_hz), timeout = 2 * period + std::min<Millis>(kSilentPeriodsMax * period, kSilenceMax);
-    frames = kept.check->record(std::chrono::duration_cast<Nanos>(timeout), stop_);
+    frames = kept.check->record(kept.is_alone ? kLoneSilenceMax : std::chrono::duration_cast<Nanos>(timeout), stop_);
   }
   TIDELINE_CHECK_OK(control.check());
-  // The task is not admitted without loss, so its camera is not open.
-  if (frames.files.empty() && !kept.source.empty()) {
+  // The task is not admitted without loss, so its camera is not open; or a gate stops most frames.
+  if (frames.files.size() < SceneFrames::kCountMin && !kept.source.empty()) {
     TIDELINE_TRY(frames, read());
   }
   update(kept, [](Entry& entry) { entry.progress = "measuring lossy options"; });

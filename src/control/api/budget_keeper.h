@@ -1,4 +1,4 @@
-// BudgetKeeper: keeps running tasks within their accuracy budgets, for `run` and for fleets (docs/guides/max-loss.md). It fits
+// BudgetKeeper: keeps running tasks within their accuracy budgets, alone and in fleets (docs/guides/max-loss.md). It fits
 // their lossy options in the background, withdraws those that fail their checks, and fits again. It only changes what is stored
 // (lossy_store.h); its owner then re-plans from the store. Thread-safe.
 #pragma once
@@ -21,6 +21,7 @@ struct KeptBudget {
   std::shared_ptr<LossCheck> check;
   std::string source = {};  // for read_scene(), if no request brings frames; empty: none
   double rate_hz = SceneFrames::kRateMax;
+  bool is_alone = false;  // no other fit waits for this one, so it can wait for rare frames
 };
 
 class BudgetKeeper {

@@ -11,7 +11,6 @@
 namespace tideline {
 namespace {
 
-constexpr std::size_t kSceneFramesMin = 40;
 constexpr std::size_t kFewFrames = 10;
 
 Result<SceneFrames> record_frames(const std::string& address, double rate_hz, const Control& control) {
@@ -51,12 +50,12 @@ Result<SceneFrames> read_scene(const std::string& source, double rate_hz, const 
 
 Result<SceneSample> sample_scene(SceneFrames frames) {
   const std::size_t count = frames.files.size(), fitted_count = count * 3 / 8;
-  if (count < kSceneFramesMin)
+  if (count < SceneFrames::kCountMin)
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format(
             "expected at least {} frames, found {}: it takes up to {} a second from a camera or video, or a folder of images",
-            kSceneFramesMin, count, SceneFrames::kRateMax)};
+            SceneFrames::kCountMin, count, SceneFrames::kRateMax)};
   TIDELINE_TRY(TempFolder fitted, TempFolder::make("tideline-fitted"));
   TIDELINE_TRY(TempFolder held_out, TempFolder::make("tideline-held-out"));
   TIDELINE_TRY(TempFolder few, TempFolder::make("tideline-held-out"));

@@ -44,26 +44,28 @@ class LossCheck::Watched final : public Executor {
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
     // A warm-up is no frame of the scene.
     if (request.frame.arrived == SteadyTime()) return inner_->start(request);
-    check_->offer_frame(request);
-    if (option_.empty()) return inner_->start(request);
     TIDELINE_TRY(auto pending, inner_->start(request));
-    return std::unique_ptr<Pending>(std::make_unique<Call>(*this, request.inputs, std::move(pending)));
+    return std::unique_ptr<Pending>(std::make_unique<Call>(*this, request, std::move(pending)));
   }
   std::uint32_t max_in_flight() const override { return inner_->max_in_flight(); }
 
  private:
   struct Call final : Pending {
-    Call(const Watched& executor, SharedInputs sent, std::unique_ptr<Pending> started)
-        : owner(executor), inputs(std::move(sent)), pending(std::move(started)) {}
+    Call(const Watched& executor, const InferRequest& sent, std::unique_ptr<Pending> started)
+        : owner(executor), inputs(sent.inputs), arrived(sent.frame.arrived), pending(std::move(started)) {}
     Result<InferResponse> wait() override {
       Result<InferResponse> response = pending->wait();
       if (!response) return response;
+      // Only now, so that a damaged image cannot fail a fit.
+      owner.check_->offer_frame(arrived, *inputs);
+      if (owner.option_.empty()) return response;
       response->origin.variant = owner.option_;
       owner.check_->offer_result(owner.option_, *inputs, response->outputs);
       return response;
     }
     const Watched& owner;
     const SharedInputs inputs;
+    const SteadyTime arrived;
     const std::unique_ptr<Pending> pending;
   };
   const std::shared_ptr<LossCheck> check_;
@@ -139,18 +141,19 @@ void LossCheck::forget() {
   options_.clear();
 }
 
-void LossCheck::offer_frame(const InferRequest& request) {
-  const SteadyTime arrived = request.frame.arrived;
+void LossCheck::offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs) {
   const MutexLock lock(mutex_);
   // The gap also leaves out retries and hedges.
   if (!recording_ || recording_->is_full() || arrived - last_recorded_ < kRecordedGapMin) return;
+  const std::string_view file(reinterpret_cast<const char*>(inputs[picture_].data.data()), inputs[picture_].data.size());
+  // A repeated image, such as that of a health check, is no further evidence.
+  if (!recording_->files.empty() && recording_->files.back() == file) return;
   if (recording_->files.empty())
     first_recorded_ = arrived;
   else
     recording_->rate_hz = 1e3 * static_cast<double>(recording_->files.size()) / Millis(arrived - first_recorded_).count();
   last_recorded_ = arrived;
-  const Buffer& file = (*request.inputs)[picture_].data;
-  recording_->add({reinterpret_cast<const char*>(file.data()), file.size()});
+  recording_->add(std::string(file));
 }
 
 SceneFrames LossCheck::record(Nanos timeout, const CancelToken& cancel) {

@@ -19,7 +19,7 @@ namespace tideline {
 
 // Consecutive frames of a source, as image files.
 struct SceneFrames {
-  static constexpr std::size_t kCountMax = 160;
+  static constexpr std::size_t kCountMin = 40, kCountMax = 160;
   static constexpr Bytes kBytesMax = Bytes{256} << 20U;
   // Frames that are closer together add little evidence.
   static constexpr double kRateMax = 5;
@@ -63,7 +63,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
     double credit = 1;  // a check is due from 1 on
     bool is_suspect = false;
   };
-  void offer_frame(const InferRequest& request);
+  void offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs);
   void offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs);
   void compare(const std::string& option, const SharedInputs& inputs, const std::vector<Tensor>& outputs);
 
