@@ -1,8 +1,9 @@
-"""An accuracy budget on real nodes while the scene changes, in a fleet and in `run`.
+"""An accuracy budget on real nodes while the scene changes, in a fleet, in `run` and in `serve`.
 
 The model tells whether an image has colour. By day it is grey or red. At night red and blue pixels alternate, which video blends.
 """
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -12,6 +13,8 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import urllib.error
+import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
@@ -185,6 +188,40 @@ class LossBudget(unittest.TestCase):
             self.wait_for_step_back()
         self.assertIn("changed the plan after", self.log())
         self.assertIn("h264:35", [event.get("variant") for event in self.events()[:160]])
+
+    def test_a_service_starts_exact_fits_to_its_requests_and_remembers(self):
+        self.start_site()
+        profile = json.loads((self.folder / "gateway.json").read_text())
+        profile["blocks"][3]["time_ms"] = 5000
+        write_json(self.folder / "gateway.json", profile)
+        frames = itertools.cycle(sorted((self.folder / "frames").iterdir()))
+        # No exact plan meets the deadline.
+        serve = ("serve net.onnx --cluster site.yaml --listen 127.0.0.1:0 --max-loss 10% --deadline 400ms --switch-interval 600s "
+                 "--profile gateway=gateway.json --profile server=server.json")
+
+        def variant(image):
+            address = self.wait_for_line(r"serving at \D*(127.0.0.1:\d+)")[1]
+            request = urllib.request.Request(f"http://{address}/v2/models/net/infer", image, {"Content-Type": "image/png"})
+            with urllib.request.urlopen(request, timeout=60) as response:
+                return json.load(response).get("parameters", {}).get("variant")
+
+        def after_a_damaged_image():
+            image = next(frames).read_bytes()
+            self.assertRaises(urllib.error.HTTPError, variant, image[:100])
+            return variant(image)
+
+        with self.running("caller", serve):
+            self.assertIsNone(after_a_damaged_image())
+            self.assertRegex(wait_for(self.log, after_a_damaged_image), "^jpeg")
+            self.assertNotRegex(self.log(), "h264|retried")
+        with self.running("caller", serve):
+            self.assertRegex(wait_for(self.log, after_a_damaged_image), "^jpeg")
+            self.assertNotIn("exact until", self.log())
+
+    def test_a_run_behind_a_motion_filter_steps_back(self):
+        config = json.loads((self.folder / "net.yaml").read_text())
+        write_json(self.folder / "net.yaml", config | {"gates": [{"filter": "motion", "max_age": "10ms"}]})
+        self.test_a_run_steps_back()
 
     def test_what_cannot_be_checked_is_refused(self):
         self.start_site()

@@ -8,6 +8,9 @@ import subprocess
 import tempfile
 import unittest
 
+import numpy
+import onnx.numpy_helper
+
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 DIGITS = {"input": {"size": [32, 32], "channels": "grey"}, "output": {"steps": ["softmax"]}}
 MODEL = "digits.onnx --config digits.yaml"
@@ -99,6 +102,14 @@ class ScaledVideo(unittest.TestCase):
         measured_here = self.json_of(f"{PLAN} --input frames --cluster two.yaml --max-loss 20% -o json")["options"]
         self.assertIn("int8: everything on gateway", [option["option"] for option in measured_here])
 
+    def test_neither_images_nor_the_mean_scene_leave_a_source_that_keeps_its_input(self):
+        done = self.tideline(f"{PLAN} --input frames --cluster two.yaml --max-loss 20% --keep-on-source 3")
+        stored = pathlib.Path(done.stderr.partition("kept for a day in ")[2].splitlines()[0], "options.json")
+        self.assertNotRegex(stored.read_text(), "jpeg|h264")
+        means = [onnx.numpy_helper.to_array(weight) for file in stored.parent.glob("*.onnx")
+                 for weight in onnx.load(file).graph.initializer if weight.name.startswith("bottleneck_mean")]
+        self.assertEqual({numpy.ptp(mean, axis=(2, 3)).max() for mean in means}, {0})
+
     def test_few_frames_cannot_prove_a_small_budget(self):
         options = self.json_of(f"{PLAN} --input clip.mp4 --bandwidth 10kbit/s --max-loss 0.5% -o json")["options"]
         self.assertEqual([option for option in options if ":" in option["option"]], [])
@@ -107,9 +118,9 @@ class ScaledVideo(unittest.TestCase):
         plan = f"{PLAN} --cluster two.yaml --input"
         for words, code, message in ((f"{plan} frames --max-loss 0.03", 2, "such as 3%"),
                                      (f"{plan} frames/01.png --max-loss 3%", 3, "at least 40 frames"),
-                                     (f"{plan} frames --max-loss 3% --keep-on-source 3", 3, "send images"),
+                                     (f"{plan} frames --max-loss 3% --limit leakage=0.5", 3, "original model only"),
                                      (f"{plan} frames --bandwidth 1Mbit/s", 2, "replaces --cluster"),
-                                     ("serve digits.onnx --max-loss 3%", 2, "--max-loss")):
+                                     ("serve digits.onnx --max-loss 3%", 3, "needs --cluster")):
             with self.subTest(words):
                 self.assertIn(message, self.tideline(words, code).stderr)
 

@@ -83,8 +83,10 @@ RECIPES = [
     Recipe({"codec": "jpeg:75", "tiles": "2x2"}, cluster="tiled", error="encodes images", at=(RUN, FLEET)),
     # tests/e2e/scaled_video_test.py has a scene that is long enough.
     Recipe({"max-loss": "3%"}, error="at least 40 frames", at=(RUN,)),
-    # A site starts exact; tests/e2e/loss_budget_test.py follows it from there.
-    Recipe({"max-loss": "3%"}, effect=cut_behind("a"), at=(WATCH, FLEET)),
+    # A site or a service starts exact; tests/e2e/loss_budget_test.py follows it from there.
+    Recipe({"max-loss": "3%"}, effect=cut_behind("a"), at=ENTRIES[1:]),
+    Recipe({"max-loss": "3%", "keep-on-source": 5}, effect=cut_behind("b"), at=(LIBRARY, FLEET)),
+    Recipe({"max-loss": "3%"} | THEN, effect=lambda seen: any(second_results(seen)), at=(LIBRARY, FLEET)),
     Recipe({"keep-on-source": 5}, effect=cut_behind("b")),
     Recipe({"limit": "leakage=0.5"}, effect=cut_behind("c")),
     Recipe({"limit": "leakage=0.5", "leakage-file": "net-b.leakage.json"}, effect=cut_behind("b")),

@@ -2,9 +2,15 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "control/api/loss_budget.h"
 #include "control/api/lossy_store.h"
 #include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/byte_source.h"
+#include "models/model/weight_file.h"
+#include "planning/task/options.h"
 
 namespace tideline {
 
@@ -17,53 +23,74 @@ Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const Cance
 
 class BudgetedRun::Call final : public Executor::Pending {
  public:
-  Call(std::shared_ptr<Revision> revision, std::unique_ptr<Pending> pending)
-      : revision_(std::move(revision)), pending_(std::move(pending)) {}
+  Call(std::shared_ptr<const HostedTask> hosted, bool is_revised, std::unique_ptr<Pending> pending)
+      : hosted_(std::move(hosted)), is_revised_(is_revised), pending_(std::move(pending)) {}
 
   Result<InferResponse> wait() override {
     Result<InferResponse> response = pending_->wait();
-    if (response) response->plan = kRevisedPlan;
+    if (response && is_revised_) response->plan = kRevisedPlan;
     return response;
   }
 
  private:
-  const std::shared_ptr<Revision> revision_;
+  const std::shared_ptr<const HostedTask> hosted_;
+  const bool is_revised_;
   const std::unique_ptr<Pending> pending_;
 };
 
-BudgetedRun::BudgetedRun(const Task& task, const HostedTask& first, Hosting hosting)
+BudgetedRun::BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> first, Hosting hosting)
     : task_(task),
-      first_(first),
       hosting_(std::move(hosting)),
-      arguments_(task.spec.inputs.model),
+      budget_(budget_of(task).value()),
+      hosted_(std::move(first)),
       keeper_([this](const CancelToken& cancel) { return revise(cancel); },
-              [](const std::string& line) { log(LogLevel::kWarning, line); }) {
-  arguments_.cut_width = task.loaded.cut_width;
-  const PlanChoice& choice = task.spec.choice;
-  keeper_.keep({{.budget = {arguments_, {std::shared_ptr<void>(), &task.loaded}, *choice.max_loss, choice.lossy->folder},
-                 .name = "--max-loss",
+              [&task](const std::string& line) { log(LogLevel::kWarning, respelled(line, task.spec.entry)); }) {
+  const double rate_hz = task.spec.choice.rate_per_s;
+  keeper_.keep({{.budget = budget_,
+                 .name = fmt::format("--max-loss of {}", printable(budget_.arguments.model, 400)),
                  .check = hosting_.loss_check,
-                 .rate_hz = choice.rate_per_s > 0 ? choice.rate_per_s : SceneFrames::kRateMax}});
+                 .rate_hz = rate_hz > 0 ? rate_hz : SceneFrames::kRateMax,
+                 .is_alone = true}});
+}
+
+Result<LoadedModel> BudgetedRun::load_again(const Control& control) const {
+  TIDELINE_TRY(LoadedModel loaded, load_model(budget_.arguments, control));
+  const Chain& running = task_.loaded.chain;
+  if (loaded.chain.model_sha256 != running.model_sha256 || loaded.chain.structure_sha256 != running.structure_sha256 ||
+      loaded.gates != task_.loaded.gates)
+    return Error{ErrorCode::kNotFound, "the model's files have changed since it was loaded"};
+  if (depends_on_its_files(loaded.model)) TIDELINE_CHECK_OK(move_weights_to_file(loaded.model, large_files_folder()));
+  return loaded;
 }
 
 Status BudgetedRun::revise(const CancelToken& cancel) {
-  const TaskCaller caller{.control = {.cancel = cancel}, .credentials = task_.credentials};
-  TIDELINE_TRY(LoadedModel loaded, load_model(arguments_, caller.control));
-  auto next = std::make_shared<Revision>(
-      Revision{{.spec = task_.spec, .loaded = std::move(loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
-  Task& task = next->task;
-  TIDELINE_CHECK_OK(use_loss_budget(read_lossy_options(task.spec.choice.lossy->folder), arguments_, task.loaded, task.spec.choice,
-                                    caller.control));
-  if (Status planned = plan_task(task, caller); !planned) {
-    if (planned.error().code != ErrorCode::kInfeasible) return planned;
+  struct Revision {
+    Task task;
+    std::unique_ptr<HostedTask> hosted = nullptr;
+  };
+  LossyOptions lossy = read_lossy_options(budget_.folder);
+  const auto fail = [this, is_withdrawal = lossy.fitted_ms == 0](const Error& error) {
     const MutexLock lock(mutex_);
-    failure_ = with_context(planned.error(), "the scene has changed, and within --max-loss");
-    return {};
-  }
+    if (is_withdrawal)
+      failure_ = respelled(with_context(error, "the scene has changed, and within --max-loss"), task_.spec.entry);
+    return error;
+  };
+  const TaskCaller caller{.control = {.cancel = cancel}, .credentials = task_.credentials};
+  auto loaded = load_again(caller.control);
+  if (!loaded) return fail(loaded.error());
+  const auto next = std::make_shared<Revision>(
+      Revision{{.spec = task_.spec, .loaded = std::move(*loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
+  Task& task = next->task;
+  TIDELINE_CHECK_OK(use_loss_budget(std::move(lossy), budget_.arguments, task.loaded, task.spec.choice, caller.control));
+  if (const Status planned = plan_task(task, caller); !planned)
+    return planned.error().code == ErrorCode::kInfeasible ? fail(planned.error()) : planned.error();
   TIDELINE_TRY(next->hosted, HostedTask::open(task, hosting_, caller.control));
-  const MutexLock lock(mutex_);
   // The previous one is destroyed after the lock.
-  revision_.swap(next);
+  std::shared_ptr<const HostedTask> hosted(next, next->hosted.get());
+  const MutexLock lock(mutex_);
+  hosted_.swap(hosted);
+  is_revised_ = true;
+  failure_.reset();
   return {};
 }
 
@@ -71,16 +98,16 @@ Result<std::unique_ptr<Executor::Pending>> BudgetedRun::start(const InferRequest
   (void)keeper_.start();
   MutexLock lock(mutex_);
   if (failure_) return *failure_;
-  std::shared_ptr<Revision> revision = revision_;
+  std::shared_ptr<const HostedTask> hosted = hosted_;
+  const bool is_revised = is_revised_;
   lock.unlock();
-  if (!revision) return first_.executor()->start(request);
-  TIDELINE_TRY(auto pending, revision->hosted->executor()->start(request));
-  return std::unique_ptr<Pending>(std::make_unique<Call>(std::move(revision), std::move(pending)));
+  TIDELINE_TRY(auto pending, hosted->executor()->start(request));
+  return std::unique_ptr<Pending>(std::make_unique<Call>(std::move(hosted), is_revised, std::move(pending)));
 }
 
-bool BudgetedRun::takes_pixels() const {
+std::shared_ptr<const HostedTask> BudgetedRun::hosted() const {
   const MutexLock lock(mutex_);
-  return (revision_ ? *revision_->hosted : first_).model().takes_pixels();
+  return hosted_;
 }
 
 }  // namespace tideline

@@ -1,5 +1,5 @@
-// BudgetedRun: the executor of `run --max-loss`. When its BudgetKeeper has changed the lossy options, it plans and deploys the
-// task again beside the running plan. Thread-safe.
+// BudgetedRun: the executor of one task with --max-loss. When its BudgetKeeper has changed the lossy options, it plans and
+// deploys the task again beside the running plan. Thread-safe.
 #pragma once
 
 #include <limits>
@@ -19,27 +19,25 @@ Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const Cance
 
 class BudgetedRun final : public Executor {
  public:
-  // `task` and `first`, which was opened with `hosting`, must outlive it.
-  BudgetedRun(const Task& task, const HostedTask& first, Hosting hosting);
+  // `task` must outlive it. `first` was opened with `hosting`. REQUIRES: PlanChoice::lossy.
+  BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> first, Hosting hosting);
 
-  // kInfeasible once no plan within the budget keeps the task's limits.
+  // Fails while an option has left the budget and no other plan can be made.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
-  bool takes_pixels() const;
+  // The present revision. Must not outlive this.
+  std::shared_ptr<const HostedTask> hosted() const;
 
  private:
-  struct Revision {
-    Task task;
-    std::unique_ptr<HostedTask> hosted = nullptr;
-  };
   class Call;
+  Result<LoadedModel> load_again(const Control& control) const;
   Status revise(const CancelToken& cancel);
 
   const Task& task_;
-  const HostedTask& first_;
   const Hosting hosting_;
-  ModelArguments arguments_;
+  const LossBudget budget_;
   mutable Mutex mutex_;
-  std::shared_ptr<Revision> revision_ TIDELINE_GUARDED_BY(mutex_);  // requests in flight keep theirs
+  std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);  // requests in flight keep theirs
+  bool is_revised_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<Error> failure_ TIDELINE_GUARDED_BY(mutex_);
   BudgetKeeper keeper_;  // last, so that it ends first
 };

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/budgeted_run.h"
 #include "control/api/caller_inputs.h"
 #include "control/api/hosted_task.h"
 #include "control/api/open_deployment.h"
@@ -19,6 +20,7 @@
 #include "models/load/load.h"
 #include "models/load/unsplit.h"
 #include "models/load/variants.h"
+#include "net/transport/tls.h"
 #include "planning/profile/variant_profiles.h"
 #include "planning/task/options.h"
 #include "runtime/events/model_signature.h"
@@ -61,10 +63,14 @@ class NamedSource final : public Source {
   const bool has_windows_;
 };
 
-Result<std::unique_ptr<HostedTask>> plan_and_host(Task& task, const TaskCaller& caller) {
+Result<std::unique_ptr<HostedTask>> plan_and_host(Task& task, Hosting& hosting, const TaskCaller& caller) {
+  if (task.spec.choice.lossy) {
+    TIDELINE_TRY(hosting.loss_check, open_loss_check(task, caller.control.cancel));
+  }
   while (true) {
     TIDELINE_CHECK_OK(plan_task(task, caller));
-    auto hosted = HostedTask::open(task, {.nodes = task.cluster}, caller.control);
+    hosting.nodes = task.cluster;
+    auto hosted = HostedTask::open(task, hosting, caller.control);
     if (hosted || !avoid_old_node(task, hosted.error(), caller)) return hosted;
   }
 }
@@ -105,8 +111,10 @@ struct Deployment::State {
   EventSource events = {};
   std::unique_ptr<EventPublisher> own_publisher = nullptr;
   EventPublisher* publisher = nullptr;
-  std::unique_ptr<HostedTask> hosted = nullptr;
-  const adapt::AdaptiveExecutor* adaptive = nullptr;
+  // One of the two.
+  std::shared_ptr<const HostedTask> hosted = nullptr;
+  std::shared_ptr<BudgetedRun> budgeted = nullptr;
+  const std::unique_ptr<Transport> transport = make_node_transport(task->credentials);
   std::unique_ptr<ClusterClient> prober = nullptr;  // null without a cluster
   CallerInputs of_caller = {};
   std::vector<Tensor> sample = {};  // where the caller gives only some of the model's inputs
@@ -114,6 +122,14 @@ struct Deployment::State {
   std::atomic<bool> resets_state = false;
   std::atomic<std::uint64_t> streams = 0;
   std::atomic<std::uint64_t> requests = 0;  // of run()
+
+  std::shared_ptr<Executor> executor() const { return budgeted ? budgeted : hosted->executor(); }
+
+  // Null without re-planning.
+  std::shared_ptr<const adapt::AdaptiveExecutor> adaptive() const {
+    const std::shared_ptr<const HostedTask> present = budgeted ? budgeted->hosted() : hosted;
+    return {present, present->model().reporters().adaptive.get()};
+  }
 
   void log_sink_news() const {
     for (const std::string& line : publisher->take_news()) log(LogLevel::kWarning, line);
@@ -178,7 +194,8 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
   noting.note = [&](const std::string& note) { notes.push_back(respelled(note, spec.entry)); };
   TIDELINE_TRY(auto sinks, answers::parse_sink_options(spec.events));
   TIDELINE_TRY(std::unique_ptr<Task> planned, load_task(spec, noting));
-  TIDELINE_TRY(auto hosted, plan_and_host(*planned, noting));
+  Hosting hosting;
+  TIDELINE_TRY(auto hosted, plan_and_host(*planned, hosting, noting));
   auto state = std::make_unique<Deployment::State>(std::move(planned));
   state->hosted = std::move(hosted);
   const Task& task = *state->task;
@@ -188,9 +205,7 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
   state->publisher = shared.publisher != nullptr ? shared.publisher : state->own_publisher.get();
   TIDELINE_TRY(state->events, event_source_of(task, state->publisher));
   if (shared.publisher != nullptr) state->events.task = task_name_of(shared.task + ".onnx");
-  state->adaptive = state->hosted->model().reporters().adaptive.get();
-  if (!spec.cluster.empty())
-    state->prober = std::make_unique<ClusterClient>(state->hosted->transport(), task.cluster, state->timeout);
+  if (!spec.cluster.empty()) state->prober = std::make_unique<ClusterClient>(*state->transport, task.cluster, state->timeout);
   state->of_caller = CallerInputs(state->loaded, spec.is_shared);
   if (!state->of_caller.is_all()) state->sample = state->of_caller.select(copies_of(state->loaded.sample));
   state->inputs = state->of_caller.select(request_inputs(state->loaded));
@@ -202,6 +217,7 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
   for (const std::string& note : state->hosted->model().notes()) noting.note(note);
   note_unused(task, noting);
   state->notes = std::move(notes);
+  if (hosting.loss_check) state->budgeted = std::make_shared<BudgetedRun>(task, std::move(state->hosted), std::move(hosting));
   return Deployment(std::move(state));
 }
 
@@ -231,17 +247,21 @@ std::optional<Millis> Deployment::predicted() const {
 
 std::vector<Deployment::Switch> Deployment::switches() const {
   std::vector<Switch> switches;
-  if (state_->adaptive == nullptr) return switches;
-  const adapt::AdaptReport report = state_->adaptive->report();
+  const auto adaptive = state_->adaptive();
+  if (!adaptive) return switches;
+  const adapt::AdaptReport report = adaptive->report();
   for (const adapt::Switch& one : report.switches) switches.push_back({one.at, one.from, one.to, one.why, one.downtime});
   return switches;
 }
 
-std::uint64_t Deployment::retries() const { return state_->adaptive != nullptr ? state_->adaptive->report().retries : 0; }
+std::uint64_t Deployment::retries() const {
+  const auto adaptive = state_->adaptive();
+  return adaptive ? adaptive->report().retries : 0;
+}
 
 bool Deployment::is_ready() const {
   constexpr std::chrono::seconds kProbeTimeout{2};
-  if (state_->adaptive != nullptr && !state_->adaptive->active()) return false;
+  if (const auto adaptive = state_->adaptive(); adaptive && !adaptive->active()) return false;
   const Task& task = *state_->task;
   const auto is_up = [&](const std::string& node) {
     return state_->prober->status(node_index(task.cluster, node), std::chrono::steady_clock::now() + kProbeTimeout).has_value();
@@ -287,7 +307,7 @@ Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, Mi
                                        .follows_gap = state_->resets_state.exchange(false)},
                              .timeout = bounded_timeout(timeout),
                              .cancel = cancel};
-  TIDELINE_TRY(InferResponse response, state_->hosted->executor()->run(request));
+  TIDELINE_TRY(InferResponse response, state_->executor()->run(request));
   return state_->answer_of(request, std::move(response));
 }
 
@@ -309,7 +329,7 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
   const PipelineEnd end = run_pipeline(
       {.source = std::make_shared<NamedSource>(ClockSource(pace, std::chrono::steady_clock::now(), read_inputs_of),
                                                std::to_string(++state_->streams), state_->loaded.chain.signal.has_value()),
-       .executor = state_->hosted->executor(),
+       .executor = state_->executor(),
        .in_flight = std::min(options.in_flight, limits::kStreamInFlightMax),
        .timeout = state_->timeout,
        .cancel = cancel},
@@ -331,7 +351,7 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
 Result<std::vector<Tensor>> Deployment::run_unsplit(const std::vector<Tensor>& inputs) const {
   if (const auto& run = state_->task->two_party; run && !run->model.server)
     return Error{ErrorCode::kUnsupported, "run_unsplit() needs the ONNX model: a public file has no weights"};
-  TIDELINE_TRY(const LoadedModel* planned, variant_of(state_->loaded, state_->chosen.plan.variant));
+  TIDELINE_TRY(const LoadedModel* planned, variant_of(state_->loaded, state_->budgeted ? "" : state_->chosen.plan.variant));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*planned));
   if (state_->of_caller.is_all()) return unsplit.run(inputs, {});
   TIDELINE_CHECK_OK(state_->check(inputs));

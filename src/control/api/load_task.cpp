@@ -11,6 +11,7 @@
 #include "models/load/multi_view.h"
 #include "models/model/weight_file.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/task/options.h"
 #include "runtime/adapt/controller.h"
 #include "runtime/readings/reading_feeds.h"
 #include "runtime/sound/sound_input.h"
@@ -92,6 +93,15 @@ Result<Task> load_plain(TaskSpec spec, const TaskCaller& caller) {
   return Task{.spec = std::move(spec), .loaded = std::move(loaded), .config = std::move(config)};
 }
 
+// A repository has one budget for all its models, and exact results are within it.
+void drop_unusable_budget(Task& task, const TaskCaller& caller) {
+  const Status applies = check_budget_applies(task.spec.inputs.model, task.loaded);
+  if (applies) return;
+  caller.note("these results stay exact despite --max-loss: " + applies.error().message);
+  task.spec.choice.max_loss.reset();
+  std::erase_if(task.spec.given, [](const TaskOption* option) { return option->feature == Feature::kMaxLoss; });
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller, Features known) {
@@ -110,7 +120,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   }
   if (!spec.is_private && spec.entry != kAtTiles) keep_known_cuts(cluster, spec);
   TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_plain(spec, caller));
-  TIDELINE_CHECK_OK(check_task(spec, known | features_of(task.loaded)));
+  if (spec.choice.max_loss && spec.entry == kAtServe) drop_unusable_budget(task, caller);
+  TIDELINE_CHECK_OK(check_task(spec.choice.max_loss ? task.spec : spec, known | features_of(task.loaded)));
   // Only the warm-up has a synthetic window.
   if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
   // These extract segments again later, when the user may have overwritten the files. A local session has its own copy.
@@ -118,7 +129,9 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   if (needs_weights_later && depends_on_its_files(task.loaded.model))
     if (const Status moved = move_weights_to_file(task.loaded.model, large_files_folder()); !moved)
       caller.note(moved.error().message + "; do not overwrite the model's files while it runs, or set TMPDIR to a larger disk");
-  if (spec.choice.max_loss) {
+  if (task.spec.choice.max_loss && spec.takes_requests()) {
+    TIDELINE_CHECK_OK(apply_loss_budget(task, caller));
+  } else if (task.spec.choice.max_loss) {
     const std::string& place = spec.choice.result_to.empty() ? cluster.result_to : spec.choice.result_to;
     TIDELINE_CHECK_OK(check_task(spec, known.set(Feature::kResultNowhere, place == ResultTo::kNowhere.place)));
     TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.loaded, task.spec.choice, caller));

@@ -9,8 +9,10 @@
 #include "control/api/lossy_trials.h"
 #include "core/base/text.h"
 #include "core/platform/environment.h"
+#include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "models/hub/client.h"
+#include "models/load/inputs.h"
 #include "planning/plan/image_cuts.h"
 
 namespace tideline {
@@ -31,24 +33,66 @@ std::string source_identity(const std::string& source) {
   return identity;
 }
 
-Result<LossyOptions> prepared_options(const std::string& source, const ModelArguments& arguments, const LoadedModel& loaded,
-                                      const PlanChoice& choice, const TaskCaller& caller) {
+// Without its folder.
+Result<LossBudget> make_budget(ModelArguments arguments, const LoadedModel& loaded, const PlanChoice& choice) {
   TIDELINE_CHECK_OK(check_budget_applies(arguments, loaded));
+  // Variants are cut like the model.
+  arguments.cut_width = loaded.cut_width;
+  std::vector<std::string> blocks;
+  blocks.reserve(loaded.chain.blocks.size());
+  for (const auto& block : loaded.chain.blocks) blocks.push_back(block.name);
+  Question question = choice.question;
+  TIDELINE_CHECK_OK(keep_blocks(choice.keep_on_source, blocks, question));
+  return LossBudget{.arguments = std::move(arguments),
+                    .loaded = {std::shared_ptr<void>(), &loaded},
+                    .max_loss = choice.max_loss.value_or(0),
+                    .kept_blocks = question.keep_on_source.value_or(0)};
+}
+
+Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
   if (hub::user_cache_folder().empty())
     return Error{ErrorCode::kInvalidArgument, "there is no folder for the cache: set XDG_CACHE_HOME or HOME to an absolute path"};
-  const double max_loss = choice.max_loss.value_or(0);
-  const double rate_hz = choice.rate_per_s > 0 ? std::min(choice.rate_per_s, SceneFrames::kRateMax) : SceneFrames::kRateMax;
-  const std::string key = fmt::format("{} {} {} {} {}", loaded.chain.model_sha256.hex(), loaded.chain.sha256.hex(), max_loss,
-                                      rate_hz, source_identity(source));
-  const std::string folder = lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
-  LossyOptions lossy = read_lossy_options(folder);
+  const Chain& chain = budget.loaded->chain;
+  const std::string key = fmt::format("{} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
+                                      budget.kept_blocks, budget.tries_video, scene);
+  return lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
+}
+
+Result<LossyOptions> prepared_options(const std::string& source, LossBudget budget, double rate_per_s, const TaskCaller& caller) {
+  const double rate_hz = rate_per_s > 0 ? std::min(rate_per_s, SceneFrames::kRateMax) : SceneFrames::kRateMax;
+  TIDELINE_TRY(budget.folder, cache_folder_of(budget, fmt::format("{} {}", rate_hz, source_identity(source))));
+  LossyOptions lossy = read_lossy_options(budget.folder);
   if (!needs_fit(lossy)) return lossy;
-  TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, loaded, caller.control));
-  const LossBudget budget{arguments, {std::shared_ptr<void>(), &loaded}, max_loss, folder};
+  TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, *budget.loaded, caller.control));
   TIDELINE_TRY(lossy, try_lossy_options(budget, std::move(frames), caller.control));
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
-  caller.note(fmt::format("measured {} lossy options; kept for a day in {}", lossy.options.size(), printable(folder, 400)));
+  caller.note(
+      fmt::format("measured {} lossy options; kept for a day in {}", lossy.options.size(), printable(budget.folder, 400)));
   return lossy;
+}
+
+Result<LossyOptions> options_for_requests(Task& task, const TaskCaller& caller) {
+  TIDELINE_TRY(const LossBudget budget, budget_of(task));
+  const TaskSpec& spec = task.spec;
+  if (is_folder(budget.arguments.input) && !first_image(budget.arguments.input).empty() && !task.samples)
+    return prepared_options(budget.arguments.input, budget, spec.choice.rate_per_s, caller);
+  // A program may open one model for several cameras, and nothing tells them apart.
+  if (spec.entry == kAtLibrary) {
+    TIDELINE_TRY(task.lossy_files, TempFolder::make("tideline-lossy"));
+    return read_lossy_options(task.lossy_files->path());
+  }
+  TIDELINE_TRY(const std::string folder, cache_folder_of(budget, source_identity(budget.arguments.model) + spec.cluster));
+  return read_lossy_options(folder);
+}
+
+Status note_and_use(Result<LossyOptions> lossy, const ModelArguments& arguments, LoadedModel& loaded, PlanChoice& choice,
+                    const TaskCaller& caller) {
+  if (!lossy) return with_context(lossy.error(), "--max-loss");
+  if (lossy->options.empty() && needs_fit(*lossy))
+    caller.note(fmt::format("results are exact until --max-loss has been measured on {} requests", SceneFrames::kCountMax));
+  for (const std::string& note : lossy->notes) caller.note(printable(note, 400));
+  if (!loaded.variants.empty()) caller.note("--max-loss builds its own variants, and does not use those of model.yaml");
+  return use_loss_budget(std::move(*lossy), arguments, loaded, choice, caller.control);
 }
 
 }  // namespace
@@ -57,8 +101,8 @@ Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& 
   const auto unsupported = [](std::string why) { return Error{ErrorCode::kUnsupported, std::move(why)}; };
   if (!picture_tensor(loaded.chain) || !is_image_cut(loaded.chain, kResizedCut))
     return unsupported("the model must take images; for others, see `tideline compress`");
-  if (!loaded.exits.empty() || !loaded.gates.empty() || !loaded.chain.state.empty() || loaded.chain.noise)
-    return unsupported("it cannot judge a model with exits, gates, state or noise");
+  if (!loaded.exits.empty() || features_of(loaded).has(Feature::kNodeGates) || !loaded.chain.state.empty() || loaded.chain.noise)
+    return unsupported("it cannot judge a model with exits, feature caches, state or noise");
   if (loaded.chain.input->batch > 1) return unsupported("it judges single frames: set `batch: 1`");
   if (arguments.model == kStandardInput || arguments.config == kStandardInput)
     return unsupported("the model and its config must be files");
@@ -67,6 +111,7 @@ Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& 
 
 Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
                        const Control& control) {
+  arguments.cut_width = loaded.cut_width;
   loaded.variants.clear();
   // A result that disagrees is taken to be wrong, so an explicit limit on accuracy holds too.
   loaded.accuracy = loaded.accuracy.value_or(1);
@@ -86,15 +131,24 @@ Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel
   return {};
 }
 
-Status apply_loss_budget(const std::string& source, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
+Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, LoadedModel& loaded, PlanChoice& choice,
                          const TaskCaller& caller) {
-  // Variants are cut like the model.
-  arguments.cut_width = loaded.cut_width;
-  auto lossy = prepared_options(source, arguments, loaded, choice, caller);
-  if (!lossy) return with_context(lossy.error(), "--max-loss");
-  for (const std::string& note : lossy->notes) caller.note(printable(note, 400));
-  if (!loaded.variants.empty()) caller.note("--max-loss builds its own variants, and does not use those of model.yaml");
-  return use_loss_budget(std::move(*lossy), std::move(arguments), loaded, choice, caller.control);
+  const auto budget = make_budget(arguments, loaded, choice);
+  return note_and_use(budget ? prepared_options(source, *budget, choice.rate_per_s, caller) : budget.error(), arguments, loaded,
+                      choice, caller);
+}
+
+Status apply_loss_budget(Task& task, const TaskCaller& caller) {
+  return note_and_use(options_for_requests(task, caller), task.spec.inputs.model, task.loaded, task.spec.choice, caller);
+}
+
+Result<LossBudget> budget_of(const Task& task) {
+  const TaskSpec& spec = task.spec;
+  TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.loaded, spec.choice));
+  // A frame of video would carry traces of another client's image.
+  budget.tries_video = !spec.is_shared;
+  if (spec.choice.lossy) budget.folder = spec.choice.lossy->folder;
+  return budget;
 }
 
 }  // namespace tideline

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "control/api/lossy_trials.h"
 #include "control/api/task.h"
 #include "planning/choose/lossy_options.h"
 
@@ -10,10 +11,17 @@ namespace tideline {
 
 // Measures the lossy options on the frames of `source`, or reads them from the cache. Those within the budget become the variants
 // of `loaded` and PlanChoice::lossy. REQUIRES: choice.max_loss; `loaded` was made from `arguments`.
-Status apply_loss_budget(const std::string& source, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
+Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, LoadedModel& loaded, PlanChoice& choice,
                          const TaskCaller& caller);
 
-// The second half of that, for options that are measured already.
+// The same for a task whose caller sends the inputs. It starts exact, or with the options of a service's previous run, and
+// BudgetedRun fits to its requests. A folder of images as its sample is measured first.
+Status apply_loss_budget(Task& task, const TaskCaller& caller);
+
+// What the fits of a running task need. `task` must outlive it.
+Result<LossBudget> budget_of(const Task& task);
+
+// The second half of apply_loss_budget(), for options that are measured already.
 Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
                        const Control& control);
 

@@ -48,12 +48,7 @@ class LossyTrials {
 
   Result<LossyOptions> run() {
     TIDELINE_CHECK_OK(run_original());
-    const auto encoder = encoder_.open_encoder();
-    found_.notes.push_back(encoder ? "h264 is encoded by " + *encoder : "no video: " + encoder.error().message);
-    TIDELINE_TRY(jpeg_, try_ladder(loaded_, {}, kJpegLadder));
-    if (encoder) {
-      TIDELINE_TRY(video_, try_ladder(loaded_, {}, kVideoLadder));
-    }
+    if (budget_.kept_blocks == 0) TIDELINE_CHECK_OK(try_image_codecs());
     if (budget_.builds_variants) {
       TIDELINE_CHECK_OK(try_methods({"int8"}));
       TIDELINE_TRY(const bool has_bottleneck, try_methods({"bottleneck"}));
@@ -189,6 +184,7 @@ class LossyTrials {
 
   // Returns the ladder down to its last codec within the budget. `file`: the option that `model` is.
   Result<Ladder> try_ladder(const LoadedModel& model, const LossyOption& file, Ladder ladder) {
+    if (ladder.empty()) return ladder;
     std::size_t within = 0;
     TIDELINE_CHECK_OK(compression::search_levels(ladder.size(), ladder.size() / 2, [&](std::size_t level) -> Result<bool> {
       LossyOption option{.variant = file.variant, .codec = ladder[level], .cut = kResizedCut, .sha256 = file.sha256};
@@ -199,6 +195,27 @@ class LossyTrials {
       return false;
     }));
     return ladder.first(within);
+  }
+
+  Status try_image_codecs() {
+    TIDELINE_TRY(jpeg_, try_ladder(loaded_, {}, kJpegLadder));
+    if (!budget_.tries_video) return {};
+    const auto encoder = encoder_.open_encoder();
+    found_.notes.push_back(encoder ? "h264 is encoded by " + *encoder : "no video: " + encoder.error().message);
+    if (encoder) {
+      TIDELINE_TRY(video_, try_ladder(loaded_, {}, kVideoLadder));
+    }
+    return {};
+  }
+
+  // Plans count the kept blocks of a bottleneck as those of the original.
+  Status check_kept_blocks(const LoadedModel& variant, std::uint32_t bottleneck) const {
+    const std::uint32_t kept = budget_.kept_blocks;
+    if (kept <= loaded_.chain.input_cut()) return {};
+    if (kept <= std::min(bottleneck, loaded_.chain.block_count()) &&
+        variant.chain.cuts[kept].tensors == loaded_.chain.cuts[kept].tensors)
+      return {};
+    return Error{ErrorCode::kUnsupported, fmt::format("it changes the {} blocks that stay on the source", kept)};
   }
 
   // Whether they give a variant within the budget.
@@ -225,7 +242,9 @@ class LossyTrials {
       // A method before the last gets a part of the budget, which so few frames could not prove.
       return agreement.is_within(budget_.max_loss) && agreement.overall() >= 1 - limit;
     };
-    TIDELINE_TRY(request.recipe, compression::parse_recipe(compression::methods(), methods, {}));
+    std::vector<std::string> settings;
+    if (budget_.kept_blocks > 0 && methods.front() == "bottleneck") settings.emplace_back("bottleneck.background=0");
+    TIDELINE_TRY(request.recipe, compression::parse_recipe(compression::methods(), methods, settings));
     TIDELINE_TRY(const compression::Outcome outcome, compression::compress(request, nullptr, control_));
     if (outcome.applied.size() < methods.size()) return false;
     option.sha256 = sha256(outcome.onnx).hex();
@@ -234,6 +253,7 @@ class LossyTrials {
     for (std::uint32_t cut = 0; outcome.cut && cut < cuts.size() && option.codec.empty(); ++cut)
       if (std::ranges::count(cuts[cut].tensors, outcome.cut->tensor, &TensorSpec::name) > 0)
         option = {.variant = name, .codec = outcome.cut->codec, .cut = cut, .bytes = outcome.cut_bytes, .sha256 = option.sha256};
+    if (outcome.cut) TIDELINE_CHECK_OK(check_kept_blocks(variant, option.cut));
     if (!record(option, levels.at(option.sha256))) return false;
     TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
     if (outcome.cut || outcome.after.time > kInt8TimeMax * outcome.before.time) return true;

@@ -17,6 +17,9 @@ struct LossBudget {
   double max_loss = 0;
   std::string folder;           // lossy_folder()
   bool builds_variants = true;  // false: only codecs are tried
+  bool tries_video = true;
+  // On the source. With any, no option sends images or holds the mean scene.
+  std::uint32_t kept_blocks = 0;
 };
 
 // Writes the variants to the budget's folder. A method that does not apply becomes a note. kInvalidArgument if the original finds

@@ -27,8 +27,9 @@ PlanChoice choice_of(const Task& task) {
   const TaskSpec& spec = task.spec;
   PlanChoice choice = spec.choice;
   choice.is_pipelined = spec.in_flight > 1 || spec.takes_requests();
-  choice.question.prefers_full_model = spec.adapts;
-  if ((spec.adapts || (spec.takes_requests() && has_open_inputs(task.loaded))) && choice.tiles == "auto") choice.tiles = "off";
+  choice.question.prefers_full_model = spec.adapts && !choice.max_loss;
+  if ((spec.adapts || choice.max_loss || (spec.takes_requests() && has_open_inputs(task.loaded))) && choice.tiles == "auto")
+    choice.tiles = "off";
   if (!spec.exit_deadline) return choice;
   const Limits& given = spec.choice.question.limits;
   choice.question = {.objective = Objective::kAccuracy, .tolerance = 0};
@@ -104,6 +105,13 @@ Status plan_model(Task& task, const TaskCaller& caller) {
   const bool needs_full_profiles = !task.chosen.why_not.empty() && std::exchange(task.refine, nullptr);
   if (needs_full_profiles || overrides_result_to(task, task.chosen.plan.result_to.place, choice, caller))
     TIDELINE_CHECK_OK(choose(nullptr));
+  // Only requests bring the frames for a fit, so a service must run meanwhile.
+  if (!task.chosen.why_not.empty() && spec.takes_requests() && choice.lossy) {
+    caller.note("no plan within --max-loss is fast enough yet, so the fastest runs: " + describe(task.chosen.why_not));
+    for (const Objective time : {Objective::kLatency, Objective::kPeriod})
+      choice.question.limits.by[static_cast<std::size_t>(time)].reset();
+    TIDELINE_CHECK_OK(choose(nullptr));
+  }
   if (!task.chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(task.chosen.why_not)};
   if (task.chosen.plan.tiling && spec.takes_requests() && has_open_inputs(task.loaded))
     return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};

@@ -99,7 +99,9 @@ class Run {
         control_(control),
         unsplit_(unsplit),
         events_(std::move(events)),
-        budgeted_(hosting.loss_check ? std::make_shared<BudgetedRun>(task, hosted, hosting) : nullptr) {}
+        budgeted_(hosting.loss_check ? std::make_shared<BudgetedRun>(
+                                           task, std::shared_ptr<const HostedTask>(std::shared_ptr<void>(), &hosted), hosting)
+                                     : nullptr) {}
 
   Status warm_up() {
     for (std::uint32_t i = 0; i < settings_.warmup; ++i) {
@@ -182,8 +184,9 @@ class Run {
         task_.second || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
     TIDELINE_TRY(feed_, live_->start(loaded_, {wants_whole, settings_.rate_per_s, settings_.drop}));
     if (!feed_->is_paced()) options.rate_per_s = 0;
-    return std::shared_ptr<Source>(std::make_shared<LiveSource>(
-        feed_, options, begin, [this] { return budgeted_ ? budgeted_->takes_pixels() : model_.takes_pixels(); }));
+    return std::shared_ptr<Source>(std::make_shared<LiveSource>(feed_, options, begin, [this] {
+      return budgeted_ ? budgeted_->hosted()->model().takes_pixels() : model_.takes_pixels();
+    }));
   }
 
   Request live_request(const InferRequest& sent) const {

@@ -30,6 +30,7 @@ struct Task {
   // Temporary files that `spec` names.
   FoundConfig config = {};
   std::optional<TempFolder> samples = {};
+  std::optional<TempFolder> lossy_files = {};
 
   // Set by plan_task().
   PlanAnswer chosen = {};

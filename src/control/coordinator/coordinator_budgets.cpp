@@ -25,10 +25,13 @@ void Coordinator::keep_budgets() {
   load_revision_ = nullptr;
   if (!setup_.load_again) return;
   load_revision_ = [load = setup_.load_again, file_sha256 = setup_.file_sha256, files = setup_.files,
-                    site = site_](const CancelToken& cancel) -> Result<CoordinatorSetup> {
+                    withheld = setup_.withheld_tasks, site = site_](const CancelToken& cancel) -> Result<CoordinatorSetup> {
     TIDELINE_TRY(CoordinatorSetup next, load(cancel));
     next.file_sha256 = file_sha256;
     next.files = files;
+    next.withheld_tasks = withheld;
+    // The operator loads a fleet without the addresses of offline nodes.
+    next.fleet.cluster = site->cluster;
     next.revises = site;
     return next;
   };

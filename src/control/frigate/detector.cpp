@@ -11,6 +11,7 @@
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "models/load/config_lookup.h"
+#include "models/load/sample_picture.h"
 #include "runtime/events/model_signature.h"
 
 namespace tideline::frigate {
@@ -28,6 +29,16 @@ Tensor size_tensor(FrameSize size) {
   TensorSpec spec{"", DType::kInt64, {1, 2}};
   Buffer data = Buffer::copy_of(std::as_bytes(std::span(values)));
   return {std::move(spec), std::move(data)};
+}
+
+// Requests are uncompressed, so the usual JPEG as the sample would hide what a codec saves.
+Status write_sample_frame(const InputSection& section, const std::string& path) {
+  constexpr std::uint32_t kUsualSide = 320;
+  const auto [width, height] = section.size_for(kUsualSide, kUsualSide);
+  TIDELINE_TRY(const std::vector<std::byte> jpeg, synthetic_jpeg(width, height));
+  TIDELINE_TRY(const Image image, decode_image(jpeg, PixelOrder::kRgb));
+  TIDELINE_TRY(const std::string png, encode_stored_png(image.view()));
+  return write_file_atomic(path, png);
 }
 
 }  // namespace
@@ -59,6 +70,14 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
     if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
       return Error{ErrorCode::kUnsupported,
                    fmt::format("[frigate] Frigate sends no value for the input '{}'", printable(spec.name))};
+  if (options.task.choice.max_loss) {
+    if (!local.image_input())
+      return Error{ErrorCode::kUnsupported,
+                   "[frigate] --max-loss needs a model.yaml with an `input` section: run `tideline init`"};
+    TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
+    model.input = folder->path() + "/sample.png";
+    TIDELINE_CHECK_OK(write_sample_frame(*local.signature().input, model.input));
+  }
   const std::string name = printable(std::filesystem::path(paths.model).filename().string());
   for (const std::string& note : local.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name, note));
 

@@ -67,7 +67,8 @@ Status load_lossy_options(const TaskCaller& caller, Fleet& fleet) {
       TIDELINE_CHECK_OK(check_tasks_can_restart(fleet, task.model));
       TIDELINE_TRY(contents[task.model], content_key(fleet.models[task.model]));
     }
-    const std::string key = fmt::format("{} {} {}", contents[task.model], allowed_loss(fleet, task), scene_key(fleet, task));
+    std::string key = fmt::format("{} {} {}", contents[task.model], allowed_loss(fleet, task), scene_key(fleet, task));
+    if (task.keep_on_source > 0) key.insert(0, fmt::format("kept {} ", task.keep_on_source));
     const auto [lossy, is_new] = stored.try_emplace(key);
     if (is_new)
       lossy->second = read_lossy_options(lossy_folder(profiles_folder(fleet.cluster_file) + "/max-loss", key, kUnusedFitLife));
@@ -91,7 +92,8 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
                             .loaded = {loaded, &loaded->models[task.model]},
                             .max_loss = allowed_loss(fleet, task),
                             .folder = task.lossy.folder,
-                            .builds_variants = can_profile_variants(as_written.models[task.model])};
+                            .builds_variants = can_profile_variants(as_written.models[task.model]),
+                            .kept_blocks = task.keep_on_source};
     if (const Status applies = check_budget_applies(budget.arguments, *budget.loaded); !applies)
       return with_context(applies.error(), name);
     if (!exact[task.model]) {

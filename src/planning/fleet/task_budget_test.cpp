@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "planning/fleet/route_mix.h"
+#include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/test_site.h"
 
@@ -54,6 +55,18 @@ TEST_F(TaskBudget, FramesAreDividedByCapacity) {
   const FleetTaskPlan door = plan().tasks[0];
   EXPECT_EQ(door.codec, "h264:23");
   EXPECT_THAT(door.routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4, 4}, TaskRoute{0, 0, 1, 2, 12}));
+}
+
+TEST_F(TaskBudget, AVariantLeavesASourceThatKeepsItsInputOnlyAtItsBottleneck) {
+  set_tasks("rate: 1/s, keep_on_source: 2");
+  const Profile profile{.model_sha256 = sha256("variant"), .blocks = std::vector<BlockProfile>(9)};
+  const FleetProfiles profiles = everywhere(fleet, profile);
+  FleetTask& task = fleet.tasks[0];
+  EXPECT_EQ(kept_blocks(profiles, task), 2);
+  task.lossy.options = {{.variant = "int8", .sha256 = profile.model_sha256.hex()}};
+  EXPECT_EQ(kept_blocks(profiles, task), 9);
+  task.lossy.options = {{.variant = "bottleneck", .codec = "raw+range", .cut = 5, .sha256 = profile.model_sha256.hex()}};
+  EXPECT_EQ(kept_blocks(profiles, task), 5);
 }
 
 TEST_F(TaskBudget, SparseVideoIsLarger) {

@@ -181,10 +181,16 @@ std::vector<SitePath> measured_paths_of(const Fleet& fleet, const FleetProfiles&
 }
 
 std::uint32_t kept_blocks(const FleetProfiles& profiles, const FleetTask& task) {
+  if (task.keep_on_source == 0) return 0;
   // All profiles of a model are of one chain.
-  if (task.keep_on_source > 0)
-    for (const Profile* profile : profiles.of[task.model])
-      if (profile != nullptr) return std::max(task.keep_on_source, profile->noise_cut);
+  for (const Profile* profile : profiles.of[task.model]) {
+    if (profile == nullptr) continue;
+    // A fitted variant has other blocks, so it leaves the source only at its bottleneck.
+    for (const LossyOption& option : task.lossy.options)
+      if (option.sha256 == profile->model_sha256.hex())
+        return option.codec.empty() ? static_cast<std::uint32_t>(profile->blocks.size()) : option.cut;
+    return std::max(task.keep_on_source, profile->noise_cut);
+  }
   return task.keep_on_source;
 }
 

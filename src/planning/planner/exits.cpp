@@ -12,6 +12,19 @@
 namespace tideline {
 namespace {
 
+// How many blocks of the variant stay on the source, if `kept` of the full model must. Only the steps of the input section, and
+// the blocks before a bottleneck, are known to be the same in both. A limit beyond them keeps the whole variant there.
+std::uint32_t kept_of_variant(const Profile& full, const Profile& variant, std::uint32_t kept) {
+  constexpr std::ptrdiff_t kInputSteps = 3;  // decode, resize, normalize
+  const auto is_same = [](const BlockProfile& a, const BlockProfile& b) {
+    return a.name == b.name && a.parameter_bytes == b.parameter_bytes;
+  };
+  std::ptrdiff_t shared = full.blocks.front().name == "decode" && variant.blocks.front().name == "decode" ? kInputSteps : 0;
+  if (variant.variant.starts_with("bottleneck"))
+    shared = std::max(shared, std::ranges::mismatch(full.blocks, variant.blocks, is_same).in1 - full.blocks.begin());
+  return kept <= shared ? kept : static_cast<std::uint32_t>(variant.blocks.size());
+}
+
 // Better in the objective, or as good and sooner; what comes later must be better by more than rounding.
 bool is_better_ending(Objective objective, const Values& left, const Values& right) {
   const double a = cost_of(objective, left);

@@ -34,13 +34,4 @@ inline void set_variant_profile(Profile& full, const std::string& name, double a
   full.variants.push_back(std::move(measured));
 }
 
-// How many blocks of the variant stay on the source, if `kept` of the full model must. Only the steps of the input section are
-// known to be the same in both, so a limit beyond them keeps the whole variant there.
-inline std::uint32_t kept_of_variant(const Profile& full, const Profile& variant, std::uint32_t kept) {
-  constexpr std::uint32_t kSharedSteps = 3;  // decode, resize, normalize
-  const auto begins_with_steps = [](const Profile& profile) { return profile.blocks.front().name == "decode"; };
-  const bool is_shared = kept <= kSharedSteps && begins_with_steps(full) && begins_with_steps(variant);
-  return kept == 0 || is_shared ? kept : static_cast<std::uint32_t>(variant.blocks.size());
-}
-
 }  // namespace tideline

@@ -215,7 +215,7 @@ Rows goal_rows() {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
          return set_limit(spec, Objective::kAccuracy, accuracy);
        }, kMinAccuracy, kCluster},
-      {"--max-loss", kAtRun | kAtPlan | kAtWatch | kAtFleet, kWord, "PERCENT",
+      {"--max-loss", kSingle | kAtPlan | kAtWatch | kTask, kWord, "PERCENT",
        "Agreement with the original model that a plan may lose, such as 3%. Measures int8, JPEG, video and a bottleneck on the "
        "source's frames, and plans with those that stay within it (docs/guides/max-loss.md)",
        read_max_loss, kMaxLoss, kCluster},
