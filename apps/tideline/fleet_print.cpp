@@ -161,7 +161,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"shares", Json::array()},
                {"needs", Json::array()}};
     if (task.max_rate_hz) entry["max_rate_per_s"] = *task.max_rate_hz;
-    if (!task.variant.empty()) entry["variant"] = task.variant;
+    if (!task.first_variant().empty()) entry["variant"] = task.first_variant();
     if (!tiles_of(task).empty()) entry["tiles"] = tiles_of(task);
     for (const fleet::FleetCarriage& way : task.carriages)
       entry["carriages"].push_back(
@@ -169,12 +169,14 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
     for (const fleet::FleetShare& share : task.shares)
       entry["shares"].push_back(
           {{"gateway", fleet.cluster.nodes[share.gateway].name}, {"mbit_s", share.mbit_s}, {"cores", share.cores}});
-    for (const fleet::TaskRoute& route : task.routes)
+    for (const fleet::TaskRoute& route : task.routes) {
       entry["routes"].push_back({{"source", fleet.cluster.nodes[fleet.tasks[j].sources[route.source].node].name},
                                  {"gateway", fleet.cluster.nodes[route.gateway].name},
                                  {"server", fleet.cluster.nodes[route.server].name},
                                  {"blocks_on_gateway", route.blocks},
                                  {"rate_hz", fleet::rate_on(fleet.tasks[j], task.routes, route)}});
+      if (!route.variant.empty()) entry["routes"].back()["variant"] = route.variant;
+    }
     for (const fleet::FleetNeed& need : task.needs)
       entry["needs"].push_back({{"name", need.what}, {"unit", need.unit}, {"needs", need.needs}, {"free", need.free}});
     json["tasks"].push_back(std::move(entry));
@@ -226,7 +228,7 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
     std::string rest = fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>13.3f}", printable(placement, 28),
                                    fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")),
                                    format_millis(*task.predicted), task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
-    if (!task.variant.empty()) rest += "  variant " + task.variant;
+    if (!task.first_variant().empty()) rest += "  variant " + task.first_variant();
     const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);
     const auto [at, is_new] = known.try_emplace(key, lines.size());
     if (is_new) lines.push_back({.key = std::move(rest), .first = fleet.tasks[j].name});

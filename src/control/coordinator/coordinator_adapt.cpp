@@ -54,10 +54,11 @@ std::vector<SiteResource> resources_on(const FleetTask& task, const TaskRoute& r
 // By the profile and the cluster file; 0 if the route computes nothing there.
 Millis compute_on(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route,
                   std::size_t node) {
-  if (node == route.gateway) return Millis(run_ms(fleet, profiles, task, node, 0, route.blocks));
+  const FleetTask own = on_route(fleet, task, route);
+  if (node == route.gateway) return Millis(run_ms(fleet, profiles, own, node, 0, route.blocks));
   if (node != route.server) return Millis(0);
-  const auto blocks = static_cast<std::uint32_t>(profiles.of_task(task)[node]->blocks.size());
-  return Millis(run_ms(fleet, profiles, task, node, route.blocks, blocks));
+  const auto blocks = static_cast<std::uint32_t>(profiles.of_task(own)[node]->blocks.size());
+  return Millis(run_ms(fleet, profiles, own, node, route.blocks, blocks));
 }
 
 }  // namespace
@@ -215,7 +216,7 @@ void Coordinator::try_slow_nodes() {
         if (compute > Millis(0) && (!trials.contains(node) || compute > trials[node].compute))
           trials[node] = {.node = node,
                           .source = sample.sources[route.source].node,
-                          .loaded = models_[sample.model]->inputs.loaded,
+                          .loaded = models_[on_route(setup_.fleet, sample, route).model]->inputs.loaded,
                           .plan = plan_of(setup_.fleet, setup_.profiles, sample, route),
                           .compute = compute};
       }
@@ -233,7 +234,7 @@ std::string Coordinator::placement_text(const Task& task) const {
   if (task.plan.tiled) return fmt::format("{} on {}", task.task.parties ? "private" : "tiles", fmt::join(names, ", "));
   std::string text = fmt::format("on {}", fmt::join(names, " and "));
   if (names.size() > 1) text += ", cut at " + task.plan.cut;
-  if (!task.plan.variant.empty()) text += " as variant " + task.plan.variant;
+  if (const std::string variant = task.plan.first_variant(); !variant.empty()) text += " as variant " + variant;
   return task.rate_share < 1 ? fmt::format("{} at {:.3g}/s", text, task.rate_share * task.task.rate_hz) : text;
 }
 

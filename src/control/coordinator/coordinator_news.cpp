@@ -136,7 +136,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   view.rate_share = task.rate_share;
   if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);
   view.cut = task.plan.cut;
-  view.variant = task.plan.variant;
+  view.variant = task.plan.first_variant();
   if (!task.variant_note.empty()) view.notes.push_back(task.variant_note);
   if (task.plan.tiled) view.tiles = tiles_word(*task.plan.tiled);
   for (const std::size_t node : task.plan.nodes) view.nodes.push_back(setup_.fleet.cluster.nodes[node].name);
@@ -146,11 +146,13 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
     // Replicas name a common gateway once.
     if (task.task.sources.size() > 1 || view.gateways.empty() || view.gateways.back() != name_of(route.gateway))
       view.gateways.push_back(name_of(route.gateway));
-    view.routes.push_back({.source = name_of(task.task.sources[route.source].node),
-                           .gateway = name_of(route.gateway),
-                           .server = name_of(route.server),
-                           .cut = cut_name(*setup_.profiles.of[as_planned(task).model][route.server], route.blocks),
-                           .rate_hz = task.rate_share * rate_on(task.task, task.plan.routes, route)});
+    view.routes.push_back(
+        {.source = name_of(task.task.sources[route.source].node),
+         .gateway = name_of(route.gateway),
+         .server = name_of(route.server),
+         .cut = cut_name(*setup_.profiles.of[on_route(setup_.fleet, as_planned(task), route).model][route.server], route.blocks),
+         .rate_hz = task.rate_share * rate_on(task.task, task.plan.routes, route),
+         .variant = route.variant});
     const std::size_t before_last = route.server != route.gateway ? route.gateway : task.task.sources[route.source].node;
     if (task.task.frames.is_on_node() && !task.task.node && before_last != route.server &&
         setup_.fleet.cluster.nodes[before_last].tier != Tier::kDevice && has_power_budget(setup_.fleet, before_last))

@@ -27,8 +27,9 @@ bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::siz
   if (!limit) return true;
   std::map<std::size_t, Bytes> by_model;
   for (const FleetTask& task : site.tasks)
-    if (const Profile* const profile = profiles.of_task(task)[node])
-      by_model[task.model] = segment_memory_bytes(*profile, 0, static_cast<std::uint32_t>(profile->blocks.size() - 1));
+    for (const std::size_t model : route_models_of(site, profiles, task))
+      if (const Profile* const profile = (model == task.model ? profiles.of_task(task) : profiles.of[model])[node])
+        by_model[model] = segment_memory_bytes(*profile, 0, static_cast<std::uint32_t>(profile->blocks.size() - 1));
   Bytes sum = 0;
   // Once for the standby, and at most once more for the parts that admitted plans run there.
   for (const auto& [model, bytes] : by_model) sum += 2 * bytes;
@@ -49,6 +50,7 @@ std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetT
   if (cluster.nodes[node].tier == Tier::kDevice || site.power_budget_w.contains(plan.route[at])) return std::nullopt;
   const auto source = std::ranges::find(task.sources, static_cast<std::size_t>(cluster.source), &FleetSource::node);
   const double rate_hz = task.rate_hz * (source != task.sources.end() ? source->share : 1);
+  task = with_variant(site, std::move(task), plan.variant);
   const std::optional<Estimate> first = estimate_on(plan, cluster, profiles.of_task(task), node);
   std::optional<Standby> fastest;
   Millis least = Millis::max();

@@ -32,12 +32,14 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
                           .failed = counters.failed,
                           .lost = lost == stored.lost.end() ? 0 : lost->second};
   Json routes = Json::array();
-  for (const RouteView& route : task.routes)
+  for (const RouteView& route : task.routes) {
     routes.push_back({{"source", route.source},
                       {"gateway", route.gateway},
                       {"server", route.server},
                       {"cut", route.cut},
                       {"rate_hz", route.rate_hz}});
+    if (!route.variant.empty()) routes.back()["variant"] = route.variant;
+  }
   Json account;
   for (const auto& [name, count] : account_of(task, stored).entries()) account[name] = count;
   Json latency = nullptr;

@@ -41,6 +41,7 @@ struct RouteView {
   std::string server;
   std::string cut;
   double rate_hz = 0;
+  std::string variant = {};  // as in TaskRoute
 };
 
 struct TaskView {

@@ -199,11 +199,11 @@ Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& load
 
 NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlan& plan, std::size_t task,
                      std::size_t route) {
-  const FleetTask& own = fleet.tasks[task];
   const FleetTaskPlan& planned = plan.tasks[task];
   // What other models reserve promises nothing, and may be more than there is.
   if (!planned.bound) return {};
   const TaskRoute& taken = planned.routes[route];
+  const FleetTask own = on_route(fleet, fleet.tasks[task], taken);
   const SitePath way = path_of(fleet.cluster, own, taken).value();
   const FleetShare& reserved = planned.shares[route];
   const double rate_hz = rate_on(own, planned.routes, taken);
@@ -219,7 +219,7 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   if (fleet.periodic) {
     const double run_s = run_ms(fleet, profiles, own, way.gateway, 0, taken.blocks) / 1e3;
     cores = std::min(cores, kPeriodicRoom * rate_hz * run_s);
-    bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * sparse_factor(fleet, own, taken.blocks, rate_hz) *
+    bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * sparse_factor(own, taken, rate_hz) *
                                             crossing_of(fleet, profiles, own, way, taken.blocks).bytes);
   }
   if (taken.blocks > 0) gateway.compute_ppm = engine_ppm(way.gateway, cores);

@@ -138,6 +138,21 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
       conflict.empty() || rate_hz > together_hz ? "" : "; it cannot have replicas: " + conflict);
 }
 
+// One of them has to pass. The error is that of the task's own model.
+Status check_route_models(const Fleet& fleet, const FleetProfiles& profiles, FleetTask task, std::size_t source,
+                          double& limit_hz) {
+  Status own = check_source(fleet, profiles, task, source, limit_hz);
+  const std::vector<std::size_t> models = route_models_of(fleet, profiles, task);
+  for (std::size_t i = 1; i < models.size() && !own; ++i) {
+    task.model = models[i];
+    if (double unused = 0; check_source(fleet, profiles, task, source, unused)) {
+      limit_hz = 0;
+      return {};
+    }
+  }
+  return own;
+}
+
 }  // namespace
 
 Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
@@ -156,7 +171,7 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
                  fmt::format("{}; alone it meets its deadline at up to {:.3g}/s", cut.error().message, fits_hz)};
   };
   for (std::size_t i = 0; i < task.sources.size() && cut && task.may_cut(); ++i)
-    cut = check_source(fleet, profiles, task, i, limit_hz);
+    cut = check_route_models(fleet, profiles, task, i, limit_hz);
   if (task.may_cut() && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet, profiles, task)))
     return with_rate();
   const auto tiled = find_tiles_alone(fleet, profiles, task);

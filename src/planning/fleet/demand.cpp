@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "core/codec/entropy_coded.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/request_cost.h"
@@ -13,6 +14,7 @@
 #include "planning/fleet/site.h"
 #include "planning/fleet/sums.h"
 #include "planning/fleet/task_budget.h"
+#include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
 namespace {
@@ -21,7 +23,11 @@ constexpr std::size_t kReplicasMax = 8;
 // Replicas cost memory and deployment time, so more are offered only while the task keeps some place busier than this.
 constexpr double kHeavyLoad = 0.5;
 // Lighter tasks fill a site well enough by taking different routes.
-constexpr double kMixedLoadMin = 0.2;
+constexpr double kMixedLoadMin = 0.05;
+// The protocol's 128 and those of one TCP packet. They can be a quarter of a coded frame.
+constexpr Bytes kRequestHeaderBytes = 180;
+// A variant costs accuracy and a deployment, so it has to gain more than two profiles of one file differ.
+constexpr double kVariantGainMin = 1.05;
 
 std::vector<std::uint32_t> shared_feeds(const Fleet& fleet) {
   using enum FrameOrigin::Kind;
@@ -41,21 +47,22 @@ std::vector<std::uint32_t> shared_feeds(const Fleet& fleet) {
   return feeds;
 }
 
-// Whether requests with `a` are never longer at any place, nor in all, than with `b`.
-bool beats(const StreamDemand& a, const StreamDemand& b) {
-  if (a.alone_s > b.alone_s) return false;
+// Whether requests with `a` are never longer at any place, nor in all, than `slack` times those with `b`.
+bool beats(const StreamDemand& a, const StreamDemand& b, double slack) {
+  if (a.alone_s > slack * b.alone_s) return false;
   auto other = b.visits.begin();
   for (const Visit& visit : a.visits) {
     while (other != b.visits.end() && other->place < visit.place) ++other;
-    if (other == b.visits.end() || other->place != visit.place || other->busy_s < visit.busy_s) return false;
+    if (other == b.visits.end() || other->place != visit.place || slack * other->busy_s < visit.busy_s) return false;
   }
   return true;
 }
 
 // REQUIRES: neither has replicas.
 bool beats(const Cut& a, const Cut& b) {
+  const double slack = a.routes.front().variant.empty() && !b.routes.front().variant.empty() ? kVariantGainMin : 1;
   for (std::size_t i = 0; i < a.streams.size(); ++i)
-    if (!beats(a.streams[i], b.streams[i])) return false;
+    if (!beats(a.streams[i], b.streams[i], slack)) return false;
   for (const PowerDraw& own : a.power) {
     const auto other = std::ranges::find(b.power, own.node, &PowerDraw::node);
     if (other == b.power.end() || other->requests_w < own.requests_w) return false;
@@ -158,27 +165,38 @@ Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
 }
 
 // Several sources take their paths of the same rank and the same cut: all combinations would be too many.
-std::vector<Cut> Demands::cuts_in_time(const FleetTask& task) {
+void Demands::add_cuts(const FleetTask& task, const std::string& variant, std::vector<Cut>& cuts) {
+  const FleetTask own = on_route(fleet_, task, {.variant = variant});
   std::vector<std::vector<SitePath>> paths;
   std::size_t ranks = 0;
   for (std::size_t i = 0; i < task.sources.size(); ++i) {
-    if (paths.emplace_back(measured_paths_of(fleet_, profiles_, task, i)).empty()) return {};
+    if (paths.emplace_back(measured_paths_of(fleet_, profiles_, own, i)).empty()) return;
     ranks = std::max(ranks, paths.back().size());
   }
-  const std::uint32_t count = block_count(profiles_, task, paths.front().front());
+  const std::uint32_t count = block_count(profiles_, own, paths.front().front());
   const auto is_in_time = [&](const StreamDemand& stream) {
     return kMsPerS * stream.alone_s <= task.time_left().count() * (1 + kRounding);
   };
-  std::vector<Cut> cuts;
+  // A bottleneck is of use only at its own cut.
+  const auto coded = std::ranges::find_if(
+      task.lossy.options, [&](const LossyOption& option) { return option.variant == variant && option.codec == kRangeCodec; });
   for (std::size_t rank = 0; rank < ranks; ++rank)
-    for (std::uint32_t k = kept_blocks(profiles_, task); k <= count; ++k) {
+    for (std::uint32_t k = kept_blocks(profiles_, own); k <= count; ++k) {
+      if (coded != task.lossy.options.end() && k != coded->cut) continue;
       TaskPlacement routes;
       for (std::size_t i = 0; i < paths.size(); ++i)
-        if (const auto route = route_on(profiles_, task, i, paths[i][rank % paths[i].size()], k, count)) routes.push_back(*route);
+        if (const auto route = route_on(profiles_, own, i, paths[i][rank % paths[i].size()], k, count))
+          routes.emplace_back(*route).variant = variant;
       if (routes.size() < paths.size()) continue;
       if (auto each = cut(task, std::move(routes)); each && std::ranges::all_of(each->streams, is_in_time))
         add_unless_beaten(cuts, std::move(*each));
     }
+}
+
+std::vector<Cut> Demands::cuts_in_time(const FleetTask& task) {
+  std::vector<Cut> cuts;
+  for (const std::size_t model : route_models_of(fleet_, profiles_, task))
+    add_cuts(task, model == task.model ? "" : fleet_.models[model].variant, cuts);
   if (!replicas_conflict(task).empty()) return cuts;
   if (task.max_loss)
     add_mixes(task, cuts);
@@ -249,8 +267,7 @@ std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
     for (Visit& visit : result.streams.emplace_back(known->stream).visits) {
       const bool is_gateways = visit.place == route.gateway || (!is_engine(visit.place) && link_of(visit.place) == uplink);
       visit.rate_hz = is_gateways ? task.rate_hz / spacing_of(result.routes, route) : rate_hz;
-      if (uplink != SitePath::kNoLink && visit.place == up(uplink))
-        visit.busy_s *= sparse_factor(fleet_, task, route.blocks, rate_hz);
+      if (uplink != SitePath::kNoLink && visit.place == up(uplink)) visit.busy_s *= sparse_factor(task, route, rate_hz);
     }
   }
   std::ranges::sort(result.memory);
@@ -279,7 +296,7 @@ std::vector<PowerDraw> Demands::power_on(const FleetTask& task, const TaskPlacem
 
 const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, TaskRoute route) {
   route.turns = 1;
-  const std::string codec = option_at(fleet_, task, route.blocks) != nullptr ? codec_key(task) : task.codec;
+  const std::string codec = option_at(task, route.variant, route.blocks) != nullptr ? codec_key(task) : task.codec;
   const auto [entry, is_new] = known_.try_emplace(
       {task.model, task.camera.format, task.sources[route.source].node, route, codec, task.tolerance, video_bytes(task)});
   if (!is_new) return entry->second;
@@ -299,13 +316,14 @@ const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& t
       const Millis coding = task.max_loss ? stage.decode + stage.encode : Millis(0);
       add(node, with_handling_ms((stage.compute + coding).count()) / kMsPerS);
       if (fleet_.cluster.nodes[node].memory_bytes) {
-        const auto segment = segments_.try_emplace({task.model, stage.first_block, stage.last_block},
+        const auto segment = segments_.try_emplace({on_route(fleet_, task, route).model, stage.first_block, stage.last_block},
                                                    static_cast<std::uint32_t>(segments_.size()));
         demand.memory.push_back({.node = node, .segment = segment.first->second, .bytes = stage.memory_bytes});
       }
     }
+    const Bytes headers = task.max_loss ? kRequestHeaderBytes : 0;
     for (const HopEstimate& hop : estimated->hops)
-      if (hop.at == stage.at) add(up(hop.link), static_cast<double>(hop.bytes) / links[hop.link].bytes_per_s);
+      if (hop.at == stage.at) add(up(hop.link), static_cast<double>(hop.bytes + headers) / links[hop.link].bytes_per_s);
   }
   for (const HopEstimate& hop : std::views::reverse(estimated->hops))
     add(back(hop.link), static_cast<double>(hop.result_bytes) / links[hop.link].back_bytes_per_s);

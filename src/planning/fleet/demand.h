@@ -101,6 +101,7 @@ class Demands {
     std::map<std::uint32_t, double> joules = {};  // of one request, by node with a power budget
   };
   std::vector<Cut> cuts_in_time(const FleetTask& task);
+  void add_cuts(const FleetTask& task, const std::string& variant, std::vector<Cut>& cuts);
   void add_replicas(const FleetTask& task, std::vector<Cut>& cuts);
   void add_mixes(const FleetTask& task, std::vector<Cut>& cuts);
   std::optional<Cut> cut(const FleetTask& task, TaskPlacement routes);

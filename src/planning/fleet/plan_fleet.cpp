@@ -154,6 +154,11 @@ Result<SiteInstance> site_without_tiles(Fleet fleet, const FleetProfiles& profil
 
 }  // namespace
 
+std::string FleetTaskPlan::first_variant() const {
+  const auto named = std::ranges::find_if(routes, [](const TaskRoute& route) { return !route.variant.empty(); });
+  return named == routes.end() ? variant : named->variant;
+}
+
 std::uint32_t FleetPlan::admitted() const {
   return static_cast<std::uint32_t>(std::count_if(tasks.begin(), tasks.end(), [](const FleetTaskPlan& t) { return t.admitted; }));
 }

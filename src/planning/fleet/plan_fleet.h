@@ -90,6 +90,8 @@ struct FleetTaskPlan {
   // Of a task in tiles. It then has all blocks at its source, and one share: the sum of its engines and links.
   std::optional<TiledPlacement> tiled = {};
   std::string variant = {};  // of its model, to which the routes refer (task_variants.h); empty: the full model
+  // For reports: that, or the first one that a route names.
+  std::string first_variant() const;
 };
 
 struct FleetResource {

@@ -11,6 +11,7 @@
 #include "planning/fleet/request_cost.h"
 #include "planning/fleet/site_policies.h"
 #include "planning/fleet/task_budget.h"
+#include "planning/plan/image_cuts.h"
 
 namespace tideline::fleet {
 namespace {
@@ -29,8 +30,7 @@ class TaskReport {
 
   // Its shares name their nodes, and reserve only the mean of the server.
   Result<FleetTaskPlan> admitted(const FleetTask& task, const TaskPlacement& routes) {
-    const Profile& profile = *profiles_.of_task(task)[routes.front().server];
-    const auto count = static_cast<std::uint32_t>(profile.blocks.size());
+    const Profile& profile = *profiles_.of[on_route(fleet_, task, routes.front()).model][routes.front().server];
     FleetTaskPlan plan{.admitted = true, .blocks = routes.front().blocks, .routes = routes};
     plan.cut = cut_name(profile, plan.blocks);
     plan.variant = fleet_.models[task.model].variant;
@@ -39,10 +39,13 @@ class TaskReport {
     };
     for (const TaskRoute& route : routes) {
       const SitePath way = path_of(fleet_.cluster, task, route).value();
+      const FleetTask own = on_route(fleet_, task, route);
+      const std::uint32_t count = block_count(profiles_, own, way);
       const double server_cores = rate_on(task, routes, route) / kMsPerSecond *
-                                  with_handling_ms(run_ms(fleet_, profiles_, task, route.server, route.blocks, count));
+                                  with_handling_ms(run_ms(fleet_, profiles_, own, route.server, route.blocks, count));
       plan.cloud_cores += server_cores;
-      if (plan.codec == "raw") plan.codec = crossing_of(fleet_, profiles_, task, way, route.blocks).codec;
+      const std::string codec = crossing_of(fleet_, profiles_, own, way, route.blocks).codec;
+      if (plan.codec == "raw" || is_image_codec(codec)) plan.codec = codec;
       plan.shares.push_back({.gateway = way.gateway, .uplink = way.uplink, .server_cores = server_cores});
       if (route.blocks > 0) add_node(route.gateway);
       add_node(route.server);
@@ -171,15 +174,15 @@ class QueueingShares {
       const TaskRoute& route = cut.routes[r];
       const SitePath way = path_of(fleet_.cluster, task, route).value();
       const double rate_hz = task.rate_hz / spacing_of(cut.routes, route);
+      const FleetTask own = on_route(fleet_, task, route);
       FleetShare& share = shares[r];
       share.cores = room(route.gateway, most) * rate_hz *
-                    with_handling_ms(run_ms(fleet_, profiles_, task, route.gateway, 0, route.blocks)) / kMsPerSecond;
+                    with_handling_ms(run_ms(fleet_, profiles_, own, route.gateway, 0, route.blocks)) / kMsPerSecond;
       share.server_cores *= room(route.server, kServerRoom);
       if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)
-        share.mbit_s = room(demands_.up(way.uplink), most) * rate_hz * kMbitPerByte *
-                       sparse_factor(fleet_, task, route.blocks, rate_hz) *
-                       crossing_of(fleet_, profiles_, task, way, route.blocks).bytes;
+        share.mbit_s = room(demands_.up(way.uplink), most) * rate_hz * kMbitPerByte * sparse_factor(task, route, rate_hz) *
+                       crossing_of(fleet_, profiles_, own, way, route.blocks).bytes;
       if (way.access == SitePath::kNoLink) continue;
       // A device's tasks divide the whole of its link.
       const bool is_device = fleet_.cluster.nodes[task.sources[route.source].node].tier == Tier::kDevice;

@@ -243,7 +243,8 @@ class Diagnosis {
            .free = free});
     }
     const TaskRoute& route = cuts_[fitting_].routes.front();
-    refusal.why = why_refused(refusal.needs, cut_name(*profiles_.of[fleet_.tasks[task_].model][route.server], route.blocks));
+    refusal.why = why_refused(
+        refusal.needs, cut_name(*profiles_.of[on_route(fleet_, fleet_.tasks[task_], route).model][route.server], route.blocks));
     return refusal;
   }
 

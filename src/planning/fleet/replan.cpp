@@ -219,7 +219,7 @@ class Replanning {
       std::size_t best_model = full_model_of(site_, task.model);
       std::uint32_t fits = 0;
       // A variant has to allow a higher rate than the more accurate models.
-      for (const std::size_t model : models_of(site_, profiles_, task)) {
+      for (const std::size_t model : task_models_of(site_, profiles_, task)) {
         task.model = model;
         const std::uint32_t before = fits;
         // It may have been displaced after its own turn, so the full rate is among the steps.

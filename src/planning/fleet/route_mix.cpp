@@ -23,14 +23,18 @@ struct BestMix {
 
 // Moves turns to one more route, each from the route where that helps most.
 void try_adding(TaskPlacement mix, TaskRoute added, const PeakLoad& peak_of, BestMix& best) {
-  if (std::ranges::count(mix, added.server, &TaskRoute::server) > 0) return;
+  const auto is_added = [&](TaskRoute route) {
+    route.turns = added.turns;
+    return route == added;
+  };
+  if (std::ranges::any_of(mix, is_added)) return;
   added.turns = 0;
   mix.push_back(added);
   while (true) {
-    ++std::ranges::find(mix, added.server, &TaskRoute::server)->turns;
+    ++std::ranges::find_if(mix, is_added)->turns;
     BestMix step;
     for (TaskRoute& giver : mix) {
-      if (giver.server == added.server || giver.turns == 1) continue;
+      if (is_added(giver) || giver.turns == 1) continue;
       --giver.turns;
       step.offer(mix, peak_of);
       ++giver.turns;

@@ -11,7 +11,7 @@ namespace tideline::fleet {
 // Of the busiest engine or link; infinite for a placement that is impossible.
 using PeakLoad = std::function<double(const TaskPlacement&)>;
 
-// Placements of two, three and more of `routes` that end at different nodes, each with a clearly lower peak than the one before.
+// Placements of two, three and more of `routes`, each with a clearly lower peak than the one before.
 // The best pair is found exactly, and further routes greedily.
 std::vector<TaskPlacement> route_mixes(const std::vector<TaskRoute>& routes, const PeakLoad& peak_of);
 

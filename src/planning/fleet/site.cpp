@@ -228,7 +228,7 @@ Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
             .decode_ms = fleet.cluster.nodes[way.cloud].slowdown * back->decode[blocks].count()};
   }
   // These bytes are of the task's own frames, and not of the profile's sample.
-  if (const LossyOption* option = option_at(fleet, task, blocks);
+  if (const LossyOption* option = option_at(task, fleet.models[task.model].variant, blocks);
       option != nullptr && (option->codec == best.codec || is_image_codec(option->codec)))
     return {.codec = option->codec, .bytes = option->bytes};
   return best;
@@ -238,12 +238,13 @@ Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask&
   const auto way = path_of(fleet.cluster, task, route);
   const FleetSource& source = task.sources[route.source];
   const std::uint32_t blocks = route.blocks;
-  const Profile& profile = *profiles.of_task(task)[route.server];
+  const FleetTask own = on_route(fleet, task, route);
+  const Profile& profile = *profiles.of_task(own)[route.server];
   const std::string& gateway = fleet.cluster.nodes[way->gateway].name;
   const std::string& cloud = fleet.cluster.nodes[way->cloud].name;
   const auto count = static_cast<std::uint32_t>(profile.blocks.size());
   Plan plan{.planner = "fleet", .model_sha256 = profile.model_sha256, .chain_sha256 = profile.chain_sha256};
-  plan.variant = fleet.models[task.model].variant;
+  plan.variant = fleet.models[own.model].variant;
   const bool has_device = way->access != SitePath::kNoLink;
   if (has_device) plan.route.push_back(fleet.cluster.nodes[source.node].name);
   const auto first = static_cast<std::uint32_t>(plan.route.size());
@@ -254,7 +255,7 @@ Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask&
     plan.segments.push_back({.at = first + 1, .node = cloud, .first_block = blocks, .last_block = count - 1});
   }
   if (has_device) plan.route.push_back(fleet.cluster.nodes[source.node].name);
-  const std::string crossing = crossing_of(fleet, profiles, task, *way, blocks).codec;
+  const std::string crossing = crossing_of(fleet, profiles, own, *way, blocks).codec;
   const std::string access = has_device ? picture_form(task, profile).codec : "raw";
   if (crossing != "raw" || access != "raw") {
     plan.codecs.assign(plan.route.size() - 1, "raw");
@@ -280,10 +281,11 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
   }
   Cluster cluster;
   CostInput input{.cluster = &cluster, .profiles = {}};
+  const FleetTask own = on_route(fleet, task, route);
   for (const std::size_t node : nodes) {
     cluster.nodes.push_back(fleet.cluster.nodes[node]);
-    const Profile* profile = profiles.of_task(task)[node];
-    input.profiles.push_back(profile != nullptr ? profile : profiles.of_task(task)[way.cloud]);
+    const Profile* profile = profiles.of_task(own)[node];
+    input.profiles.push_back(profile != nullptr ? profile : profiles.of_task(own)[way.cloud]);
   }
   for (std::size_t i = 0; i < links.size(); ++i) {
     Link& link = cluster.links.emplace_back(fleet.cluster.links[links[i]]);
@@ -300,7 +302,7 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
     }
   }
   std::vector<Profile> with_option;
-  if (const LossyOption* option = option_at(fleet, task, route.blocks)) {
+  if (const LossyOption* option = option_at(task, route.variant, route.blocks)) {
     LossyOptions one = task.lossy;
     one.options = {*option};
     for (const Profile* profile : input.profiles) with_option.push_back(*profile);

@@ -30,18 +30,20 @@ void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
   task.lossy = std::move(lossy);
 }
 
-const LossyOption* option_at(const Fleet& fleet, const FleetTask& task, std::uint32_t blocks) {
+const LossyOption* option_at(const FleetTask& task, const std::string& variant, std::uint32_t blocks) {
   const LossyOption* smallest = nullptr;
   for (const LossyOption& option : task.lossy.options) {
-    if (option.cut != blocks || option.codec.empty() || option.variant != fleet.models[task.model].variant) continue;
+    if (option.cut != blocks || option.codec.empty() || option.variant != variant) continue;
     if (smallest == nullptr || option.bytes < smallest->bytes) smallest = &option;
   }
   return smallest;
 }
 
-double sparse_factor(const Fleet& fleet, const FleetTask& task, std::uint32_t blocks, double rate_hz) {
-  const LossyOption* const option = option_at(fleet, task, blocks);
-  return option == nullptr ? 1 : std::pow(std::max(1.0, task.lossy.rate_hz / rate_hz), option->growth);
+double sparse_factor(const FleetTask& task, const TaskRoute& route, double rate_hz) {
+  // The busiest two seconds of a street scene took 1.24 times the mean of its sample. A full uplink does not catch up.
+  constexpr double kBusySceneFactor = 1.25;
+  const LossyOption* const option = option_at(task, route.variant, route.blocks);
+  return option == nullptr ? 1 : kBusySceneFactor * std::pow(std::max(1.0, task.lossy.rate_hz / rate_hz), option->growth);
 }
 
 std::string codec_key(const FleetTask& task) {

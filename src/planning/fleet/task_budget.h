@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "planning/fleet/fleet.h"
+#include "planning/fleet/task_routes.h"
 
 namespace tideline::fleet {
 
@@ -14,10 +14,10 @@ double allowed_loss(const Fleet& fleet, const FleetTask& task);
 // Gives the task the options within its budget, and appends their variants to the fleet's models. Once for a task.
 void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy);
 
-// The option of the task's present model that sends the fewest bytes after so many blocks; null: none.
-const LossyOption* option_at(const Fleet& fleet, const FleetTask& task, std::uint32_t blocks);
+// The task's option that sends the fewest bytes after so many blocks of that variant; null: none.
+const LossyOption* option_at(const FleetTask& task, const std::string& variant, std::uint32_t blocks);
 // The factor on its bytes for a route of that rate: frames of video that are further apart have less in common.
-double sparse_factor(const Fleet& fleet, const FleetTask& task, std::uint32_t blocks, double rate_hz);
+double sparse_factor(const FleetTask& task, const TaskRoute& route, double rate_hz);
 
 // Equal for tasks of one fleet that have the same codecs, with the same sizes.
 std::string codec_key(const FleetTask& task);

@@ -11,8 +11,8 @@
 namespace tideline::fleet {
 namespace {
 
-// Each second the gateway runs 10 frames. The uplink carries 1 frame, 30 as video, or 100 behind the bottleneck, of which the
-// gateway can make 40.
+// Each second the gateway runs 10 frames. The uplink carries 1 frame, 30 as video of a busy scene, or 94 behind the
+// bottleneck, of which the gateway can make 40.
 struct TaskBudget : testing::Test {
   void set_tasks(const std::string& keys) {
     const auto cluster = parse_cluster(R"(version: 2
@@ -32,18 +32,20 @@ links: [{from: gw, to: server, bandwidth: 2.4Mbit/s, rtt: 2ms}])",
     give_lossy_options(fleet, fleet.tasks[task], {.options = options, .rate_hz = rate_hz, .folder = std::to_string(task)});
   }
   FleetPlan plan() {
-    Profile profile{.model_name = "net", .host = "test"};
+    profile = {.model_name = "net", .host = "test"};
     for (const auto& [name, ms] : {std::pair{"decode", 1e-4}, {"resize", 1e-4}, {"front", 1.0}, {"back", 3.0}})
       profile.blocks.push_back({.name = name, .time = Millis(ms)});
     for (const Bytes bytes : {300'000, 900'000, 500'000, 900'000, 100}) profile.cuts.push_back({.bytes = bytes});
-    FleetProfiles profiles = everywhere(fleet, profile);
+    profiles = everywhere(fleet, profile);
     profile.cuts[3].bytes = 3000;
     for (std::size_t m = 1; m < fleet.models.size(); ++m) profiles.of[m].assign(2, &profile);
     return plan_fleet(fleet, profiles, {}).value();
   }
 
   Fleet fleet;
-  const LossyOption video{.codec = "h264:23", .cut = 2, .bytes = 10'000, .agreement = 0.99, .growth = 0.5};
+  Profile profile;  // of the variants
+  FleetProfiles profiles;
+  const LossyOption video{.codec = "h264:23", .cut = 2, .bytes = 7820, .agreement = 0.99, .growth = 0.5};
   const LossyOption bottleneck{.variant = "bottleneck", .agreement = 0.98};
 };
 
@@ -56,10 +58,41 @@ TEST_F(TaskBudget, FramesAreDividedByCapacity) {
   EXPECT_THAT(door.routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4, 4}, TaskRoute{0, 0, 1, 2, 12}));
 }
 
+// With one file it is at most 40 a second, and with both 58.
+TEST_F(TaskBudget, RoutesOfOneTaskRunDifferentFiles) {
+  set_tasks("rate: 50/s");
+  give(0, {video, bottleneck});
+  const FleetPlan planned = plan();
+  const TaskPlacement& routes = planned.tasks[0].routes;
+  ASSERT_THAT(routes, testing::ElementsAre(TaskRoute{0, 0, 1, 2, 5}, TaskRoute{0, 0, 1, 3, 11, "bottleneck.0"}));
+  EXPECT_GE(planned.upper_bound.value_or(1), 1 - 1e-6);
+  EXPECT_EQ(option_name(plan_of(fleet, profiles, fleet.tasks[0], routes[0])), "h264:23");
+  EXPECT_EQ(option_name(plan_of(fleet, profiles, fleet.tasks[0], routes[1])), "bottleneck");
+  EXPECT_TRUE(is_valid(fleet, profiles, fleet.tasks[0], routes));
+  fleet.tasks[0].lossy.options = {video};
+  EXPECT_FALSE(is_valid(fleet, profiles, fleet.tasks[0], routes));
+}
+
+TEST_F(TaskBudget, ALightTaskTakesItsFastestOption) {
+  set_tasks("rate: 1/s");
+  give(0, {bottleneck});
+  EXPECT_EQ(plan().tasks[0].first_variant(), "bottleneck.0");
+  // The original takes 100 ms.
+  fleet.tasks[0].deadline = Millis(60);
+  EXPECT_EQ(plan().admitted(), 1);
+}
+
+TEST_F(TaskBudget, AVariantThatGainsNothingIsNotUsed) {
+  set_tasks("rate: 1/s");
+  give(0, {bottleneck});
+  fleet.cluster.links[0].bytes_per_s = 100;
+  EXPECT_EQ(plan().tasks[0].first_variant(), "");
+}
+
 TEST_F(TaskBudget, SparseVideoIsLarger) {
   set_tasks("rate: 35/s");
   give(0, {video}, 100);
-  EXPECT_DOUBLE_EQ(sparse_factor(fleet, fleet.tasks[0], 2, 25), 2);
+  EXPECT_DOUBLE_EQ(sparse_factor(fleet.tasks[0], {.blocks = 2}, 25), 1.25 * 2);
   EXPECT_EQ(plan().admitted(), 0);
 }
 

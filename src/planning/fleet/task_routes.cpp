@@ -8,6 +8,7 @@
 
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_budget.h"
+#include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
 namespace {
@@ -102,6 +103,10 @@ std::vector<SitePath> paths_to_pin(const Cluster& cluster, const FleetTask& task
 }
 
 }  // namespace
+
+FleetTask on_route(const Fleet& fleet, const FleetTask& task, const TaskRoute& route) {
+  return route.variant.empty() ? task : with_variant(fleet, task, route.variant);
+}
 
 std::size_t link_between(const Cluster& cluster, std::size_t from, std::size_t to) {
   const auto ends = [](const Link& link) { return std::pair(link.from, link.to); };
@@ -234,18 +239,17 @@ std::optional<TaskPlacement> default_placement(const Fleet& fleet, const FleetPr
 bool is_valid(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskPlacement& placement) {
   if (placement.empty() || !std::ranges::is_sorted(placement) || placement.back().source >= task.sources.size()) return false;
   if (placement.size() > task.sources.size() && !replicas_conflict(task).empty()) return false;
-  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+  for (std::size_t i = 0; i < task.sources.size(); ++i)
     if (replicas_of(placement, i) == 0) return false;
-    const std::vector<SitePath> paths = measured_paths_of(fleet, profiles, task, i);
-    for (TaskRoute route : placement) {
-      route.turns = 1;
-      const auto carries = [&](const SitePath& path) {
-        return route_on(profiles, task, i, path, route.blocks, block_count(profiles, task, path)) == route;
-      };
-      if (route.source == i && std::ranges::none_of(paths, carries)) return false;
-    }
-  }
-  return true;
+  return std::ranges::all_of(placement, [&](const TaskRoute& route) {
+    const FleetTask own = on_route(fleet, task, route);
+    if (!route.variant.empty() && (fleet.models[own.model].variant.empty() || !may_run_model(fleet, task, own.model)))
+      return false;
+    const TaskRoute plain{route.source, route.gateway, route.server, route.blocks};
+    return std::ranges::any_of(measured_paths_of(fleet, profiles, own, route.source), [&](const SitePath& path) {
+      return route_on(profiles, own, route.source, path, route.blocks, block_count(profiles, own, path)) == plain;
+    });
+  });
 }
 
 std::string replicas_conflict(const FleetTask& task) {

@@ -28,6 +28,7 @@ struct TaskRoute {
   std::size_t server = 0;    // node; the gateway if that runs all blocks
   std::uint32_t blocks = 0;  // on the gateway
   std::uint32_t turns = 1;   // its requests in each round of the source's replicas
+  std::string variant = {};  // only with `max_loss`, whose routes may run different files; empty: the task's model
   auto operator<=>(const TaskRoute&) const = default;
 };
 // Where a task runs: sorted, with at least one route for each source. Several routes of one source are replicas, which take its
@@ -35,6 +36,9 @@ struct TaskRoute {
 using TaskPlacement = std::vector<TaskRoute>;
 // By task of a fleet; nothing: it does not run, or it runs in tiles (FleetTask::tiled).
 using Placement = std::vector<std::optional<TaskPlacement>>;
+
+// The task on the model to which the route's blocks refer.
+FleetTask on_route(const Fleet& fleet, const FleetTask& task, const TaskRoute& route);
 
 // The link between two nodes, or SitePath::kNoLink. O(log links).
 std::size_t link_between(const Cluster& cluster, std::size_t from, std::size_t to);

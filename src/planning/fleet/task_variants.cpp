@@ -45,6 +45,14 @@ std::vector<std::size_t> models_of(const Fleet& fleet, const FleetProfiles& prof
   return models;
 }
 
+std::vector<std::size_t> task_models_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  return task.max_loss ? std::vector{task.model} : models_of(fleet, profiles, task);
+}
+
+std::vector<std::size_t> route_models_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  return task.max_loss ? models_of(fleet, profiles, task) : std::vector{task.model};
+}
+
 FleetTask with_variant(const Fleet& fleet, FleetTask task, const std::string& variant) {
   const std::size_t full = task.model = full_model_of(fleet, task.model);
   for (std::size_t m = full + 1; m < fleet.models.size() && !variant.empty(); ++m)
@@ -78,12 +86,12 @@ Status check_any_model(const Fleet& fleet, const FleetProfiles& profiles, const 
   Status full = check_alone(fleet, profiles, tried);
   // Admission needs the full model's profiles in any case.
   if (full || full.error().code != ErrorCode::kInfeasible || !check_profiles(fleet, profiles, tried)) return full;
-  const std::vector<std::size_t> models = models_of(fleet, profiles, task);
+  const std::vector<std::size_t> models = task_models_of(fleet, profiles, task);
   for (std::size_t i = 1; i < models.size(); ++i) {
     tried.model = models[i];
     if (check_alone(fleet, profiles, tried)) return {};
   }
-  if (!task.min_accuracy || task.max_loss) return full;
+  if (!changes_model(task)) return full;
   return Error{full.error().code, fmt::format("{}; no variant with an accuracy of at least {} can run it either",
                                               full.error().message, *task.min_accuracy)};
 }

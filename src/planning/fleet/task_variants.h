@@ -1,5 +1,6 @@
 // Which models a task may run. Each variant of model.yaml is an entry of Fleet::models with profiles of its own, so admission
-// plans a task on a variant like any other task: only FleetTask::model differs. Pure functions; thread-safe.
+// plans a task on a variant like any other task: only FleetTask::model differs. With `max_loss` the task keeps its full model,
+// and each route names its variant. Pure functions; thread-safe.
 #pragma once
 
 #include <string>
@@ -18,6 +19,12 @@ std::size_t full_model_of(const Fleet& fleet, std::size_t model);
 bool may_run_model(const Fleet& fleet, const FleetTask& task, std::size_t model);
 // The task's full model, then the variants that it may run and whose profiles are there, the most accurate first.
 std::vector<std::size_t> models_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+// Those of them that FleetTask::model may become.
+std::vector<std::size_t> task_models_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+// Those that its routes may run: its present model first.
+std::vector<std::size_t> route_models_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+// Whether FleetTask::model may change.
+inline bool changes_model(const FleetTask& task) { return task.min_accuracy && !task.max_loss; }
 
 // The task on that variant of its model; on the full model for an empty or unknown name.
 FleetTask with_variant(const Fleet& fleet, FleetTask task, const std::string& variant);
@@ -27,7 +34,7 @@ Fleet with_variants(Fleet fleet, const FleetPlan& plan);
 // Why the task's `min_accuracy` cannot take effect; empty: it can, or it has none.
 std::string min_accuracy_conflict(const Fleet& fleet, const FleetTask& task);
 
-// check_alone(), which one of models_of() has to pass. The error is the full model's.
+// check_alone(), which one of task_models_of() has to pass. The error is the full model's.
 Status check_any_model(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
 
 }  // namespace tideline::fleet

@@ -1,14 +1,12 @@
 #include "planning/fleet/variant_admission.h"
 
 #include <algorithm>
-#include <limits>
 #include <optional>
 #include <ranges>
 #include <set>
 #include <utility>
 #include <vector>
 
-#include "planning/fleet/demand.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
@@ -28,7 +26,7 @@ class VariantSearch {
 
   // On the most accurate model that fits.
   bool admit(std::size_t task, const ReadmitLimits& limits) {
-    return std::ranges::any_of(models_of(site_, profiles_, site_.tasks[task]),
+    return std::ranges::any_of(task_models_of(site_, profiles_, site_.tasks[task]),
                                [&](std::size_t model) { return place(task, model, limits); });
   }
 
@@ -50,7 +48,7 @@ class VariantSearch {
   }
 
   bool upgrade(std::size_t task) {
-    for (const std::size_t model : models_of(site_, profiles_, site_.tasks[task])) {
+    for (const std::size_t model : task_models_of(site_, profiles_, site_.tasks[task])) {
       if (model == site_.tasks[task].model) break;
       if (place(task, model, {})) return true;
     }
@@ -79,19 +77,6 @@ class VariantSearch {
     return in && in->admitted;
   }
 
-  // Of the task's models, the one of which the site could carry the most. A bottleneck is no faster, but divides the work.
-  std::size_t lightest_model(std::size_t task) const {
-    Fleet alone = site_;
-    alone.tasks = {site_.tasks[task]};
-    std::pair lightest(std::numeric_limits<double>::infinity(), site_.tasks[task].model);
-    for (const std::size_t model : models_of(site_, profiles_, site_.tasks[task])) {
-      alone.tasks.front().model = model;
-      const Demands demands(alone, profiles_);
-      for (const Cut& cut : demands.cuts(0)) lightest = std::min(lightest, {demands.peak_load(cut), model});
-    }
-    return lightest.second;
-  }
-
   // Of the task's models, the one that takes the least time on the last node of its route.
   std::size_t fastest_model(std::size_t task) const {
     const std::size_t node = placement_[task]->front().server;
@@ -100,7 +85,7 @@ class VariantSearch {
       return profile == nullptr ? Millis::max()
                                 : segment_time(*profile, 0, static_cast<std::uint32_t>(profile->blocks.size() - 1));
     };
-    return std::ranges::min(models_of(site_, profiles_, site_.tasks[task]), {}, time_of);
+    return std::ranges::min(task_models_of(site_, profiles_, site_.tasks[task]), {}, time_of);
   }
 
   // Running tasks on the nodes that this one could use, each with a faster model; the least important first.
@@ -113,10 +98,10 @@ class VariantSearch {
     std::vector<std::pair<std::size_t, std::size_t>> near;
     for (std::size_t j = 0; j < placement_.size(); ++j) {
       const FleetTask& other = site_.tasks[j];
-      if (!placement_[j] || !other.min_accuracy || other.priority > own.priority || std::ranges::none_of(*placement_[j], is_near))
+      if (!placement_[j] || !changes_model(other) || other.priority > own.priority ||
+          std::ranges::none_of(*placement_[j], is_near))
         continue;
-      if (const std::size_t fastest = other.max_loss ? lightest_model(j) : fastest_model(j); fastest != other.model)
-        near.emplace_back(j, fastest);
+      if (const std::size_t fastest = fastest_model(j); fastest != other.model) near.emplace_back(j, fastest);
     }
     std::ranges::stable_sort(near, {}, [&](const auto& one) { return site_.tasks[one.first].priority; });
     near.resize(std::min(near.size(), kDowngradesMax));
@@ -133,8 +118,7 @@ class VariantSearch {
 
 Result<Readmission> readmit_with_variants(Fleet& site, const FleetProfiles& profiles, const Placement& placement,
                                           std::size_t task, const ReadmitLimits& limits, const FleetPlanOptions& options) {
-  if (std::ranges::none_of(site.tasks, [](const FleetTask& each) { return each.min_accuracy.has_value(); }))
-    return readmit(site, profiles, placement, task, limits, options);
+  if (std::ranges::none_of(site.tasks, changes_model)) return readmit(site, profiles, placement, task, limits, options);
   std::vector<std::size_t> models_before;
   for (const FleetTask& each : site.tasks) models_before.push_back(each.model);
   VariantSearch search(site, profiles, placement, options);
