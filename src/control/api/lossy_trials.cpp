@@ -28,7 +28,9 @@ namespace {
 
 // By falling quality.
 constexpr std::array kJpegLadder{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"};
-constexpr std::array kVideoLadder{"h264:17", "h264:20", "h264:23", "h264:26", "h264:29", "h264:32", "h264:35"};
+// One step saves an eighth of the bytes, and fifteen levels take four trials.
+constexpr std::array kVideoLadder{"h264:14", "h264:17", "h264:19", "h264:20", "h264:21", "h264:22", "h264:23", "h264:24",
+                                  "h264:25", "h264:26", "h264:27", "h264:28", "h264:30", "h264:32", "h264:35"};
 constexpr Bytes kHeldOutBytesMax = Bytes{512} << 20U;
 // Held-out frames in which the original finds something.
 constexpr std::uint64_t kEvidenceFramesMin = 20;
@@ -36,8 +38,17 @@ constexpr std::uint64_t kEvidenceFramesMin = 20;
 constexpr std::size_t kTrialFramesMin = 16;
 // int8 is combined with other options only if it leaves at most this part of the model's time.
 constexpr double kInt8TimeMax = 0.85;
+// If int8 on all layers fails the budget and leaves more, the search ends: the safer levels are slower still.
+constexpr double kFailedInt8TimeMax = 0.8;
+constexpr std::size_t kTimedFrames = 8;
 // Video is also measured on every so many frames.
 constexpr std::size_t kSparseStep = 4;
+
+Result<SegmentBench::Tail> load_behind_resize(const LoadedModel& model, SegmentBench& bench) {
+  bench.set_sample(model.sample);
+  TIDELINE_CHECK_OK(bench.advance({0, kResizedCut - 1}));
+  return bench.load_tail(kResizedCut);
+}
 
 class LossyTrials {
  public:
@@ -133,9 +144,7 @@ class LossyTrials {
 
   Status run_frames(const LoadedModel& model, LossyOption& option, const OnResult& take) {
     SegmentBench bench(*model.engine, model.model, model.chain, &control_.cancel);
-    bench.set_sample(model.sample);
-    TIDELINE_CHECK_OK(bench.advance({0, kResizedCut - 1}));
-    TIDELINE_TRY(SegmentBench::Tail tail, bench.load_tail(kResizedCut));
+    TIDELINE_TRY(SegmentBench::Tail tail, load_behind_resize(model, bench));
     encoder_.restart();
     const std::string title = fmt::format("{} {}", option.variant, option.codec);
     for (std::size_t i = 0; i < images_.size(); ++i) {
@@ -175,14 +184,37 @@ class LossyTrials {
     return found_.options.emplace_back(std::move(option)).is_within_budget;
   }
 
-  Status measure_growth(LossyOption& option) {
+  // Its time over the original's. They take turns, because a machine's speed drifts.
+  Result<double> relative_time(const LoadedModel& model) {
+    SegmentBench bench(*loaded_.engine, loaded_.model, loaded_.chain, &control_.cancel);
+    TIDELINE_TRY(SegmentBench::Tail original, load_behind_resize(loaded_, bench));
+    std::vector<Tensor> inputs;
+    inputs.push_back({images_.front().spec, Buffer::copy_of(images_.front().data.span())});
+    inputs[0].spec.name = loaded_.chain.cuts[kResizedCut].tensors[picture_].name;
+    std::vector<double> ratios;
+    LossyOption plain;
+    Nanos mark = thread_cpu_time();
+    TIDELINE_CHECK_OK(run_frames(model, plain, [&](std::size_t, const std::vector<Tensor>&) {
+      const Nanos between = thread_cpu_time();
+      const bool has_run = original.run(inputs).has_value();
+      const Nanos start = std::exchange(mark, thread_cpu_time());
+      ratios.push_back(Millis(between - start) / Millis(std::max(mark - between, Nanos(1))));
+      return has_run && ratios.size() < kTimedFrames;
+    }));
+    std::ranges::sort(ratios);
+    return ratios[ratios.size() / 2];
+  }
+
+  // Takes the key frame out of a video's mean, since a stream has only one, and measures its growth.
+  Status measure_stream(LossyOption& option) {
     if (!is_scaled_video(*find_hop_codec(option.codec))) return {};
     encoder_.restart();
-    LossyOption sparse{.codec = option.codec};
-    // The key frame weighs as much as in the full sequence.
-    for (std::size_t i = 0; i < images_.size(); i += kSparseStep)
-      TIDELINE_CHECK_OK(
-          transmit(images_[i], static_cast<double>(i == 0 ? 1 : kSparseStep) / static_cast<double>(images_.size()), sparse));
+    LossyOption key{.codec = option.codec}, sparse = key;
+    const auto count = static_cast<double>(images_.size());
+    TIDELINE_CHECK_OK(transmit(images_.front(), 1, key));
+    option.bytes = std::max(1.0, (count * option.bytes - key.bytes) / (count - 1));
+    for (std::size_t i = kSparseStep; i < images_.size(); i += kSparseStep)
+      TIDELINE_CHECK_OK(transmit(images_[i], 1 / std::floor((count - 1) / kSparseStep), sparse));
     option.growth = std::clamp(std::log(sparse.bytes / option.bytes) / std::log(kSparseStep), 0.0, 1.0);
     return {};
   }
@@ -195,7 +227,7 @@ class LossyTrials {
       TIDELINE_TRY(const SceneAgreement agreement, measure(model, option));
       if (!record(std::move(option), agreement)) return true;
       within = level + 1;
-      TIDELINE_CHECK_OK(measure_growth(found_.options.back()));
+      TIDELINE_CHECK_OK(measure_stream(found_.options.back()));
       return false;
     }));
     return ladder.first(within);
@@ -222,8 +254,15 @@ class LossyTrials {
       TIDELINE_TRY(const LoadedModel level, load(onnx));
       TIDELINE_TRY(const SceneAgreement agreement, measure(level, option));
       levels.emplace(sha256(onnx).hex(), agreement);
-      // A method before the last gets a part of the budget, which so few frames could not prove.
-      return agreement.is_within(budget_.max_loss) && agreement.overall() >= 1 - limit;
+      if (name == "int8" && levels.size() == 1 && !agreement.is_within(limit)) {
+        TIDELINE_TRY(const double time, relative_time(level));
+        if (time > kFailedInt8TimeMax)
+          return Error{ErrorCode::kInvalidArgument,
+                       fmt::format("on all layers it is outside the budget, and still takes {:.0f} % of the time", 100 * time)};
+      }
+      // A method before the last gets a part of the budget, which so few frames could not prove. It is more than an equal
+      // part, because two methods mostly lose the same uncertain boxes.
+      return agreement.is_within(budget_.max_loss) && agreement.overall() >= 1 - (limit + budget_.max_loss) / 2;
     };
     TIDELINE_TRY(request.recipe, compression::parse_recipe(compression::methods(), methods, {}));
     TIDELINE_TRY(const compression::Outcome outcome, compression::compress(request, nullptr, control_));
