@@ -52,7 +52,7 @@ class LossBudget(unittest.TestCase):
         self.write_scene(day=64)
         self.tideline("profile net.onnx --config net.yaml --input frames/0000.png --time 0.1s --out server.json")
         profile = json.loads((self.folder / "server.json").read_text())
-        # The gateway runs 20 frames a second, and the uplink carries 8 as they are.
+        # The gateway runs 20 frames a second, and the uplink carries 4 as they are.
         for node, time_ms in ("server", 1), ("gateway", 50):
             for number, block in enumerate(profile["blocks"]):
                 block["time_ms"] = time_ms if number == 3 else 0.01
@@ -96,7 +96,7 @@ class LossBudget(unittest.TestCase):
             self.enterContext(self.running(name, f"node --name {name} --listen 127.0.0.1:0 --store {name}", program))
             nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(r"127.0.0.1:[1-9]\d+", name)[0]})
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes,
-                                               "links": [{"from": "gateway", "to": "server", "bandwidth": "128kbit/s", "rtt": "1ms"}]})
+                                               "links": [{"from": "gateway", "to": "server", "bandwidth": "72kbit/s", "rtt": "1ms"}]})
 
     def write_fleet(self, **keys):
         model = {"name": "net", "file": "net.onnx", "config": "net.yaml", "input": "frames"} | keys

@@ -24,6 +24,8 @@ constexpr std::size_t kReplicasMax = 8;
 constexpr double kHeavyLoad = 0.5;
 // Lighter tasks fill a site well enough by taking different routes.
 constexpr double kMixedLoadMin = 0.05;
+// Of a mix's load. A server that would only take over the last microseconds is not worth its link.
+constexpr double kRemoteRouteCost = 0.005;
 // The protocol's 128 and those of one TCP packet. They can be a quarter of a coded frame.
 constexpr Bytes kRequestHeaderBytes = 180;
 // A variant costs accuracy and a deployment, so it has to gain more than two profiles of one file differ.
@@ -223,7 +225,9 @@ void Demands::add_mixes(const FleetTask& task, std::vector<Cut>& cuts) {
   }
   const auto peak_of = [&](const TaskPlacement& mix) {
     const std::optional<Cut> mixed = cut(task, mix);
-    return mixed ? peak_load(*mixed) : std::numeric_limits<double>::infinity();
+    const auto remote = std::ranges::count_if(mix, [](const TaskRoute& route) { return route.server != route.gateway; });
+    return mixed ? peak_load(*mixed) * (1 + kRemoteRouteCost * static_cast<double>(remote))
+                 : std::numeric_limits<double>::infinity();
   };
   for (TaskPlacement& mix : route_mixes(routes, peak_of)) cuts.push_back(*cut(task, std::move(mix)));
 }

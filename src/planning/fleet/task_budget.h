@@ -16,7 +16,8 @@ void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy);
 
 // The task's option that sends the fewest bytes after so many blocks of that variant; null: none.
 const LossyOption* option_at(const FleetTask& task, const std::string& variant, std::uint32_t blocks);
-// The factor on its bytes for a route of that rate: frames of video that are further apart have less in common.
+// The factor on its bytes for a route of that rate: frames of video that are further apart have less in common. It
+// includes a reserve for a busier scene.
 double sparse_factor(const FleetTask& task, const TaskRoute& route, double rate_hz);
 
 // Equal for tasks of one fleet that have the same codecs, with the same sizes.
