@@ -1,0 +1,138 @@
+"""The frames of the benchmark, and the judge: onnxruntime with pre- and post-processing that share no code with Tideline."""
+import dataclasses
+import functools
+import json
+import pathlib
+import subprocess
+from collections.abc import Callable, Iterable
+from typing import Any, TypeAlias
+
+import numpy
+import onnxruntime
+from numpy.typing import NDArray
+
+Array: TypeAlias = NDArray[Any]
+Json = dict[str, Any]
+# x1, y1, x2, y2 and the class. A classifier's top class is one box of a fixed size.
+Box = list[float]
+
+CAMERA_HZ = 5
+SAMPLED, JUDGED = 160, 200
+SCORE_MIN = 0.5
+YOLOX_CELLS = numpy.array([(x, y, stride) for stride in (8, 16, 32) for y in range(416 // stride) for x in range(416 // stride)])
+
+
+def cached(file: pathlib.Path, compute: Callable[[], Any]) -> Any:
+    if not file.exists():
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(json.dumps(compute()))
+    return json.loads(file.read_text())
+
+
+def ffmpeg(words: list[str], data: bytes = b"") -> tuple[bytes, float]:
+    """Its output, and its milliseconds in user mode after start-up."""
+    done = subprocess.run(["ffmpeg", "-benchmark", "-filter_threads", "1", "-threads", "1", *words, "-threads", "1", "-"],
+                          input=data, capture_output=True, check=True)
+    return done.stdout, 1e3 * float(done.stderr.split(b"utime=")[1].split(b"s")[0])
+
+
+def overlap(a: Box, b: Box) -> float:
+    shared = max(0, min(a[2], b[2]) - max(a[0], b[0])) * max(0, min(a[3], b[3]) - max(a[1], b[1]))
+    return shared / (sum((box[2] - box[0]) * (box[3] - box[1]) for box in (a, b)) - shared) if a[4] == b[4] else 0
+
+
+def agreement(expected: Iterable[list[Box]], found: Iterable[list[Box]]) -> float:
+    """The share of both sides' boxes that have a partner of their class, with an intersection over union of a half."""
+    matched = total = 0
+    for wanted, got in zip(expected, found, strict=True):
+        total += len(wanted) + len(got)
+        free = list(got)
+        for box in wanted:
+            best = max(free, key=functools.partial(overlap, box), default=None)
+            if best and overlap(box, best) >= 0.5:
+                free.remove(best)
+                matched += 2
+    return matched / total
+
+
+def yolox_input(frame: Array) -> Array:
+    tensor = numpy.full((1, 3, 416, 416), 114, numpy.float32)
+    tensor[0, :, :len(frame)] = frame.transpose(2, 0, 1)[::-1]
+    return tensor
+
+
+def yolox_boxes(outputs: Json) -> list[Box]:
+    ((rows,),) = outputs.values()
+    is_object = rows[:, 4] >= SCORE_MIN
+    scored = []
+    for row, (x, y, stride) in zip(rows[is_object], YOLOX_CELLS[is_object], strict=True):
+        centre, half = (row[:2] + numpy.array([x, y])) * stride, numpy.exp(row[2:4]) * stride / 2
+        scored.append((row[4] * row[5:].max(), [*map(float, (*(centre - half), *(centre + half), row[5:].argmax()))]))
+    kept: list[Box] = []
+    for score, box in sorted(scored, reverse=True):
+        if score >= SCORE_MIN and all(overlap(box, other) <= 0.45 for other in kept):
+            kept.append(box)
+    return kept
+
+
+def ssd_boxes(outputs: Json) -> list[Box]:
+    columns = (outputs[f"detection_{name}:0"][0] for name in ("boxes", "scores", "classes"))
+    return [[*(300 * box[[1, 0, 3, 2]]).tolist(), float(label - 1)] for box, score, label in zip(*columns, strict=True)
+            if score >= SCORE_MIN]
+
+
+def imagenet_input(frame: Array) -> Array:
+    mean, deviation = numpy.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]], numpy.float32)[..., None, None] * 255
+    return numpy.ascontiguousarray((frame.transpose(2, 0, 1).copy() - mean) / deviation)[None]
+
+
+def top_class(outputs: Json) -> list[Box]:
+    return [[0, 0, 1, 1, float(outputs["logits"].argmax())]]
+
+
+@dataclasses.dataclass(frozen=True)
+class Network:
+    title: str
+    width: int
+    height: int
+    prepare: Callable[[Array], Array]
+    decode: Callable[[Json], list[Box]]
+
+    def load(self, file: pathlib.Path) -> Callable[[Array], list[Box]]:
+        options = onnxruntime.SessionOptions()
+        options.intra_op_num_threads, options.log_severity_level = 1, 3
+        session = onnxruntime.InferenceSession(file, options)
+        source, names = session.get_inputs()[0].name, [output.name for output in session.get_outputs()]
+        return lambda frame: self.decode(dict(zip(names, session.run(names, {source: self.prepare(frame)}), strict=True)))
+
+
+NETWORKS = {"yolox_nano": Network("YOLOX-nano", 416, 312, yolox_input, yolox_boxes),
+            "ssdlite": Network("SSDLite", 300, 300, lambda frame: frame[None], ssd_boxes),
+            "resnet18": Network("ResNet-18", 224, 224, imagenet_input, top_class)}
+
+
+class Scene:
+    """The video at one model's size. Its views are `sampled`, the `later` frames, and those at `dusk` or `turned`."""
+
+    def __init__(self, name: str, data: pathlib.Path, work: pathlib.Path) -> None:
+        self.name, self.network, self.folder = name, NETWORKS[name], work / name
+        self.model, self.config, self.video = data / f"{name}.onnx", data / f"{name}.yaml", data / "vtest.avi"
+        self.folder.mkdir(parents=True, exist_ok=True)
+
+    @functools.cached_property
+    def decoded(self) -> tuple[Array, float]:
+        """All frames, and the milliseconds that decoding and scaling took for each."""
+        width, height, count = self.network.width, self.network.height, SAMPLED + JUDGED
+        pixels, ms = ffmpeg(["-i", str(self.video), "-vf", f"fps={CAMERA_HZ},scale={width}:{height}:flags=bilinear", "-frames:v",
+                             str(count), "-f", "rawvideo", "-pix_fmt", "rgb24"])
+        return numpy.frombuffer(pixels, numpy.uint8).reshape(count, height, width, 3), ms / count
+
+    def frames(self, view: str) -> Array:
+        sampled, later = numpy.split(self.decoded[0], [SAMPLED])
+        if view == "dusk":
+            random = numpy.random.default_rng(1)
+            return numpy.stack([(frame / 2 + random.normal(0, 2, frame.shape)).clip(0).astype(numpy.uint8) for frame in later])
+        return numpy.ascontiguousarray({"sampled": sampled, "later": later, "turned": later[:, :, ::-1]}[view])
+
+    def truth(self, view: str) -> list[list[Box]]:
+        return cached(self.folder / f"judged/{view}.json", lambda: list(map(self.network.load(self.model), self.frames(view))))
