@@ -41,7 +41,7 @@ add_executable(tideline
   cmd_evaluate.cpp evaluate_exits.cpp evaluate_page.cpp evaluate_targets.cpp
   add_exit.cpp cmd_train.cpp
   cmd_run.cpp
-  cmd_fleet.cpp fleet_delivery.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_up.cpp task_notes.cpp
+  cmd_fleet.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_status.cpp fleet_up.cpp task_notes.cpp
   local_fleet.cpp trial_nodes.cpp trial_report.cpp
   cmd_tiles.cpp tiles_report.cpp tiles_sources.cpp tiles_sources_report.cpp
   cmd_together.cpp together_cluster.cpp together_run.cpp

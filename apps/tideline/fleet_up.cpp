@@ -6,11 +6,9 @@
 #include <cstdio>
 #include <filesystem>
 #include <map>
-#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
@@ -26,17 +24,15 @@
 #include "core/platform/files.h"
 #include "core/platform/heap.h"
 #include "core/platform/local_socket.h"
-#include "core/report/svg.h"
-#include "fleet_delivery.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
+#include "fleet_status.h"
 #include "model_options.h"
 #include "net/trust/credentials.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "signals.h"
 #include "site_options.h"
-#include "task_notes.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -44,11 +40,6 @@ namespace {
 
 using UpJson = nlohmann::ordered_json;
 
-// One screen; -o json has everything.
-constexpr std::size_t kGroupsShown = 16;
-constexpr std::size_t kUsesShown = 10;
-constexpr std::size_t kBarsShown = 40;
-constexpr std::size_t kReasonsShown = 3;
 // A submission plans and deploys before it is answered.
 constexpr std::chrono::seconds kControlTimeout{300};
 constexpr std::chrono::milliseconds kServePeriod{100};
@@ -124,17 +115,6 @@ std::uint64_t print_final_counters(const Context& context, const fleet::FleetVie
     print("events to " + answers::summary_line(sink));
   }
   return lost;
-}
-
-void print_reload(const nlohmann::json& reply) {
-  constexpr std::size_t kStoppedTasksShown = 8;
-  for (const std::string& line : fleet::change_lines(reply)) fmt::print("{}\n", printable(line, kMessageBytesMax));
-  const nlohmann::json& stopped = reply.at("not_running");
-  for (std::size_t n = 0; n < std::min(stopped.size(), kStoppedTasksShown); ++n)
-    fmt::print("{} ({}): {}\n", stopped[n].value("name", ""), stopped[n].value("state", ""),
-               printable(stopped[n].value("why", ""), 400));
-  if (stopped.size() > kStoppedTasksShown)
-    fmt::print("and {} more tasks do not run (-o json has all)\n", stopped.size() - kStoppedTasksShown);
 }
 
 Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner = {}) {
@@ -237,273 +217,6 @@ Result<UpJson> ask(const UpArguments& arguments, const fleet::ControlRequest& re
   if (!answer) return answer.error();
   TIDELINE_TRY(const std::string result, fleet::parse_answer(*answer));
   return UpJson::parse(result, nullptr, false);
-}
-
-std::string time_of(const UpJson& value) { return value.is_number() ? format_millis(Millis(value.get<double>())) : "-"; }
-
-std::string tasks_text(std::size_t count) { return fmt::format("{} task{}", count, count == 1 ? "" : "s"); }
-
-// Tasks of one group, as the file has them, that are of one model and in one state.
-struct Group {
-  std::string name, state, model;
-  std::string cut, nodes, deadline;  // of all of them, or "various"
-  std::size_t count = 0;
-  std::uint64_t requests = 0, late = 0, dropped = 0;
-  double median_ms = 0, p99_ms = 0;  // of the worst
-  bool runs() const { return state == "running" || state == "failing" || state == "away" || state == "ended"; }
-};
-
-// "yard" of yard-17.
-std::string group_name(const std::string& task) {
-  const std::size_t at = task.find_last_not_of("0123456789");
-  return at != std::string::npos && at > 0 && at + 1 < task.size() && task[at] == '-' ? task.substr(0, at) : task;
-}
-
-void merge(std::string& shown, const std::string& other, bool is_first) {
-  if (is_first)
-    shown = other;
-  else if (shown != other)
-    shown = "various";
-}
-
-// Empty for a task that is cut, and for a coordinator of an earlier release.
-std::string tiles_in(const UpJson& task) {
-  return task.contains("tiles") && task["tiles"].is_string() ? task["tiles"].get<std::string>() : "";
-}
-
-void add_to(Group& group, const UpJson& task) {
-  const bool is_first = group.count++ == 0;
-  std::vector<std::string> nodes;
-  for (const UpJson& node : task["nodes"]) nodes.push_back(node);
-  merge(group.cut, group.runs() ? placement_text(task["cut"].get<std::string>(), tiles_in(task)) : "-", is_first);
-  merge(group.nodes, group.runs() ? fmt::format("{}", fmt::join(nodes, ", ")) : "-", is_first);
-  merge(group.deadline, time_of(task["deadline_ms"]), is_first);
-  group.requests += task["requests"].get<std::uint64_t>();
-  group.late += task["late"].get<std::uint64_t>();
-  group.dropped += task["dropped"].get<std::uint64_t>();
-  if (task["latency_ms"].is_null()) return;
-  group.median_ms = std::max(group.median_ms, task["latency_ms"]["median"].get<double>());
-  group.p99_ms = std::max(group.p99_ms, task["latency_ms"]["p99"].get<double>());
-}
-
-std::vector<Group> groups_of(const UpJson& tasks) {
-  std::vector<Group> groups;
-  std::map<std::tuple<std::string, std::string, std::string>, std::size_t> known;
-  for (const UpJson& task : tasks) {
-    Group group{.name = group_name(task["name"]), .state = task["state"], .model = task["model"]};
-    const auto [at, is_new] = known.try_emplace({group.name, group.state, group.model}, groups.size());
-    if (is_new) groups.push_back(std::move(group));
-    add_to(groups[at->second], task);
-  }
-  // What does not run first, then what is late.
-  std::stable_sort(groups.begin(), groups.end(), [](const Group& a, const Group& b) {
-    return std::tuple(a.state == "running", b.late + b.dropped) < std::tuple(b.state == "running", a.late + a.dropped);
-  });
-  return groups;
-}
-
-void print_uses(const UpJson& status) {
-  struct Use {
-    std::string name;
-    double used, reserved, of;
-    const char* unit;
-  };
-  std::vector<Use> uses;
-  for (const UpJson& link : status["links"])
-    uses.push_back({link["name"], link["used_mbit_s"], link["reserved_mbit_s"], link["capacity_mbit_s"], "Mbit/s"});
-  for (const UpJson& node : status["nodes"])
-    uses.push_back({node["name"], node["used_cores"], node["reserved_cores"], node["capacity_cores"], "cores"});
-  if (uses.empty()) return;
-  std::stable_sort(uses.begin(), uses.end(), [](const Use& a, const Use& b) { return a.reserved / a.of > b.reserved / b.of; });
-  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "mean used", "reserved", "capacity");
-  for (std::size_t n = 0; n < std::min(uses.size(), kUsesShown); ++n)
-    fmt::print("{:<32} {:>10.3f} {:>10.3f} {:>10.3f} {}\n", uses[n].name, uses[n].used, uses[n].reserved, uses[n].of,
-               uses[n].unit);
-  if (uses.size() > kUsesShown) fmt::print("and {} more (-o json has all)\n", uses.size() - kUsesShown);
-  fmt::print("a node's use is wall-clock time, so it includes waiting for a busy processor\n");
-}
-
-// Nodes that do not answer, since when, and how many tasks they had. Older coordinators name them and no more.
-std::string silent_nodes(const UpJson& status) {
-  std::vector<std::string> shown;
-  if (!status.contains("silent")) {
-    for (const UpJson& node : status["silent_nodes"]) shown.push_back(node);
-    return fmt::format("{}", fmt::join(shown, ", "));
-  }
-  for (const UpJson& node : status["silent"])
-    shown.push_back(fmt::format("{} (silent for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
-                                node["tasks"].empty() ? "" : fmt::format("; {} affected", tasks_text(node["tasks"].size()))));
-  return fmt::format("{}", fmt::join(shown, ", "));
-}
-
-// What does not go as it should, each reason once.
-void print_reasons(const UpJson& tasks) {
-  std::vector<std::string> said;
-  for (const UpJson& task : tasks) {
-    if (!task["why"].is_string() || std::find(said.begin(), said.end(), task["why"].get<std::string>()) != said.end()) continue;
-    if (said.size() == kReasonsShown) break;
-    fmt::print("{}{} ({}): {}\n", said.empty() ? "\n" : "", task["name"].get<std::string>(), task["state"].get<std::string>(),
-               printable(task["why"].get_ref<const std::string&>(), 400));
-    said.push_back(task["why"]);
-  }
-}
-
-// Those with a problem first.
-void print_readings(const UpJson& tasks) {
-  constexpr std::size_t kShown = 10;
-  std::vector<std::pair<bool, std::string>> lines;
-  for (const UpJson& task : tasks) {
-    if (!task.contains("frames") || !task["frames"].contains("readings")) continue;
-    const UpJson& readings = task["frames"]["readings"];
-    const auto count = [&](const char* key) { return readings.value(key, std::uint64_t{0}); };
-    lines.emplace_back(count("read") != count("used") + count("waiting"),
-                       fmt::format("{}: {}", task["name"].get<std::string>(), readings.value("summary", "")));
-  }
-  std::ranges::stable_partition(lines, [](const auto& line) { return line.first; });
-  for (std::size_t i = 0; i < std::min(lines.size(), kShown); ++i) fmt::print("{}\n", printable(lines[i].second, 600));
-  if (lines.size() > kShown) fmt::print("and {} more tasks with readings (-o json has all tasks)\n", lines.size() - kShown);
-}
-
-void print_stolen_tiles(const UpJson& tasks) {
-  const char* gap = "\n";
-  for (const UpJson& task : tasks)
-    if (const UpJson tiles = task.value("work_stealing", UpJson()); tiles.is_object())
-      fmt::print("{}{}\n", std::exchange(gap, ""), stealing_text(task["name"], tiles["own_tiles"], tiles["stolen_tiles"]));
-}
-
-// Settings that are not in effect. Older coordinators report none.
-void print_status_notes(const UpJson& tasks) {
-  TaskNotes notes;
-  for (const UpJson& task : tasks) notes.add(task["name"], task.value("notes", std::vector<std::string>()));
-  notes.print();
-}
-
-// The first to expire, and others whose renewal is overdue. Older coordinators report none.
-void print_certificates(const UpJson& status) {
-  constexpr std::size_t kShown = 5;
-  const UpJson certificates = status.value("certificates", UpJson::array());
-  for (std::size_t n = 0; n < std::min(certificates.size(), kShown); ++n) {
-    const UpJson& each = certificates[n];
-    const bool is_overdue = each["expires_soon"] == true;
-    if (n > 0 && !is_overdue) break;
-    const trust::WallTime expiry(std::chrono::seconds(each["expiry_unix_s"].get<std::int64_t>()));
-    fmt::print("certificate of {} {}{}\n",
-               each["node"].is_string() ? printable(each["node"].get<std::string>()) : "the coordinator",
-               trust::format_expiry(expiry), is_overdue ? "; renew it" : " (the first to expire)");
-  }
-  if (const UpJson age = status.value("revocation_list_age_s", UpJson()); age.is_number())
-    fmt::print("revocations as of {} ago\n", trust::format_age(std::chrono::seconds(age.get<std::int64_t>())));
-}
-
-void print_status(const UpJson& status) {
-  const auto count = [&](const char* key) { return status.value(key, std::size_t{0}); };
-  const std::size_t failing = count("failing"), away = count("away"), ended = count("ended");
-  // `recent_on_time` also counts tasks that are away or have ended.
-  const auto is_on_time = [](const UpJson& task) { return task["state"] == "running" && task["recent"]["on_time"] == true; };
-  if (status.contains("recent_on_time"))
-    fmt::print("running     {}, {} of them on time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
-               tasks_text(count("admitted") - failing - away - ended), std::ranges::count_if(status["tasks"], is_on_time),
-               count("recent_s") / 60);
-  else
-    fmt::print("running     {}, {} of them on time (at most 1 % of their requests late or dropped)\n",
-               tasks_text(count("admitted")), count("on_time"));
-  if (failing > 0) fmt::print("failing     {}: no request succeeds\n", failing);
-  if (away > 0) fmt::print("away        {}: sources offline\n", away);
-  if (ended > 0) fmt::print("ended       {}\n", ended);
-  fmt::print("refused     {}\ndown        {}\nup          {:.0f} s (total of all runs with this state file)\n", count("refused"),
-             count("down"), status["up_s"].get<double>());
-  if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("unreachable {}\n", silent);
-  for (const UpJson& node : status.value("silent", UpJson::array()))
-    if (node.contains("denial")) fmt::print("  {}\n", printable(node["denial"].get<std::string>(), kMessageBytesMax));
-  if (status.contains("state_error") && status["state_error"].is_string())
-    fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
-  if (const std::size_t profiles = status.value("short_profiles", UpJson::array()).size(); profiles > 0)
-    fmt::print("profiling   {} of the profiles are short ones; the plan will follow the full ones\n", profiles);
-  if (const auto edited = status.value("edited_files", std::vector<std::string>()); !edited.empty())
-    fmt::print("edited      {}; `tideline fleet reload` applies the changes\n",
-               printable(fmt::format("{}", fmt::join(edited, ", ")), 400));
-  print_planned_power(status.value("power", UpJson::array()));
-  print_certificates(status);
-  print_delivery_summary(status);
-  fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",
-             "nodes", "deadline", "requests", "late", "dropped", "median", "p99");
-  const std::vector<Group> groups = groups_of(status["tasks"]);
-  for (std::size_t n = 0; n < std::min(groups.size(), kGroupsShown); ++n) {
-    const Group& group = groups[n];
-    const std::string name = group.name.substr(0, 18);
-    fmt::print("{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n",
-               group.count == 1 ? name : fmt::format("{} ({} tasks)", name, group.count), group.state, group.model.substr(0, 14),
-               group.cut.substr(0, 24), group.nodes.substr(0, 22), group.deadline, group.requests, group.late, group.dropped,
-               time_of(group.median_ms), time_of(group.p99_ms));
-  }
-  if (groups.size() > kGroupsShown) {
-    std::size_t left = 0;
-    for (std::size_t n = kGroupsShown; n < groups.size(); ++n) left += groups[n].count;
-    fmt::print("and {} more groups of {} tasks (-o json has all tasks)\n", groups.size() - kGroupsShown, left);
-  }
-  print_reasons(status["tasks"]);
-  print_readings(status["tasks"]);
-  print_stolen_tiles(status["tasks"]);
-  print_status_notes(status["tasks"]);
-  print_sinks(status);
-  print_uses(status);
-}
-
-report::Table report_table(const UpJson& status) {
-  using report::Table;
-  Table table({{"task", "task", Table::kLeft},
-               {"state", "state", Table::kLeft},
-               {"placement", "cut", Table::kLeft},
-               {"requests", "requests"},
-               {"late", "late"},
-               {"dropped", "dropped"},
-               {"predicted", "predicted_ms"},
-               {"median", "median_ms"},
-               {"p95", "p95_ms"},
-               {"p99", "p99_ms"},
-               {"bound", "bound_ms"},
-               {"deadline", "deadline_ms"}});
-  const auto cell = [](const UpJson& value) {
-    return value.is_number() ? Table::Cell(time_of(value), value.get<double>()) : Table::Cell("-", std::string());
-  };
-  for (const UpJson& task : status["tasks"]) {
-    const UpJson& seen = task["latency_ms"];
-    const auto latency = [&](const char* key) { return cell(seen.is_null() ? UpJson(nullptr) : seen[key]); };
-    table.add(
-        {task["name"].get<std::string>(), task["state"].get<std::string>(),
-         task["cut"].is_string() ? placement_cell(task["cut"].get<std::string>(), tiles_in(task)) : Table::Cell(std::string("-")),
-         task["requests"].get<std::uint64_t>(), task["late"].get<std::uint64_t>(), task["dropped"].get<std::uint64_t>(),
-         cell(task["predicted_ms"]), latency("median"), latency("p95"), latency("p99"), cell(task["bound_ms"]),
-         cell(task["deadline_ms"])});
-  }
-  return table;
-}
-
-// Predicted beside measured, as shares of each task's deadline: whatever is above one is late.
-std::string report_figure(const UpJson& status) {
-  report::BarChart chart{
-      .title = "Latency of each task, as a share of its deadline",
-      .subtitle = fmt::format("{} tasks run, {} of them on time, after {:.0f} s", status["admitted"].get<std::size_t>(),
-                              status["on_time"].get<std::size_t>(), status["up_s"].get<double>()),
-      .y = {.label = "share of the deadline", .min = 0},
-      .values_shown = false};
-  chart.series = {{"predicted, without queueing", {}}, {"median", {}}, {"p99", {}}, {"guaranteed", {}}};
-  std::size_t left = 0;
-  for (const UpJson& task : status["tasks"]) {
-    if (task["latency_ms"].is_null() || !task["predicted_ms"].is_number()) continue;
-    if (chart.categories.size() == kBarsShown) {
-      ++left;
-      continue;
-    }
-    const double deadline = task["deadline_ms"];
-    chart.categories.push_back(task["name"]);
-    const double values[] = {task["predicted_ms"], task["latency_ms"]["median"], task["latency_ms"]["p99"],
-                             task["bound_ms"].is_number() ? task["bound_ms"].get<double>() : 0};
-    for (std::size_t n = 0; n < 4; ++n) chart.series[n].values.push_back(values[n] / deadline);
-  }
-  if (left > 0) chart.note = fmt::format("{} more tasks are not shown", left);
-  chart.width = std::max(960.0, 60.0 + 60 * static_cast<double>(chart.categories.size()));
-  return report::render(chart);
 }
 
 Status status(Context& context, const UpArguments& arguments) {
