@@ -22,8 +22,8 @@
 #include "models/hub/resolve.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/camera/first_frame.h"
+#include "runtime/readings/broker_reader.h"
 #include "runtime/sinks/destination.h"
-#include "runtime/sinks/mqtt_connection.h"
 #include "runtime/sound/sound_input.h"
 
 namespace tideline::doctor {
@@ -50,12 +50,9 @@ Status check_access(const std::string& path, int mode) {
 Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken& cancel) {
   answers::MqttConnection::Settings settings{.config = broker, .client_id = answers::random_client_id(), .will_topic = {}};
   TIDELINE_CHECK_OK(answers::MqttConnection::check(settings));
-  auto connection = answers::MqttConnection::open(settings, cancel);
-  // A source falls back to MQTT 3.1.1.
-  if (!connection && is_source && std::exchange(settings.config.is_mqtt5, false))
-    connection = answers::MqttConnection::open(settings, cancel);
-  if (!connection) return connection.error();
-  (*connection)->disconnect();
+  TIDELINE_TRY(const auto connection,
+               is_source ? BrokerReader::connect(settings, cancel) : answers::MqttConnection::open(settings, cancel));
+  connection->disconnect();
   return {};
 }
 

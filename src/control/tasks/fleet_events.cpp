@@ -48,17 +48,6 @@ answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answ
 
 }  // namespace
 
-std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet) {
-  std::vector<answers::AnswerSink> all;
-  const auto add = [&](const SharedList<answers::AnswerSink>& sinks) {
-    for (const answers::AnswerSink& sink : sinks)
-      if (std::find(all.begin(), all.end(), sink) == all.end()) all.push_back(sink);
-  };
-  add(fleet.answers);
-  for (const FleetTask& task : fleet.tasks) add(task.answers);
-  return all;
-}
-
 Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks) {
   TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
   EventPublisher::SinksByTask by_task;

@@ -22,9 +22,6 @@ Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const
 
 // Gives an open publisher the sinks of an edited fleet. `tasks`: the fleet's and the submitted ones.
 Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks);
-// Of the fleet and of all its tasks, each once.
-std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet);
-
 // Of the task's source at the node of that name.
 EventSource event_source_of(const FleetTask& task, std::string node, ModelSignature signature, bool has_whole_frames = true);
 

@@ -21,6 +21,7 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
 #include "planning/task/options.h"
+#include "runtime/sinks/destination.h"
 
 namespace tideline::watch {
 namespace {
@@ -195,17 +196,6 @@ Status add_sink(AnswerSink sink, const fs::path& here, Site& site) {
   return {};
 }
 
-const char* key_of(AnswerSink::Kind kind) {
-  switch (kind) {
-    case AnswerSink::Kind::kCommand: return "command";
-    case AnswerSink::Kind::kMqtt: return "mqtt";
-    case AnswerSink::Kind::kPost: return "post";
-    case AnswerSink::Kind::kPictures: return "pictures";
-    case AnswerSink::Kind::kFile: break;
-  }
-  return "file";
-}
-
 std::vector<std::string> pace_lines(const Pace& pace) {
   return {fmt::format("    rate: {}/s", pace.rate_hz), fmt::format("    deadline: {}s", pace.deadline.count() / 1e3)};
 }
@@ -317,7 +307,7 @@ std::string task_yaml(const Site& site, const Source& source) {
 // The inverse of read_answer_sink().
 std::string sink_yaml(const AnswerSink& sink) {
   std::vector<std::string> keys;
-  for (const auto& [key, value] : {std::pair{key_of(sink.kind), &sink.target},
+  for (const auto& [key, value] : {std::pair{answers::kind_name(sink.kind), &sink.target},
                                    {"topic", &sink.topic},
                                    {"user", &sink.user},
                                    {"password_file", &sink.password_file},

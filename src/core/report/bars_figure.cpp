@@ -19,15 +19,6 @@ constexpr double kBarRow = 62;
 constexpr double kTotalRoom = 110;  // behind the longest bar
 constexpr double kBarNameSize = 15;
 
-std::string fitted_text(std::string text, double width, double size) {
-  if (text_width(text, size) <= width) return text;
-  while (!text.empty() && text_width(text + " ...", size) > width) {
-    text.pop_back();
-    while (!text.empty() && (static_cast<unsigned char>(text.back()) & 0xc0u) == 0x80u) text.pop_back();
-  }
-  return text + " ...";
-}
-
 std::string short_number(double value) {
   return number_text(value, value >= 100 ? 1 : value >= 10 ? 0.1 : value >= 1 ? 0.01 : 0.001);
 }

@@ -77,6 +77,15 @@ std::string number_text(double value, double step) {
   return (value < 0 && digits.find_first_not_of("0.,") != std::string::npos ? "-" : "") + digits;
 }
 
+std::string fitted_text(std::string text, double width, double size) {
+  if (text_width(text, size) <= width) return text;
+  while (!text.empty() && text_width(text + " ...", size) > width) {
+    while (text.size() > 1 && (static_cast<unsigned char>(text.back()) & 0xc0U) == 0x80U) text.pop_back();
+    text.pop_back();
+  }
+  return text + " ...";
+}
+
 double text_width(std::string_view text, double size) {
   double width = 0;
   for (const char c : text) {

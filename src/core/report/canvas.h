@@ -68,5 +68,7 @@ std::pair<double, double> draw_heads(Canvas& canvas, std::string_view title, std
 void draw_y_axis(Canvas& canvas, const Frame& frame, const Scale& y, const Range& range, std::string_view label);
 // A rough width of a text in the fonts that viewers have.
 double text_width(std::string_view text, double size);
+// As many whole characters as fit; " ..." stands for the rest.
+std::string fitted_text(std::string text, double width, double size);
 
 }  // namespace tideline::report

@@ -26,17 +26,6 @@ std::string shade_of(double share) {
   return fmt::format("#{:02x}{:02x}{:02x}", mixed(0), mixed(1), mixed(2));
 }
 
-// As much of a name as fits; "..." stands for the rest.
-std::string fitted(const std::string& text, double width, double size) {
-  if (text_width(text, size) <= width) return text;
-  std::string shorter = text;
-  while (!shorter.empty() && text_width(shorter + " ...", size) > width) {
-    shorter.pop_back();
-    while (!shorter.empty() && (static_cast<unsigned char>(shorter.back()) & 0xc0u) == 0x80u) shorter.pop_back();
-  }
-  return shorter + " ...";
-}
-
 void draw_value_axis(Canvas& canvas, const Frame& frame, const Scale& x, const Range& range, std::string_view label) {
   const double step = step_of(range.ticks);
   for (const double tick : range.ticks) {
@@ -94,7 +83,7 @@ void draw_list(Canvas& canvas, const FrontFigure& figure, double left, double to
   for (std::size_t i = 0; i < shown; ++i, at += kRow) {
     canvas.text(left, at, fmt::format("{}", i + 1), {.size = 16, .colour = kPointColour, .bold = true});
     canvas.text(left + 30, at, figure.points[i].values, {.size = 16, .bold = true});
-    canvas.text(left + 30, at + 17, fitted(figure.points[i].name, kListWidth - 40, 13), {.size = 13, .colour = kMutedInk});
+    canvas.text(left + 30, at + 17, fitted_text(figure.points[i].name, kListWidth - 40, 13), {.size = 13, .colour = kMutedInk});
   }
   if (shown < figure.points.size())
     canvas.text(left + 30, at, fmt::format("and {} more, in the table", figure.points.size() - shown),

@@ -32,15 +32,6 @@ constexpr std::string_view kRunsEdge = "#0b3c8c";
 constexpr std::string_view kIdleEdge = "#aab2bd";
 constexpr std::string_view kCarriesColour = "#b3261e";
 
-std::string cut_to_fit(std::string text, double width, double size) {
-  if (text_width(text, size) <= width) return text;
-  while (!text.empty() && text_width(text + "..", size) > width) {
-    text.pop_back();
-    while (!text.empty() && (static_cast<unsigned char>(text.back()) & 0xc0u) == 0x80u) text.pop_back();
-  }
-  return text + "..";
-}
-
 bool crosses(const Point& a, const Point& b, const Box& box) {
   // Liang and Barsky: what of the segment is inside.
   double enters = 0;
@@ -258,10 +249,10 @@ void draw_node(Canvas& canvas, const SiteNode& node, const Box& box) {
   const double middle = (box.left + box.right) / 2;
   const double width = box.right - box.left - 12;
   const std::string_view ink = node.runs || node.carries ? kInk : kMutedInk;
-  canvas.text(middle, box.top + 21, cut_to_fit(node.name, width, 16),
+  canvas.text(middle, box.top + 21, fitted_text(node.name, width, 16),
               {.size = 16, .anchor = "middle", .colour = ink, .bold = true});
   for (std::size_t i = 0; i < node.lines.size(); ++i)
-    canvas.text(middle, box.top + 40 + kLineHeight * static_cast<double>(i), cut_to_fit(node.lines[i], width, 13.5),
+    canvas.text(middle, box.top + 40 + kLineHeight * static_cast<double>(i), fitted_text(node.lines[i], width, 13.5),
                 {.size = 13.5, .anchor = "middle", .colour = ink});
 }
 
@@ -296,7 +287,7 @@ std::string render(const SiteFigure& figure) {
   for (const SiteLayout::Label& label : layout.labels) draw_label(canvas, figure.links[label.link], label);
   for (std::size_t row = 0; row < layout.list.size(); ++row)
     canvas.text(kSiteMargin, layout.list_top + kListRow * static_cast<double>(row + 1),
-                cut_to_fit(layout.list[row], layout.width - 2 * kSiteMargin, 13), {.size = 13, .colour = kMutedInk});
+                fitted_text(layout.list[row], layout.width - 2 * kSiteMargin, 13), {.size = 13, .colour = kMutedInk});
   return std::move(canvas).finish();
 }
 

@@ -29,13 +29,6 @@ std::optional<onnx::AttributeProto> take_attribute(onnx::NodeProto& node, std::s
   return std::nullopt;
 }
 
-void set_text_attribute(onnx::NodeProto& node, const char* name, const char* value) {
-  onnx::AttributeProto& attribute = *node.add_attribute();
-  attribute.set_name(name);
-  attribute.set_type(onnx::AttributeProto::STRING);
-  attribute.set_s(value);
-}
-
 class OpsetRaiser {
  public:
   OpsetRaiser(onnx::ModelProto& model, const Graph& measured)

@@ -11,6 +11,7 @@
 
 #include "core/base/suggest.h"
 #include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
 
 namespace tideline {
 namespace {
@@ -99,10 +100,7 @@ Status insert_noise_op(onnx::ModelProto& model, const Graph& graph, const NoiseS
   noise.set_name(unused("noise"));
   noise.set_domain(kNoiseDomain);
   noise.set_op_type(kNoiseOpType);
-  onnx::AttributeProto& attribute = *noise.add_attribute();
-  attribute.set_name(kNoiseAttribute);
-  attribute.set_type(onnx::AttributeProto::STRING);
-  attribute.set_s(write_noise_section(section));
+  set_text_attribute(noise, kNoiseAttribute, write_noise_section(section));
   NoisyNames noisy;
   for (const TensorId id : tensors) {
     const std::string& name = graph.tensor(id).spec.name;

@@ -30,4 +30,19 @@ void set_attribute(onnx::NodeProto& node, const char* name, const std::vector<st
   for (const std::int64_t value : values) attribute.add_ints(value);
 }
 
+void set_text_attribute(onnx::NodeProto& node, const char* name, const std::string& value) {
+  onnx::AttributeProto& attribute = *node.add_attribute();
+  attribute.set_name(name);
+  attribute.set_type(onnx::AttributeProto::STRING);
+  attribute.set_s(value);
+}
+
+void declare_tensor(onnx::ValueInfoProto& value, const TensorSpec& spec) {
+  value.set_name(spec.name);
+  onnx::TypeProto::Tensor& type = *value.mutable_type()->mutable_tensor_type();
+  type.set_elem_type(static_cast<int>(spec.dtype));
+  onnx::TensorShapeProto& shape = *type.mutable_shape();
+  for (const std::int64_t size : spec.shape) shape.add_dim()->set_dim_value(size);
+}
+
 }  // namespace tideline

@@ -11,6 +11,8 @@
 
 #include <onnx/onnx_pb.h>
 
+#include "core/tensor/tensor.h"
+
 namespace tideline {
 
 // Named like its output.
@@ -19,6 +21,9 @@ onnx::NodeProto& add_node(onnx::GraphProto& graph, const char* type, const std::
                           const std::string& output);
 void set_attribute(onnx::NodeProto& node, const char* name, std::int64_t value);
 void set_attribute(onnx::NodeProto& node, const char* name, const std::vector<std::int64_t>& values);
+void set_text_attribute(onnx::NodeProto& node, const char* name, const std::string& value);
+// REQUIRES: all sizes are known.
+void declare_tensor(onnx::ValueInfoProto& value, const TensorSpec& spec);
 
 // REQUIRES: as many values as `dims` say; of float or std::int64_t.
 template <class Number>

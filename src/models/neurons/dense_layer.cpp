@@ -55,13 +55,6 @@ Result<DenseConstant> read_constant(Engine& engine, const onnx::ModelProto& bloc
   return constant_from(outputs.back().spec.shape, outputs.back().bytes);
 }
 
-void declare_floats(onnx::ValueInfoProto& value, const TensorSpec& spec) {
-  value.set_name(spec.name);
-  onnx::TypeProto::Tensor& type = *value.mutable_type()->mutable_tensor_type();
-  type.set_elem_type(onnx::TensorProto::FLOAT);
-  for (const std::int64_t size : spec.shape) type.mutable_shape()->add_dim()->set_dim_value(size);
-}
-
 // These rows and columns of a row-major matrix.
 std::vector<float> submatrix(const std::vector<float>& values, std::size_t width, const std::vector<std::uint32_t>& rows,
                              const std::vector<std::uint32_t>& columns) {
@@ -187,10 +180,10 @@ std::string DenseLayer::part_onnx(const NeuronPart& part) const {
     node.add_input(kPartBias);
   }
   TensorSpec spec = part_input(operator_->input, part);
-  declare_floats(*graph.add_input(), spec);
+  declare_tensor(*graph.add_input(), spec);
   spec.name = kPartOutput;
   spec.shape.back() = std::ssize(part.neurons);
-  declare_floats(*graph.add_output(), spec);
+  declare_tensor(*graph.add_output(), spec);
   return model.SerializeAsString();
 }
 

@@ -9,6 +9,7 @@
 #include <onnx/onnx_pb.h>
 
 #include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
 #include "models/model/segment.h"
 #include "models/private_model/stored_constants.h"
 #include "models/twoparty/lower.h"
@@ -85,14 +86,6 @@ std::string cut_advice(const LoadedModel& loaded, std::uint32_t refused) {
                      weights_read(loaded, 0, *best).empty() ? "" : ", and sees their weights");
 }
 
-void declare_tensor(const TensorSpec& spec, onnx::ValueInfoProto& value) {
-  value.set_name(spec.name);
-  onnx::TypeProto::Tensor& type = *value.mutable_type()->mutable_tensor_type();
-  type.set_elem_type(static_cast<int>(spec.dtype));
-  onnx::TensorShapeProto& shape = *type.mutable_shape();
-  for (const std::int64_t size : spec.shape) shape.add_dim()->set_dim_value(size);
-}
-
 // Built from names, types and shapes alone, so that nothing else of the model can reach it. Every output depends on every input.
 std::string stand_in_for(const Chain& chain) {
   constexpr int kIrVersion = 8, kOpset = 13;
@@ -107,23 +100,19 @@ std::string stand_in_for(const Chain& chain) {
     node.set_op_type(type);
     for (const std::string& input : inputs) node.add_input(input);
     node.add_output(fmt::format("tideline.stand_in.{}", graph.node_size()));
-    if (attribute == nullptr) return &node;
-    onnx::AttributeProto& added = *node.add_attribute();
-    added.set_name(attribute);
-    added.set_type(onnx::AttributeProto::INT);
-    added.set_i(value);
+    if (attribute != nullptr) set_attribute(node, attribute, value);
     return &node;
   };
   const std::vector<TensorSpec>& inputs = chain.cuts[chain.input_cut()].tensors;
   std::vector<std::string> maxima;
   for (const TensorSpec& spec : inputs) {
-    declare_tensor(spec, *graph.add_input());
+    declare_tensor(*graph.add_input(), spec);
     const std::string as_float = add_node("Cast", {spec.name}, "to", onnx::TensorProto::FLOAT)->output(0);
     maxima.push_back(add_node("ReduceMax", {as_float}, "keepdims", 0)->output(0));
   }
   const std::string scalar = add_node("Max", maxima)->output(0);
   for (const TensorSpec& spec : chain.cuts[chain.output_cut()].tensors) {
-    declare_tensor(spec, *graph.add_output());
+    declare_tensor(*graph.add_output(), spec);
     if (std::ranges::count(inputs, spec.name, &TensorSpec::name) > 0) continue;
     onnx::TensorProto& shape = *graph.add_initializer();
     shape.set_name(fmt::format("tideline.stand_in.shape{}", graph.initializer_size()));

@@ -205,6 +205,9 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
 // Relative names in the file are relative to it.
 Result<Fleet> load_fleet(const std::string& path, bool may_be_empty = false);
 
+// Of the fleet and of all its tasks, each once.
+std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet);
+
 // As `tiles:` of a task has it: "2x3", "strips".
 std::string tiles_word(const PlanTiling& tiling);
 // Empty for two parties.

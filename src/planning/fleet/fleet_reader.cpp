@@ -195,18 +195,6 @@ Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const Fl
   return {};
 }
 
-// Every place that the fleet's file names, each once: they are opened when it starts.
-std::vector<answers::AnswerSink> places_of(const Fleet& fleet) {
-  std::vector<answers::AnswerSink> places = fleet.answers.items();
-  std::set<const void*> seen;
-  for (const FleetTask& task : fleet.tasks) {
-    if (!seen.insert(&task.answers.items()).second) continue;
-    for (const answers::AnswerSink& sink : task.answers)
-      if (std::find(places.begin(), places.end(), sink) == places.end()) places.push_back(sink);
-  }
-  return places;
-}
-
 // Of a task whose devices answer together. The source asks each over a link, for what its own camera sees.
 Status read_devices(const YamlNode& yaml, const Cluster& cluster, FleetTask& task) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
@@ -575,6 +563,17 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
 
 }  // namespace
 
+std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet) {
+  std::vector<answers::AnswerSink> places = fleet.answers.items();
+  std::set<const void*> seen;
+  for (const FleetTask& task : fleet.tasks) {
+    if (!seen.insert(&task.answers.items()).second) continue;
+    for (const answers::AnswerSink& sink : task.answers)
+      if (std::find(places.begin(), places.end(), sink) == places.end()) places.push_back(sink);
+  }
+  return places;
+}
+
 std::string_view to_string(FleetModelKind kind) { return kKindNames[static_cast<std::size_t>(kind)]; }
 
 std::string tiles_word(const PlanTiling& tiling) {
@@ -632,7 +631,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   // The tasks of a wrong model would only repeat that it is missing.
   if (fleet.models.size() == model_list.size()) errors.add(read_tasks(tasks, fleet, may_be_empty));
   TIDELINE_CHECK_OK(errors.status());
-  if (places_of(fleet).size() > limits::kAnswerSinksMax)
+  if (sinks_of(fleet).size() > limits::kAnswerSinksMax)
     return tasks.error(fmt::format("at most {} different sinks in one fleet", limits::kAnswerSinksMax));
   return fleet;
 }
@@ -645,7 +644,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   TIDELINE_CHECK_OK(read_entry(root, fleet, names, tasks));
   if (const Status fits = check_task_zones(fleet, tasks); !fits) return root.error(fits.error().message);
   // The places are open already, and whoever may submit a task may not name files and commands.
-  const std::vector<answers::AnswerSink> places = places_of(fleet);
+  const std::vector<answers::AnswerSink> places = sinks_of(fleet);
   for (const FleetTask& task : tasks)
     for (const answers::AnswerSink& sink : task.answers)
       if (std::find(places.begin(), places.end(), sink) == places.end())

@@ -27,13 +27,6 @@ std::int64_t numbers_of(const TensorSpec& spec) {
 
 std::vector<float> bit_values() { return {1, 2, 4, 8, 16, 32, 64, 128}; }
 
-void describe_value(onnx::ValueInfoProto& info, const TensorSpec& spec) {
-  info.set_name(spec.name);
-  auto& type = *info.mutable_type()->mutable_tensor_type();
-  type.set_elem_type(static_cast<int>(spec.dtype));
-  for (const std::int64_t dim : spec.shape) type.mutable_shape()->add_dim()->set_dim_value(dim);
-}
-
 // Before opset 10 the range of a Slice is in its attributes.
 bool has_slice_inputs(const onnx::ModelProto& model) {
   return std::ranges::any_of(model.opset_import(), [](const onnx::OperatorSetIdProto& opset) {
@@ -253,11 +246,11 @@ class Group {
       if (read.contains(weight.name())) *graph.add_initializer() = weight;
     for (const std::string& input : inputs) {
       TIDELINE_TRY(const TensorSpec spec, tensor(input));
-      describe_value(*graph.add_input(), spec);
+      declare_tensor(*graph.add_input(), spec);
     }
     for (const std::string& output : outputs) {
       TIDELINE_TRY(const TensorSpec spec, tensor(output));
-      describe_value(*graph.add_output(), spec);
+      declare_tensor(*graph.add_output(), spec);
     }
     return part;
   }
@@ -273,15 +266,15 @@ class Group {
     doubling.set("axis", 1);
     doubling.append();
     graph.clear_output();
-    describe_value(*graph.add_output(), tied);
+    declare_tensor(*graph.add_output(), tied);
     parts.tied = local.SerializeAsString();
     graph.Clear();
     graph.set_name(proto_.graph().name());
     Nodes halving(local);
     halving.reshape(halving.slice(tied.name, 0, classes), exit.shape, exit.name);
     halving.append();
-    describe_value(*graph.add_input(), tied);
-    describe_value(*graph.add_output(), exit);
+    declare_tensor(*graph.add_input(), tied);
+    declare_tensor(*graph.add_output(), exit);
     parts.untied = local.SerializeAsString();
     return {};
   }
@@ -315,7 +308,7 @@ class Group {
     x = nodes.add("MatMul", {nodes.reshape(x, {bytes, 8}), values});
     nodes.cast(nodes.reshape(x, {1, bytes}), DType::kUint8, bits.name);
     nodes.append();
-    describe_value(*graph.mutable_output(1), bits);
+    declare_tensor(*graph.mutable_output(1), bits);
     graph.mutable_output(1)->mutable_type()->mutable_tensor_type()->set_elem_type(onnx::TensorProto::UINT8);
   }
 
@@ -346,8 +339,8 @@ class Group {
     }
     nodes.put_in_front();
     graph.clear_input();
-    describe_value(*graph.add_input(), {kGroupBits, DType::kUint8, {1, bytes}});
-    describe_value(*graph.add_input(), *tensor("present"));
+    declare_tensor(*graph.add_input(), {kGroupBits, DType::kUint8, {1, bytes}});
+    declare_tensor(*graph.add_input(), *tensor("present"));
   }
 
   Engine& engine_;

@@ -70,29 +70,30 @@ BrokerReader::~BrokerReader() {
   thread_.join();
 }
 
-Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect() {
-  auto opened = answers::MqttConnection::open(settings_, stop_);
-  if (opened || !settings_.config.is_mqtt5) return opened;
+Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect(answers::MqttConnection::Settings& settings,
+                                                                       const CancelToken& stop) {
+  auto opened = answers::MqttConnection::open(settings, stop);
+  if (opened || !settings.config.is_mqtt5) return opened;
   // A broker refuses or ignores a version that it lacks. It may also have stalled or only just started, so MQTT 5 gets a second
   // chance.
-  answers::MqttConnection::Settings probe{.config = settings_.config, .client_id = answers::random_client_id(), .will_topic = {}};
+  answers::MqttConnection::Settings probe{.config = settings.config, .client_id = answers::random_client_id(), .will_topic = {}};
   probe.config.is_mqtt5 = false;
-  TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop_));
+  TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop));
   older->disconnect();
-  opened = answers::MqttConnection::open(settings_, stop_);
-  if (opened || stop_.cancelled()) return opened;
-  answers::MqttConnection::Settings fallback = settings_;
+  opened = answers::MqttConnection::open(settings, stop);
+  if (opened || stop.cancelled()) return opened;
+  answers::MqttConnection::Settings fallback = settings;
   fallback.config.is_mqtt5 = false;
   if (opened.error().message.ends_with("does not respond")) {
     log(LogLevel::kWarning,
         fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner", answers::shown(probe.config)));
-    settings_ = fallback;
+    settings = fallback;
   }
-  return answers::MqttConnection::open(fallback, stop_);
+  return answers::MqttConnection::open(fallback, stop);
 }
 
 std::string BrokerReader::read_connection() {
-  const auto opened = connect();
+  const auto opened = connect(settings_, stop_);
   if (!opened) return without_area(opened.error().message);
   answers::MqttConnection& connection = **opened;
   for (const std::string& filter : stale_) connection.unsubscribe(filter);

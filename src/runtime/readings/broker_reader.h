@@ -32,6 +32,9 @@ class BrokerReader {
 
   // An error for an address, a password file or certificates that can never work.
   static Status check(const answers::AnswerSink& broker);
+  // Falls back to MQTT 3.1.1, and records that in `settings` if the broker ignores MQTT 5.
+  static Result<std::unique_ptr<answers::MqttConnection>> connect(answers::MqttConnection::Settings& settings,
+                                                                  const CancelToken& stop);
   // `session`: hexadecimal digits that name a persistent session; empty: it is clean. `stale`: filters that it may still have.
   // `listener` must outlive this. Throws std::system_error when the system has no thread.
   BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, std::vector<std::string> stale,
@@ -45,7 +48,6 @@ class BrokerReader {
 
  private:
   void run();
-  Result<std::unique_ptr<answers::MqttConnection>> connect();
   // One life of the connection; why it has ended.
   std::string read_connection();
 

@@ -5,6 +5,8 @@
 
 #include <onnx/onnx_pb.h>
 
+#include "models/model/onnx_nodes.h"
+
 namespace tideline::ort {
 namespace {
 
@@ -23,10 +25,7 @@ void set_locales(google::protobuf::RepeatedPtrField<onnx::NodeProto>& nodes) {
       if (attribute.has_g()) set_locales(*attribute.mutable_g()->mutable_node());
     const auto is_locale = [](const onnx::AttributeProto& attribute) { return attribute.name() == "locale"; };
     if (node.op_type() != kNormalizer || std::ranges::any_of(node.attribute(), is_locale)) continue;
-    onnx::AttributeProto& locale = *node.add_attribute();
-    locale.set_name("locale");
-    locale.set_type(onnx::AttributeProto::STRING);
-    locale.set_s("C.UTF-8");
+    set_text_attribute(node, "locale", "C.UTF-8");
   }
 }
 
