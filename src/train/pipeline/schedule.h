@@ -60,24 +60,4 @@ std::vector<StageStep> one_forward_one_backward_steps(std::uint32_t ahead, std::
 // same, stashed. micro_batch - (K - 1 - s), at least 0. REQUIRES: stage < stages.
 std::uint32_t stashed_version(std::uint32_t stages, std::uint32_t stage, std::uint32_t micro_batch);
 
-// How many micro-batches a stage holds at once between their forward and their backward, at most.
-std::size_t micro_batches_held(const std::vector<StageStep>& steps);
-
-// How long the steps of one micro-batch take at a stage, in any one unit of time.
-struct StepTimes {
-  double forward = 0;
-  double backward = 0;
-};
-
-struct PipelineTimes {
-  double end = 0;            // of the last step of all, from the first one's start
-  std::vector<double> busy;  // [stage]
-  double idle_share = 0;     // of all stages together, until `end`; 0 of a pipeline that takes no time
-};
-
-// Each stage does its steps in order, each as soon as what it needs is there; what travels takes no time.
-// kInvalidArgument: no stages, another number of times than of stages, times that are negative or not finite, a stage that does
-// not have one forward and one backward of each of the same micro-batches; orders of which some step waits for ever.
-Result<PipelineTimes> time_pipeline(const std::vector<std::vector<StageStep>>& stages, const std::vector<StepTimes>& times);
-
 }  // namespace tideline::train
