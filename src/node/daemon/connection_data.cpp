@@ -394,10 +394,10 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
   }
   TIDELINE_CHECK_OK(caller_->install(epoch, made));
   for (const wire::ProgramStage& program : stages)
-    log(LogLevel::kInfo, fmt::format("installed stage {} of plan {}: {}", program.id, epoch,
-                                     program.segment         ? "segment " + program.segment->hex().substr(0, 12)
-                                     : program.gates.empty() ? std::string("forwards")
-                                                             : std::string("gates")));
+    log(LogLevel::kDebug, fmt::format("installed stage {} of plan {}: {}", program.id, epoch,
+                                      program.segment         ? "segment " + program.segment->hex().substr(0, 12)
+                                      : program.gates.empty() ? std::string("forwards")
+                                                              : std::string("gates")));
   return load_ns;
 }
 
