@@ -59,6 +59,7 @@ struct UpArguments {
   std::string name;
   std::map<std::string, std::string> task;  // keys of the file
   std::string camera;
+  std::vector<std::string> zones;
   std::int64_t count = 0, priority = 0, keep_on_source = 0;
   double tolerance = 0;
   bool is_private = false;
@@ -294,6 +295,8 @@ Status submit(Context& context, const UpArguments& arguments) {
     TIDELINE_TRY(task[key], task_map_json(map));
   }
   if (task.contains("via")) task["via"] = task["via"] == "[]" ? UpJson::array() : UpJson::array({task["via"]});
+  TIDELINE_TRY(const std::vector<Zone> zones, parse_zone_options(arguments.zones));
+  if (!zones.empty()) task["zones"] = UpJson::parse(write_zones(zones));
   if (arguments.is_private) task["private"] = true;
   if (arguments.tolerance != 0) task["tolerance"] = arguments.tolerance;
   if (arguments.min_accuracy) task["min_accuracy"] = *arguments.min_accuracy;
@@ -436,6 +439,11 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
                    "A second model on the task's boxes, as in fleet.yaml: '{model: plates, rate: 10/s}'")
       ->type_name("MAP");
   submit_command->add_option("--codec", arguments->task["codec"], "Codec for the tensors that the gateway forwards");
+  submit_command->add_option("--exit", arguments->task["exit"], "The early exit at which the model's other tasks stop")
+      ->type_name("NAME");
+  submit_command->add_option("--zone", arguments->zones, "A polygon in the image (repeatable): drive=0,0.5,1,0.5,1,1")
+      ->type_name("NAME=X,Y,..")
+      ->further(CLI::has_equals);
   submit_command->add_option("--limit", arguments->task["limit"], "Limit on what may leave the source, as in leakage=0.5");
   submit_command->add_flag("--private", arguments->is_private,
                            "Two-party inference, with the model and the nodes of another such task");

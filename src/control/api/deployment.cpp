@@ -144,7 +144,6 @@ struct Deployment::State {
 
   // Also publishes it.
   Answer answer_of(const InferRequest& request, InferResponse response) const {
-    if (response.origin.exit.empty() && !task->spec.exit_deadline) response.origin.exit = chosen.plan.exit.value_or("");
     if (publisher != nullptr) {
       publisher->publish(events, request, response, response.latency);
       log_sink_news();

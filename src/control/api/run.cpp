@@ -232,7 +232,6 @@ class Run {
                    reference_state_.run(unsplit_.at(variant), done.request, response.is_from_source(), control_.cancel));
     }
     if (settings_.verify) judge(asked, response);
-    if (by_deadline_ == nullptr && response.origin.exit.empty()) response.origin.exit = report_.exit.value_or("");
     make_room(response.outputs.size());
     if (!settings_.save_output.empty())
       TIDELINE_CHECK_OK(save_answer(folder_of(asked, frame.number), loaded_, events_.signature, response.outputs, asked.pictures,

@@ -74,9 +74,11 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& paus
   options.may_be_short = options.may_be_short && stage == Stage::kMissing;
   const FleetModel& model = fleet_.models[pending.model];
   const auto found =
-      site_profiles(fleet_.cluster, nodes, arguments_of(model), models_[pending.model], transport_, options, {.cancel = stop_});
+      site_profiles(fleet_.cluster, nodes, arguments_of(model), pending.whole ? *pending.whole : models_[pending.model],
+                    transport_, options, {.cancel = stop_});
   for (std::size_t i = 0; found && i < nodes.size(); ++i) {
     Result<Profile> profile = profile_in((*found)[i]);
+    if (profile && pending.whole) profile = at_exit(*profile, model.exit);
     Pause& pause = pauses[{pending.model, nodes[i]}];
     if (stage == Stage::kShort && (*found)[i].is_distorted) {
       log(LogLevel::kInfo, fmt::format("{}; measuring again in {} minutes", (*found)[i].note, kBusyNodeRetry.count()));

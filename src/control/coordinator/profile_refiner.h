@@ -26,8 +26,9 @@ struct PendingProfiles {
   SiteProfileOptions options;
   std::vector<std::size_t> short_nodes = {};
   std::vector<std::size_t> missing_nodes = {};
-  std::vector<std::size_t> needed_nodes = {};  // those of missing_nodes that a task cannot be planned without
-  bool has_deferred_upload = false;            // one of missing_nodes works, and has yet to get the model
+  std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that a task cannot be planned without
+  bool has_deferred_upload = false;                    // one of missing_nodes works, and has yet to get the model
+  std::shared_ptr<const LoadedModel> whole = nullptr;  // of a model that ends at an exit
 };
 
 class ProfileRefiner {

@@ -47,6 +47,24 @@ Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& 
   return found;
 }
 
+// Models are profiled whole. From here on, one with an `exit` ends there. `models`: empty if none are loaded.
+Status take_exits(const Fleet& fleet, FleetProfiles& profiles, std::span<LoadedModel> models) {
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    const std::string& exit = fleet.models[m].exit;
+    if (exit.empty()) continue;
+    if (!models.empty()) TIDELINE_CHECK_OK(leave_by(models[m], exit));
+    for (const Profile*& profile : profiles.of[m]) {
+      if (profile == nullptr) continue;
+      TIDELINE_TRY(Profile shorter, at_exit(*profile, exit));
+      // As in load_model_of().
+      if (!models.empty() && shorter.structure_sha256 == models[m].chain.structure_sha256)
+        models[m].chain.sha256 = shorter.chain_sha256;
+      profile = profiles.owned.emplace_back(std::make_shared<Profile>(std::move(shorter))).get();
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds) {
@@ -63,6 +81,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
       std::erase_if(measured.tasks, [&](const FleetTask& task) { return task.model == pending.model; });
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
   TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));
+  TIDELINE_CHECK_OK(take_exits(fleet, profiles, models));
   return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
                      std::move(profiles), std::move(models), std::move(added.pending)};
 }
@@ -103,6 +122,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   TIDELINE_TRY(AddedProfiles added,
                add_missing_profiles(caller, fleet, fleet.is_local ? Profiling::kLocal : Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));
+  TIDELINE_CHECK_OK(take_exits(fleet, profiles, {}));
   std::vector<FleetTask*> tasks;
   tasks.reserve(fleet.tasks.size());
   for (FleetTask& task : fleet.tasks) tasks.push_back(&task);

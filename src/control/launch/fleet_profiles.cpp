@@ -149,6 +149,8 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       }
     }
     note_profiles(caller, found, folder, model.name, options.may_be_short);
+    if (!model.exit.empty() && pending.short_nodes.size() + pending.missing_nodes.size() > 0)
+      pending.whole = std::make_shared<LoadedModel>(*std::exchange(added.models[m], std::nullopt));
     if (profiling == Profiling::kToStart && !model.is_private) added.pending.push_back(std::move(pending));
   }
   return added;

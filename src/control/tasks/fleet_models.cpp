@@ -49,6 +49,9 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
                                     model.variant, model.file, fleet.models[model.full_model].name));
   TIDELINE_TRY(LoadedModel loaded, std::move(read));
   loaded.variant = model.variant;
+  for (const FleetTask& task : fleet.tasks)
+    if (const auto chain = chain_to(loaded, task.model == number ? task.exit : ""); !chain)
+      return with_context(chain.error(), fmt::format("[fleet] task '{}'", task.name));
   // The profile's sample may have had another number of boxes, which a chain's identity counts; plans carry the profile's.
   for (const Profile* profile : profiles)
     if (profile != nullptr && profile->model_sha256 == loaded.model.sha256() &&

@@ -60,6 +60,7 @@ struct FleetModel {
   bool is_private = false;       // its tasks have `private`
   std::shared_ptr<const PrivateParts> private_parts = nullptr;  // of such a model, once it is loaded
   bool is_fitted = false;  // a variant for one scene (task_budget.h), which model.yaml does not list
+  std::string exit = {};   // at which all its tasks stop; empty: none
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -155,6 +156,7 @@ struct FleetTask {
   std::vector<std::size_t> avoided = {};   // nodes that have turned out to be too old for it; used only if no path is left
   std::string leakage_file = {};           // empty: beside the model
   std::optional<PrivateParties> parties = {};
+  std::string exit = {};
   std::optional<double> max_loss = {};  // a fraction
   LossyOptions lossy = {};              // those within it; set by give_lossy_options()
 

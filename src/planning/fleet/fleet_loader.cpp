@@ -73,7 +73,7 @@ void read_model_traits(Fleet& fleet, std::size_t number) {
   model.untrackable = why_untrackable(config->input, config->output ? config->output->steps : std::vector<OutputStep>());
   model.accuracy = config->accuracy.value_or(1);
   const std::filesystem::path folder = std::filesystem::path(model.config).parent_path();
-  if (model.is_private) return;
+  if (model.is_private || !model.exit.empty()) return;
   for (const VariantSection& variant : config->variants)
     add_variant(fleet, number, variant.name, (folder / variant.model).string(), variant.accuracy);
 }

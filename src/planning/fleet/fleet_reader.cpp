@@ -337,6 +337,7 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
   task.max_loss = choice.max_loss;
   if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
   task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
+  task.exit = choice.exit;
   task.leakage_file = limits.leakage_file;
   if (spec.is_private) task.parties = {spec.server, spec.dealer};
   if (!choice.codecs.empty()) task.codec = choice.codecs.front();
@@ -555,8 +556,10 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   std::vector<FleetTask> tasks;
   ErrorList errors;
   for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks));
-  for (const FleetTask& task : tasks)
+  for (const FleetTask& task : tasks) {
     if (task.parties) fleet.models[task.model].is_private = true;
+    if (!task.exit.empty()) fleet.models[task.model].exit = task.exit;
+  }
   fleet.tasks = std::move(tasks);
   return errors.status();
 }

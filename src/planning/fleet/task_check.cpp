@@ -69,10 +69,10 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     features = features | second_features(fleet.models[second->model].features, !stays);
   }
   TIDELINE_CHECK_OK(check_features(features));
-  if (model.is_private != task.parties.has_value())
+  if (model.is_private != task.parties.has_value() || model.exit != task.exit)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("all tasks of model '{}' need --private, or none: list the model a second time in the fleet file",
-                             model.name)};
+                 fmt::format("all tasks of model '{}' need {}, or none: list the model a second time in the fleet file",
+                             model.name, model.exit != task.exit ? "the same --exit" : "--private")};
   for (const std::string& conflict : {min_accuracy_conflict(fleet, task), sound_conflict(model, task)})
     if (!conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
   if (task.max_loss) {
@@ -111,7 +111,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
   features.set(kLeakageLimit, task.max_leakage.has_value()).set(kPrivate, task.parties.has_value());
   features.set(kMaxLoss, task.max_loss.has_value());
-  features.set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
+  features.set(kExit, !task.exit.empty()).set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
   features.set(kKeepOnSource, task.keep_on_source > 0 && !task.max_leakage).set(kMinAccuracy, task.min_accuracy.has_value());
   features.set(kResultElsewhere, fleet.cluster.result_to != "source").set(kResultNowhere, fleet.cluster.result_to == "nowhere");
   features.set(kNodeCamera, frames == Kind::kCamera)

@@ -170,8 +170,8 @@ Rows placement_rows() {
        "second",
        [](Spec spec, Text text) { return store(spec.choice.cuts.emplace_back(), number_in<std::uint32_t>(text)); },
        kCuts, kCluster, kPrivateSafe},
-      {"--exit", kButDetector, kWord, "NAME",
-       "Stop at this early exit of model.yaml (an output name); works with automatic planning and with --cuts",
+      {"--exit", kButDetector | kAtWatch | kTask, kWord, "NAME",
+       "Stop at this early exit of model.yaml (an output name)",
        [](Spec spec, Text text) { return store(spec.choice.exit, text); }, kExit},
       {"--result-to", kAtRun | kAtPlan, kWord, "NODE|source|nowhere",
        "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it (tideline node "

@@ -42,6 +42,7 @@ struct ModelSignature {
   // Of a group. Its stored results are the scores of an exit, to which `steps` are still to be applied.
   std::vector<std::string> devices = {};
   std::vector<bool> is_probability = {};  // by ending
+  std::string exit = {};                  // the name of ending 0, if the model stops at an exit
   bool operator==(const ModelSignature&) const = default;
 };
 

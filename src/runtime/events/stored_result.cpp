@@ -71,7 +71,7 @@ Result<StoredResult> read_stored_outputs(const wire::StreamAnswer& answer, std::
   made.ending = answer.ending;
   made.absent = answer.absent;
   made.origin.variant = answer.variant;
-  if (answer.ending > 0) made.origin.exit = signature.exits[answer.ending - 1U];
+  made.origin.exit = answer.ending > 0 ? signature.exits[answer.ending - 1U] : signature.exit;
   note_repeat(answer.caches, signature, is_feature_cache, made.origin);
   note_source_gate(answer.gates, signature, made.origin);
   for (std::size_t i = 0; i < expected.size(); ++i) {

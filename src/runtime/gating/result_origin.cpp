@@ -7,6 +7,7 @@ namespace tideline {
 void name_origin(const LoadedModel& loaded, const std::vector<GatedExit>& exits, std::optional<std::size_t> at_source,
                  RunAnswer& answer) {
   ResultOrigin& origin = answer.origin;
+  if (loaded.chain.exit) origin.exit = loaded.chain.exit->output;
   if (answer.ending > 0 && answer.ending <= exits.size()) origin.exit = exits[answer.ending - 1U].chain->exit->output;
   if (at_source) {
     origin.gate = name_of(loaded.gates[*at_source]);
