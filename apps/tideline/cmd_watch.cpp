@@ -47,6 +47,7 @@ struct WatchArguments {
   TaskSpec task{.entry = kAtWatch};
   double max_rate_hz = 5;
   bool has_rate = false;
+  double tolerance = 0;
   std::string save;
   std::string site;
   std::string home_assistant;
@@ -150,8 +151,8 @@ Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& a
                                  site::Host& host) {
   print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
   TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, host, arguments.plan.profile_seconds));
-  if (site.fixed_rate_hz == 0) return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
-  TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, site.fixed_rate_hz));
+  const double rate_hz = site.fixed_rate_hz > 0 ? site.fixed_rate_hz : arguments.max_rate_hz;
+  TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, rate_hz, site.fixed_deadline));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
   return Error{ErrorCode::kInfeasible,
                fmt::format("the model takes {:g} windows of sound a second, and this machine sustains {:g} for each source",
@@ -207,7 +208,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
     if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
       return Error{ErrorCode::kInvalidArgument,
                    "--limit takes only leakage here: admission sets the others for all sources together"};
-    if (arguments.sources.empty() && option->feature != Feature::kEvents)
+    if (arguments.sources.empty() && option->feature != Feature::kEvents && option->feature != Feature::kLatency)
       return Error{ErrorCode::kInvalidArgument,
                    "options of tasks apply to the sources on the command line, which has none; edit the site's fleet.yaml"};
   }
@@ -216,6 +217,11 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
   TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
   site.config = absolute_path_of(arguments.config);
   site.task = arguments.task;
+  if (const auto deadline = site.task.choice.question.limits.of(Objective::kLatency)) site.fixed_deadline = Millis(*deadline);
+  site.tolerance = arguments.tolerance;
+  if (features_of(site.task).has(Feature::kLossyCodec) != (site.tolerance > 0))
+    return Error{ErrorCode::kInvalidArgument,
+                 "a lossy --codec and --tolerance need each other, as in --codec fp16 --tolerance 0.01"};
   std::string& leakage_file = site.task.choice.question.limits.leakage_file;
   leakage_file = absolute_path_of(leakage_file);
   site.task.cluster = absolute_path_of(site.task.cluster);
@@ -362,7 +368,10 @@ Status update_site(const Context& context, const WatchArguments& arguments, watc
   if (arguments.has_rate) site.max_rate_hz = arguments.max_rate_hz;
   // A broken file must not replace the site's copy, nor a mistyped address become a task.
   const auto verify = [&]() -> Status {
-    if (!site.model.empty() || !site.config.empty()) TIDELINE_CHECK_OK(load_model(model, caller_of(context).control));
+    fleet::Fleet next = fleet;
+    next.models.front().file = model.model;
+    next.models.front().config = model.config;
+    if (!site.model.empty() || !site.config.empty()) TIDELINE_CHECK_OK(fleet::load_model_of(next, 0, caller_of(context).control));
     for (const watch::Source& source : site.sources)
       if (site.has_images && std::ranges::count(fleet.tasks, source.task, &fleet::FleetTask::name) == 0)
         TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
@@ -387,6 +396,7 @@ Status run_site(Context& context, const WatchArguments& arguments) {
                    .node = fleet.cluster.nodes[static_cast<std::size_t>(fleet.cluster.source)].name,
                    .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
                    .max_rate_hz = settings.max_rate_hz};
+  if (settings.is_deadline_fixed) site.fixed_deadline = first.deadline;
   Status ended = supervise(context, *host, owned, site);
   if (ended || ended.error().code != ErrorCode::kInfeasible || site.fixed_rate_hz > 0) return ended;
   // A coordinator does not start with a rate that is out of reach, as after a move to a slower machine.
@@ -458,6 +468,11 @@ void add_watch_command(CLI::App& app, Context& context) {
   for (const char* list : {"--zone", "--limit"})
     command.get_option(list)->further([](const std::string& word) { return CLI::has_equals(word) && !watch::is_source(word); });
   command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
+  command
+      .add_option("--tolerance", arguments->tolerance,
+                  "Error allowed for a lossy --codec, as a fraction of the largest output value")
+      ->check(CLI::Range(0.0, 1.0))
+      ->type_name("SHARE");
   add_rate_option(
       command, arguments->max_rate_hz,
       "Frames, or windows of readings, per second for each source; lowered to what this machine sustains (default: 5)");

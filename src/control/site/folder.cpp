@@ -90,6 +90,7 @@ Result<Settings> read_settings(const std::string& folder) {
   if (number != 1) return version.error(fmt::format("this build reads version 1, found {}", number));
   Settings settings;
   TIDELINE_TRY(settings.own_node, map.optional("own_node").text_or(""));
+  TIDELINE_TRY(settings.is_deadline_fixed, map.optional("fixed_deadline").boolean_or(false));
   TIDELINE_TRY(settings.dashboard, read_texts(map.optional("dashboard")));
   TIDELINE_TRY(settings.origins, read_texts(map.optional("origins")));
   for (const auto& [key, value] :
@@ -105,10 +106,10 @@ Result<Settings> read_settings(const std::string& folder) {
 std::string settings_yaml(const Settings& settings) {
   return fmt::format(
       "# Marks this folder as a site (docs/guides/sites.md). `tideline watch` rewrites this file.\n"
-      "version: 1\n{}max_rate: {}\nrate: {}\ndeadline: {}\n{}{}",
+      "version: 1\n{}max_rate: {}\nrate: {}\ndeadline: {}\n{}{}{}",
       settings.own_node.empty() ? "" : fmt::format("own_node: {}\n", yaml_string(settings.own_node)), settings.max_rate_hz,
-      settings.rate_hz, settings.deadline_s, texts_yaml("dashboard", settings.dashboard),
-      texts_yaml("origins", settings.origins));
+      settings.rate_hz, settings.deadline_s, settings.is_deadline_fixed ? "fixed_deadline: true\n" : "",
+      texts_yaml("dashboard", settings.dashboard), texts_yaml("origins", settings.origins));
 }
 
 Result<Texts> read_secrets(const std::string& folder) {

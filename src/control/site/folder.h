@@ -30,7 +30,8 @@ struct Settings {
   // As `watch` last wrote them. Tasks with other values have been edited.
   double rate_hz = 0;
   double deadline_s = 0;
-  Texts origins = {};  // hashes of what earlier command lines added, so that repeating one keeps the user's edits
+  bool is_deadline_fixed = false;  // by --deadline
+  Texts origins = {};              // hashes of what earlier command lines added, so that repeating one keeps the user's edits
   bool operator==(const Settings&) const = default;
 };
 

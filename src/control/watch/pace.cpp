@@ -23,6 +23,7 @@ void set_pace(fleet::Fleet& site, const Pace& pace) {
     if (task.then) crops = task.then->crops;
     task.rate_hz = task.frames.kind == fleet::FrameOrigin::Kind::kCrops ? crop_rate_hz(crops, pace.rate_hz) : pace.rate_hz;
     task.deadline = pace.deadline;
+    task.tiled.reset();
   }
 }
 
@@ -41,8 +42,9 @@ double equal_rate_hz(double total_hz, std::size_t tasks) {
   return std::max(Pace{}.rate_hz, floor_to_two_digits(total_hz / kRateReserve / static_cast<double>(tasks)));
 }
 
-Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz) {
-  const Pace slowest{.rate_hz = std::min(Pace{}.rate_hz, max_rate_hz)};
+Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz,
+                         std::optional<Millis> fixed_deadline) {
+  const Pace slowest{.rate_hz = std::min(Pace{}.rate_hz, max_rate_hz), .deadline = fixed_deadline.value_or(Pace{}.deadline)};
   set_pace(site, slowest);
   TIDELINE_TRY(const fleet::FleetPlan idle, fleet::plan_fleet(site, profiles, {}));
   Millis latency{0};
@@ -51,20 +53,23 @@ Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles
     latency = std::max(latency, task.predicted.value_or(Millis(0)));
   }
   const fleet::Placement placement = fleet::placement_of(idle);
+  // A placement has no entry for tiles and private tasks, so it says nothing about their rates.
+  const bool has_only_cuts = std::ranges::all_of(placement, [](const auto& routes) { return routes.has_value(); });
   fleet::FleetPlanOptions options;
   options.explains_refusals = false;
   const auto fits = [&](double rate_hz, Millis deadline) {
     set_pace(site, {.rate_hz = kRateReserve * rate_hz, .deadline = deadline});
     const auto plan = fleet::plan_as(site, profiles, placement, options);
-    if (plan && plan->has_value()) return true;
+    if (has_only_cuts && plan && plan->has_value()) return true;
     // Under load, other nodes or a variant may fit where the placement of an idle site does not.
-    if (site.cluster.nodes.size() == 1 && !site.tasks.front().min_accuracy) return false;
+    if (has_only_cuts && site.cluster.nodes.size() == 1 && !site.tasks.front().min_accuracy) return false;
     const auto other = fleet::plan_fleet(site, profiles, options);
     return other && std::ranges::all_of(other->tasks, &fleet::FleetTaskPlan::admitted);
   };
 
   const double turns = std::ceil(static_cast<double>(site.tasks.size()) / fleet::workers_of(site, profiles, 0));
-  Millis deadline(1e3 * std::max(1.0, std::ceil(kDeadlineReserve * turns * latency.count() / 1e3)));
+  Millis deadline =
+      fixed_deadline.value_or(Millis(1e3 * std::max(1.0, std::ceil(kDeadlineReserve * turns * latency.count() / 1e3))));
   while (!fits(slowest.rate_hz, deadline)) {
     deadline *= 2;
     if (deadline >= slowest.deadline) return slowest;

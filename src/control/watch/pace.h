@@ -15,9 +15,10 @@ struct Pace {
 };
 
 // The highest rate up to `max_rate_hz` at which half as many frames again would still be admitted; the reserve is for decoding
-// and for the error of a short profile. The deadline is a whole number of seconds. kInfeasible says why no rate fits.
-// REQUIRES: the fleet has at least one task.
-Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz);
+// and for the error of a short profile. Unless it is fixed, the deadline is a whole number of seconds. kInfeasible says why no
+// rate fits. REQUIRES: the fleet has at least one task.
+Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz,
+                         std::optional<Millis> fixed_deadline = {});
 
 // The crops that a second model is admitted for: `max_boxes` of each frame, or else four.
 double crop_rate_hz(const CropRule& crops, double frame_rate_hz);

@@ -212,15 +212,18 @@ std::string frames_yaml(const TaskSpec& task, const Source& source) {
   return keys.empty() ? yaml_text(source.address) : fmt::format("{{address: {}{}}}", yaml_text(source.address), keys);
 }
 
-// The options that place the model, under their keys of a fleet.
-std::string placement_yaml(const TaskSpec& task) {
+// The options that a fleet takes as they were written.
+std::string options_yaml(const TaskSpec& task) {
   std::map<std::string, std::string> values;
   for (const auto& [option, text] : task.texts)
-    if (option->needs == Feature::kCluster) values[option->key()] += (values[option->key()].empty() ? "" : ",") + text;
+    if ((option->where & kAtFleet) != 0 && option->form != OptionForm::kRepeated && option->feature != Feature::kThen &&
+        option->feature != Feature::kLatency)
+      values[option->key()] += (values[option->key()].empty() ? "" : ",") + text;
   if (values.contains("leakage_file")) values["leakage_file"] = task.choice.question.limits.leakage_file;
   std::string keys;
   for (const auto& [key, text] : values)
-    keys += fmt::format("    {}: {}\n", key, text.find_first_not_of("0123456789.") == std::string::npos ? text : yaml_text(text));
+    keys += fmt::format("    {}: {}\n", key,
+                        key == "private" || text.find_first_not_of("0123456789.") == std::string::npos ? text : yaml_text(text));
   return keys;
 }
 
@@ -299,7 +302,8 @@ std::string task_yaml(const Site& site, const Source& source) {
   std::string text = fmt::format("  - name: {}\n    model: model\n    source: {}\n{}\n    frames: {}\n", yaml_text(source.task),
                                  site.node, fmt::join(pace_lines(site.pace), "\n"), frames_yaml(site.task, source));
   if (!site.task.then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
-  text += placement_yaml(site.task);
+  text += options_yaml(site.task);
+  if (site.tolerance > 0) text += fmt::format("    tolerance: {}\n", site.tolerance);
   if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
   return text;
 }

@@ -43,15 +43,17 @@ struct Site {
   std::vector<Secret> secrets = {};             // that sources and sinks refer to
   std::string device = {};                      // empty: the processor
   Pace pace = {};
-  std::vector<Zone> zones = {};  // of every source
-  TaskSpec task = {};            // with absolute paths
-  bool has_images = true;        // and so kSampleFile
-  std::string node = kNodeName;  // where the frames enter
-  double fixed_rate_hz = 0;      // of sound
-  double max_rate_hz = 0;        // that the pace may rise to; 0: its first rate
-  std::string model_name = {};   // as in ChosenModel
-  std::string pinned = {};       // the same
-  Files files = {};              // kSampleFile, kConfigFile, and the passwords of brokers
+  std::vector<Zone> zones = {};               // of every source
+  TaskSpec task = {};                         // with absolute paths
+  bool has_images = true;                     // and so kSampleFile
+  std::string node = kNodeName;               // where the frames enter
+  double fixed_rate_hz = 0;                   // of sound
+  double max_rate_hz = 0;                     // that the pace may rise to; 0: its first rate
+  std::string model_name = {};                // as in ChosenModel
+  std::string pinned = {};                    // the same
+  Files files = {};                           // kSampleFile, kConfigFile, and the passwords of brokers
+  std::optional<Millis> fixed_deadline = {};  // the user's, which every pace keeps
+  double tolerance = 0;                       // of a lossy codec
 };
 
 // Whether the word is meant as a source, which need not exist or be valid.

@@ -22,6 +22,7 @@
 #include "core/platform/private_file.h"
 #include "models/load/config_lookup.h"
 #include "models/model/data_files.h"
+#include "models/private_model/private_files.h"
 #include "planning/fleet/fleet_loader.h"
 
 namespace tideline::watch {
@@ -121,6 +122,7 @@ struct Import {
 
   Status copy_model(const fs::path& file, const fs::path& name) {
     copies[name.string()] = file.string();
+    if (peek_private_file(file.string())) return {};
     TIDELINE_TRY(const std::vector<DataFile> weights, data_files(file.string()));
     for (const DataFile& each : weights) copies[(name.parent_path() / each.name).lexically_normal().string()] = each.path;
     const fs::path leakage = fs::path(file).replace_extension(".leakage.json");
@@ -196,7 +198,8 @@ site::Settings settings_of(const Site& site) {
   return {.own_node = site.task.cluster.empty() ? site.node : "",
           .max_rate_hz = site.max_rate_hz,
           .rate_hz = site.pace.rate_hz,
-          .deadline_s = site.pace.deadline.count() / 1e3};
+          .deadline_s = site.pace.deadline.count() / 1e3,
+          .is_deadline_fixed = site.fixed_deadline.has_value()};
 }
 
 Files with_site_files(Files files, const Site& site, const site::Settings& settings) {
@@ -261,13 +264,18 @@ Pace stored_pace(const site::Settings& settings) {
 }
 
 // The supervisor raises the rate as far as it fits.
-Status set_max_rate(double rate_hz, site::Settings& settings, std::string& fleet_text) {
-  if (std::exchange(settings.max_rate_hz, rate_hz) == rate_hz) return {};
-  const Pace before = stored_pace(settings);
-  settings.rate_hz = std::min(settings.rate_hz, rate_hz);
-  auto changed = with_pace(fleet_text, before, stored_pace(settings));
+Status set_pace_limits(const Site& site, site::Settings& settings, std::string& fleet_text) {
+  const site::Settings before = settings;
+  if (site.max_rate_hz > 0) settings.rate_hz = std::min(settings.rate_hz, settings.max_rate_hz = site.max_rate_hz);
+  if (site.fixed_deadline) {
+    settings.deadline_s = site.fixed_deadline->count() / 1e3;
+    settings.is_deadline_fixed = true;
+  }
+  if (settings == before) return {};
+  auto changed = with_pace(fleet_text, stored_pace(before), stored_pace(settings));
   if (!changed)
-    return Error{ErrorCode::kInvalidArgument, "the site's rates have been edited: set them in its fleet.yaml, not with --rate"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "the site's rates have been edited: set them in its fleet.yaml, not with --rate or --deadline"};
   fleet_text = std::move(*changed);
   return {};
 }
@@ -374,7 +382,7 @@ Result<std::vector<std::string>> extend_site(const std::string& folder, Site sit
     TIDELINE_TRY(text, site::append_entry(text, "events", fmt::format("  - {}\n", entry)));
     imported.notes.push_back("added the sink " + answers::shown(sink));
   }
-  if (site.max_rate_hz > 0) TIDELINE_CHECK_OK(set_max_rate(site.max_rate_hz, settings, text));
+  TIDELINE_CHECK_OK(set_pace_limits(site, settings, text));
   if (text != original) TIDELINE_CHECK_OK(fleet::check_fleet_text(text, file, fleet.cluster));
   TIDELINE_CHECK_OK(verify());
 

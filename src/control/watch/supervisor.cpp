@@ -65,16 +65,16 @@ Pace Supervisor::measured_pace(const fleet::FleetView& view, double max_rate_hz)
   for (const fleet::TaskView& task : view.tasks)
     if (!task.submitted) measured.tasks.push_back(task.task);
   if (measured.tasks.empty()) return site_.pace;
-  const auto pace = choose_pace(std::move(measured), *view.profiles, max_rate_hz);
+  const auto pace = choose_pace(std::move(measured), *view.profiles, max_rate_hz, site_.fixed_deadline);
   return pace ? *pace : site_.pace;
 }
 
-// The controller has stopped every task, since none can meet its deadline. The user chose no deadline, and late results are
+// The controller has stopped every task, since none can meet its deadline. Unless the user chose it, late results are
 // better than none. The deadline returns when the rate is raised.
 Pace Supervisor::relaxed_pace(const fleet::FleetView& view) const {
   // Ends the search when the tasks are down for another reason.
   constexpr std::chrono::minutes kRelaxedDeadlineMax{1};
-  if (view.switches.empty() || site_.pace.deadline >= kRelaxedDeadlineMax ||
+  if (site_.fixed_deadline || view.switches.empty() || site_.pace.deadline >= kRelaxedDeadlineMax ||
       std::ranges::any_of(view.tasks, &fleet::TaskView::is_starting) ||
       std::ranges::count(view.silent, site_.node, &fleet::SilentNode::name) > 0)
     return site_.pace;

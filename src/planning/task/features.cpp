@@ -36,6 +36,7 @@ std::string_view feature_name(Feature feature) {
     case kPlanner: return "--planner";
     case kSplit: return "--split";
     case kCodec: return "--codec";
+    case kLossyCodec: return "a lossy --codec";
     case kExit: return "--exit";
     case kTiles: return "--tiles";
     case kPin: return "`node`";

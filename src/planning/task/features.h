@@ -20,6 +20,7 @@ enum class Feature : std::uint8_t {
   kPlanner,
   kSplit,
   kCodec,
+  kLossyCodec,
   kExit,
   kTiles,
   kPin,

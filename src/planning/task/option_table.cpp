@@ -34,6 +34,8 @@ constexpr unsigned kButDetector = kAtRun | kAtServe | kAtLibrary;
 constexpr unsigned kTask = kAtFleet | kAtResource;
 constexpr unsigned kSecondTask = kAtThen | kAtResource;
 
+bool is_admitted(const TaskSpec& spec) { return (spec.entry & (kAtWatch | kAtFleet)) != 0; }
+
 Error bad_value(std::string_view expected, Text text) {
   return {ErrorCode::kInvalidArgument, fmt::format("expected {}, found '{}'", expected, printable(text))};
 }
@@ -88,7 +90,7 @@ Status read_limit(Spec spec, Text text) {
 Status read_deadline(Spec spec, Text text) {
   TIDELINE_TRY(const Millis time, above_zero(parse_latency(text)));
   // In a fleet it also sets the timeout of requests.
-  if (const Millis most = limits::kRequestDeadlineMax; spec.entry == kAtFleet && time > most)
+  if (const Millis most = limits::kRequestDeadlineMax; is_admitted(spec) && time > most)
     return bad_value(fmt::format("at most {} s", most.count() / 1e3), text);
   return set_limit(spec, Objective::kLatency, time.count());
 }
@@ -102,7 +104,7 @@ Status read_kept_blocks(Spec spec, Text text) {
 
 // Elsewhere, choose_plan() checks it.
 Status read_tiles(Spec spec, Text text) {
-  if (spec.entry == kAtFleet && text != "auto" && text != "off" && !tiling_named(text) && !parse_tile_grid(text))
+  if (is_admitted(spec) && text != "auto" && text != "off" && !tiling_named(text) && !parse_tile_grid(text))
     return bad_value(
         fmt::format("auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS, each 1 to {}, as in 3x4", kTileGridMax), text);
   return store(spec.choice.tiles, text);
@@ -177,18 +179,18 @@ Rows placement_rows() {
        "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it (tideline node "
        "--results DIR); default: as in the cluster file, else source",
        [](Spec spec, Text text) { return store(spec.choice.result_to, text); }, kNone, kCluster},
-      {"--tiles", kSingle | kAtPlan | kTask, kWord, "MODE",
+      {"--tiles", kSingle | kAtPlan | kAtWatch | kTask, kWord, "MODE",
        "Divide each image among the nodes (docs/guides/tiles.md): auto (the default: where notably faster, or nothing else "
        "fits), off, strips, a grid such as 3x3, neurons (fully connected layers), or strips+neurons",
        read_tiles, kTiles},
       {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
        [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
-      {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
+      {"--codec", kSingle | kAtWatch | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
          // Admission needs a profile of the codec.
-         TIDELINE_CHECK_OK(names_scaled_video(text) && spec.entry != kAtFleet ? find_hop_codec(text) : find_codec(text));
-         if (spec.entry == kAtFleet && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
+         TIDELINE_CHECK_OK(names_scaled_video(text) && !is_admitted(spec) ? find_hop_codec(text) : find_codec(text));
+         if (is_admitted(spec) && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
          return store(spec.choice.codecs, text);
        }, kCodec, kCluster, false, "", "codecs"},
       {"--adapt", kAtRun | kAtLibrary, kSwitch, "",
@@ -221,8 +223,8 @@ Rows goal_rows() {
        read_max_loss, kMaxLoss, kCluster},
       {"--deadline", kServices, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},
-      {"--deadline", kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",
-       read_deadline, kLatency, kCluster, kPrivateSafe},
+      {"--deadline", kAtWatch | kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",
+       read_deadline, kLatency, kNone, kPrivateSafe},
       {"--deadline", kAtRun, kSetting, "DURATION",
        "Latency limit per request, such as 200ms. Each request takes the most accurate exit of model.yaml that is predicted to "
        "meet it on the current links", read_exit_deadline, kExitDeadline, kCluster, false, "--exit-deadline"},
@@ -234,14 +236,14 @@ Rows goal_rows() {
       {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
        read_kept_blocks, kKeepOnSource, kCluster},
-      {"--private", kButDetector | kAtPlan | kAtFleet, kSwitch, "",
+      {"--private", kButDetector | kAtPlan | kAtWatch | kTask, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
        "parties and an independent dealer (docs/guides/private-inference.md)",
        [](Spec spec, Text text) { return store(spec.is_private, text); }, kPrivate, kCluster, kPrivateSafe},
-      {"--server", kButDetector | kAtPlan | kAtFleet, kWord, "NODE",
+      {"--server", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NODE",
        "With --private: the node with the weights (default: the only one beside source and dealer)",
        [](Spec spec, Text text) { return store(spec.server, text); }, kNone, kPrivate, kPrivateSafe},
-      {"--dealer", kButDetector | kAtPlan | kAtFleet, kWord, "NODE",
+      {"--dealer", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NODE",
        "With --private: the node that deals the randomness (default: dealer)",
        [](Spec spec, Text text) { return store(spec.dealer, text); }, kNone, kPrivate, kPrivateSafe},
   };
@@ -267,7 +269,7 @@ Rows request_rows() {
          TIDELINE_CHECK_OK(camera::parse_hwaccel(text));
          return store(spec.hwaccel, text);
        }, kHwaccel, kNone, kPrivateSafe},
-      {"--drop", kAtRun | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
+      {"--drop", kAtRun | kAtWatch | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
        "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest (keep the "
        "queue). Default: frames wait, but a video file plays in real time; `none` reads all of its frames",
        read_drop, kNone, kNone, kPrivateSafe},

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/codec/video.h"
 #include "core/endpoints/zone.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
@@ -23,6 +24,8 @@ Features features_of(const TaskSpec& spec) {
   features.set(kTiles, spec.entry == kAtTiles || (choice.tiles != "auto" && choice.tiles != "off"));
   features.set(kLeakageLimit, limits.leakage.value_or(1) < 1);
   features.set(kCostLimit, features.has(kLimit) && std::ranges::any_of(limits.by, [](auto limit) { return limit.has_value(); }));
+  for (const std::string& name : choice.codecs)
+    if (const auto codec = find_hop_codec(name); codec && codec->is_lossy()) features.set(kLossyCodec);
   return features.set(kMixedSources, spec.is_shared);
 }
 
