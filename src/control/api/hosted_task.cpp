@@ -44,7 +44,7 @@ Result<ModelRoute> HostedTask::route_of(const Task& task, const Hosting& hosting
   }
   if (hosting.fixed != nullptr) return ModelRoute(PlanRoute{hosting.fixed->plan});
   if (spec.cluster.empty()) return ModelRoute(LocalRoute{engine_of(spec)});
-  if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline});
+  if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline, spec.choice.codecs});
   if (!spec.adapts) return ModelRoute(PlanRoute{task.chosen.plan});
   return ModelRoute(AdaptiveRoute{&task.chosen, spec.switch_interval.value_or(adapt::kSwitchIntervalDefault),
                                   spec.choice.rate_per_s, spec.choice.codecs});

@@ -55,7 +55,8 @@ DeadlinePlan follow_links(PlanResult result, const Cluster& cluster) {
 // The fastest plans of one ending, whatever the links carry.
 class Envelope {
  public:
-  Envelope(const PlanRequest& ending, std::vector<DeadlinePlan>& plans) : ending_(ending), plans_(plans) {}
+  Envelope(const PlanRequest& ending, std::vector<DeadlinePlan>& plans, const std::function<Status(Plan&)>& amend)
+      : ending_(ending), plans_(plans), amend_(amend) {}
 
   Status look_along(std::span<const std::uint32_t> links) {
     links_ = links;
@@ -101,6 +102,7 @@ class Envelope {
     PlanRequest request = ending_;
     request.cost.cluster = &cluster;
     TIDELINE_TRY(PlanResult found, plan_to_end(request, "auto"));
+    if (amend_) TIDELINE_CHECK_OK(amend_(found.plan));
     const auto known =
         std::find_if(plans_.begin(), plans_.end(), [&](const DeadlinePlan& plan) { return plan.plan == found.plan; });
     if (known != plans_.end()) return static_cast<std::size_t>(known - plans_.begin());
@@ -112,6 +114,7 @@ class Envelope {
 
   const PlanRequest& ending_;
   std::vector<DeadlinePlan>& plans_;
+  const std::function<Status(Plan&)>& amend_;
   std::span<const std::uint32_t> links_;
 };
 
@@ -214,7 +217,7 @@ std::vector<DeadlineMap::Range> DeadlineMap::along(std::span<const std::uint32_t
   return ranges;
 }
 
-Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadline_ms) {
+Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadline_ms, const std::function<Status(Plan&)>& amend) {
   PlanRequest asked = request;
   asked.question.objective = Objective::kAccuracy;
   asked.question.limits = {};
@@ -225,7 +228,7 @@ Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadlin
     PlanRequest fastest = ending.request;
     fastest.question.objective = Objective::kLatency;
     std::vector<DeadlinePlan> plans;
-    deadline_map::Envelope envelope(fastest, plans);
+    deadline_map::Envelope envelope(fastest, plans, amend);
     std::vector<std::uint32_t> all(request.cost.cluster->links.size());
     for (std::uint32_t link = 0; link < all.size(); ++link) all[link] = link;
     Status looked = envelope.look_along(all);

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -52,7 +53,8 @@ inline constexpr std::size_t kDeadlinePlansMax = 16;
 
 // The plans that are chosen at some bandwidth, from a thousandth to a thousand times the cluster file's: of each link alone and
 // of all together. Where they are more than kDeadlinePlansMax, those with the narrowest ranges are left out. Of the question only
-// keep_on_source and the tolerance count. Errors of run_planner().
-Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadline_ms);
+// keep_on_source and the tolerance count. `amend` changes each plan before it is estimated. Errors of run_planner().
+Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadline_ms,
+                                      const std::function<Status(Plan&)>& amend = {});
 
 }  // namespace tideline

@@ -38,8 +38,9 @@ Status check_task(const TaskSpec& spec, Features known) {
     else if (option->needs != Feature::kNone && !features.has(option->needs))
       errors.add(Error{ErrorCode::kInvalidArgument, fmt::format("{} needs {}", option->flag, feature_name(option->needs))});
   }
-  if (spec.adapts && spec.choice.codecs.size() > 1)
-    errors.add(Error{ErrorCode::kInvalidArgument, "with --adapt, --codec takes one codec for all hops: the route may change"});
+  if ((spec.adapts || spec.exit_deadline) && spec.choice.codecs.size() > 1)
+    errors.add(Error{ErrorCode::kInvalidArgument,
+                     "with --adapt or --exit-deadline, --codec takes one codec for all hops: the route may change"});
   errors.add(parse_zone_options(spec.zones));
   errors.add(check_features(features));
   return errors.status();

@@ -7,6 +7,7 @@
 #include <numeric>
 
 #include "core/base/mutex.h"
+#include "planning/choose/manual_codecs.h"
 #include "planning/choose/placement_text.h"
 #include "planning/planner/deadline_map.h"
 #include "runtime/adapt/model_replanner.h"
@@ -124,9 +125,11 @@ class DeadlineExecutor::Plans final : public adapt::Replanner {
 };
 
 Result<std::shared_ptr<DeadlineExecutor>> DeadlineExecutor::open(Transport& transport, const Cluster& cluster,
-                                                                 const PlanAnswer& chosen, Millis deadline, Install install,
+                                                                 const PlanAnswer& chosen, Millis deadline,
+                                                                 const std::vector<std::string>& codecs, Install install,
                                                                  const CancelToken& cancel) {
-  TIDELINE_TRY(DeadlineMap map, make_deadline_map(chosen.request(cancel), deadline.count()));
+  const auto with_codecs = [&](Plan& plan) { return put_codecs(codecs, plan); };
+  TIDELINE_TRY(DeadlineMap map, make_deadline_map(chosen.request(cancel), deadline.count(), with_codecs));
   std::shared_ptr<DeadlineExecutor> run(new DeadlineExecutor());
   run->report_.deadline = deadline;
   for (const DeadlinePlan& plan : map.plans) {

@@ -41,7 +41,8 @@ class DeadlineExecutor final : public Executor {
 
   // Plans for the profiles and the question of `chosen`, and installs what may be needed. `cluster` has the addresses to use.
   static Result<std::shared_ptr<DeadlineExecutor>> open(Transport& transport, const Cluster& cluster, const PlanAnswer& chosen,
-                                                        Millis deadline, Install install, const CancelToken& cancel);
+                                                        Millis deadline, const std::vector<std::string>& codecs, Install install,
+                                                        const CancelToken& cancel);
 
   // The deadline runs from the frame's arrival.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return adaptive_->start(request); }

@@ -377,7 +377,7 @@ Result<DeployReport> ModelExecutor::open(const DeadlineRoute& route, const Contr
                                                                [ending](InferResponse& response) { response.ending = ending; }));
   };
   TIDELINE_TRY(reporters_.by_deadline,
-               DeadlineExecutor::open(transport_, cluster_, chosen, route.deadline, install, control.cancel));
+               DeadlineExecutor::open(transport_, cluster_, chosen, route.deadline, route.codecs, install, control.cancel));
   tally_.follow(Program(), active);
   use(reporters_.by_deadline, active);
   return installations->finish();

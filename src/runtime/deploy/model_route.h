@@ -50,6 +50,7 @@ struct AdaptiveRoute {
 struct DeadlineRoute {
   const PlanAnswer* chosen = nullptr;
   Millis deadline{0};
+  std::vector<std::string> codecs = {};
 };
 
 // Two-party inference with this process as the device.
