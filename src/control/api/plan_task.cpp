@@ -126,7 +126,8 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
   TIDELINE_CHECK_OK(cascade::check_first_model(first.loaded, given.then.crops));
   TaskSpec spec{
       .entry = given.entry,
-      .cluster = given.cluster,
+      // Crops are raw pixels, and the device of private inference is this process.
+      .cluster = given.is_private ? "" : given.cluster,
       .profile_source = given.profile_source == ProfileSource::kNodeQuickly ? ProfileSource::kNode : given.profile_source,
       .engine = given.engine,
       .timeout = given.timeout,

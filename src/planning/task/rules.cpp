@@ -80,6 +80,7 @@ std::span<const TaskRule> task_rules() {
        "the measurement covers only the cuts of the full model", kFleetTask},
       {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
       {kPrivate, {kPin, kSeveralSources}, kInvalid, "its route is one source, --server and --dealer", kFleetTask},
+      {kPrivate, {kThen}, kInvalid, "crops must stay on the source, which admission reserves for private tasks", kFleetTask},
       {kPrivate, {kNodeCamera}, kInvalid, "the coordinator is the device; give the camera's address under `frames`", kFleetTask},
       // Results
       {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
