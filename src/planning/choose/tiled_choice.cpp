@@ -6,8 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/energy.h"
 #include "core/base/text.h"
 #include "core/platform/own_address.h"
+#include "planning/choose/divided_cost.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "planning/plan/tiling.h"
@@ -18,19 +20,17 @@ namespace {
 // A prediction that is as far off as this would make tiles the wrong choice.
 constexpr double kNotablySooner = 0.9;
 
-// What tiles are predicted for: the result at the source, by latency and period alone.
+// Tiles are searched by latency and period alone.
 std::string question_conflict(const Question& question) {
   if (!question.pareto.empty()) return "--pareto";
   if (question.objective != Objective::kLatency && question.objective != Objective::kPeriod)
     return "--deadline, or an objective other than latency and period";
-  for (const Objective objective : {Objective::kEnergy, Objective::kUpload, Objective::kAccuracy})
-    if (question.limits.of(objective)) return fmt::format("a limit on {}", to_string(objective));
+  if (question.limits.of(Objective::kAccuracy)) return "a limit on accuracy";
   if (question.limits.leakage.value_or(1) < 1) return "a limit on leakage";
   return question.keep_on_source.value_or(0) > 0 ? "--keep-on-source" : "";
 }
 
 std::string answer_conflict(const PlanAnswer& answer) {
-  if (answer.inputs.result_to != ResultTo::kSource) return "--result-to: tiles return their result at the source";
   if (answer.profile().noise_cut > 0) return "`noise` in model.yaml";
   return question_conflict(answer.question);
 }
@@ -52,6 +52,18 @@ Values values_with(const TileOffer& offer) {
   Values values = values_of(offer.estimate);
   values.period_ms = values.latency_ms;
   return values;
+}
+
+// The source sends the merged result to the node that stores it.
+void add_delivery(const CostInput& cost, TileOffer& offer) {
+  if (!cost.result_to.is_node()) return;
+  const auto bytes = static_cast<double>(cost.profiles.front()->cuts.back().bytes);
+  for (const DividedCost::Worker& keeper : reachable_workers(cost, {cost.result_to.place})) {
+    Bill& bill = offer.estimate.bill;
+    add_transfers(*cost.cluster, {.worker = &keeper, .sent_bytes = bytes}, bill);
+    offer.latency = Millis(bill.latency_ms() + keeper.fixed_ms);
+    complete_estimate(cost, offer);
+  }
 }
 
 void take_offer(const TileOffer& offer, PlanAnswer& answer) {
@@ -78,12 +90,17 @@ class TiledChoice {
   Status force(const TileConstraints& constraints) {
     if (const std::string other = answer_conflict(answer_); !other.empty()) return tiles_conflict(other);
     if (has_node_gates()) return tiles_conflict("early exits and feature caches in model.yaml");
-    TIDELINE_TRY(const TileOffer offer, checked_offer(constraints));
-    if (!keeps_limits(answer_.question, values_with(offer)))
-      return Error{ErrorCode::kInfeasible, fmt::format("--tiles {} would take {}, which is above the limit", choice_.tiles,
-                                                       format_millis(offer.latency))};
+    TIDELINE_TRY(TileOffer offer, checked_offer(constraints));
+    add_delivery(cost_, offer);
+    const Values values = values_with(offer);
+    if (!keeps_limits(answer_.question, values))
+      return Error{ErrorCode::kInfeasible,
+                   fmt::format("--tiles {} would take {}, {} and {} of upload, which is above the limit", choice_.tiles,
+                               format_millis(offer.latency), format_joules(values.energy_j),
+                               format_bytes(static_cast<Bytes>(values.upload_bytes)))};
     adopt(offer);
     answer_.plan.codecs = choice_.codecs;
+    answer_.plan.result_to = cost_.result_to;
     if (constraints.codec != "raw" && codec_profile(answer_.profile(), constraints.codec) == nullptr)
       answer_.inputs.notes.push_back(
           fmt::format("the prediction is of raw tiles: the profile has no data for codec {}", constraints.codec));
@@ -92,7 +109,11 @@ class TiledChoice {
 
   // The best tiles whatever the question, if it is worth looking for them.
   std::optional<TileOffer> prefer(bool is_allowed) {
-    const bool is_comparable = answer_conflict(answer_).empty() && !answer_.profile().exit;
+    // Nodes take tiles as they become free, so energy and upload vary more than those of a cut.
+    const Limits& limits = answer_.question.limits;
+    const bool is_comparable = answer_conflict(answer_).empty() && !answer_.profile().exit &&
+                               cost_.result_to == ResultTo::kSource && !limits.of(Objective::kEnergy) &&
+                               !limits.of(Objective::kUpload);
     if (has_cuts_ && !(is_comparable && (is_allowed || choice_.with_candidates))) return std::nullopt;
     // Each divided layer passes twice through the caller, whose distance from the source no prediction includes.
     const Node& source = answer_.cluster.nodes[static_cast<std::size_t>(answer_.cluster.source)];
@@ -227,18 +248,22 @@ Result<TilesMode> tiles_mode_of(const PlanChoice& choice) {
 void predict_given_tiling(const LoadedModel& loaded, PlanAnswer& answer) {
   const PlanTiling& tiling = *answer.plan.tiling;
   const CostInput cost = answer.inputs.cost(answer.cluster);
+  const auto take = [&](TileOffer offer) {
+    add_delivery(cost, offer);
+    take_offer(offer, answer);
+  };
   const bool is_settled = tiling.last_block || tiling.kind == PlanTiling::Kind::kNeurons;
   if (is_settled && tiling.neurons) {
     const auto offer = tiling.neurons->blocks.empty() || tiling.neurons->shares.empty()
                            ? Error{ErrorCode::kInvalidArgument, "the tiling's neurons have no blocks or no shares"}
                            : offer_tiles(cost, constraints_of(tiling), loaded);
-    if (offer) return take_offer(*offer, answer);
+    if (offer) return take(*offer);
     answer.inputs.notes.push_back("no prediction: " + offer.error().message);
     return;
   }
   TileConstraints constraints = constraints_of(tiling);
   constraints.codec = tile_codec(answer.plan);
-  if (const auto offer = is_settled ? offer_tiles(cost, constraints) : std::nullopt) return take_offer(*offer, answer);
+  if (const auto offer = is_settled ? offer_tiles(cost, constraints) : std::nullopt) return take(*offer);
   answer.inputs.notes.emplace_back(
       "no prediction: the tiling has no last_block, exceeds the nodes' memory, or needs a profile of this release");
 }

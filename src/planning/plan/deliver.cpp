@@ -51,7 +51,7 @@ Result<Plan> deliver_to(Plan plan, const Cluster& cluster, const ResultTo& resul
   // Behind the last segment the route is the answer's way: of an answer that was wanted elsewhere before, it is another one.
   const bool is_new = plan.result_to != to;
   plan.result_to = std::move(to);
-  if (plan.segments.empty() || (!is_new && !plan.result_to.is_node())) return plan;
+  if (plan.segments.empty() || plan.tiling || (!is_new && !plan.result_to.is_node())) return plan;
   const std::size_t last = plan.segments.back().at;
   const std::string& wanted = plan.result_to.is_node() ? plan.result_to.place : cluster.nodes[std::size_t(cluster.source)].name;
   if (!is_new && std::find(plan.route.begin() + static_cast<std::ptrdiff_t>(last), plan.route.end(), wanted) != plan.route.end())

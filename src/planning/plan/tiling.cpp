@@ -63,7 +63,6 @@ std::string tiling_conflict(const Plan& plan) {
   if (!plan.tiling) return "";
   if (plan.route.size() > 1 || plan.segments.size() != 1) return "a tiled plan has one segment, and the source as its route";
   if (!plan.inner_cuts.empty()) return "a tiled plan has no inner_cuts";
-  if (plan.result_to != ResultTo::kSource) return "a tiled plan returns its result at the source";
   if (std::string conflict = neurons_conflict(*plan.tiling); !conflict.empty()) return conflict;
   if (std::string conflict = codec_conflict(*plan.tiling, plan.codecs); !conflict.empty()) return conflict;
   const std::uint32_t last = plan.segments.front().last_block;
@@ -82,6 +81,7 @@ Status check_tiled_plan(const Plan& plan, const Cluster& cluster, const ProgramS
   undivided.tiling.reset();
   undivided.codecs.clear();
   undivided.route = {plan.segments.front().node};
+  TIDELINE_TRY(undivided, deliver_to(undivided, cluster, plan.result_to));
   TIDELINE_TRY([[maybe_unused]] const Program program, lower(undivided, cluster, shape));
   return {};
 }

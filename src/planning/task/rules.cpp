@@ -44,7 +44,7 @@ std::span<const TaskRule> task_rules() {
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
       {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
       {kTiles, {kPlan, kCuts, kSplit}, kInvalid, "that asks for another plan"},
-      {kTiles, {kResultElsewhere}, kInvalid, "tiles return their result at the source"},
+      {kTiles, {kResultElsewhere}, kInvalid, "not implemented: admission reserves no link for their result", kFleetTask},
       {kTiles, {kCameraVideo}, kInvalid, "the source decodes the frames that it cuts"},
       {kTiles, {kSound, kSeries, kState}, kInvalid, "a node cuts only single images", kNodeCamera},
       {kTiles, {kSeveralSources}, kInvalid, "write one task for each, with `work_stealing` to share nodes"},
@@ -81,7 +81,8 @@ std::span<const TaskRule> task_rules() {
       {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
       {kPrivate, {kPin, kSeveralSources}, kInvalid, "its route is one source, --server and --dealer", kFleetTask},
       {kPrivate, {kThen}, kInvalid, "crops must stay on the source, which admission reserves for private tasks", kFleetTask},
-      {kPrivate, {kNodeCamera}, kInvalid, "the coordinator is the device; give the camera's address under `frames`", kFleetTask},
+      {kPrivate, {kNodeCamera}, kInvalid,
+       "not implemented: only the coordinator can be the device; give the camera's address under `frames`", kFleetTask},
       // Results
       {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
   };

@@ -217,7 +217,8 @@ Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& 
   const TilingOptions tiling{.shares = shares,
                              .connect_timeout = options_.connect_timeout,
                              .runs_rest_here = options_.runs_untiled_here,
-                             .sharing = options_.tile_sharing};
+                             .sharing = options_.tile_sharing,
+                             .fetches = options_.fetches};
   TIDELINE_TRY(auto executor, open_tiling_executor(loaded_, cluster_, transport_, plan, tiling, control, report));
   tally_.follow(Program(), active);
   use(std::move(executor), active);

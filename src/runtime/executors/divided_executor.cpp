@@ -15,6 +15,7 @@
 #include "net/wire/stored_tiles.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/profile/profile.h"
+#include "runtime/executors/cut_executor.h"
 
 namespace tideline {
 namespace {
@@ -226,9 +227,14 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
     TIDELINE_TRY(neurons.blocks, dense_layers(loaded.model, loaded.chain, end_block_, neurons.blocks));
     if (neurons.shares.empty()) neurons.shares = expected_speeds(site);
   }
-  for (std::uint32_t block = end_block_; block < loaded.chain.block_count();) {
+  std::uint32_t count = loaded.chain.block_count();
+  if (site.result_to != ResultTo::kSource) {
+    count = neurons.blocks.empty() ? end_block_ : neurons.blocks.back() + 1;
+    TIDELINE_CHECK_OK(deploy_delivery(site, count, control, report));
+  }
+  for (std::uint32_t block = end_block_; block < count;) {
     const auto layer = std::ranges::lower_bound(neurons.blocks, block);
-    const std::uint32_t end = layer == neurons.blocks.end() ? loaded.chain.block_count() : *layer;
+    const std::uint32_t end = layer == neurons.blocks.end() ? count : *layer;
     Behind& next = behind_.emplace_back();
     if (block == end) {
       TIDELINE_TRY(next.layer, DividedLayer::make(loaded, block, neurons, setups, control));
@@ -248,6 +254,22 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
     nodes_.push_back(std::make_unique<TilingNode>(site.transport, from, std::move(setup)));
   }
   return deploy_nodes(control, report);
+}
+
+Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, const Control& control, DeployReport& report) {
+  const std::uint32_t count = site.loaded.chain.block_count();
+  if (first == count)
+    return Error{ErrorCode::kUnsupported,
+                 "[tiles] --result-to needs a block behind the divided ones: add output steps to model.yaml"};
+  const NodePart part = blocks_as_part(site.loaded, first, count - 1);
+  TIDELINE_TRY(const Plan plan, deliver_to(part.plan_along({source_name(cluster_)}), cluster_, site.result_to));
+  const auto client = std::make_shared<ClusterClient>(site.transport, cluster_, site.options.connect_timeout);
+  TIDELINE_TRY(const DeployReport own, client->deploy(*part.model, *part.chain, plan, control.cancel, push_progress(control)));
+  report.segments += own.segments;
+  report.segments_pushed += own.segments_pushed;
+  report.bytes_pushed += own.bytes_pushed;
+  delivery_ = std::make_unique<CutExecutor>(client, site.options.fetches);
+  return {};
 }
 
 Status DividedExecutor::install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel) {
@@ -444,12 +466,22 @@ Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request, S
   merged.details.until_merged = std::chrono::steady_clock::now() - began;
   StageReport behind{.node = source, .stage = kStageBehindTiles};
   TIDELINE_TRY(response.outputs, run_behind(merged, deadline, request.cancel, behind));
+  if (delivery_) {
+    const InferRequest last{.inputs = borrow_inputs(response.outputs),
+                            .timeout = deadline - std::chrono::steady_clock::now(),
+                            .cancel = request.cancel};
+    TIDELINE_TRY(InferResponse delivered, delivery_->run(last));
+    for (const StageReport& stage : delivered.stages) behind.compute += stage.compute;
+    response.outputs = std::move(delivered.outputs);
+    response.receipt = delivered.receipt;
+    response.finished = delivered.finished;
+  }
   add_workers(merged, response);
-  if (std::ranges::any_of(behind_, [](const Behind& step) { return step.blocks.has_value(); }))
+  if (delivery_ || std::ranges::any_of(behind_, [](const Behind& step) { return step.blocks.has_value(); }))
     response.stages.push_back(std::move(behind));
   response.details = std::move(merged.details);
   for (std::size_t i = 0; i < response.outputs.size(); ++i) response.outputs[i].spec.name = outputs_[i].name;
-  response.latency = std::chrono::steady_clock::now() - began;
+  response.latency = response.finished.value_or(std::chrono::steady_clock::now()) - began;
   return response;
 }
 

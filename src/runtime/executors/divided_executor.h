@@ -27,6 +27,7 @@ class DividedExecutor : public BlockingExecutor {
     const TilingOptions& options;
     std::optional<PlanNeurons> neurons = {};
     std::string codec = "raw";
+    ResultTo result_to = ResultTo::kSource;
   };
 
   ~DividedExecutor() override;
@@ -92,6 +93,7 @@ class DividedExecutor : public BlockingExecutor {
 
   Result<InferResponse> execute(const InferRequest& request) final;
   Result<InferResponse> run_blocks(const InferRequest& request, SteadyTime began);
+  Status deploy_delivery(const Site& site, std::uint32_t first, const Control& control, DeployReport& report);
   Status deploy_nodes(const Control& control, DeployReport& report);
   // Starts the recovery of failed nodes, and waits for it only if no worker is left.
   Status recover_workers(SteadyTime deadline, const CancelToken& cancel);
@@ -114,6 +116,7 @@ class DividedExecutor : public BlockingExecutor {
   const std::shared_ptr<Executor> hosted_before_;  // in its place, on the source's node
   std::optional<Undivided> upload_;                // of the frame to the gateway, for work sharing
   std::vector<Behind> behind_;
+  std::unique_ptr<Executor> delivery_;  // of the last blocks, if their result does not return
   Mutex mutex_;
   std::vector<Usage> usage_ TIDELINE_GUARDED_BY(mutex_);  // by worker, since the last response
   ThreadPool pool_;                                       // last: its jobs use the nodes

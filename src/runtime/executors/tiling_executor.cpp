@@ -57,7 +57,8 @@ Result<std::shared_ptr<Executor>> open_tiling_executor(const LoadedModel& loaded
                                    .nodes = std::move(nodes),
                                    .options = options,
                                    .neurons = plan.tiling->neurons,
-                                   .codec = tile_codec(plan)};
+                                   .codec = tile_codec(plan),
+                                   .result_to = plan.result_to};
   if (plan.tiling->kind == PlanTiling::Kind::kNeurons) return NeuronExecutor::open(site, control, deployed);
   if (plan.tiling->kind == PlanTiling::Kind::kStrips) return StripExecutor::open(site, *plan.tiling, control, deployed);
   return TileExecutor::open(site, *plan.tiling, control, deployed);

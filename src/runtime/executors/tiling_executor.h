@@ -74,6 +74,7 @@ struct TilingOptions {
   // The blocks before and behind the divided part run in this process instead of on the source.
   bool runs_rest_here = false;
   TileSharing sharing = {};  // only for tiles; its gateway overrides `runs_rest_here` for the blocks behind
+  bool fetches = false;      // as in CutExecutor
 };
 StealCounts steal_counts(const TilingDetails& details, const std::string& source);
 inline std::string link_share_key(const std::string& from, const std::string& to) { return from + ">" + to; }
