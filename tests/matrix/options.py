@@ -145,7 +145,6 @@ FLEET_TRAITS = {
     "several sources": Task({"source": SOURCES}),
     "frames that several sources share": Task({"source": SOURCES, "frames": "short.mp4"}),
     "devices": Task({"devices": ["server"], "frames": CAMERA}),
-    "node_sink": Task({"events": [{"node_sink": "hook"}], "frames": CAMERA}),
     "a second model off the source": Task(THEN),
 }
 # These need another site or another second model, or only switch a gate off.

@@ -23,21 +23,6 @@ std::vector<std::uint8_t> pack_bits(std::span<const std::uint32_t> values, int b
   return bytes;
 }
 
-std::vector<std::uint32_t> unpack_bits(std::span<const std::uint8_t> bytes, int bits, std::size_t count) {
-  TIDELINE_CHECK(bits >= 1 && bits <= kPackedBitsMax && count <= bytes.size() * 8 / bits);
-  std::vector<std::uint32_t> values(count);
-  std::uint32_t pending = 0;
-  int filled = 0;
-  std::size_t next = 0;
-  for (std::uint32_t& value : values) {
-    for (; filled < bits; filled += 8) pending |= std::uint32_t{bytes[next++]} << filled;
-    value = pending & ((1U << bits) - 1);
-    pending >>= bits;
-    filled -= bits;
-  }
-  return values;
-}
-
 // The stream is cut into rows that end on a byte and on a value, so every row is unpacked by the same constants, and no
 // intermediate tensor is larger than the result.
 std::string add_packed(onnx::GraphProto& graph, Names& names, std::span<const std::uint32_t> values, int bits, const Dims& dims) {

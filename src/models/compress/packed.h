@@ -22,8 +22,6 @@ inline constexpr std::int64_t kPackedOpset = 10;
 
 // ceil(count x bits / 8) bytes. REQUIRES: 1 <= bits <= kPackedBitsMax; every value is below 2^bits.
 std::vector<std::uint8_t> pack_bits(std::span<const std::uint32_t> values, int bits);
-// REQUIRES: `bytes` hold `count` values.
-std::vector<std::uint32_t> unpack_bits(std::span<const std::uint8_t> bytes, int bits, std::size_t count);
 
 // Stores the values as a uint8 initialiser, padded by fewer than `bits` bytes, and appends nodes that an engine folds when it
 // loads the model. Returns the name of their result: an int32 tensor of shape `dims`.

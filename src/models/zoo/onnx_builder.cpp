@@ -9,6 +9,7 @@
 
 #include "core/base/check.h"
 #include "core/base/limits.h"
+#include "models/model/onnx_nodes.h"
 #include "models/zoo/weights.h"
 
 namespace tideline::zoo {
@@ -23,40 +24,14 @@ std::uint64_t product(const std::vector<std::int64_t>& shape) {
                          [](std::uint64_t all, std::int64_t dim) { return all * static_cast<std::uint64_t>(dim); });
 }
 
-void set_attribute(onnx::NodeProto& node, const std::string& name, std::int64_t value) {
-  onnx::AttributeProto& attribute = *node.add_attribute();
-  attribute.set_name(name);
-  attribute.set_type(onnx::AttributeProto::INT);
-  attribute.set_i(value);
-}
-
-void set_attribute(onnx::NodeProto& node, const std::string& name, float value) {
+void set_float_attribute(onnx::NodeProto& node, const std::string& name, float value) {
   onnx::AttributeProto& attribute = *node.add_attribute();
   attribute.set_name(name);
   attribute.set_type(onnx::AttributeProto::FLOAT);
   attribute.set_f(value);
 }
 
-void set_text(onnx::NodeProto& node, const std::string& name, const std::string& value) {
-  onnx::AttributeProto& attribute = *node.add_attribute();
-  attribute.set_name(name);
-  attribute.set_type(onnx::AttributeProto::STRING);
-  attribute.set_s(value);
-}
-
-void set_attribute(onnx::NodeProto& node, const std::string& name, const std::vector<std::int64_t>& values) {
-  onnx::AttributeProto& attribute = *node.add_attribute();
-  attribute.set_name(name);
-  attribute.set_type(onnx::AttributeProto::INTS);
-  for (const std::int64_t value : values) attribute.add_ints(value);
-}
-
-void describe_value(onnx::ValueInfoProto& info, const Value& x) {
-  info.set_name(x.name);
-  auto& type = *info.mutable_type()->mutable_tensor_type();
-  type.set_elem_type(onnx::TensorProto::FLOAT);
-  for (const std::int64_t dim : x.shape) type.mutable_shape()->add_dim()->set_dim_value(dim);
-}
+void describe_value(onnx::ValueInfoProto& info, const Value& x) { declare_tensor(info, {x.name, DType::kFloat32, x.shape}); }
 
 void append_varint(std::string& out, std::uint64_t value) {
   while (value >= 0x80) {
@@ -87,11 +62,7 @@ struct OnnxBuilder::Impl {
   Value node(const std::string& type, const std::string& name, const std::vector<std::string>& inputs,
              std::vector<std::int64_t> shape) {
     TIDELINE_CHECK(names.insert(name).second);
-    onnx::NodeProto& proto = *model.mutable_graph()->add_node();
-    proto.set_name(name);
-    proto.set_op_type(type);
-    for (const std::string& input : inputs) proto.add_input(input);
-    proto.add_output(name);
+    add_node(*model.mutable_graph(), type.c_str(), inputs, name);
     ++counts.ops;
     Value value{name, std::move(shape)};
     describe_value(*model.mutable_graph()->add_value_info(), value);
@@ -216,7 +187,7 @@ Value OnnxBuilder::batch_norm(const std::string& name, const Value& x, double ga
   impl_->counts.running_averages += impl_->counts.parameters - trainable;
   impl_->counts.parameters = trainable;
   Value y = impl_->node("BatchNormalization", name, {x.name, scale, shift, mean, variance}, x.shape);
-  set_attribute(impl_->last(), "epsilon", epsilon);
+  set_float_attribute(impl_->last(), "epsilon", epsilon);
   return y;
 }
 
@@ -261,7 +232,7 @@ Value OnnxBuilder::dropout(const std::string& name, const Value& x, float ratio)
 
 Value OnnxBuilder::leaky_relu(const std::string& name, const Value& x, float slope) {
   Value y = impl_->node("LeakyRelu", name, {x.name}, x.shape);
-  set_attribute(impl_->last(), "alpha", slope);
+  set_float_attribute(impl_->last(), "alpha", slope);
   return y;
 }
 
@@ -307,9 +278,9 @@ Value OnnxBuilder::local_response_norm(const std::string& name, const Value& x, 
   Value y = impl_->node("LRN", name, {x.name}, x.shape);
   onnx::NodeProto& node = impl_->last();
   set_attribute(node, "size", size);
-  set_attribute(node, "alpha", alpha);
-  set_attribute(node, "beta", beta);
-  set_attribute(node, "bias", bias);
+  set_float_attribute(node, "alpha", alpha);
+  set_float_attribute(node, "beta", beta);
+  set_float_attribute(node, "bias", bias);
   return y;
 }
 
@@ -403,7 +374,7 @@ Value OnnxBuilder::layer_norm(const std::string& name, const Value& x, float eps
   const std::string shift = impl_->weight(name + ".shift", shape, 0, 0.1);
   Value y = impl_->node("LayerNormalization", name, {x.name, scale, shift}, x.shape);
   set_attribute(impl_->last(), "axis", std::int64_t{-1});
-  set_attribute(impl_->last(), "epsilon", epsilon);
+  set_float_attribute(impl_->last(), "epsilon", epsilon);
   return y;
 }
 
@@ -439,16 +410,16 @@ Value OnnxBuilder::conv_transpose(const std::string& name, const Value& x, const
 
 Value OnnxBuilder::resize_linear(const std::string& name, const Value& x, std::int64_t factor) {
   Value y = impl_->enlarge(name, x, factor);
-  set_text(impl_->last(), "mode", "linear");
-  set_text(impl_->last(), "coordinate_transformation_mode", "half_pixel");
+  set_text_attribute(impl_->last(), "mode", "linear");
+  set_text_attribute(impl_->last(), "coordinate_transformation_mode", "half_pixel");
   return y;
 }
 
 Value OnnxBuilder::resize_nearest(const std::string& name, const Value& x, std::int64_t factor) {
   Value y = impl_->enlarge(name, x, factor);
-  set_text(impl_->last(), "mode", "nearest");
-  set_text(impl_->last(), "coordinate_transformation_mode", "asymmetric");
-  set_text(impl_->last(), "nearest_mode", "floor");
+  set_text_attribute(impl_->last(), "mode", "nearest");
+  set_text_attribute(impl_->last(), "coordinate_transformation_mode", "asymmetric");
+  set_text_attribute(impl_->last(), "nearest_mode", "floor");
   return y;
 }
 

@@ -107,7 +107,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   const Kind frames = task.frames.kind;
   const auto is_device = [&](const FleetSource& source) { return fleet.cluster.nodes[source.node].tier == Tier::kDevice; };
   Features features = fleet.models[task.model].features;
-  features.set(kFleetTask).set(kThen, task.then.has_value()).set(kNodeSinks, !task.node_sinks.empty());
+  features.set(kFleetTask).set(kThen, task.then.has_value());
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
   features.set(kLeakageLimit, task.max_leakage.has_value()).set(kPrivate, task.parties.has_value());
   features.set(kMaxLoss, task.max_loss.has_value());

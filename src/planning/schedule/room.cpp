@@ -22,7 +22,6 @@ CutTable::CutTable(const Instance& instance) : first_{0} {
     const auto cuts = pareto_cuts(model);
     cuts_.insert(cuts_.end(), cuts.begin(), cuts.end());
     first_.push_back(cuts_.size());
-    cuts_max_ = std::max(cuts_max_, cuts.size());
   }
 }
 

@@ -46,12 +46,10 @@ class CutTable {
   std::span<const Cut> of_model(std::uint32_t model) const {
     return std::span(cuts_).subspan(first_[model], first_[model + 1] - first_[model]);
   }
-  std::size_t cuts_max() const { return cuts_max_; }
 
  private:
   std::vector<Cut> cuts_;
   std::vector<std::size_t> first_;
-  std::size_t cuts_max_ = 0;
 };
 
 // Positions [first, end) in a task's cuts.

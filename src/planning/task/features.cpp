@@ -56,7 +56,6 @@ std::string_view feature_name(Feature feature) {
     case kExitDeadline: return "--exit-deadline";
     case kKeepOnSource: return "--keep-on-source";
     case kEvents: return "--events";
-    case kNodeSinks: return "`node_sink`";
     case kVerify: return "--verify";
     case kSaveOutput: return "--save-output";
     case kFleetTask: return "a fleet";

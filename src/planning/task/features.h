@@ -41,7 +41,6 @@ enum class Feature : std::uint8_t {
   kKeepOnSource,
   // Results
   kEvents,
-  kNodeSinks,
   kVerify,
   kSaveOutput,
   // Sources

@@ -30,15 +30,15 @@ Result<double> latency_of(const Instance& instance, std::size_t j, const Touch& 
 
 }  // namespace
 
-Result<ExtendedReport> check_extended(const Instance& instance, const ExtendedSchedule& schedule) {
-  if (schedule.grants.size() != instance.tasks.size())
-    return broken(fmt::format("the schedule has {} tasks, the instance {}", schedule.grants.size(), instance.tasks.size()));
-  if (!(schedule.cloud_gflop_s > 0)) return broken("the cloud needs a speed above 0");
+Result<ExtendedReport> check_grants(const Instance& instance, const std::vector<Grant>& grants,
+                                    const std::function<Result<double>(std::size_t task)>& checked_latency) {
+  if (grants.size() != instance.tasks.size())
+    return broken(fmt::format("the schedule has {} tasks, the instance {}", grants.size(), instance.tasks.size()));
   std::vector<double> bandwidth(instance.servers.size());
   std::vector<double> compute(instance.servers.size());
   ExtendedReport report;
-  for (std::size_t j = 0; j < schedule.grants.size(); ++j) {
-    const Grant& grant = schedule.grants[j];
+  for (std::size_t j = 0; j < grants.size(); ++j) {
+    const Grant& grant = grants[j];
     if (!grant.admitted) continue;
     const Task& task = instance.tasks[j];
     const std::vector<Layer>& layers = instance.models[task.model].layers;
@@ -47,17 +47,11 @@ Result<ExtendedReport> check_extended(const Instance& instance, const ExtendedSc
     if (!std::isfinite(grant.mbit_s_per_mb) || !std::isfinite(grant.gflop_s_per_mb) || grant.mbit_s_per_mb < 0 ||
         grant.gflop_s_per_mb < 0)
       return broken(fmt::format("task {} has an invalid slice", j));
-    double data = 0;
-    for (const Touch& touch : instance.touches_of(task)) data += touch.data_mb_s;
     if (task.raw_stays && grant.layers == 0)
       return broken(fmt::format("task {} sends raw data, which the instance forbids (raw_stays)", j));
-    const double cloud_s = data * rest_gflop_per_mb(instance.models[task.model], grant.layers) / schedule.cloud_gflop_s;
+    TIDELINE_TRY(const double latency, checked_latency(j));
+    report.latency_share_max = std::max(report.latency_share_max, latency / task.latency_s);
     for (const Touch& touch : instance.touches_of(task)) {
-      TIDELINE_TRY(const double latency, latency_of(instance, j, touch, grant, cloud_s));
-      if (latency > task.latency_s * (1 + kTolerance))
-        return broken(
-            fmt::format("task {} takes {:.6g} s on server {}, its limit is {:.6g} s", j, latency, touch.server, task.latency_s));
-      report.latency_share_max = std::max(report.latency_share_max, latency / task.latency_s);
       bandwidth[touch.server] += grant.mbit_s_per_mb * touch.data_mb_s;
       compute[touch.server] += grant.gflop_s_per_mb * touch.data_mb_s;
     }
@@ -74,6 +68,25 @@ Result<ExtendedReport> check_extended(const Instance& instance, const ExtendedSc
     report.compute_utilisation_max = std::max(report.compute_utilisation_max, processor);
   }
   return report;
+}
+
+Result<ExtendedReport> check_extended(const Instance& instance, const ExtendedSchedule& schedule) {
+  if (!(schedule.cloud_gflop_s > 0)) return broken("the cloud needs a speed above 0");
+  return check_grants(instance, schedule.grants, [&](std::size_t j) -> Result<double> {
+    const Task& task = instance.tasks[j];
+    const Grant& grant = schedule.grants[j];
+    double data = 0, longest = 0;
+    for (const Touch& touch : instance.touches_of(task)) data += touch.data_mb_s;
+    const double cloud_s = data * rest_gflop_per_mb(instance.models[task.model], grant.layers) / schedule.cloud_gflop_s;
+    for (const Touch& touch : instance.touches_of(task)) {
+      TIDELINE_TRY(const double latency, latency_of(instance, j, touch, grant, cloud_s));
+      if (latency > task.latency_s * (1 + kTolerance))
+        return broken(
+            fmt::format("task {} takes {:.6g} s on server {}, its limit is {:.6g} s", j, latency, touch.server, task.latency_s));
+      longest = std::max(longest, latency);
+    }
+    return longest;
+  });
 }
 
 }  // namespace tideline::schedule

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -83,6 +84,9 @@ struct ExtendedReport {
 // The independent checker: recomputes the three conditions above from the raw instance and the slices alone.
 // kInvalidArgument with one sentence naming the first that is broken.
 Result<ExtendedReport> check_extended(const Instance& instance, const ExtendedSchedule& schedule);
+// Its part that holds in every model with slices. `checked_latency` returns an admitted task's seconds, or why it is late.
+Result<ExtendedReport> check_grants(const Instance& instance, const std::vector<Grant>& grants,
+                                    const std::function<Result<double>(std::size_t task)>& checked_latency);
 
 // No schedule that gives a task slices of one size per MB/s on all of its servers admits more, whatever its k and whatever the
 // shares: U(lambda) of docs/internals/extended.md, the best share found in closed form. Independent of reduction.cpp.
