@@ -89,6 +89,8 @@ def command(site, entry, task):
            DETECTOR: ["--listen", f"tcp://{site.address('service')}", "--timeout", f"{TIMEOUT_S}s", "--threads", 1],
            WATCH: [source or site.cameras.url("door"), "--dashboard", "off", "--profile-time", "0.1"]}[entry]
     flags = [f"--{name}" if value is True else f"--{name}={value}" for name, value in pairs(task.options)]
+    if entry == WATCH and task.options.get("codec") == "fp16":
+        flags.append("--tolerance=0.01")
     return [site.binary, entry, model, *own, *(["--cluster", cluster] if cluster else []), *flags]
 
 

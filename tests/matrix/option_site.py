@@ -70,6 +70,8 @@ def set_times(profile, times):
             cut.update(start_ms=0, end_ms=0)
         for codec in chain.get("codecs", ()):
             codec.update(dict.fromkeys(("encode_ms", "decode_ms"), [0] * len(codec["bytes"])))
+            if codec["name"] == "raw+zstd":  # No planner would choose it.
+                codec["encode_ms"] = [10] * len(codec["bytes"])
         chain["whole_ms"] = sum(block["time_ms"] for block in profile["blocks"][:chain.get("after", 0)] + chain["blocks"])
     profile.update(whole_wall_ms=profile["whole_ms"], whole_spread_ms=0, segment_overhead_ms=0)
     for variant in profile.get("variants", ()):
@@ -92,7 +94,9 @@ class Site(Testbed):
         return f"{self.host}:{PORTS[name]}"
 
     def start(self):
-        roles = {"gateway": ["--link", "helper=rtt:400ms"], "server": ["--results", "results"], "helper": ["--dealer"]}
+        write_json(self.folder / "cameras.yaml", {"door": f"http://{self.address('cameras')}/door"})
+        roles = {"gateway": ["--link", "helper=rtt:400ms", "--cameras", "cameras.yaml"], "server": ["--results", "results"],
+                 "helper": ["--dealer"]}
         for name in NODES:
             self.enter_context(self.service(name, ["node", "--name", name, "--listen", self.address(name), "--store", name,
                                                    "--workers", 1, "--metrics", self.address(f"{name} metrics"),
@@ -143,7 +147,8 @@ class Site(Testbed):
         """With MODEL-PROFILE.json, MODEL-CLUSTER.yaml, and made-up leakages that fall behind `c`, or behind `b`."""
         save_detector(self.folder / f"{model}.onnx", has_exit=model == "exits")
         write_json(self.folder / f"{model}.yaml", CONFIG | MODELS[model])
-        profile = json.loads(self.tideline(*f"profile {model}.onnx --input frame.jpg --codecs fp16 --time 0.02s -o json".split()))
+        words = f"profile {model}.onnx --input frame.jpg --codecs fp16{',raw+zstd' * (model == 'exits')} --time 0.02s -o json"
+        profile = json.loads(self.tideline(*words.split()))
         for name, times in PROFILES.items():
             set_times(profile, times)
             write_json(self.folder / f"{model}-{name}.json", profile)

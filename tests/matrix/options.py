@@ -15,13 +15,15 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import numpy
 from checks import require
 from matrix import BINARY, PAGE, ROOT
-from option_runs import DETECTOR, ENTRIES, EVENTS, FLEET, LIBRARY, RUN, SERVE, WATCH, Task, command, observe, pairs
+from option_runs import DETECTOR, ENTRIES, EVENTS, FLEET, LIBRARY, RUN, SERVE, WATCH, Outcome, Task, command, observe, pairs
+from option_sessions import SESSIONS
 from option_site import BOXES, CUT_BYTES, OFFSETS, PIXELS, SIZE, VIDEO_FRAMES, Site
 from processes import Failure
 
@@ -54,6 +56,16 @@ def has_selected_crops(seen):
             and abs(seen.boxes[0]["then"]["classes"][0]["score"] - (24 / 32) ** 2) < 0.05)
 
 
+def has_stored_results(seen: Outcome) -> bool:
+    return any(file.startswith("results/") for file in seen.files)
+
+
+def is_early(event: dict[str, Any]) -> bool:
+    return event.get("exit") == "early"
+
+
+# Neither role has a default in the cluster `parties`.
+PRIVATE = {"private": True, "server": "server", "dealer": "helper"}
 THEN, ACCURACY = {"then": "second.onnx"}, {"min-accuracy": 0.85}
 TILE_BYTES = PIXELS.astype(numpy.float32).nbytes / 4
 RECIPES = [
@@ -71,8 +83,13 @@ RECIPES = [
     Recipe({"cuts": 5}, effect=cut_behind("b")),
     # An exception from the table: the library allows both, and the cuts win.
     Recipe({"plan": "b.plan", "cuts": 6}, effect=cut_behind("c"), at=(LIBRARY,)),
-    Recipe({"exit": "early"}, "exits", computed_by="exit"),
-    Recipe({"result-to": "server"}, effect=lambda seen: any(file.startswith("results/") for file in seen.files)),
+    Recipe({"exit": "early"}, "exits", computed_by="exit", effect=lambda seen: all(map(is_early, seen.events))),
+    Recipe({"exit": "late"}, "exits", error="exits of model.yaml are: early", at=(WATCH, FLEET)),
+    Recipe({"exit": "early", "tiles": "2x2"}, "exits", "tiled", computed_by="exit", effect=lambda seen: seen.sent, at=(FLEET,)),
+    Recipe({"result-to": "server"}, effect=has_stored_results),
+    Recipe({"result-to": "server", "tiles": "2x2"}, cluster="tiled", effect=has_stored_results),
+    Recipe({"tiles": "2x2", "limit": "upload=1MB"}, cluster="tiled", effect=lambda seen: seen.sent, at=(RUN,)),
+    Recipe({"tiles": "2x2", "limit": "upload=1kB"}, cluster="tiled", error="above the limit", at=(RUN,)),
     Recipe({"tiles": "2x2"}, cluster="tiled", effect=lambda seen: abs(seen.sent - TILE_BYTES) < 100),
     Recipe({"split": True}, cluster="fast", effect=lambda seen: seen.sent),
     Recipe({"codec": "fp16"}, effect=cut_behind("a", 0.5)),
@@ -93,13 +110,16 @@ RECIPES = [
     Recipe(ACCURACY | {"adapt": True, "switch-interval": "1h"}, "varied"),
     Recipe(ACCURACY | {"switch-interval": "1h"}, "varied", at=(SERVE, DETECTOR)),
     Recipe(ACCURACY | {"deadline": "20s"}, "varied", "slow", computed_by="variant", at=(SERVE, DETECTOR, FLEET)),
+    Recipe({"deadline": "20s"}, cluster="slow", error="cannot run|deadline", at=(WATCH,)),
     Recipe(ACCURACY | {"rate": 5}, "varied", "slow", computed_by="variant", at=(SERVE, DETECTOR, FLEET)),
     Recipe(ACCURACY | {"adapt": True, "deadline": "20s"}, "varied", "slow", computed_by="variant", at=(LIBRARY,)),
     Recipe(ACCURACY | {"adapt": True, "rate": 5}, "varied", "slow", computed_by="variant"),
     Recipe({"deadline": "20s"}, "exits", "slow", computed_by="exit", at=(RUN,)),
     Recipe({"exit-deadline": "20s"}, "exits", "slow", computed_by="exit"),
-    # Neither role has a default in this cluster.
-    Recipe({"private": True, "server": "server", "dealer": "helper"}, cluster="parties",
+    Recipe({"exit-deadline": "20s", "codec": "raw+zstd"}, "exits", effect=lambda seen: 0 < seen.sent < CUT_BYTES["a"] / 2),
+    Recipe(PRIVATE | THEN, cluster="parties", at=(RUN, SERVE, LIBRARY),
+           effect=lambda seen: second_results(seen) == ["beside"] * 4 and not seen.sent and not seen.requests["gateway"]),
+    Recipe(PRIVATE, cluster="parties",
            effect=lambda seen: seen.requests["server"] and not seen.sent and not seen.requests["gateway"]),
     Recipe({"timeout": "50ms", "cuts": 5}, cluster="far", error="deadline|timed out"),
     Recipe({"in-flight": 3}, effect=lambda seen: seen.report["in_flight"] == 3),
@@ -120,7 +140,7 @@ VALUES = {name: value for recipe in RECIPES for name, value in pairs(recipe.opti
 # Features of the conflicts that are not just the name of an option.
 FEATURES = {"any --limit but leakage": {"limit": "upload=1MB"}, "--limit leakage": {"limit": "leakage=0.5"},
             "--result-to nowhere": {"result-to": "nowhere"}, "--verify": {"verify": True},
-            "--save-output": {"save-output": "saved"}, "node": {"node": "server"},
+            "--save-output": {"save-output": "saved"}, "node": {"node": "server"}, "a lossy --codec": {"codec": "fp16"},
             "a second model off the source": THEN | {"then-cuts": 3}}
 OTHER_KEYS = {("verify", RUN), ("save-output", RUN), ("node", FLEET)}
 # Features of models and sources. A fleet checks them before it loads a model, so there the graph need not fit its config.
@@ -214,7 +234,7 @@ def working_cells():
             if all((name, entry) in PRESENT for name in recipe.options)]
     missing = PRESENT.keys() - {(name, entry) for entry, recipe in runs for name in recipe.options}
     require(not missing, f"add a recipe for {sorted(missing)}")
-    return [cell("works", check_recipe, *run) for run in runs]
+    return [cell("works", check_recipe, *run) for run in runs] + SESSIONS
 
 
 def absent_cells():

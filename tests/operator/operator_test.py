@@ -11,12 +11,14 @@ import sys
 import tempfile
 import threading
 import unittest
+import unittest.mock
 import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
+import onnx.parser
 from mock_api import MockApi
 from processes import TIMEOUT_S, Service, wait_for
 
@@ -74,9 +76,9 @@ class Site(unittest.TestCase):
         self.fleet = {"models": models, "events": self.sinks("/events")}
         self.api.apply("fleets", "site", self.fleet)
 
-    def add_node(self, name, tier, annotations):
+    def add_node(self, name, tier, annotations, *options):
         self.start(name, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", f"{name}.store",
-                   "--cameras", "cameras.yaml")
+                   "--cameras", "cameras.yaml", *options)
         port = int(next(line for line in self.lines if line.startswith(f"{name}: listening on")).rpartition(":")[2])
         pod = name if tier == "cloud" else "edge-a"
         ports = [{"name": "tideline", "containerPort": port}]
@@ -170,6 +172,22 @@ class Operators(Site):
         self.api.delete("fleets", "site")
         self.wait_for("the cameras go on", lambda: {stream["state"] for stream in self.streams().values()} <= {"paused"})
         self.assertFalse((self.folder / "ran").exists())
+
+    def test_a_private_task_waits_for_its_dealer_and_then_runs(self) -> None:
+        content = onnx.parser.parse_model("""<ir_version: 8, opset_import: ["": 13]> net (float[1, 2] x) => (float[1, 2] y)
+            <float[2, 2] w = {1.0, 2.0, 3.0, 4.0}> { y = MatMul(x, w) }""").SerializeToString()
+        self.enterContext(unittest.mock.patch.dict(FILES, {"/net": content}))
+        models = [{"name": "net", "url": self.web.url + "/net", "sha256": hashlib.sha256(content).hexdigest()}]
+        links = [{"from": a, "to": b, "bandwidth": "1Gbit/s", "rtt": "1ms"}
+                 for a, b in (("gw1", "tier:cloud"), ("server", "helper"))]
+        self.api.apply("fleets", "site", {**self.fleet, "models": models, "links": links})
+        self.api.apply("tasks", "secret", {**TASK, "model": "net", "private": True, "server": "server", "dealer": "helper"})
+        self.add_node("server", "cloud", {})
+        self.operator("a")
+        self.wait_for_state("tasks", "secret", "pending", "no node 'helper'")
+        self.add_node("helper", "cloud", {}, "--dealer")
+        self.wait_for_events("secret", "a")
+        self.wait_for("it is not private", lambda: "helper" in self.status("tasks", "secret").get("nodes", ()))
 
     def test_a_sink_of_the_fleet_outlasts_the_task_with_its_zone(self):
         visits = {**self.sinks("/events")[0], "visits": True, "zones": ["drive"]}

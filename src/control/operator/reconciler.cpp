@@ -40,7 +40,8 @@ void add_words(const Json& value, std::set<std::string>& words) {
 
 std::set<std::string> nodes_named_by(const Json& task) {
   std::set<std::string> names;
-  for (const char* key : {"source", "devices", "node", "via"}) add_words(kube::value_at(task, {"spec", key}), names);
+  for (const char* key : {"source", "devices", "node", "via", "server", "dealer"})
+    add_words(kube::value_at(task, {"spec", key}), names);
   for (const char* key : {"node", "via"}) add_words(kube::value_at(task, {"spec", "then", key}), names);
   for (const char* key : {"nodes", "gateway"}) add_words(kube::value_at(task, {"spec", "work_stealing", key}), names);
   return names;

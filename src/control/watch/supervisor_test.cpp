@@ -43,6 +43,12 @@ TEST(WatchSupervisor, ALoweredRateReturnsOnceItHolds) {
   EXPECT_EQ(supervisor.site().pace.deadline, std::chrono::seconds(81));
   rate_after(600, one, kRunning);
   EXPECT_EQ(supervisor.site().pace, site.pace);
+
+  site.fixed_deadline = site.pace.deadline = Millis(1500);
+  supervisor = Supervisor(site, now);
+  EXPECT_EQ(rate_after(6, one, kDown), 20);
+  EXPECT_LT(rate_after(6, slow, kRefused), 20);
+  EXPECT_EQ(supervisor.site().pace.deadline, site.pace.deadline);
 }
 
 }  // namespace

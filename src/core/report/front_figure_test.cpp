@@ -79,5 +79,11 @@ TEST(FrontFigure, ManyPointsAndLongNamesStayOnThePage) {
   EXPECT_THAT(svg, Not(HasSubstr("nan")));
 }
 
+TEST(FrontFigure, AShortenedNameEndsInAWholeCharacter) {
+  FrontFigure figure = front_sample(2);
+  for (int n = 0; n < 200; ++n) figure.points[0].name += "\u00e4";
+  EXPECT_THAT(render(figure), HasSubstr("\u00e4 ..."));
+}
+
 }  // namespace
 }  // namespace tideline::report

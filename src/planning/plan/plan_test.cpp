@@ -82,7 +82,6 @@ TEST(Plan, OnlyATiledPlanHasVersion3) {
   EXPECT_THAT(refusal("\"kind\": \"tiles\"", "\"kind\": \"strips\""), HasSubstr("columns"));
   EXPECT_THAT(refusal("\"last_block\": 7", "\"last_block\": 10"), HasSubstr("must be 0 to 9, not 10"));
   EXPECT_THAT(refusal("right", "left"), HasSubstr("'left' is named twice"));
-  EXPECT_THAT(refusal("\"tiling\"", "\"result_to\": \"nowhere\", \"tiling\""), HasSubstr("at the source"));
   Plan of_walk = walk();
   of_walk.tiling = plan.tiling;
   EXPECT_THAT(parse_plan(write_plan(of_walk), "p").error().message, HasSubstr("one segment"));

@@ -111,7 +111,7 @@ std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sink
   return names;
 }
 
-const char* kind_name(AnswerSink::Kind kind) {
+std::string kind_name(AnswerSink::Kind kind) {
   switch (kind) {
     case AnswerSink::Kind::kFile: return "file";
     case AnswerSink::Kind::kCommand: return "command";

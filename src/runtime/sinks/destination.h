@@ -36,7 +36,4 @@ std::string kind_name(AnswerSink::Kind kind);
 using UrlParts = http_client::Url;
 UrlParts url_parts(const AnswerSink& sink);
 
-// The key that names this kind in a fleet file.
-const char* kind_name(AnswerSink::Kind kind);
-
 }  // namespace tideline::answers

@@ -77,6 +77,20 @@ spec:
                 description: The name of a Fleet in this namespace.
                 type: string
                 minLength: 1
+              exit:
+                description: Stop at this early exit of model.yaml (an output name)
+                x-kubernetes-preserve-unknown-fields: true
+              dealer:
+                description: 'With `private`: the node that deals the randomness (default: dealer)'
+                x-kubernetes-preserve-unknown-fields: true
+              server:
+                description: 'With `private`: the node with the weights (default: the only one beside
+                  source and dealer)'
+                x-kubernetes-preserve-unknown-fields: true
+              private:
+                description: 'Two-party inference: the server does not see the input, nor the device the
+                  weights behind the cut. Assumes semi-honest parties and an independent dealer (docs/guides/private-inference.md)'
+                type: boolean
               model:
                 description: The name of an entry of models.
                 type: string
