@@ -195,18 +195,6 @@ Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const Fl
   return {};
 }
 
-// Every place that the fleet's file names, each once: they are opened when it starts.
-std::vector<answers::AnswerSink> places_of(const Fleet& fleet) {
-  std::vector<answers::AnswerSink> places = fleet.answers.items();
-  std::set<const void*> seen;
-  for (const FleetTask& task : fleet.tasks) {
-    if (!seen.insert(&task.answers.items()).second) continue;
-    for (const answers::AnswerSink& sink : task.answers)
-      if (std::find(places.begin(), places.end(), sink) == places.end()) places.push_back(sink);
-  }
-  return places;
-}
-
 // Of a task whose devices answer together. The source asks each over a link, for what its own camera sees.
 Status read_devices(const YamlNode& yaml, const Cluster& cluster, FleetTask& task) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
@@ -349,6 +337,7 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
   task.max_loss = choice.max_loss;
   if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
   task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
+  task.exit = choice.exit;
   task.leakage_file = limits.leakage_file;
   if (spec.is_private) task.parties = {spec.server, spec.dealer};
   if (!choice.codecs.empty()) task.codec = choice.codecs.front();
@@ -567,13 +556,26 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   std::vector<FleetTask> tasks;
   ErrorList errors;
   for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks));
-  for (const FleetTask& task : tasks)
+  for (const FleetTask& task : tasks) {
     if (task.parties) fleet.models[task.model].is_private = true;
+    if (!task.exit.empty()) fleet.models[task.model].exit = task.exit;
+  }
   fleet.tasks = std::move(tasks);
   return errors.status();
 }
 
 }  // namespace
+
+std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet) {
+  std::vector<answers::AnswerSink> places = fleet.answers.items();
+  std::set<const void*> seen;
+  for (const FleetTask& task : fleet.tasks) {
+    if (!seen.insert(&task.answers.items()).second) continue;
+    for (const answers::AnswerSink& sink : task.answers)
+      if (std::find(places.begin(), places.end(), sink) == places.end()) places.push_back(sink);
+  }
+  return places;
+}
 
 std::string_view to_string(FleetModelKind kind) { return kKindNames[static_cast<std::size_t>(kind)]; }
 
@@ -632,7 +634,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   // The tasks of a wrong model would only repeat that it is missing.
   if (fleet.models.size() == model_list.size()) errors.add(read_tasks(tasks, fleet, may_be_empty));
   TIDELINE_CHECK_OK(errors.status());
-  if (places_of(fleet).size() > limits::kAnswerSinksMax)
+  if (sinks_of(fleet).size() > limits::kAnswerSinksMax)
     return tasks.error(fmt::format("at most {} different sinks in one fleet", limits::kAnswerSinksMax));
   return fleet;
 }
@@ -645,7 +647,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   TIDELINE_CHECK_OK(read_entry(root, fleet, names, tasks));
   if (const Status fits = check_task_zones(fleet, tasks); !fits) return root.error(fits.error().message);
   // The places are open already, and whoever may submit a task may not name files and commands.
-  const std::vector<answers::AnswerSink> places = places_of(fleet);
+  const std::vector<answers::AnswerSink> places = sinks_of(fleet);
   for (const FleetTask& task : tasks)
     for (const answers::AnswerSink& sink : task.answers)
       if (std::find(places.begin(), places.end(), sink) == places.end())

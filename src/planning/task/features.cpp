@@ -36,6 +36,7 @@ std::string_view feature_name(Feature feature) {
     case kPlanner: return "--planner";
     case kSplit: return "--split";
     case kCodec: return "--codec";
+    case kLossyCodec: return "a lossy --codec";
     case kExit: return "--exit";
     case kTiles: return "--tiles";
     case kPin: return "`node`";
@@ -55,7 +56,6 @@ std::string_view feature_name(Feature feature) {
     case kExitDeadline: return "--exit-deadline";
     case kKeepOnSource: return "--keep-on-source";
     case kEvents: return "--events";
-    case kNodeSinks: return "`node_sink`";
     case kVerify: return "--verify";
     case kSaveOutput: return "--save-output";
     case kFleetTask: return "a fleet";

@@ -20,6 +20,7 @@ enum class Feature : std::uint8_t {
   kPlanner,
   kSplit,
   kCodec,
+  kLossyCodec,
   kExit,
   kTiles,
   kPin,
@@ -40,7 +41,6 @@ enum class Feature : std::uint8_t {
   kKeepOnSource,
   // Results
   kEvents,
-  kNodeSinks,
   kVerify,
   kSaveOutput,
   // Sources

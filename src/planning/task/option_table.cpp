@@ -34,6 +34,8 @@ constexpr unsigned kButDetector = kAtRun | kAtServe | kAtLibrary;
 constexpr unsigned kTask = kAtFleet | kAtResource;
 constexpr unsigned kSecondTask = kAtThen | kAtResource;
 
+bool is_admitted(const TaskSpec& spec) { return (spec.entry & (kAtWatch | kAtFleet)) != 0; }
+
 Error bad_value(std::string_view expected, Text text) {
   return {ErrorCode::kInvalidArgument, fmt::format("expected {}, found '{}'", expected, printable(text))};
 }
@@ -88,7 +90,7 @@ Status read_limit(Spec spec, Text text) {
 Status read_deadline(Spec spec, Text text) {
   TIDELINE_TRY(const Millis time, above_zero(parse_latency(text)));
   // In a fleet it also sets the timeout of requests.
-  if (const Millis most = limits::kRequestDeadlineMax; spec.entry == kAtFleet && time > most)
+  if (const Millis most = limits::kRequestDeadlineMax; is_admitted(spec) && time > most)
     return bad_value(fmt::format("at most {} s", most.count() / 1e3), text);
   return set_limit(spec, Objective::kLatency, time.count());
 }
@@ -102,7 +104,7 @@ Status read_kept_blocks(Spec spec, Text text) {
 
 // Elsewhere, choose_plan() checks it.
 Status read_tiles(Spec spec, Text text) {
-  if (spec.entry == kAtFleet && text != "auto" && text != "off" && !tiling_named(text) && !parse_tile_grid(text))
+  if (is_admitted(spec) && text != "auto" && text != "off" && !tiling_named(text) && !parse_tile_grid(text))
     return bad_value(
         fmt::format("auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS, each 1 to {}, as in 3x4", kTileGridMax), text);
   return store(spec.choice.tiles, text);
@@ -170,25 +172,25 @@ Rows placement_rows() {
        "second",
        [](Spec spec, Text text) { return store(spec.choice.cuts.emplace_back(), number_in<std::uint32_t>(text)); },
        kCuts, kCluster, kPrivateSafe},
-      {"--exit", kButDetector, kWord, "NAME",
-       "Stop at this early exit of model.yaml (an output name); works with automatic planning and with --cuts",
+      {"--exit", kButDetector | kAtWatch | kTask, kWord, "NAME",
+       "Stop at this early exit of model.yaml (an output name)",
        [](Spec spec, Text text) { return store(spec.choice.exit, text); }, kExit},
       {"--result-to", kAtRun | kAtPlan, kWord, "NODE|source|nowhere",
        "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it (tideline node "
        "--results DIR); default: as in the cluster file, else source",
        [](Spec spec, Text text) { return store(spec.choice.result_to, text); }, kNone, kCluster},
-      {"--tiles", kSingle | kAtPlan | kTask, kWord, "MODE",
+      {"--tiles", kSingle | kAtPlan | kAtWatch | kTask, kWord, "MODE",
        "Divide each image among the nodes (docs/guides/tiles.md): auto (the default: where notably faster, or nothing else "
        "fits), off, strips, a grid such as 3x3, neurons (fully connected layers), or strips+neurons",
        read_tiles, kTiles},
       {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
        [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
-      {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
+      {"--codec", kSingle | kAtWatch | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
          // Admission needs a profile of the codec.
-         TIDELINE_CHECK_OK(names_scaled_video(text) && spec.entry != kAtFleet ? find_hop_codec(text) : find_codec(text));
-         if (spec.entry == kAtFleet && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
+         TIDELINE_CHECK_OK(names_scaled_video(text) && !is_admitted(spec) ? find_hop_codec(text) : find_codec(text));
+         if (is_admitted(spec) && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
          return store(spec.choice.codecs, text);
        }, kCodec, kCluster, false, "", "codecs"},
       {"--adapt", kAtRun | kAtLibrary, kSwitch, "",
@@ -221,8 +223,8 @@ Rows goal_rows() {
        read_max_loss, kMaxLoss, kCluster},
       {"--deadline", kServices, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},
-      {"--deadline", kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",
-       read_deadline, kLatency, kCluster, kPrivateSafe},
+      {"--deadline", kAtWatch | kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",
+       read_deadline, kLatency, kNone, kPrivateSafe},
       {"--deadline", kAtRun, kSetting, "DURATION",
        "Latency limit per request, such as 200ms. Each request takes the most accurate exit of model.yaml that is predicted to "
        "meet it on the current links", read_exit_deadline, kExitDeadline, kCluster, false, "--exit-deadline"},
@@ -234,14 +236,14 @@ Rows goal_rows() {
       {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
        read_kept_blocks, kKeepOnSource, kCluster},
-      {"--private", kButDetector | kAtPlan | kAtFleet, kSwitch, "",
+      {"--private", kButDetector | kAtPlan | kAtWatch | kTask, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
        "parties and an independent dealer (docs/guides/private-inference.md)",
        [](Spec spec, Text text) { return store(spec.is_private, text); }, kPrivate, kCluster, kPrivateSafe},
-      {"--server", kButDetector | kAtPlan | kAtFleet, kWord, "NODE",
+      {"--server", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NODE",
        "With --private: the node with the weights (default: the only one beside source and dealer)",
        [](Spec spec, Text text) { return store(spec.server, text); }, kNone, kPrivate, kPrivateSafe},
-      {"--dealer", kButDetector | kAtPlan | kAtFleet, kWord, "NODE",
+      {"--dealer", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NODE",
        "With --private: the node that deals the randomness (default: dealer)",
        [](Spec spec, Text text) { return store(spec.dealer, text); }, kNone, kPrivate, kPrivateSafe},
   };
@@ -267,7 +269,7 @@ Rows request_rows() {
          TIDELINE_CHECK_OK(camera::parse_hwaccel(text));
          return store(spec.hwaccel, text);
        }, kHwaccel, kNone, kPrivateSafe},
-      {"--drop", kAtRun | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
+      {"--drop", kAtRun | kAtWatch | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
        "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest (keep the "
        "queue). Default: frames wait, but a video file plays in real time; `none` reads all of its frames",
        read_drop, kNone, kNone, kPrivateSafe},
@@ -288,20 +290,22 @@ Rows result_rows() {
        [](Spec spec, Text text) { return store(spec.zones, text); }, kNone, kEvents, kPrivateSafe, "", "zones"},
       {"--then", kCascades | kTask, kWord, "MODEL",
        "Run this second model on the crop of each box, on the same machines; each box then carries its result",
-       [](Spec spec, Text text) { return store(spec.then.model, text); }, kThen},
+       [](Spec spec, Text text) { return store(spec.then.model, text); }, kThen, kNone, kPrivateSafe},
       {"--then-config", kCascades, kWord, "FILE", "model.yaml of --then (default: NAME.yaml beside NAME.onnx, or else inferred)",
-       [](Spec spec, Text text) { return store(spec.then.config, text); }, kNone, kThen},
+       [](Spec spec, Text text) { return store(spec.then.config, text); }, kNone, kThen, kPrivateSafe},
       {"--then-classes", kCascades | kSecondTask, kList, "NAME,...",
        "Only boxes with these labels or class numbers (default: all)",
-       [](Spec spec, Text text) { return store(spec.then.crops.classes, text); }, kNone, kThen},
+       [](Spec spec, Text text) { return store(spec.then.crops.classes, text); }, kNone, kThen, kPrivateSafe},
       {"--then-score", kCascades | kSecondTask, kWord, "SCORE", "Only boxes with at least this score",
-       [](Spec spec, Text text) { return store(spec.then.crops.score, number_in(text, 0.0, 1.0)); }, kNone, kThen},
+       [](Spec spec, Text text) { return store(spec.then.crops.score, number_in(text, 0.0, 1.0)); },
+       kNone, kThen, kPrivateSafe},
       {"--then-pad", kCascades | kSecondTask, kWord, "SHARE", "Enlarge each crop on each side by this fraction of the box's size",
-       [](Spec spec, Text text) { return store(spec.then.crops.pad, number_in(text, 0.0, kCropPadMax)); }, kNone, kThen},
+       [](Spec spec, Text text) { return store(spec.then.crops.pad, number_in(text, 0.0, kCropPadMax)); },
+       kNone, kThen, kPrivateSafe},
       {"--then-max-boxes", kCascades | kSecondTask, kWord, "N", "At most so many crops per frame, the highest scores first",
        [](Spec spec, Text text) {
          return store(spec.then.crops.max_boxes, number_in<std::uint32_t>(text, 1, limits::kBoxesMax));
-       }, kNone, kThen},
+       }, kNone, kThen, kPrivateSafe},
       {"--then-cuts", kButDetector, kList, "K,K,...", "Manual placement of the second model, as --cuts",
        [](Spec spec, Text text) { return store(spec.then.cuts.emplace_back(), number_in<std::uint32_t>(text)); }, kNone, kThen},
   };
