@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "core/base/limits.h"
+#include "models/batch/open_batch.h"
 #include "models/model/segment.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -14,5 +15,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
                                               parts->onnx.data() + parts->onnx.size() == bytes.data() + bytes.size());
   if (!inside || parts->first_block > parts->last_block || parts->inputs.size() > tideline::limits::kFrameTensorsMax)
     std::abort();
+  (void)tideline::with_open_batch(parts->onnx);
   return 0;
 }

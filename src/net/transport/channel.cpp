@@ -188,12 +188,14 @@ Status Channel::send_at_pace(ConstPieces payload, SteadyTime deadline, const Pac
 
 Status Channel::fill(std::size_t bytes, SteadyTime deadline) {
   if (begin_ == end_) begin_ = end_ = 0;
-  if (begin_ + bytes > buffer_.size()) {
+  // A connection that carries batches reads a whole one ahead.
+  const std::size_t room = std::max(bytes, is_corked_ ? kCollectedBytesMax : 0);
+  if (begin_ + bytes > buffer_.size() || room > buffer_.size()) {
     std::memmove(buffer_.data(), buffer_.data() + begin_, read_ahead());
     end_ -= begin_;
     begin_ = 0;
-    if (bytes > buffer_.size()) {  // at most one largest meta: the header's numbers were checked
-      Buffer larger(bytes);
+    if (room > buffer_.size()) {  // at most one largest meta: the header's numbers were checked
+      Buffer larger(room);
       std::memcpy(larger.data(), buffer_.data(), end_);
       buffer_ = std::move(larger);
     }

@@ -108,6 +108,7 @@ NodeConnection::Outcome NodeConnection::serve() {
   } catch (const std::exception& error) {
     log(LogLevel::kError, fmt::format("connection {} ended: {}", channel_.connection().peer(), error.what()));
   }
+  batch_.clear();
   guarded("closing a connection", [&] { leave_sessions(); });
   channel_.shutdown();
   quota_.reset();

@@ -71,7 +71,8 @@ class NodeConnection {
   void add_session(const std::shared_ptr<Caller>& caller, std::shared_ptr<void> quota);
   void detach(const wire::SessionId& session);
   bool shares_control() const { return (hello_.capabilities & wire::kCapSharedControl) != 0; }
-  // Sends the results that handle_run() has collected.
+  void run_batch();
+  // Runs the requests and sends the results that handle_run() has collected.
   Status uncork();
   Status handle_watch(const Frame& frame);
   // Errors of the request are answered; an Error from here means that the connection cannot go on.
@@ -123,6 +124,7 @@ class NodeConnection {
   std::atomic<bool> is_control_{false};
   // Of the serving thread:
   wire::Hello hello_;
+  std::vector<std::unique_ptr<Request>> batch_;  // of one stage, while the next frame is in the buffer
   struct Attached {
     std::shared_ptr<Caller> caller;
     std::shared_ptr<void> quota;

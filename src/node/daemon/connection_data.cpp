@@ -77,7 +77,14 @@ NodeConnection::Outcome NodeConnection::serve_data() {
   return Outcome::kEnded;
 }
 
+void NodeConnection::run_batch() {
+  std::vector<std::unique_ptr<Request>> batch = std::exchange(batch_, {});
+  if (batch.size() > 1) compute_together(batch);
+  for (auto& request : batch) upstream_->post(std::move(request), false, true);
+}
+
 Status NodeConnection::uncork() {
+  run_batch();
   if (!channel_.cork(false)) return {};
   return send_with([&](Channel& channel) { return channel.flush(upstream_->patience(0)); });
 }
@@ -462,11 +469,18 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   }
   // Tiny requests that have arrived together run on this thread, and their results leave in one write. Not while the node has
   // other work, for which collected results would wait.
-  const bool is_batched = stage->is_tiny() && stage->next() == nullptr && core_.slot.is_free();
+  const bool has_company = channel_.has_frame() || !batch_.empty();
+  const std::size_t batch_max = has_company && run->spare_rank == 0 ? stage->batch_max() : 1;
+  const bool is_batched = (stage->is_tiny() || batch_max > 1) && stage->next() == nullptr && core_.slot.is_free();
   if (!is_batched) TIDELINE_CHECK_OK(uncork());
   if (is_batched && channel_.has_frame()) channel_.cork(true);
+  if (!batch_.empty() && (batch_max == 1 || batch_.front()->stage != stage)) run_batch();
   ready.stage = std::move(stage);
-  upstream_->post(std::move(*request), false, !pipelined || is_batched);
+  if (is_batched && batch_max > 1)
+    batch_.push_back(std::move(*request));
+  else
+    upstream_->post(std::move(*request), false, !pipelined || is_batched);
+  if (batch_.size() >= batch_max || !channel_.has_frame()) run_batch();
   return {};
 }
 

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "node/daemon/coding.h"
@@ -99,7 +100,8 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
 // What leaves the request's stage. `is_answer`: there and then, whatever would come behind it.
 Result<TensorSet> compute(Request& request, Stage& stage, BufferPool& buffers, bool& is_answer) {
   if (stage.gates() == nullptr)
-    return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel, request.spare_rank);
+    return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel, request.spare_rank,
+                         std::move(request.batched));
   TIDELINE_TRY(StageGates::Outcome outcome, stage.gates()->compute(request.tensors, request.geometry, request.timing, buffers,
                                                                    request.deadline, request.cancel, request.spare_rank));
   request.ending = outcome.ending;
@@ -112,6 +114,24 @@ Result<TensorSet> compute(Request& request, Stage& stage, BufferPool& buffers, b
 }
 
 }  // namespace
+
+void compute_together(std::span<const std::unique_ptr<Request>> requests) {
+  guarded("running a batch", [&] {
+    std::vector<TensorView> windows;
+    SteadyTime deadline = kNoDeadline;
+    for (const auto& request : requests) {
+      windows.push_back({&request->tensors.about.front().spec, request->tensors.bytes.front()});
+      deadline = std::min(deadline, request->deadline);
+    }
+    wire::StageTiming timing;
+    auto rows = requests.front()->stage->compute_batch(windows, timing, deadline);
+    for (std::size_t i = 0; rows && i < requests.size(); ++i) {
+      requests[i]->batched = std::move((*rows)[i]);
+      requests[i]->timing.compute_ns = timing.compute_ns;
+      requests[i]->timing.queue_ns = timing.queue_ns;
+    }
+  });
+}
 
 void execute(std::unique_ptr<Request> request, std::uint64_t turn) {
   try {

@@ -63,6 +63,7 @@ class Request {
   CancelToken cancel = CancelToken::none();  // the caller's, once it has begun
   std::shared_ptr<Stage> stage;              // the one that is to run, or has run
   TensorSet tensors;                         // its inputs, then its outputs
+  BatchSession::Row batched = {};            // the outputs of its segment, if a batch has computed them
   SteadyTime fired;                          // when the header of its inputs came
   wire::StageTiming timing;                  // of this stage
   // Of the stages before it, the latest first; the last one is this place's first, and its total becomes the whole place's.
@@ -72,5 +73,8 @@ class Request {
 // Computes the request's stage, then answers or calls on: on this thread, as far as it can. Never throws.
 // `turn`: the request's turn at its Upstream; 0 for a response that is only passed back, which needs none.
 void execute(std::unique_ptr<Request> request, std::uint64_t turn = 0);
+// Runs their segment in one call of the engine, ahead of execute(). After any error it leaves them as they were, so that each
+// gets its own outcome. Never throws. REQUIRES: they have the same stage, whose batch_max() has been above 1.
+void compute_together(std::span<const std::unique_ptr<Request>> requests);
 
 }  // namespace tideline

@@ -11,6 +11,11 @@
 #include "net/transport/transport.h"
 
 namespace tideline {
+namespace {
+
+constexpr Bytes kBatchedPerLimit = 256;
+
+}  // namespace
 
 // What somebody has in use. When it goes, whoever waits for room is told.
 class LoadedSegments::Loan {
@@ -43,12 +48,13 @@ std::shared_ptr<SegmentInMemory> LoadedSegments::lend(std::shared_ptr<SegmentInM
   return {std::move(loan), raw};
 }
 
-LoadedSegment::LoadedSegment(LoadedSegments& all, const Sha256& hash, const Session& session, std::shared_ptr<void> kept)
+LoadedSegment::LoadedSegment(LoadedSegments& all, const Sha256& hash, const SegmentInMemory& memory, std::shared_ptr<void> kept)
     : all_(all),
       hash_(hash),
-      inputs_(session.inputs()),
-      outputs_(session.outputs()),
-      has_input_steps_(session.has_input_steps()),
+      inputs_(memory.session->inputs()),
+      outputs_(memory.session->outputs()),
+      has_input_steps_(memory.session->has_input_steps()),
+      takes_batches_(memory.batch != nullptr),
       kept_(std::move(kept)) {}
 
 LoadedSegment::~LoadedSegment() { all_.forget(hash_); }
@@ -194,6 +200,9 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegments::bring(const Sha256& has
   if (bytes < kMappedBytesMin) {
     TIDELINE_TRY(const std::string package, store_.read(hash));
     TIDELINE_TRY(segment->session, engine_.load(package, options));
+    // Plans do not count the second copy of the weights, so it must be negligible beside the limit.
+    if (memory_max_ == 0 || bytes <= memory_max_ / kBatchedPerLimit)
+      segment->batch = BatchSession::open(engine_, package, *segment->session, options);
   } else {
     TIDELINE_TRY(const std::string file, store_.verified_file(hash));
     TIDELINE_TRY(segment->session, engine_.load_file(file, options));
@@ -230,7 +239,7 @@ Result<std::shared_ptr<LoadedSegment>> LoadedSegments::load(const Sha256& hash) 
   Entry& entry = entries_[hash];
   // Another caller may have been as quick.
   if (auto installed = entry.installed.lock()) return installed;
-  segment = std::make_shared<LoadedSegment>(*this, hash, *memory->session, std::move(kept));
+  segment = std::make_shared<LoadedSegment>(*this, hash, *memory, std::move(kept));
   entry.installed = segment;
   return segment;
 }

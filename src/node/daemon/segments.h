@@ -22,6 +22,7 @@
 #include "core/base/hash.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
+#include "models/batch/batch_session.h"
 #include "models/engine/engine.h"
 #include "node/daemon/segment_store.h"
 
@@ -33,13 +34,14 @@ class LoadedSegments;
 struct SegmentInMemory {
   std::shared_ptr<void> reservation;  // first: given back after the session has gone
   std::unique_ptr<Session> session;
+  std::unique_ptr<BatchSession> batch;  // null: each request is one call
 };
 
 // A segment that plans use; shared by all their stages. It goes, and its memory is free again, with the last of them.
 class LoadedSegment {
  public:
   // REQUIRES: the LoadedSegments outlives it.
-  LoadedSegment(LoadedSegments& all, const Sha256& hash, const Session& session, std::shared_ptr<void> kept);
+  LoadedSegment(LoadedSegments& all, const Sha256& hash, const SegmentInMemory& memory, std::shared_ptr<void> kept);
   ~LoadedSegment();
   LoadedSegment(const LoadedSegment&) = delete;
   LoadedSegment& operator=(const LoadedSegment&) = delete;
@@ -48,6 +50,7 @@ class LoadedSegment {
   const std::vector<TensorSpec>& inputs() const { return inputs_; }
   const std::vector<TensorSpec>& outputs() const { return outputs_; }
   bool has_input_steps() const { return has_input_steps_; }
+  bool takes_batches() const { return takes_batches_; }
   // In memory as long as the answer lives; loaded again when it was dropped. kDeadlineExceeded or kCancelled while it waits for
   // others that are in use, kNotFound when the store has lost it, or what the engine says.
   Result<std::shared_ptr<SegmentInMemory>> use(SteadyTime deadline, const CancelToken& cancel);
@@ -60,6 +63,7 @@ class LoadedSegment {
   const std::vector<TensorSpec> inputs_;
   const std::vector<TensorSpec> outputs_;
   const bool has_input_steps_;
+  const bool takes_batches_;
   const std::shared_ptr<void> kept_;  // in the store, for when it is loaded again
 };
 

@@ -19,6 +19,9 @@ using Clock = std::chrono::steady_clock;
 // A hand-over between threads takes some tens of microseconds.
 constexpr double kBriefRunNs = 1e6;
 constexpr double kTinyRunNs = 2e5;
+// Nothing preempts a batch, and admission counts only one request of a task as running.
+constexpr double kBatchRunNs = 2e6;
+constexpr double kWorkerNsPerSecond = 1e9;
 
 std::size_t index_of(const std::vector<std::string>& names, const std::string& name) {
   return static_cast<std::size_t>(std::find(names.begin(), names.end(), name) - names.begin());
@@ -134,6 +137,16 @@ bool Stage::is_brief() const {
   return last > 0 && last < kBriefRunNs;
 }
 
+std::size_t Stage::batch_max() const {
+  if (!segment_ || !segment_->takes_batches() || inputs().size() != 1 || kept_inputs() > 0 || !program_.codec_in.is_raw())
+    return 1;
+  // The batches of a connection run on one thread, so a task that needs several workers is better off without.
+  const bool fits_one_worker = options_.engine_share && options_.engine_share->per_second() <= kWorkerNsPerSecond;
+  if (!is_tiny() && !(is_brief() && fits_one_worker)) return 1;
+  const double fitting = kBatchRunNs / std::max(1.0, last_run_ns_.load(std::memory_order_relaxed));
+  return static_cast<std::size_t>(std::clamp<double>(fitting, 1, wire::kCreditRequests));
+}
+
 template <class Work>
 Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Work work) {
   while (true) {
@@ -146,7 +159,7 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
     // What other segments have in memory may be what this run lacks.
     const auto run = [&](const CancelToken& cancel) {
       while (true) {
-        Status ran = work(*in_use->session, RunOptions{.deadline = claim.deadline, .cancel = &cancel});
+        Status ran = work(*in_use, RunOptions{.deadline = claim.deadline, .cancel = &cancel});
         if (ran || ran.error().code != ErrorCode::kOverloaded || !segment_->drop_another()) return ran;
       }
     };
@@ -171,8 +184,8 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
                              Claim& claim) {
   TensorSet made;  // by the input steps; it waits for the engine in the budgeted memory of requests
   if (options_.input_slot != nullptr && segment_->has_input_steps()) {
-    const auto preprocess = [&](Session& session, const RunOptions& run_options) -> Status {
-      TIDELINE_TRY(Tensor tensor, session.run_input_steps(inputs, run_options));
+    const auto preprocess = [&](const SegmentInMemory& segment, const RunOptions& run_options) -> Status {
+      TIDELINE_TRY(Tensor tensor, segment.session->run_input_steps(inputs, run_options));
       auto lent = buffers.take(tensor.data.size());
       std::ranges::copy(tensor.data.span(), lent.bytes.begin());
       made.add(std::move(tensor.spec), lent.bytes, std::move(lent.owner));
@@ -182,9 +195,9 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
   }
   const TensorView preprocessed = made.size() == 0 ? TensorView{} : TensorView{&made.about[0].spec, made.bytes[0]};
   bool is_out_of_memory = false;
-  const auto run = [&](Session& session, RunOptions run_options) {
+  const auto run = [&](const SegmentInMemory& segment, RunOptions run_options) {
     if (made.size() > 0) run_options.preprocessed = &preprocessed;
-    Status ran = session.run(inputs, outputs, run_options);
+    Status ran = segment.session->run(inputs, outputs, run_options);
     is_out_of_memory = !ran && ran.error().code == ErrorCode::kOverloaded;
     return ran;
   };
@@ -194,28 +207,40 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
   return ran;
 }
 
-Status Stage::run_segment(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
-                          BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel, std::uint16_t spare_rank) {
+template <class Run>
+Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& timing, Run run) {
   const SteadyTime asked = Clock::now();
-  const std::shared_ptr<RateShare> share = spare_rank > 0          ? nullptr
+  const std::shared_ptr<RateShare> share = claim.beyond            ? nullptr
                                            : options_.engine_share ? options_.engine_share
                                            : options_.shares       ? options_.shares->rest_of_engine()
                                                                    : nullptr;
-  const double expected = last_run_ns_.load(std::memory_order_relaxed);
-  Claim claim{.deadline = deadline, .cancel = cancel};
-  if (spare_rank > 0) claim.beyond = {.spare_rank = spare_rank};
+  const double expected = static_cast<double>(requests) * last_run_ns_.load(std::memory_order_relaxed);
   if (share && !share->take(asked, expected)) claim.beyond = {share, expected};
-  Status ran = run_on_workers(inputs, outputs, buffers, claim);
+  Status ran = run(claim);
   const SteadyTime ended = Clock::now();
-  timing.compute_ns = nanoseconds(claim.computed);
-  timing.queue_ns = nanoseconds(ended - asked - claim.computed);
-  const auto took = static_cast<double>(timing.compute_ns);
+  timing.compute_ns = nanoseconds(claim.computed) / requests;
+  timing.queue_ns = nanoseconds(ended - asked) - timing.compute_ns;
+  const auto took = static_cast<double>(claim.computed.count());
   if (share && !claim.beyond)
     share->correct(ended, took - expected);
   else if (share && claim.has_run)
     share->add_rest(ended, took);
-  if (claim.has_run) last_run_ns_.store(took, std::memory_order_relaxed);
+  if (claim.has_run) last_run_ns_.store(static_cast<double>(timing.compute_ns), std::memory_order_relaxed);
   return ran;
+}
+
+Result<std::vector<BatchSession::Row>> Stage::compute_batch(std::span<const TensorView> windows, wire::StageTiming& timing,
+                                                            SteadyTime deadline) {
+  std::vector<BatchSession::Row> rows;
+  const auto work = [&](const SegmentInMemory& segment, const RunOptions& run_options) -> Status {
+    if (!segment.batch) return Error{ErrorCode::kUnsupported, "[node] the segment was loaded again without batches"};
+    TIDELINE_TRY(rows, segment.batch->run(windows, run_options));
+    return {};
+  };
+  const auto run = [&](Claim& claim) { return run_in_turn(slot_, false, claim, work); };
+  const CancelToken never = CancelToken::none();
+  TIDELINE_CHECK_OK(run_charged({.deadline = deadline, .cancel = never}, windows.size(), timing, run));
+  return rows;
 }
 
 Status Stage::open_video(ConnectionVideo& video, TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers,
@@ -239,19 +264,17 @@ Status Stage::open_video(ConnectionVideo& video, TensorSet& inputs, wire::StageT
 }
 
 Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                                 const CancelToken& cancel, std::uint16_t spare_rank) {
+                                 const CancelToken& cancel, std::uint16_t spare_rank, BatchSession::Row made) {
   if (!program_.codec_in.is_raw() && std::find(to_decode_.begin(), to_decode_.end(), true) != to_decode_.end())
     TIDELINE_CHECK_OK(timed([&] { return decode_tensors(program_.codec_in, to_decode_, buffers, inputs); }, timing.decode_ns,
                             deadline, cancel));
-  std::vector<RunOutput> made;
-  std::vector<std::shared_ptr<void>> loans;
-  if (segment_) {
+  std::vector<std::shared_ptr<void>> loans(segment_ ? segment_->outputs().size() : 0);
+  if (segment_ && made.empty()) {
     std::vector<TensorView> views(session_inputs_.size());
     // The engine knows its inputs by its own names; the specs that arrived carry them already.
     for (std::size_t i = 0; i < views.size(); ++i)
       views[i] = {&inputs.about[session_inputs_[i]].spec, inputs.bytes[session_inputs_[i]]};
     made.resize(segment_->outputs().size());
-    loans.resize(made.size());
     for (std::size_t i = 0; i < made.size(); ++i) {
       const Bytes bytes = known_bytes(segment_->outputs()[i]);
       if (bytes == 0) continue;
@@ -259,7 +282,9 @@ Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, B
       made[i].buffer = lent.bytes;
       loans[i] = std::move(lent.owner);
     }
-    TIDELINE_CHECK_OK(run_segment(views, made, timing, buffers, deadline, cancel, spare_rank));
+    Claim claim{.deadline = deadline, .cancel = cancel};
+    if (spare_rank > 0) claim.beyond = {.spare_rank = spare_rank};
+    TIDELINE_CHECK_OK(run_charged(claim, 1, timing, [&](Claim& own) { return run_on_workers(views, made, buffers, own); }));
   }
   TensorSet outputs;
   for (const int source : output_sources_) {

@@ -86,6 +86,8 @@ class Stage {
   bool is_brief() const;
   // Whether a run takes about as long as a system call and a thread switch.
   bool is_tiny() const;
+  // How many requests may share a call of the engine now.
+  std::size_t batch_max() const;
   // What runs in place of compute(); null: nothing does.
   const StageGates* gates() const { return gates_.get(); }
   // The largest ending that an answer to its call may have.
@@ -119,8 +121,12 @@ class Stage {
   Status open_video(ConnectionVideo& video, TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers,
                     SteadyTime deadline, const CancelToken& cancel) const;
   // The outputs, as they leave; fills in queue_ns, compute_ns and the times of coding. The inputs are decoded where they are.
+  // `made`: the request's row of compute_batch(), in place of a run.
   Result<TensorSet> compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                            const CancelToken& cancel, std::uint16_t spare_rank = 0);
+                            const CancelToken& cancel, std::uint16_t spare_rank = 0, BatchSession::Row made = {});
+  // `timing` is that of each request, with its part of the engine's time.
+  Result<std::vector<BatchSession::Row>> compute_batch(std::span<const TensorView> windows, wire::StageTiming& timing,
+                                                       SteadyTime deadline);
 
  private:
   Stage(const wire::ProgramStage& program, std::shared_ptr<LoadedSegment> segment, std::shared_ptr<NextNode> next,
@@ -135,13 +141,13 @@ class Stage {
     bool has_run = false;
     Nanos computed{0};
   };
-  // Runs the segment, and charges its time to the session's share.
-  Status run_segment(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
-                     BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel, std::uint16_t spare_rank);
+  // Calls run(claim) for so many requests, and charges its time to the session's share.
+  template <class Run>
+  Status run_charged(Claim claim, std::size_t requests, wire::StageTiming& timing, Run run);
   // The input steps and the graph, each on its kind of worker.
   Status run_on_workers(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, BufferPool& buffers,
                         Claim& claim);
-  // Calls work(session, options) in a turn of `slot`, again after each preemption.
+  // Calls work(segment, options) in a turn of `slot`, again after each preemption.
   template <class Work>
   Status run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Work work);
   // Runs it, as slowly as the node is, and adds its time.
