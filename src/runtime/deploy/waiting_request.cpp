@@ -3,18 +3,12 @@
 #include <utility>
 
 #include "core/base/backoff.h"
-#include "core/base/error_kinds.h"
-#include "net/wire/stored_tiles.h"
+#include "runtime/pipeline/outage.h"
 
 namespace tideline::streams {
 namespace {
 
 constexpr std::chrono::milliseconds kOutageRetryFirst{100}, kOutageRetryMost{2000};
-
-bool is_outage(const Error& error) {
-  return is_offline(error) || error.code == ErrorCode::kNotFound || error.code == ErrorCode::kOverloaded ||
-         wire::has_lost_tiles(error);
-}
 
 class WaitingRequest final : public Executor::Pending {
  public:

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/platform/batch_scope.h"
+#include "runtime/pipeline/outage.h"
 
 namespace tideline {
 namespace {
@@ -40,11 +40,7 @@ struct Pipeline::Started {
 
 bool Completion::requeue() const {
   if (!ticket) return false;
-  const auto may_pass = [](const Error& error) {
-    return is_offline(error) || is_denial(error.code) || error.code == ErrorCode::kNotFound ||
-           error.code == ErrorCode::kOverloaded || error.code == ErrorCode::kCancelled;
-  };
-  if (response || !may_pass(response.error())) return !ticket->claim();
+  if (response || !is_outage(response.error())) return !ticket->claim();
   ticket->retry();
   return true;
 }
