@@ -123,6 +123,7 @@ void SiteStreams::stop() {
   }
   for (const auto& [node, site] : sites_)
     if (site->thread.joinable()) site->thread.join();
+  pausing_.finish();
   const std::lock_guard lock(mutex_);
   for (const auto& [node, site] : sites_)
     for (const auto& [id, stream] : site->streams) log_lost(*stream);
@@ -373,8 +374,17 @@ void SiteStreams::rest(std::size_t node, const Sha256& id) {
   const std::lock_guard lock(mutex_);
   const auto found = site(node).streams.find(id);
   if (found == site(node).streams.end() || found->second->is_retired) return;
-  found->second->wish = Wish::kRest;
-  (void)wake(node);  // its thread runs since listen()
+  const std::shared_ptr<Stream> stream = found->second;
+  stream->wish = Wish::kRest;
+  // A pause waits for the requests in flight, which starve on a full node. The results of its other tasks must not wait too.
+  const auto pause = [this, node, id, stream] {
+    guarded("pausing a stream", [&] { (void)say_wish(node, *client_at(node), id, *stream); });
+    const std::scoped_lock done(mutex_);
+    stream->is_pausing = false;
+    if (stream->wish != Wish::kAsItIs) (void)wake(node);
+  };
+  stream->is_pausing = stream->is_pausing || pausing_.post(pause);
+  if (!stream->is_pausing) (void)wake(node);  // its thread runs since listen()
 }
 
 void SiteStreams::retire(std::size_t node, const Sha256& id) {
@@ -460,31 +470,31 @@ bool SiteStreams::say_wishes(std::size_t node, ClusterClient& client) {
   {
     const std::lock_guard lock(mutex_);
     for (const auto& [id, stream] : site(node).streams)
-      if (stream->wish != Wish::kAsItIs) told.emplace_back(id, stream);
+      if (stream->wish != Wish::kAsItIs && !stream->is_pausing) told.emplace_back(id, stream);
   }
-  for (const auto& [id, stream] : told) {
-    // Whoever starts it just now has decided otherwise.
-    const std::unique_lock saying(stream->saying, std::try_to_lock);
-    if (!saying) continue;
-    Wish wish = Wish::kAsItIs;
-    {
-      const std::lock_guard lock(mutex_);
-      wish = stream->wish;
-    }
-    if (wish == Wish::kAsItIs) continue;
-    const SteadyTime deadline = deadline_in(kSayTimeout);
-    const auto peer = client.peer(node, deadline);
-    if (!peer) return false;
-    const Status said = end_stream(node, **peer, {id, wish == Wish::kRest}, deadline);
-    // One that is too old for them has none.
-    if (!said && said.error().code != ErrorCode::kUnsupported) return false;
-    const std::lock_guard lock(mutex_);
-    if (stream->wish != wish) continue;
-    stream->wish = Wish::kAsItIs;
-    // A task may have taken it over meanwhile.
-    if (wish == Wish::kEnd && stream->is_retired) site(node).streams.erase(id);
-    changed_.notify_all();
-  }
+  return std::ranges::all_of(told, [&](const auto& entry) { return say_wish(node, client, entry.first, *entry.second); });
+}
+
+bool SiteStreams::say_wish(std::size_t node, ClusterClient& client, const Sha256& id, Stream& stream) {
+  // Whoever starts it just now has decided otherwise.
+  const std::unique_lock saying(stream.saying, std::try_to_lock);
+  std::unique_lock lock(mutex_);
+  const Wish wish = stream.wish;
+  if (!saying || wish == Wish::kAsItIs || (stop_ && stream.is_pausing)) return true;
+  lock.unlock();
+  const SteadyTime deadline = deadline_in(kSayTimeout);
+  const auto peer = client.peer(node, deadline);
+  if (!peer) return false;
+  const Status said = end_stream(node, **peer, {id, wish == Wish::kRest}, deadline);
+  // One that is too old for them has none.
+  if (!said && said.error().code != ErrorCode::kUnsupported) return false;
+  lock.lock();
+  // Only the site's thread confirms the pause of a retired stream: a reply from before the pause must not count as its last.
+  if (stream.wish != wish || (stream.is_retired && stream.is_pausing)) return true;
+  stream.wish = Wish::kAsItIs;
+  // A task may have taken it over meanwhile.
+  if (wish == Wish::kEnd && stream.is_retired) site(node).streams.erase(id);
+  changed_.notify_all();
   return true;
 }
 

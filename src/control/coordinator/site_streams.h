@@ -30,6 +30,7 @@
 #include "control/tasks/task_source.h"
 #include "core/base/cancel.h"
 #include "core/base/log.h"
+#include "core/platform/thread_pool.h"
 #include "net/client/client.h"
 #include "net/transport/transport.h"
 #include "net/wire/stream_messages.h"
@@ -132,6 +133,7 @@ class SiteStreams {
     std::string camera;  // of one that a source listens to
     std::shared_ptr<Listener> listener;
     Wish wish = Wish::kAsItIs;  // that the node has not confirmed
+    bool is_pausing = false;    // by a job of pausing_; what that leaves undone is for the site's thread
     bool is_released = false;
     bool is_retired = false;
     bool is_drained = false;  // it is retired, and all of its results are fetched
@@ -184,6 +186,7 @@ class SiteStreams {
   void work(std::size_t node);
   // False: the node does not answer.
   bool say_wishes(std::size_t node, ClusterClient& client);
+  bool say_wish(std::size_t node, ClusterClient& client, const Sha256& id, Stream& stream);
   // False: the node has none of them, and so does not wait for results.
   Result<bool> read(std::size_t node, ClusterClient& client, const CancelToken& news);
   void wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news);
@@ -210,6 +213,9 @@ class SiteStreams {
   bool has_new_state_ = false;
   bool has_begun_ = false;
   bool stop_ = false;
+
+  static constexpr std::size_t kPausesMax = 8;
+  ThreadPool pausing_{kPausesMax};
 };
 
 }  // namespace tideline::fleet
