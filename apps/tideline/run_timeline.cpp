@@ -114,9 +114,10 @@ std::vector<TimelineFigure::Lane> placement_lanes(const RunReport& report, const
     const double from = (report.finished_ms[first] - report.answers[first].latency.count()) / 1e3;
     for (const PlanSegment& segment : plan->second.segments) {
       const bool is_whole = plan->second.segments.size() == 1 && !plan->second.tiling;
-      lanes.at(node_index(cluster, segment.node))
-          .spans.push_back({from, report.finished_ms[last] / 1e3,
-                            is_whole ? "all layers" : fmt::format("blocks {}-{}", segment.first_block, segment.last_block)});
+      std::string label = is_whole ? "all layers" : fmt::format("blocks {}-{}", segment.first_block, segment.last_block);
+      const std::vector<std::string>& codecs = plan->second.codecs;
+      if (segment.at < codecs.size() && codecs[segment.at] != "raw") label += ", " + codecs[segment.at];
+      lanes.at(node_index(cluster, segment.node)).spans.push_back({from, report.finished_ms[last] / 1e3, std::move(label)});
     }
   }
   return lanes;

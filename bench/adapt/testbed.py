@@ -70,13 +70,13 @@ class Site(contextlib.ExitStack):
         self.addresses: dict[str, str] = {}
         self.lines: list[tuple[str, str]] = []
 
-    def start(self) -> None:
+    def start(self, *options: str) -> None:
         names = list(self.slowdowns)
         links = list(zip(names, names[1:]))
         for name in names:
             shapes = [f"--link={to}=rtt:{self.rtt_ms}ms,bandwidth:{self.bandwidth}" for origin, to in links if origin == name]
             self.nodes[name] = self.service(name, "listening on", "node", "--name", name, "--store", name, "--slowdown",
-                                            self.slowdowns[name], "--emulation-input", *shapes)
+                                            self.slowdowns[name], "--emulation-input", *shapes, *options)
             self.start_node(name)
         tiers = {"camera": "device", "gateway": "edge", "server": "cloud"}
         self.file.write_text(json.dumps({

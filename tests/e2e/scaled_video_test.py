@@ -67,6 +67,23 @@ class ScaledVideo(unittest.TestCase):
         os.kill(decoder, signal.SIGKILL)
         self.assertEqual([json.loads(run.stdout.readline())["number"] - first["number"] for _ in range(40)], list(range(1, 41)))
 
+    def test_adaptation_leaves_a_given_codec_and_returns_to_it(self):
+        cluster = site("gateway", "server")
+        cluster["nodes"][0]["slowdown"] = 1000
+        cluster["links"][0]["bandwidth"] = "100Mbit/s"
+        subprocess.run("ffmpeg -nostdin -v error -i frames/01.png -s 32x32 small.jpg".split(), cwd=self.folder, check=True)
+        (self.folder / "weak.yaml").write_text(json.dumps(cluster))
+        (self.folder / "trace.csv").write_text("time,target,state\n0.5s,server,down\n2s,server,up\n")
+        words = (f"local run weak.yaml {MODEL} --profile-time 0.1 --input small.jpg --codec h264:20 --adapt --switch-interval 200ms "
+                 "--trace trace.csv --warmup 0 --duration 200s -o json")
+        run = self.enterContext(subprocess.Popen([BINARY, *words.split()], cwd=self.folder, stdout=subprocess.PIPE, text=True,
+                                                 stderr=subprocess.PIPE, env=os.environ | {"XDG_CACHE_HOME": str(self.folder)}))
+        self.addCleanup(run.terminate)
+        for route in "to 'everything on gateway'", " in h264:20': ":
+            self.assertTrue(any(route in line for line in run.stderr), route)
+        run.send_signal(signal.SIGINT)
+        self.assertEqual(json.loads(run.communicate()[0])["failed"], 0)
+
     def test_video_needs_an_image_and_a_rate_factor(self):
         self.assertIn("holds no image", self.tideline(f"local run two.yaml {RUN} --cuts 4 --codec h264:20", 3).stderr)
         self.assertIn("h264:CRF", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:52", 2).stderr)

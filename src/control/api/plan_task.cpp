@@ -65,10 +65,8 @@ Status check_codec_is_measured(Task& task, const TaskCaller& caller) {
   if (!spec.adapts || spec.choice.codecs.empty()) return {};
   const std::string& codec = spec.choice.codecs.front();
   const auto has_codec = [&](const Profile* profile) { return codec_profile(*profile, codec) != nullptr; };
-  if (codec == "raw" || std::ranges::all_of(task.chosen.inputs.by_node, has_codec)) return {};
-  const std::string why = names_scaled_video(codec)
-                              ? "re-planning needs the size of h264 frames, which only `run --max-loss` measures"
-                              : "re-planning needs profiles with the codec: run `tideline profile --codecs " + codec + "`";
+  if (codec == "raw" || names_scaled_video(codec) || std::ranges::all_of(task.chosen.inputs.by_node, has_codec)) return {};
+  const std::string why = "re-planning needs profiles with the codec: run `tideline profile --codecs " + codec + "`";
   if ((spec.entry & (kAtServe | kAtDetector)) == 0) return Error{ErrorCode::kInvalidArgument, why};
   caller.note(why);
   spec.adapts = false;

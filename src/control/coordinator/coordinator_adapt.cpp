@@ -233,6 +233,7 @@ std::string Coordinator::placement_text(const Task& task) const {
   if (task.plan.tiled) return fmt::format("{} on {}", task.task.parties ? "private" : "tiles", fmt::join(names, ", "));
   std::string text = fmt::format("on {}", fmt::join(names, " and "));
   if (names.size() > 1) text += ", cut at " + task.plan.cut;
+  if (names.size() > 1 && !task.plan.codec.empty() && task.plan.codec != "raw") text += " in " + task.plan.codec;
   if (!task.plan.variant.empty()) text += " as variant " + task.plan.variant;
   return task.rate_share < 1 ? fmt::format("{} at {:.3g}/s", text, task.rate_share * task.task.rate_hz) : text;
 }

@@ -92,8 +92,10 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
   Features source;
   source.set(Feature::kMixedSources, task.frames.kind == FrameOrigin::Kind::kListen);
   source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
-  const adapt::SwitchingOptions switching{
-      .retries = fails_over, .renews_timeout = true, .log_prefix = fmt::format("task '{}': ", task.name)};
+  const adapt::SwitchingOptions switching{.retries = fails_over,
+                                          .renews_timeout = true,
+                                          .deadline = task.deadline,
+                                          .log_prefix = fmt::format("task '{}': ", task.name)};
   return {.model = {.fetches = task.frames.is_submitted() || task.then || !task.answers.empty() || !inputs.references.empty(),
                     .is_unattended = true,
                     .source = source,
@@ -110,7 +112,8 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
 bool is_late_by_queueing(const Completion& done, Millis deadline) {
   if (!done.response || done.latency() <= deadline) return false;
   Millis waited = done.started - done.request.frame.arrived;
-  for (const StageReport& stage : done.response->stages) waited += stage.queue;
+  // The wait behind earlier requests of the same connection is in the overhead.
+  for (const StageReport& stage : done.response->stages) waited += stage.queue + stage.overhead;
   return done.latency() - waited <= deadline;
 }
 

@@ -122,7 +122,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   }
   if (const Bytes planned = plan.planned_input_bytes; planned > 0) {
     Bytes bytes = 0;
-    for (const TensorView& input : inputs) bytes += input.bytes.size();
+    for (const TensorView& input : inputs) bytes += work_bytes(*input.spec);
     ticket->answer_.is_other_size = std::max(bytes, planned) - std::min(bytes, planned) > planned / 10;
   }
   TIDELINE_TRY(ticket->peer_, peer(static_cast<std::size_t>(cluster_.source), deadline));

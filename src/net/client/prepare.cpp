@@ -132,7 +132,9 @@ class ClusterClient::Preparation {
       next_->answer.erase(next_->answer.begin(), kept);
     }
     if (program.result_to == ResultTo::kSource && !next_->keeper) next_->outputs = next_->answer;
-    if (takes_any_size(model_.graph(), chain_)) next_->planned_input_bytes = chain_.cuts.front().bytes;
+    const bool has_text = std::ranges::count(chain_.cuts.front().tensors, DType::kString, &TensorSpec::dtype) > 0;
+    if (has_text || takes_any_size(model_.graph(), chain_))
+      for (const TensorSpec& input : chain_.cuts.front().tensors) next_->planned_input_bytes += work_bytes(input);
     next_->inputs = program.stages.front().inputs;
     return next_;
   }

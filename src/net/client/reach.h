@@ -5,6 +5,12 @@
 
 namespace tideline {
 
+// The size of an input, as a measure of the model's work. A string counts as one number, because plans do not know its length.
+inline Bytes work_bytes(const TensorSpec& input) {
+  const auto bytes = byte_size(input.dtype == DType::kString ? DType::kFloat32 : input.dtype, input.shape);
+  return bytes ? *bytes : 0;
+}
+
 // This program has read the output section and tried it on the model's shapes: a node that does not take it is probably of an
 // earlier version. The words are those of output/ at that node.
 Error explain_old_steps(Error error);

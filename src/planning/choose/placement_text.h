@@ -10,5 +10,7 @@ namespace tideline {
 
 // "everything on gateway", "split camera 0-3 | server 4-30", with the relays where the cluster has several routes, and the exit.
 std::string placement_text(const Cluster& cluster, const Plan& plan);
+// The same with its codecs: "split camera 0-1 | server 2-30 in h264:23".
+std::string route_text(const Cluster& cluster, const Plan& plan);
 
 }  // namespace tideline

@@ -160,6 +160,13 @@ std::string placement_text(const Cluster& cluster, const Plan& plan) {
   return text + by_way_of(cluster, plan) + (plan.exit ? fmt::format(" up to exit {}", *plan.exit) : "") + variant_words(plan);
 }
 
+std::string route_text(const Cluster& cluster, const Plan& plan) {
+  std::vector<std::string> codecs;
+  for (const std::string& codec : plan.codecs)
+    if (codec != "raw" && std::ranges::count(codecs, codec) == 0) codecs.push_back(codec);
+  return fmt::format("{}{}{}", placement_text(cluster, plan), codecs.empty() ? "" : " in ", fmt::join(codecs, " and "));
+}
+
 void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   const Plan& plan = candidate.plan;
   const Profile profile = answer.profile_of(plan);

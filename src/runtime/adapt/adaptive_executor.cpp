@@ -25,17 +25,6 @@ Nanos nanos_of(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 
 Error no_thread() { return {ErrorCode::kOverloaded, "[adapt] out of memory or threads"}; }
 
-// Predictions are for the sample, so the time of a larger batch or a shorter text says nothing about a node's speed. Image files
-// differ in size without changing the model's work.
-bool has_size_of(const std::vector<Tensor>& sample, const std::vector<Tensor>& inputs) {
-  constexpr double kSizeFactorMax = 1.5;
-  return std::ranges::equal(sample, inputs, [](const Tensor& planned, const Tensor& given) {
-    const auto a = static_cast<double>(planned.data.size()), b = static_cast<double>(given.data.size());
-    const bool is_file = planned.spec.dtype == DType::kUint8 && planned.spec.shape.size() == 1;
-    return is_file || std::max(a, b) <= kSizeFactorMax * std::min(a, b);
-  });
-}
-
 bool is_unreachable(const Error& error) {
   return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
 }
@@ -54,6 +43,7 @@ AdaptiveExecutor::AdaptiveExecutor(Transport& transport, AdaptiveOptions options
 
 SwitchingOptions AdaptiveExecutor::switching_options() {
   SwitchingOptions switching{.hedging = options_.hedging,
+                             .warms_standbys = !options_.sample && !options_.choose,
                              .log_prefix = log_prefix(options_),
                              .on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
                              .on_result = std::bind_front(&AdaptiveExecutor::observe, this)};
@@ -69,8 +59,7 @@ void AdaptiveExecutor::observe(const Route& route, const InferRequest& request, 
                                std::uint32_t others) {
   std::vector<Sample> samples = options_.observe ? options_.observe(route.plan, response, others) : std::vector<Sample>();
   // A hedge yields to all other work.
-  if (request.spare_rank > 0 || (options_.sample && request.inputs && !has_size_of(*options_.sample, *request.inputs)))
-    std::erase_if(samples, [](const Sample& sample) { return sample.kind == Sample::Kind::kSlowdown; });
+  if (request.spare_rank > 0) std::erase_if(samples, [](const Sample& sample) { return sample.kind == Sample::Kind::kSlowdown; });
   const Lock lock(mutex_);
   // Borrowed inputs end with their request.
   if (!options_.sample && !request.frame.is_video && request.inputs.use_count() > 0) sample_ = request.inputs;

@@ -54,7 +54,7 @@ class DeadlineExecutor::Plans final : public adapt::Replanner {
     return adapt::Outlook{.cost = 1 + latency, .latency = Millis(latency), .links = std::move(links)};
   }
 
-  std::string name(adapt::PlanId plan) const override { return placement_text(cluster, map.plans[plan].plan); }
+  std::string name(adapt::PlanId plan) const override { return route_text(cluster, map.plans[plan].plan); }
 
   std::size_t choose(const InferRequest& request, std::span<const adapt::PlanId> usable, const adapt::Conditions& conditions) {
     const MutexLock lock(mutex_);

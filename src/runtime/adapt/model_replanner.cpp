@@ -4,7 +4,9 @@
 #include <array>
 #include <cmath>
 #include <iterator>
+#include <limits>
 
+#include "core/codec/video.h"
 #include "planning/choose/manual_codecs.h"
 #include "planning/choose/placement_text.h"
 
@@ -22,6 +24,10 @@ constexpr double kVariantPenalty = 1e6;
 // On the cost of a plan that leaves the edge node of a shared cache. Plans do not predict hits, so their times cannot decide.
 constexpr double kUnsharedPenalty = 1e3;
 constexpr std::size_t kStandbysMax = 3;
+// Pixels over scaled video, until results show its size.
+constexpr Bytes kVideoRatioGuess = 50;
+// Of one frame in the mean size, which a key frame must not upset.
+constexpr double kFrameWeight = 1.0 / 32;
 constexpr std::array kSoftLimits{Objective::kLatency, Objective::kPeriod, Objective::kEnergy};
 
 std::optional<double>& limit_on(Question& question, Objective quantity) {
@@ -29,6 +35,15 @@ std::optional<double>& limit_on(Question& question, Objective quantity) {
 }
 
 double missed_share(double value, double limit) { return value > limit ? 1 - limit / value : 0; }
+
+// Its errors are unknown, so the planner never chooses it by itself.
+CodecProfile guessed_video(const std::string& name, const Profile& profile) {
+  const std::vector<Millis> times(profile.cuts.size());
+  const std::vector errors(profile.cuts.size(), std::numeric_limits<double>::infinity());
+  CodecProfile codec{name, {}, times, times, errors, errors, errors, {}};
+  for (const CutProfile& cut : profile.cuts) codec.bytes.push_back(1 + cut.bytes / kVideoRatioGuess);
+  return codec;
+}
 
 }  // namespace
 
@@ -118,6 +133,25 @@ ModelReplanner::ModelReplanner(const PlanRequest& request, double rate_per_s, st
     profiles_.back().exits.clear();
     profile = &profiles_.back();
   }
+  for (const std::string& codec : codecs_) {
+    if (!names_scaled_video(codec) || codec_profile(profiles_.front(), codec) != nullptr) continue;
+    assumed_.push_back(codec);
+    for (Profile& profile : profiles_) {
+      profile.codecs.push_back(guessed_video(codec, profile));
+      for (Profile& variant : profile.variants) variant.codecs.push_back(guessed_video(codec, variant));
+    }
+  }
+}
+
+void ModelReplanner::learn(PlanId plan, const RunAnswer& result) {
+  if (assumed_.empty() || result.stages.size() < 2) return;
+  for (const HopEstimate& hop : known(plan).estimate.hops) {
+    const auto sender = std::ranges::find(result.stages, hop.at, &StageReport::stage);
+    if (sender == result.stages.end() || sender->bytes == 0 || std::ranges::count(assumed_, hop.codec) == 0) continue;
+    size_factor_ =
+        std::lerp(size_factor_.load(), static_cast<double>(sender->bytes) / static_cast<double>(std::max<Bytes>(1, hop.bytes)),
+                  kFrameWeight);
+  }
 }
 
 Result<PlanId> ModelReplanner::add(const Plan& plan) {
@@ -132,7 +166,7 @@ Result<PlanId> ModelReplanner::add(const Plan& plan) {
   if (const auto found = std::ranges::find_if(plans_, is_same); found != plans_.end())
     return static_cast<PlanId>(found - plans_.begin());
   TIDELINE_TRY(Estimate predicted, estimate(request_.cost, plan));
-  plans_.push_back({plan, std::move(predicted), placement_text(cluster_, plan)});
+  plans_.push_back({plan, std::move(predicted), route_text(cluster_, plan)});
   return static_cast<PlanId>(plans_.size() - 1);
 }
 
@@ -181,6 +215,11 @@ std::vector<PlanId> ModelReplanner::propose(const Conditions& conditions) {
   std::optional<PlanId> first = best(conditions);
   // The given codec may not fit the best cut.
   if (!first && !codecs_.empty()) first = best(alone);
+  // The planner has chosen its cut without the given codec, with which the deployment's first plan may be better.
+  if (const auto given = codecs_.empty() ? std::nullopt : outlook(0, conditions)) {
+    const auto planned = first ? outlook(*first, conditions) : std::nullopt;
+    if (!planned || std::pair(given->shortfall, given->cost) < std::pair(planned->shortfall, planned->cost)) first = 0;
+  }
   if (!first) return {};
   std::vector<PlanId> plans{*first};
   const auto add_best = [&](const Conditions& reduced) {
@@ -200,7 +239,10 @@ std::vector<PlanId> ModelReplanner::propose(const Conditions& conditions) {
 
 std::optional<Outlook> ModelReplanner::outlook(PlanId plan, const Conditions& conditions) {
   const KnownPlan& asked = known(plan);
-  const Cluster now = cluster_under(cluster_, conditions);
+  Cluster scaled = cluster_;
+  for (const HopEstimate& hop : asked.estimate.hops)
+    if (std::ranges::count(assumed_, hop.codec) > 0) scaled.links[hop.link].bytes_per_s /= size_factor_;
+  const Cluster now = cluster_under(scaled, conditions);
   CostInput cost = request_.cost;
   cost.cluster = &now;
   const auto predicted = estimate(cost, asked.plan);

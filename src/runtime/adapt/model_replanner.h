@@ -3,6 +3,7 @@
 // are met where possible; a plan that misses them has a shortfall. Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <mutex>
 #include <string>
@@ -38,13 +39,15 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
 class ModelReplanner final : public Replanner {
  public:
   // Copies the cluster and the profiles. All plans compute the same output: exits are not traded. `rate_per_s`: of the stream; 0:
-  // unknown. `codecs`: as put_codecs() takes them, for each plan that it proposes.
+  // unknown. `codecs`: as put_codecs() takes them, for each plan that it proposes; they require an add() first.
   ModelReplanner(const PlanRequest& request, double rate_per_s, std::vector<std::string> codecs = {});
 
   // Errors of estimate().
   Result<PlanId> add(const Plan& plan);
   // The reference stays valid.
   const KnownPlan& known(PlanId plan) const;
+  // Profiles lack the size of scaled video among `codecs`, which depends on the scene. Outlooks take it from these results.
+  void learn(PlanId plan, const RunAnswer& result);
 
   // The standbys are the best plan without each node of the best one, and the source alone.
   std::vector<PlanId> propose(const Conditions& conditions) override;
@@ -59,6 +62,8 @@ class ModelReplanner final : public Replanner {
   PlanRequest request_;  // refers to these two; constant after construction
   const double rate_per_s_;
   const std::vector<std::string> codecs_;
+  std::vector<std::string> assumed_;     // the codecs whose sizes are guessed
+  std::atomic<double> size_factor_ = 1;  // their measured size over the guess
   mutable std::mutex mutex_;
   std::deque<KnownPlan> plans_;  // guarded by mutex_
 };

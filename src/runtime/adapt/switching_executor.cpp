@@ -19,6 +19,8 @@ using SwitchClock = std::chrono::steady_clock;
 constexpr Millis kSuspensionNotable{2000};
 // An overdue request that finds no open route checks again after this time.
 constexpr std::chrono::milliseconds kHedgeRecheck{25};
+// Of the deadline.
+constexpr double kCaughtUpWait = 0.25;
 
 Millis router_now() { return SwitchClock::now().time_since_epoch(); }
 
@@ -75,6 +77,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
 
   void begin() {
     Lock lock(owner_.mutex_);
+    if (owner_.traffic_.in_flight == 1) note_wait({});
     if (!owner_.router_.routes().empty()) begin_round(lock);
   }
 
@@ -100,6 +103,14 @@ class SwitchingExecutor::Request final : public Executor::Pending {
   }
 
  private:
+  // With the lock. The frame has waited since its arrival, except while these stages worked on it.
+  void note_wait(std::span<const StageReport> stages) {
+    if (!owner_.has_backlog_) return;
+    Millis waited = SwitchClock::now() - request_.frame.arrived;
+    for (const StageReport& stage : stages) waited -= stage.compute + stage.send + stage.decode + stage.encode;
+    owner_.has_backlog_ = waited / kCaughtUpWait > owner_.options_.deadline;
+  }
+
   // With the lock. REQUIRES: an id.
   InstallId choose(const std::vector<InstallId>& ids) const {
     if (!owner_.options_.choose) return ids.front();
@@ -118,6 +129,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     attempt->waiter = &has_outcome_;
     attempt->request = request_;
     attempt->request.timeout -= attempt->began - (owner_.options_.renews_timeout ? round_began_ : began_);
+    if (owner_.has_backlog_) attempt->request.timeout += request_.timeout;
     attempt->request.cancel = CancelToken();
     attempt->by_abort.emplace(attempt->route->abort.source(), [cancel = attempt->request.cancel] { cancel.cancel(); });
     if (!is_hedged_) return attempt;
@@ -128,10 +140,14 @@ class SwitchingExecutor::Request final : public Executor::Pending {
 
   HedgePolicy policy() const { return owner_.options_.hedging.value_or(HedgePolicy()); }
 
+  bool post(const std::shared_ptr<Attempt>& attempt) {
+    return owner_.pool_->post([&owner = owner_, attempt] { owner.complete(*attempt); });
+  }
+
   // With the lock. False: there is no thread for it.
   bool launch(const std::shared_ptr<Attempt>& attempt) {
     attempts_.reserve(attempts_.size() + 1);
-    if (!owner_.pool_->post([&owner = owner_, attempt] { owner.complete(*attempt); })) return false;
+    if (!post(attempt)) return false;
     if (!attempts_.empty()) ++owner_.options_.extra->hedges;
     attempts_.push_back(attempt);
     return true;
@@ -141,12 +157,17 @@ class SwitchingExecutor::Request final : public Executor::Pending {
   void begin_round(Lock& lock) {
     Router& router = owner_.router_;
     round_began_ = SwitchClock::now();
+    if (rounds_ > 0 && owner_.options_.deadline) owner_.has_backlog_ = true;
     if (rounds_++ > 0) ++owner_.options_.extra->retries;
     const auto starved = std::ranges::find_if(router.routes(), [&](InstallId id) { return id == starved_on_; });
     preferred_ = starved != router.routes().end() ? *starved : choose(router.routes());
     is_hedged_ = may_hedge_ && router.has_standby(preferred_);
-    const std::vector<InstallId> open = is_hedged_ ? router.open_routes() : std::vector<InstallId>();
+    std::vector<InstallId> open = is_hedged_ ? router.open_routes() : std::vector<InstallId>();
     const bool skips = !open.empty() && std::ranges::find(open, preferred_) == open.end();
+    // With noise, a trial is possible only beside an attempt that stays on the source.
+    const auto local = std::ranges::find_if(open, [&](InstallId id) { return router.is_local(id); });
+    const bool may_try = policy().duplicates || local != open.end();
+    if (may_try && !policy().duplicates) std::erase_if(open, [&](InstallId id) { return !router.is_local(id); });
     const std::shared_ptr<Attempt> first = make_attempt(skips ? choose(open) : preferred_);
     lock.unlock();
     // Borrowed inputs end with their request.
@@ -157,7 +178,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     if (is_hedged_) {
       lock.lock();
       is_hedged_ = launch(first);
-      if (is_hedged_ && skips && router.has_standby(preferred_)) begin_trial();
+      if (is_hedged_ && skips && may_try && router.has_standby(preferred_)) begin_trial();
       lock.unlock();
     }
     if (!is_hedged_) attempts_.push_back(first);
@@ -168,6 +189,15 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     const std::shared_ptr<Attempt> trial = make_attempt(preferred_);
     trial->is_trial = owner_.router_.begin_trial(preferred_, router_now());
     if (trial->is_trial && !launch(trial)) owner_.router_.end_trial(preferred_, std::nullopt, router_now());
+  }
+
+  // With the lock. No request waits for these attempts.
+  void warm_standbys() {
+    for (const InstallId id : owner_.router_.open_routes({&preferred_, 1})) {
+      const std::shared_ptr<Attempt> attempt = make_attempt(id);
+      attempt->waiter = nullptr;
+      if (post(attempt)) owner_.trials_.emplace(attempt.get(), attempt->request.cancel);
+    }
   }
 
   // With the lock. The attempt that decides the round: the first result, or an error once all have failed.
@@ -200,7 +230,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
           owner_.router_.count_overdue(attempt->id, 1);
       }
       if (next == kNoDeadline) {
-        if (policy().duplicates && !hedge(tried)) return nullptr;
+        if (!hedge(tried)) return nullptr;
         next = now + kHedgeRecheck;
       }
       has_outcome_.wait_until(lock, request_.cancel.source().get_token(), next, [&] { return decisive() != nullptr; });
@@ -265,6 +295,8 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     InferResponse response = std::move(**winner.outcome);
     const Millis lost = winner.began - began_;
     response.latency += lost;
+    // A request from before the backlog says nothing about it.
+    if (winner.request.timeout > request_.timeout) note_wait(response.stages);
     if (!owner_.overtaken_.empty()) response.overtaken = std::exchange(owner_.overtaken_, {});
     if (!failed_on_ && winner.id != attempts_.front()->id) failed_on_ = attempts_.front()->id;
     if (failed_on_) {
@@ -274,6 +306,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     }
     const auto route = owner_.routes_.find(winner.id);
     const std::string news = route == owner_.routes_.end() ? "" : owner_.note_winner(*route->second);
+    if (is_hedged_ && std::exchange(owner_.has_cold_standbys_, false) && attempts_.size() == 1) warm_standbys();
     release(lock, &winner);
     if (!news.empty()) log(LogLevel::kInfo, news);
     return response;

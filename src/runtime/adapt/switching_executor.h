@@ -48,9 +48,14 @@ struct SwitchingOptions {
   bool retries = true;
   // A retried request has its whole timeout again, for the wait and for the attempt.
   bool renews_timeout = false;
+  // Of a task that shares its nodes. Nodes run the earliest timeout first, so its backlog after a retry would make other tasks
+  // late. Its requests have twice their timeout until it has caught up, which is when they wait for only a small part of this.
+  std::optional<Millis> deadline = {};
   // False: without a route a request fails at once, for another executor in front of this one to retry it.
   bool waits_for_route = true;
   std::optional<HedgePolicy> hedging = {};
+  // The first request that succeeds also runs on the standbys, as spare work, so that their engines are warm for a hedge.
+  bool warms_standbys = false;
   std::string log_prefix = {};
   std::shared_ptr<ExtraAttempts> extra = std::make_shared<ExtraAttempts>();
   std::function<void(const Route&, const Error&)> on_failure = {};
@@ -117,6 +122,8 @@ class SwitchingExecutor final : public Executor {
   std::map<InstallId, std::shared_ptr<const Route>> routes_;
   std::uint32_t max_in_flight_ = std::numeric_limits<std::uint32_t>::max();
   Traffic traffic_;
+  bool has_backlog_ = false;
+  bool has_cold_standbys_ = options_.warms_standbys;
   std::map<const Attempt*, CancelToken> trials_;  // and cancelled attempts that have not ended yet
   std::condition_variable has_ended_trial_;
   std::vector<StageReport> overtaken_;  // for the next result

@@ -61,6 +61,20 @@ TEST(SwitchingExecutor, ATimeoutIsRetriedOnlyOnANewRoute) {
   EXPECT_EQ(pending->wait().value().plan, 2U);
 }
 
+TEST(SwitchingExecutor, TheBacklogOfAFailOverIsDueAfterOtherTasks) {
+  constexpr std::chrono::hours kDeadline{1};
+  SwitchingExecutor switching({.renews_timeout = true, .deadline = kDeadline});
+  std::vector<bool> is_deferred;
+  const auto gateway = route(2, [&](const InferRequest& request) {
+    is_deferred.push_back(request.timeout > kDeadline);
+    return InferResponse();
+  });
+  switching.set_routes({route(1, fails(ErrorCode::kDisconnected)), gateway});
+  for (const int age : {3, 1, 0, 1})
+    ASSERT_TRUE(switching.run({.frame = {.arrived = std::chrono::steady_clock::now() - age * kDeadline}, .timeout = kDeadline}));
+  EXPECT_THAT(is_deferred, testing::ElementsAre(true, true, false, false));
+}
+
 TEST(SwitchingExecutor, VideoFailsButMovesTheNextRequest) {
   SwitchingExecutor switching({});
   switching.set_routes({route(1, fails(ErrorCode::kDisconnected)), route(2, works)});
@@ -96,7 +110,7 @@ TEST(SwitchingExecutor, WithoutARouteTheTimeoutNamesTheLastFailure) {
 // Route 1 crosses a link that is silent until heal(); route 2 is its standby.
 class Hedging : public testing::Test {
  protected:
-  void open(const Behaviour& standby, HedgePolicy policy = {}) {
+  void open(const Behaviour& standby, HedgePolicy policy = {}, const std::vector<std::uint32_t>& standby_links = {}) {
     const auto remote = [this](const InferRequest& request) -> Result<InferResponse> {
       ++sent_;
       while (!healed_.wait_for(std::chrono::milliseconds(1)))
@@ -106,7 +120,7 @@ class Hedging : public testing::Test {
       return InferResponse();
     };
     switching_ = std::make_unique<SwitchingExecutor>(SwitchingOptions{.hedging = policy});
-    switching_->set_routes({route(1, remote), route(2, standby)}, {{1, {{0}, Millis(1)}}, {2, {{}, Millis(200)}}});
+    switching_->set_routes({route(1, remote), route(2, standby)}, {{1, {{0}, Millis(1)}}, {2, {standby_links, Millis(200)}}});
   }
   PlanId winner(const InferRequest& request = {}) { return switching_->run(request).value().plan; }
   void heal() { healed_.cancel(); }
@@ -169,16 +183,41 @@ TEST_F(Hedging, AStarvedHedgeOfARetiredExecutorBecomesAnOrdinaryRequest) {
   EXPECT_EQ(sent_, 1);
 }
 
-TEST_F(Hedging, NoiseAndVideoRunOnce) {
+TEST_F(Hedging, NoiseAndVideoCrossOneLink) {
   for (const bool is_video : {false, true}) {
     healed_ = CancelToken();
-    open(works, {.duplicates = is_video});
+    open(works, {.duplicates = is_video}, {1});
     auto first = std::async(std::launch::async, [&] { return winner({.frame = {.is_video = is_video}}); });
     EXPECT_EQ(first.wait_for(std::chrono::milliseconds(300)), std::future_status::timeout);
     heal();
     EXPECT_EQ(first.get(), 1U);
     EXPECT_EQ(switching_->traffic().hedges, 0U);
   }
+}
+
+TEST_F(Hedging, NoiseIsHedgedOnTheSourceAndReturns) {
+  open(works, {.duplicates = false});
+  EXPECT_EQ(winner(), 2U);
+  heal();
+  int requests = 2;
+  while (winner() != 1) ++requests;
+  EXPECT_LE(sent_, requests);
+}
+
+TEST(SwitchingExecutor, WarmsAStandbyOnceAndWaitsForNothing) {
+  std::atomic<int> runs = 0;
+  SwitchingExecutor switching({.hedging = HedgePolicy(), .warms_standbys = true});
+  const auto starved = [&](const InferRequest& request) {
+    ++runs;
+    EXPECT_GT(request.spare_rank, 0);
+    EXPECT_TRUE(request.cancel.wait_for(std::chrono::minutes(1)));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  };
+  switching.set_routes({route(1, works), route(2, starved)}, {{1, {{0}, std::chrono::minutes(1)}}});
+  for (int n = 0; n < 3; ++n) EXPECT_EQ(switching.run({}).value().plan, 1U);
+  switching.end_trials();
+  EXPECT_EQ(runs, 1);
+  EXPECT_EQ(switching.traffic().hedges, 0U);
 }
 
 TEST_F(Hedging, ACancelledRequestEndsAllItsAttempts) {

@@ -237,13 +237,15 @@ std::shared_ptr<Executor> ModelExecutor::with_standby(std::shared_ptr<Executor> 
   }
   const auto route_to = [&](adapt::PlanId id, const Plan& plan, std::shared_ptr<Executor> executor) {
     return std::make_shared<const adapt::Route>(
-        adapt::Route{.id = id, .plan = id, .executor = std::move(executor), .name = placement_text(cluster_, plan)});
+        adapt::Route{.id = id, .plan = id, .executor = std::move(executor), .name = route_text(cluster_, plan)});
   };
   const std::vector routes{route_to(0, route.plan, std::move(first)),
                            route_to(1, standby.plan, executor_of(client, standby.plan))};
   adapt::SwitchingOptions switching = options_.standby;
+  switching.deadline.reset();
   switching.waits_for_route = false;
   switching.hedging = standby.policy;
+  switching.warms_standbys = true;
   auto both = std::make_shared<adapt::SwitchingExecutor>(std::move(switching));
   both->set_routes(routes, {{0, {.links = {0}, .expected = standby.first_latency}}, {1, {.expected = standby.latency}}});
   return both;
@@ -312,7 +314,7 @@ Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Pla
 Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Control& control) {
   const PlanAnswer& chosen = *route.chosen;
   TIDELINE_TRY(const ActiveGates active, gates_for(route_features(chosen.plan).set(Feature::kAdapt)));
-  if (!chosen.is_predicted)
+  if (chosen.inputs.by_node.empty())
     return Error{ErrorCode::kInvalidArgument, "--adapt needs a profile to re-plan with: give --profile, or leave out --cuts"};
   const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), route.rate_per_s, route.codecs);
   TIDELINE_TRY(const adapt::PlanId first, plans->add(chosen.plan));
@@ -343,6 +345,7 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
     return executor_of(client, known.plan);
   };
   options.observe = [this, plans](adapt::PlanId id, const InferResponse& response, std::uint32_t others) {
+    plans->learn(id, response);
     return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);
   };
   TIDELINE_TRY(const auto executor, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
