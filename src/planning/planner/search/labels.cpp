@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cmath>
 #include <memory>
+#include <span>
 
 #include "core/base/check.h"
 #include "core/base/limits.h"
@@ -119,6 +120,11 @@ class LabelSearch {
     for (std::uint32_t device = 0; device < problem_.devices; ++device)
       if (problem_.memory[device] && held_[device] > *problem_.memory[device]) memory_of_.push_back(device);
     carries_need_ = !memory_of_.empty() && !problem_.needs.empty();
+    if (memory_of_.size() < problem_.devices) return;
+    to_hold_.assign(problem_.blocks + 1, 0);
+    for (std::size_t block = std::ranges::min(problem_.leaves, {}, &WalkProblem::Leave::after).after; block-- > 0;)
+      to_hold_[block] =
+          to_hold_[block + 1] + std::ranges::min(std::span(problem_.holds).subspan(block * problem_.devices, problem_.devices));
   }
 
   // --- Bounds.
@@ -191,9 +197,11 @@ class LabelSearch {
     return false;
   }
 
-  // False when a load or a memory is over its limit. What can break none any more becomes nothing.
+  // False when a load or a memory is over its limit, or all devices together have no room for the rest. What can break none any
+  // more becomes nothing.
   bool clamp(double* row, std::size_t cut, std::size_t station, bool is_going_home, std::uint64_t seen) const {
     if (loads_ && !loads_->clamp(row, cut, station, is_going_home, seen)) return false;
+    double free = 0;
     for (std::size_t i = 0; i < memory_of_.size(); ++i) {
       double& used = row[memory_from_ + i];
       const double limit = *problem_.memory[memory_of_[i]];
@@ -201,8 +209,9 @@ class LabelSearch {
       const bool is_left = question_.no_return && !problem_.is_keeping(cut) &&
                            memory_of_[i] != problem_.stations[station].device && (seen & bit(memory_of_[i])) != 0;
       if (is_going_home || is_left || used + held_[cut * problem_.devices + memory_of_[i]] <= limit) used = 0;
+      free += limit - used;
     }
-    return true;
+    return is_going_home || to_hold_.empty() || to_hold_[cut] <= with_slack(free);
   }
 
   // --- Who beats whom.
@@ -461,6 +470,7 @@ class LabelSearch {
   bool carries_need_ = false;
   std::vector<std::uint32_t> memory_of_;  // devices whose memory can be too little, ascending
   std::vector<double> held_;              // [cut * devices + device]: the most that the blocks from there on hold
+  std::vector<double> to_hold_;           // [cut]: the least, up to the earliest exit; empty where one device can hold all
   std::vector<std::unique_ptr<ToGo>> to_go_;
   double known_ = kEndless;
   std::vector<Origin> origins_;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
-#include <span>
 #include <utility>
 
 #include <fmt/format.h>
@@ -111,19 +110,6 @@ Result<FoundWalks> search_returning(const WalkProblem& problem, LabelQuestion la
   return found;
 }
 
-// Whether the blocks up to the earliest exit hold more than all devices have together.
-bool exceeds_all_memory(const WalkProblem& problem) {
-  double free = 0;
-  for (const auto& memory : problem.memory) {
-    if (!memory) return false;
-    free += *memory;
-  }
-  const std::size_t blocks = std::ranges::min(problem.leaves, {}, &WalkProblem::Leave::after).after;
-  for (std::size_t block = 0; block < blocks; ++block)
-    free -= std::ranges::min(std::span(problem.holds).subspan(block * problem.devices, problem.devices));
-  return free < 0;
-}
-
 // A search with loads: over all walks where these are few enough, else over those that visit no device twice.
 Result<FoundWalks> search_loads(const WalkProblem& problem, LabelQuestion labels, const CancelToken& cancel) {
   // A model that fills several devices can be dealt out to them in too many ways, if walks may return.
@@ -135,8 +121,9 @@ Result<FoundWalks> search_loads(const WalkProblem& problem, LabelQuestion labels
     if (all.error().code != ErrorCode::kUnsupported) return all.error();
     bounded = labels;
     bounded.no_return = true;
-    if (auto forward = search_labels(problem, bounded, cancel)) return FoundWalks{std::move(*forward), kNoReturn};
-    if (exceeds_all_memory(problem)) return Error{ErrorCode::kInfeasible, ""};
+    auto forward = search_labels(problem, bounded, cancel);
+    if (forward) return FoundWalks{std::move(*forward), kNoReturn};
+    return forward.error().code == ErrorCode::kInfeasible ? search_returning(problem, labels, cancel) : forward.error();
   }
   if (!labels.period) {
     TIDELINE_TRY(std::vector<FoundWalk> walks, search_labels(problem, labels, cancel));
