@@ -17,6 +17,7 @@
 #include "models/load/piecewise_session.h"
 #include "models/load/variants.h"
 #include "models/load/verdict.h"
+#include "models/model/streamed.h"
 #include "models/output/same_answer.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/events/event_publisher.h"
@@ -316,6 +317,13 @@ class Run {
   SteadyTime last_;
 };
 
+// Pieces are loaded again for each input, so a model that fits is loaded whole for many inputs.
+bool verifies_in_pieces(const Task& task, const LoadedModel& loaded, std::size_t inputs) {
+  constexpr std::size_t kFewInputs = 16;
+  const bool has_few = inputs <= kFewInputs && !task.live && loaded.chain.state.empty();
+  return is_too_large_to_load(loaded.model) || (has_few && loaded.model.graph().parameter_bytes >= kLargeModelBytes);
+}
+
 // Sets what counts as equal. With RunSettings::verify it loads the unsplit models, and computes the requests' references.
 Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Task& task, const PlanAnswer& chosen,
                                            const HostedTask& hosted, const Cluster& nodes, std::vector<Request>& requests,
@@ -349,7 +357,8 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Ta
   for (const LoadedModel* each : with_loaded_variants(loaded)) {
     if (each != &loaded && each != planned && !route.adaptive) continue;
     TIDELINE_TRY(GatedReference reference,
-                 route.by_deadline ? GatedReference::of_any(*each, exits) : GatedReference::load(*each, exits, slack));
+                 route.by_deadline ? GatedReference::of_any(*each, exits)
+                                   : GatedReference::load(*each, exits, slack, verifies_in_pieces(task, *each, requests.size())));
     for (Request& request : requests) {
       TIDELINE_TRY(request.references[each->variant], reference.run(*request.inputs, control.cancel));
     }
@@ -467,10 +476,9 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
                prepare_verification(settings, task, chosen, *hosted, cluster, requests, report.verification, control));
   if (chosen.plan.tiling && settings.in_flight > 1)
     report.notes.emplace_back("tiles and strips run one request at a time: --in-flight has no effect");
-  if (settings.verify && is_too_large_to_load(loaded.model))
+  if (settings.verify && verifies_in_pieces(task, loaded, requests.size()))
     report.notes.emplace_back(
-        "the unsplit model is too large to load here: --verify compared with all its blocks, run in this process a few at a "
-        "time");
+        "to save memory, --verify compared with all blocks of the model, run in this process a few at a time");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
   Run run(settings, task, *hosted, std::move(requests), std::move(events), report, control, unsplit, hosting);
   TIDELINE_CHECK_OK(run.warm_up());

@@ -47,6 +47,10 @@ Result<Unsplit> Unsplit::load(const LoadedModel& loaded, const Chain& chain, con
   return Unsplit(chain, std::move(ops));
 }
 
+Unsplit Unsplit::in_pieces(const LoadedModel& loaded) {
+  return {loaded.chain, make_piecewise_session(*loaded.engine, loaded.model, loaded.chain, true)};
+}
+
 Result<std::vector<Tensor>> Unsplit::run(const std::vector<Tensor>& inputs, const CancelToken& cancel) {
   TIDELINE_TRY(std::vector<Tensor> made, run_ops(inputs, cancel));
   return finish(std::move(made), cancel);

@@ -20,6 +20,8 @@ class Unsplit {
   static Result<Unsplit> load(const LoadedModel& loaded, const SessionOptions& options = {});
   // Up to the end of another chain of the same model, which must outlive this too.
   static Result<Unsplit> load(const LoadedModel& loaded, const Chain& chain, const SessionOptions& options = {});
+  // Takes little memory whatever the size of the model, but each run reads all weights again.
+  static Unsplit in_pieces(const LoadedModel& loaded);
   // `inputs` in the order of cut 0; the answer in the order of the last cut.
   Result<std::vector<Tensor>> run(const std::vector<Tensor>& inputs, const CancelToken& cancel);
   // The same in two parts: what the ops make, and what the output steps make of it.

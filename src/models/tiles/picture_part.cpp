@@ -8,9 +8,30 @@
 #include "core/base/text.h"
 #include "models/model/onnx_nodes.h"
 #include "models/model/segment.h"
+#include "models/model/stored_tensors.h"
+#include "models/model/streamed.h"
 #include "models/tiles/zero_pad.h"
 
 namespace tideline {
+namespace {
+
+Status check_ends(const PicturePart& part) {
+  const onnx::GraphProto& graph = part.graph();
+  if (graph.input_size() != 1 || graph.output_size() != 1)
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}",
+                             graph.input_size(), graph.output_size())};
+  for (const onnx::ValueInfoProto* end : {&graph.input(0), &graph.output(0)}) {
+    const TensorSpec spec = part.spec_of(end->name());
+    if (spec.dtype != DType::kFloat32 || spec.shape.size() != 4 || spec.shape[0] != 1)
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("[tiles] '{}' is {}, not one float32 feature map: batch 1, channels, rows, columns",
+                               printable(spec.name), describe(spec))};
+  }
+  return {};
+}
+
+}  // namespace
 
 Status check_divisible(const Chain& chain, std::string_view mode) {
   if (!chain.signal && chain.state.empty()) return {};
@@ -27,6 +48,15 @@ PicturePart::PicturePart(const Model& model, onnx::ModelProto part) : part_(std:
 Result<PicturePart> PicturePart::make(const Model& model, const Chain& chain, std::uint32_t first_block,
                                       std::uint32_t last_block) {
   TIDELINE_CHECK_OK(check_divisible(chain, "tiles"));
+  const auto is_map = [&](std::size_t cut) {
+    return cut < chain.cuts.size() && chain.cuts[cut].tensors.size() == 1 && chain.cuts[cut].tensors.front().shape.size() == 4;
+  };
+  if (!is_map(first_block) || !is_map(last_block + 1)) {
+    // Before the weights are copied: in a transformer, these blocks may be the whole model.
+    TIDELINE_TRY(const ByteSource streamed, stream_onnx(model, chain, first_block, last_block));
+    TIDELINE_TRY(onnx::ModelProto outline, parse_without_weights(streamed));
+    TIDELINE_CHECK_OK(check_ends(PicturePart(model, std::move(outline))));
+  }
   TIDELINE_TRY(const std::string onnx, extract_onnx(model, chain, first_block, last_block));
   onnx::ModelProto proto;
   if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[tiles] the part cannot be read again"};
@@ -54,17 +84,7 @@ double PicturePart::flops(const std::string& name) const {
 }
 
 Status PicturePart::look(const Model& whole, const Chain& chain) {
-  if (graph().input_size() != 1 || graph().output_size() != 1)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}",
-                             graph().input_size(), graph().output_size())};
-  for (const onnx::ValueInfoProto* end : {&graph().input(0), &graph().output(0)}) {
-    const TensorSpec spec = spec_of(end->name());
-    if (spec.dtype != DType::kFloat32 || spec.shape.size() != 4 || spec.shape[0] != 1)
-      return Error{ErrorCode::kUnsupported,
-                   fmt::format("[tiles] '{}' is {}, not one float32 feature map: batch 1, channels, rows, columns",
-                               printable(spec.name), describe(spec))};
-  }
+  TIDELINE_CHECK_OK(check_ends(*this));
   for (const onnx::OperatorSetIdProto& opset : part_.opset_import())
     if (opset.domain().empty()) opset_ = opset.version();
   if (opset_ < 7) return Error{ErrorCode::kUnsupported, "[tiles] the model uses an ONNX opset older than version 7"};

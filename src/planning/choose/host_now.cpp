@@ -7,6 +7,7 @@
 #include "core/platform/host.h"
 #include "models/load/piecewise_session.h"
 #include "models/load/unsplit.h"
+#include "models/model/streamed.h"
 
 namespace tideline {
 namespace {
@@ -45,7 +46,8 @@ Result<std::vector<HostFactor>> hosts_now(const LoadedModel& loaded, const Clust
     if (device_of_engine(profile.engine) != "cpu") continue;
     stages.push_back({.node = cluster.nodes[node].name, .predicted = profile.whole});
   }
-  if (stages.empty() || loaded.sample.empty() || is_too_large_to_load(loaded.model)) return std::vector<HostFactor>();
+  const bool is_large = loaded.model.graph().parameter_bytes >= kLargeModelBytes || is_too_large_to_load(loaded.model);
+  if (stages.empty() || loaded.sample.empty() || is_large) return std::vector<HostFactor>();
   TIDELINE_TRY(const std::vector<double> times, times_now(loaded, control));
   for (StageTime& stage : stages) stage.measured_ms = times;
   return host_factors(stages);

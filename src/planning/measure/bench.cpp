@@ -90,6 +90,7 @@ Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
   TIDELINE_TRY(Loaded loaded, load(range, {.kernel_profile = has_kernels && !is_accelerated()}));
   TIDELINE_CHECK_OK(run(loaded));
   for (Millis spent(0); loaded.samples.size() < kPassRunsMax && spent < kPassTime;) {
+    release(loaded.outputs);
     TIDELINE_TRY(const Times times, run(loaded));
     loaded.samples.push_back(times.time.count());
     loaded.wall.push_back(times.wall.count());
@@ -102,7 +103,8 @@ Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
             .memory_bytes = std::max(resident_bytes(), before) - before};
   // Copied first: an output may be an input that is passed through.
   std::vector<Tensor> outputs;
-  for (const RunOutput& output : loaded.outputs) outputs.push_back({output.spec, Buffer::copy_of(output.bytes)});
+  if (!has_kernels || (range.last + 1 < chain_.block_count() && chain_.blocks[range.last + 1].is_step()))
+    for (const RunOutput& output : loaded.outputs) outputs.push_back({output.spec, Buffer::copy_of(output.bytes)});
   for (std::size_t i = 0; i < outputs.size(); ++i) values_[loaded.session->outputs()[i].name] = std::move(outputs[i]);
   if (has_kernels) {
     TIDELINE_TRY(pass.kernels, is_accelerated() ? kernel_times(range, kWarmups + 1) : loaded.session->kernel_times());

@@ -51,7 +51,7 @@ class SegmentBench {
     std::vector<KernelTime> kernels = {};  // none for a step
     Bytes memory_bytes = 0;
   };
-  // Times a few runs of one step or of blocks of ops, and keeps the outputs for the blocks that follow.
+  // Times a few runs of one step or of blocks of ops, and keeps what a step makes or reads next.
   Result<Pass> advance(SegmentRange range);
 
   // Loads the whole model and keeps it loaded as the reference.

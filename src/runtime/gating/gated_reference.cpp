@@ -70,8 +70,9 @@ double room_of(const GatedExit& exit, const std::vector<double>& row) {
 
 }  // namespace
 
-Result<GatedReference> GatedReference::load(const LoadedModel& loaded, const std::vector<GatedExit>& exits, double slack) {
-  TIDELINE_TRY(Unsplit whole, Unsplit::load(loaded));
+Result<GatedReference> GatedReference::load(const LoadedModel& loaded, const std::vector<GatedExit>& exits, double slack,
+                                            bool in_pieces) {
+  TIDELINE_TRY(Unsplit whole, in_pieces ? Result<Unsplit>(Unsplit::in_pieces(loaded)) : Unsplit::load(loaded));
   GatedReference reference(loaded, std::move(whole), slack);
   for (std::size_t i = 0; i < loaded.gates.size(); ++i)
     if (const auto* gate = std::get_if<ModelGate>(&loaded.gates[i])) {

@@ -38,7 +38,8 @@ inline constexpr double kLossySlack = 0.05;
 class GatedReference {
  public:
   // `exits` as gated_exits() has them; both must outlive this. `slack`: how far off a measure may be.
-  static Result<GatedReference> load(const LoadedModel& loaded, const std::vector<GatedExit>& exits, double slack);
+  static Result<GatedReference> load(const LoadedModel& loaded, const std::vector<GatedExit>& exits, double slack,
+                                     bool in_pieces = false);
   // Of a model whose requests may leave by any of them, whatever their numbers say: each is an ending of every answer.
   static Result<GatedReference> of_any(const LoadedModel& loaded, const std::vector<GatedExit>& exits);
   Result<GatedAnswer> run(const std::vector<Tensor>& inputs, const CancelToken& cancel);

@@ -106,15 +106,14 @@ void describe(const onnx::NodeProto& node, const std::vector<Shape>& outputs, st
 
 Result<std::vector<KernelTime>> read_kernel_profile(const std::string& trace_path, const std::string& optimized_model_path) {
   TIDELINE_TRY(const std::string text, read_file(trace_path, limits::kKernelTraceBytesMax));
-  const nlohmann::json trace = nlohmann::json::parse(text, nullptr, false);
-  if (!trace.is_array())
-    return Error{ErrorCode::kInternal, "[engine] the engine's profile is not readable: check that TMPDIR has free space"};
   std::vector<std::string> order;
   std::unordered_map<std::string, Samples> samples;
-  for (const auto& event : trace) {
-    if (event.value("cat", "") != "Node") continue;
+  // Each event is dropped once it is read: the parsed trace would take ten times its text.
+  const auto read_event = [&](int depth, nlohmann::json::parse_event_t step, const nlohmann::json& event) {
+    if (depth != 1 || step != nlohmann::json::parse_event_t::object_end) return true;
+    if (event.value("cat", "") != "Node") return false;
     std::string name = event.value("name", "");
-    if (!name.ends_with(kSuffix)) continue;
+    if (!name.ends_with(kSuffix)) return false;
     name.resize(name.size() - kSuffix.size());
     const auto [found, is_new] = samples.try_emplace(name);
     if (is_new) {
@@ -125,7 +124,10 @@ Result<std::vector<KernelTime>> read_kernel_profile(const std::string& trace_pat
       }
     }
     found->second.micros.push_back(event.value("dur", 0.0));
-  }
+    return false;
+  };
+  if (!nlohmann::json::parse(text, read_event, false).is_array())
+    return Error{ErrorCode::kInternal, "[engine] the engine's profile is not readable: check that TMPDIR has free space"};
   Optimized optimized = read_optimized(optimized_model_path);
   std::vector<KernelTime> kernels;
   for (const std::string& name : order) {
