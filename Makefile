@@ -66,7 +66,7 @@ test-full: test
 	@tools/setup torchvision
 	@/usr/bin/python3 -B tests/zoo/torchvision_test.py
 	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
-	@build/third_party/tritonclient/bin/python -B bench/large/goals.py --only segment trained
+	@build/third_party/tritonclient/bin/python -B bench/large/goals.py --only segment trained tight
 	@tests/serve/run_kserve
 	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test$$"
 	@$(MAKE) --no-print-directory package

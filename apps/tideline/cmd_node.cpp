@@ -17,6 +17,7 @@
 #include "core/platform/cpu_quota.h"
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
+#include "core/platform/memory_ceiling.h"
 #include "device_option.h"
 #include "metrics_option.h"
 #include "models/engine/devices.h"
@@ -282,6 +283,9 @@ Status run_node(NodeArguments options, Context& context) {
   // One arena for all has cost a stream no processor time that could be told from noise.
   use_one_heap_arena();
   TIDELINE_TRY(const auto engine, make_engine(engine_options, options.device));
+  // The libraries of accelerators allocate without asking.
+  if (node_options.memory_bytes >= kMemoryCeilingMin && engine->device() == "cpu" && node_options.memory->take(kProcessBytes))
+    set_memory_ceiling(node_options.memory_bytes);
   const auto tcp = make_node_transport(context.credentials, {.connections_max = connections + kPlacesForRefusals});
   const bool shaped = shape.up_bytes_per_s > 0 || shape.down_bytes_per_s > 0 || shape.round_trip > Nanos(0);
   const auto onward = shaped ? make_shaped_transport(*tcp, shape) : nullptr;
@@ -369,7 +373,8 @@ void add_node_command(CLI::App& app, Context& context) {
   command->add_option("--store", options->store, "Folder for model segments; kept between runs")->capture_default_str();
   command->add_option("--store-bytes", options->store_bytes, "Maximum size of that folder")->capture_default_str();
   command->add_option("--memory", options->memory,
-                      "Memory limit for loaded segments and the engine (default: three quarters of the host's memory)");
+                      "Memory limit of the node. Below 128MB and by default, only of its segments and activations (default: "
+                      "three quarters of the host's memory)");
   command->add_option(
       "--request-bytes", options->request_bytes,
       "Maximum size of the tensors of one request or result (default: 1GB, at most an eighth of the host's memory)");

@@ -21,6 +21,7 @@
 #include "core/platform/background.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
+#include "core/platform/memory_ceiling.h"
 #include "core/platform/power.h"
 #include "core/platform/source.h"
 #include "core/report/table.h"
@@ -346,6 +347,10 @@ Status profile_in_background(Context& context, ProfileArguments arguments, Milli
     std::thread(give_way).join();
   else
     give_way();
+  // With a ceiling of its own, the engine frees spare memory before the node has to end this process.
+  constexpr Bytes kIdleNodeHeapBytes = 16'000'000;
+  if (arguments.memory_bytes >= kMemoryCeilingMin && arguments.device == "cpu")
+    set_memory_ceiling(arguments.memory_bytes - kIdleNodeHeapBytes);
   arguments.model.needs_labels = false;
   TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.model, {.cancel = context.interrupted}));
   TIDELINE_TRY(const auto engine, make_engine({.threads = loaded.engine->threads()}, arguments.device));

@@ -1,6 +1,6 @@
 """Large models: memory, load time and predictions by input length. Prints a Markdown table; exit code 1 if a goal is missed.
 
-`generated` needs 13 GB of disk and 8 GB of memory. The trained models are downloaded once (470 MB).
+`generated` needs 13 GB of disk and 8 GB of memory. The trained models are downloaded once (850 MB).
 """
 import argparse
 import json
@@ -46,6 +46,17 @@ def segment(folder: Path, _: Path) -> Iterator[Row]:
 
 def trained(folder: Path, cache: Path) -> Iterator[Row]:
     return split("ViT-B/16 (346 MB) on four nodes", networks.vit(folder, cache), (1, 3, 224, 224), 4, 173, folder)
+
+
+def tight(folder: Path, cache: Path) -> Iterator[Row]:
+    model = networks.speech(folder, cache)
+    yield from split("wav2vec2 (378 MB) on four nodes", model, (1, 32000), 4, 200, folder)
+    with rig.cluster(folder, 4, "180MB"):
+        refused = rig.run(model, numpy.load(folder / "input.npy"), folder, "--verify")
+    if "memory limits" not in refused.errors:
+        raise RuntimeError(f"not refused: {refused.errors}")
+    yield "wav2vec2 on nodes that are just too small: processor seconds to refuse", refused.seconds, 10
+    yield "wav2vec2 on nodes that are just too small: peak MB of the caller", refused.megabytes, 500
 
 
 def write_text(folder: Path, tokens: int) -> Path:
@@ -106,7 +117,7 @@ def lengths(folder: Path, cache: Path) -> Iterator[Row]:
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in (generated, segment, trained, loading, lengths)}
+    parts = {part.__name__: part for part in (generated, segment, trained, tight, loading, lengths)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", nargs="+", choices=parts, default=list(parts))
     parser.add_argument("--cache", type=Path, default=Path("build/third_party/large"), help="folder for the downloads")

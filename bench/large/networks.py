@@ -1,4 +1,5 @@
 """Models for the benchmark and the tests: generated transformers, and trained ones from the hub."""
+import json
 import sys
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ from onnx import TensorProto, helper
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "neurosurgeon"))
 
-from export import Builder, Source, download, int64, read_safetensors
+from export import SOURCES, Builder, Source, download, int64, read_safetensors, wav2vec2
 
 VIT = Source("google/vit-base-patch16-224", "3f49326eb077187dfe1c2a2bb15fbd74e6ab91e3",
              {"model.safetensors": "1cea07110a4a47edc51420b2dda6f3b8b58e7256e8f44b4ea6aa9696162ccb5d"})
@@ -68,6 +69,14 @@ def transformer(folder: Path, layers: int, width: int, seed: int = 0) -> Path:
             whole.model.graph.node.extend(net.model.graph.node)
             whole.model.graph.initializer.extend(net.model.graph.initializer)
     return save(whole, folder / "model.onnx", [1, "tokens", width], x)
+
+
+def speech(folder: Path, cache: Path) -> Path:
+    """wav2vec2-base, whose first layers have few weights and large activations."""
+    files = fetch(SOURCES["speech"], cache).parent
+    model = wav2vec2(json.loads((files / "config.json").read_text()), read_safetensors(files / "model.safetensors"))
+    onnx.save(model, str(folder / "model.onnx"))
+    return folder / "model.onnx"
 
 
 def vit(folder: Path, cache: Path) -> Path:

@@ -101,7 +101,8 @@ def reference(model: Path, x: NDArray[Any]) -> NDArray[Any]:
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = 1
     options.add_session_config_entry("session.disable_prepacking", "1")  # the weights stay mapped
-    return numpy.asarray(onnxruntime.InferenceSession(model, options).run(None, {"x": x})[0])
+    session = onnxruntime.InferenceSession(model, options)
+    return numpy.asarray(session.run(None, {session.get_inputs()[0].name: x})[0])
 
 
 def run(model: Path, x: NDArray[Any], folder: Path, *options: object) -> Ended:

@@ -157,6 +157,48 @@ class Large(unittest.TestCase):
         with rig.cluster(self.folder, 2, f"{self.planned_bytes(model)}B"):
             rig.run(model, X, self.folder, "--cuts", 130).json()
 
+    def test_plans_leave_room_for_the_process(self):
+        x = numpy.ones((1, 1024), "f4")
+        with rig.cluster(self.folder, 2, "128MB") as nodes:
+            report = rig.run(self.layers("MatMul", 24, [1024, 1024], x), x, self.folder, "--tiles", "off").json()
+        self.assertEqual({stage["node"] for stage in report["stages"]}, {"n0", "n1"})
+        self.assertLess(max(each.wait().megabytes for each in nodes), 128)
+
+    def test_a_node_refuses_what_it_cannot_load_and_goes_on(self):
+        x = numpy.ones((1, 3900), "f4")
+        with rig.cluster(self.folder, 2, "128MB") as (first, _):
+            # The 61 MB fit, but not twice while they are packed.
+            self.assertIn("would exceed --memory", rig.run(self.layers("MatMul", 1, [3900, 3900], x), x, self.folder, "--cuts", 1).errors)
+            rig.run(self.layers("MatMul", 1, [256, 256], X), X, self.folder, "--cuts", 1).json()
+        self.assertLess(first.wait().megabytes, 128)
+
+    def test_a_profiler_stops_at_the_limit(self):
+        # No estimate sees the 400 MB inside the branch.
+        branch = graph([node("Expand", ["x", "size"], ["e"]), node("ReduceMax", ["e"], ["r"])], {}, {"r": [1]},
+                       [numpy_helper.from_array(numpy.array([10**8]), "size")])
+        nodes = [node("Equal", ["x", "x"], ["c"]), node("If", ["c"], ["y"], then_branch=branch, else_branch=branch)]
+        with rig.cluster(self.folder, 1, "128MB") as (only,):
+            ended = rig.run(self.save(nodes, {"x": [1]}, {"y": [1]}), numpy.ones(1, "f4"), self.folder)
+        self.assertIn("raise its --memory", ended.errors)
+        self.assertLess(only.wait().megabytes, 128)
+
+    def test_a_refusal_does_not_read_the_weights(self):
+        x = numpy.ones((1, 8200), "f4")
+        words = [self.layers("MatMul", 1, [8200, 8200], x), "--cluster", self.site, "--profile", self.folder / "profile.json"]
+        rig.tideline("profile", words[0], "--time", "1ms", "--out", words[-1], "-o", "json").json()
+        with rig.cluster(self.folder, 1, "128MB"):
+            ended = rig.tideline("plan", *words)
+        self.assertIn("memory limits", ended.errors)
+        self.assertLess(ended.megabytes, 256)
+
+    def test_verify_does_not_load_a_large_model_whole(self):
+        x = numpy.ones((1, 1024), "f4")
+        with rig.cluster(self.folder, 2, "1GB"):
+            ended = rig.run(self.layers("MatMul", 64, [1024, 1024], x), x, self.folder, "--cuts", 64, "--verify")
+        ended.json()
+        self.assertIn("a few at a time", ended.out + ended.errors)
+        self.assertLess(ended.megabytes, 268)
+
     def test_float16_weights_are_planned_as_float32(self):
         model = self.layers("MatMul", 128, [1024, 1024], numpy.ones((1, 1024), "f2"))
         self.assertGreater(self.planned_bytes(model), 128 * 1024 * 1024 * 4)

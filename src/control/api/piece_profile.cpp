@@ -11,6 +11,11 @@
 
 namespace tideline {
 
+bool is_out_of_memory(const Error& error) {
+  const auto says = [&](std::string_view words) { return error.message.find(words) != std::string::npos; };
+  return says("cannot be measured within") || says("more memory than is available");
+}
+
 Result<std::vector<Tensor>> PieceProfiler::piece_inputs(const ProfilePieces& pieces, ProfileSample sample) const {
   const Chain& chain = loaded_.chain;
   SegmentBench steps(*loaded_.engine, loaded_.model, chain, &cancel_);
@@ -56,15 +61,17 @@ Result<Profile> PieceProfiler::measure(Bytes memory, ProfileSample sample, const
   for (const SegmentRange range : pieces.ranges) {
     if (!can_measure(graph, loaded_.chain, range, memory)) continue;
     TIDELINE_TRY(const ModelFiles files, piece_files(loaded_, range.first, range.last, local->values));
-    TIDELINE_TRY(remote, on_node(files));
+    Result<Profile> answer = on_node(files);
+    if (!answer && is_out_of_memory(answer.error())) continue;
+    TIDELINE_TRY(remote, std::move(answer));
     const Millis own = std::max(segment_time(local->profile, range.first, range.last), Millis(1e-9));
     for (std::uint32_t k = range.first; k <= range.last; ++k) measured[k] = local->profile.blocks[k].time * (remote.whole / own);
     here += own;
     there += remote.whole;
   }
   if (there <= Millis(0))
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("no block of {} can be measured within a node's {}", graph.name, format_bytes(memory))};
+    return Error{ErrorCode::kOverloaded, fmt::format("no block of {} can be measured within a node's {}: raise its --memory",
+                                                     graph.name, format_bytes(memory))};
   Profile profile = scaled(local->profile, there / here);
   profile.whole = profile.whole_wall = Millis(0);
   for (std::size_t k = 0; k < profile.blocks.size(); ++k) {

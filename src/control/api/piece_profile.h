@@ -13,6 +13,9 @@
 
 namespace tideline {
 
+// Whether a node refused or ended a measurement at its memory limit, and not because it is busy or its store is full.
+bool is_out_of_memory(const Error& error);
+
 class PieceProfiler {
  public:
   // Both must outlive it.
@@ -20,7 +23,7 @@ class PieceProfiler {
 
   // Returns the node's profile of that model.
   using MeasureOnNode = std::function<Result<Profile>(const ModelFiles&)>;
-  // Steps, exits and pieces above `memory` get this host's times, scaled by the node's speed on the other pieces.
+  // Steps, exits and pieces that do not fit get this host's times, scaled by the node's speed on the other pieces.
   Result<Profile> measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node);
 
  private:

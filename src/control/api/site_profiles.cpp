@@ -282,7 +282,9 @@ class Asking {
   Result<SiteProfile> measure(std::size_t i, const ProfileCache& cache, Millis time) {
     say(i, 0);
     TIDELINE_TRY(Peer::Measured part, start(i, time));
-    return finish(i, cache, std::move(part), time <= kShortProfileTime);
+    auto whole = finish(i, cache, std::move(part), time <= kShortProfileTime);
+    if (!whole && is_out_of_memory(whole.error())) return measure_in_pieces(i, cache);
+    return whole;
   }
 
   Result<SiteProfile> measure_in_pieces(std::size_t i, const ProfileCache& cache) {

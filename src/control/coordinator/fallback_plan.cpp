@@ -4,6 +4,7 @@
 #include <map>
 
 #include "core/codec/video.h"
+#include "core/platform/memory_ceiling.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/task_variants.h"
 
@@ -32,7 +33,7 @@ bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::siz
   Bytes sum = 0;
   // Once for the standby, and at most once more for the parts that admitted plans run there.
   for (const auto& [model, bytes] : by_model) sum += 2 * bytes;
-  return sum <= *limit;
+  return sum <= usable_memory(*limit);
 }
 
 std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,

@@ -34,6 +34,8 @@ Status check_engine_options(const EngineOptions& options) {
 }
 
 Error stopped_error(Watchdog::Reason reason, std::string_view doing) {
+  if (reason == Watchdog::Reason::kMemory)
+    return Error{ErrorCode::kOverloaded, "[engine] " + std::string(doing) + " the model needs more memory than is available"};
   if (reason == Watchdog::Reason::kCancelled) {
     return Error{ErrorCode::kCancelled, "[engine] " + std::string(doing) + " the model was cancelled"};
   }

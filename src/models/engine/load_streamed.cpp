@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "core/platform/memory_ceiling.h"
 #include "core/platform/temp_folder.h"
+#include "models/engine/engine_rules.h"
 #include "models/model/streamed.h"
 
 namespace tideline {
@@ -13,6 +15,8 @@ Result<std::unique_ptr<Session>> load_from_memory(Engine& engine, const ByteSour
     return Error{ErrorCode::kUnsupported, fmt::format("[engine] the segment has {}, but OpenVINO, binary layers and lookup "
                                                       "layers are limited to 2 GB: place fewer blocks here",
                                                       format_bytes(source.size()))};
+  // The bytes, their parsed form and the engine's tensors.
+  if (!fits_memory_ceiling(3 * source.size())) return stopped_error(Watchdog::Reason::kMemory, "loading");
   TIDELINE_TRY(const std::uint64_t offset, onnx_offset(source));
   TIDELINE_TRY(const std::string bytes, source.read());
   return offset > 0 ? engine.load(bytes, options) : engine.load_onnx(bytes, options);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/platform/memory_ceiling.h"
+
 namespace tideline {
 
 Watchdog::Watchdog() : thread_([this] { loop(); }) {}
@@ -19,6 +21,7 @@ Watchdog::~Watchdog() {
 SteadyTime Watchdog::next_look(const Entry& entry, SteadyTime now) {
   SteadyTime look = entry.deadline.value_or(SteadyTime::max());
   if (entry.cancel) look = std::min(look, now + kPollPeriod);
+  if (entry.limits_memory) look = std::min(look, now + time_to_fill(memory_headroom()));
   return look;
 }
 
@@ -33,6 +36,8 @@ void Watchdog::loop() {
         entry.reason = Reason::kCancelled;
       } else if (entry.deadline && *entry.deadline <= now) {
         entry.reason = Reason::kDeadline;
+      } else if (entry.limits_memory && memory_headroom() == 0) {
+        entry.reason = Reason::kMemory;
       } else {
         wake_ = std::min(wake_, next_look(entry, now));
         continue;
@@ -50,13 +55,15 @@ void Watchdog::loop() {
   }
 }
 
-Watchdog::Watch::Watch(Watchdog& dog, std::optional<SteadyTime> deadline, const CancelToken* cancel, std::function<void()> stop)
+Watchdog::Watch::Watch(Watchdog& dog, std::optional<SteadyTime> deadline, const CancelToken* cancel, std::function<void()> stop,
+                       bool limits_memory)
     : dog_(dog) {
-  if (!deadline && cancel == nullptr) return;
+  if (!deadline && cancel == nullptr && !limits_memory) return;
   Entry entry;
   entry.deadline = deadline;
   if (cancel != nullptr) entry.cancel = *cancel;
   entry.stop = std::move(stop);
+  entry.limits_memory = limits_memory;
   bool wake = false;
   {
     const std::lock_guard lock(dog_.mutex_);

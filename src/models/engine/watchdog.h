@@ -19,7 +19,7 @@ namespace tideline {
 
 class Watchdog {
  public:
-  enum class Reason { kNone, kDeadline, kCancelled };
+  enum class Reason { kNone, kDeadline, kCancelled, kMemory };
   static constexpr std::chrono::milliseconds kPollPeriod{10};
 
   Watchdog();
@@ -31,8 +31,10 @@ class Watchdog {
   // or the destructor it is not called any more.
   class Watch {
    public:
-    // Watches nothing and costs nothing when there is neither a deadline nor a token.
-    Watch(Watchdog& dog, std::optional<SteadyTime> deadline, const CancelToken* cancel, std::function<void()> stop);
+    // Watches nothing and costs nothing when there is neither a deadline nor a token. With `limits_memory` the work is also
+    // stopped at the memory ceiling of the process.
+    Watch(Watchdog& dog, std::optional<SteadyTime> deadline, const CancelToken* cancel, std::function<void()> stop,
+          bool limits_memory = false);
     ~Watch();
     Watch(const Watch&) = delete;
     Watch& operator=(const Watch&) = delete;
@@ -50,6 +52,7 @@ class Watchdog {
     std::optional<SteadyTime> deadline;
     std::optional<CancelToken> cancel;
     std::function<void()> stop;
+    bool limits_memory = false;
     Reason reason = Reason::kNone;
   };
   void loop();

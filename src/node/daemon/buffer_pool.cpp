@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <new>
 
+#include "core/platform/memory_ceiling.h"
+
 namespace tideline {
 namespace {
 
@@ -19,7 +21,7 @@ std::vector<BufferPool::Counted> BufferPool::places() {
 }
 
 BufferPool::Counted::Counted(std::shared_ptr<MemoryBudget> its_budget, std::size_t bytes) {
-  if (its_budget && !its_budget->take(bytes)) throw std::bad_alloc();
+  if (!fits_memory_ceiling(bytes) || (its_budget && !its_budget->take(bytes))) throw std::bad_alloc();
   budget = std::move(its_budget);
   try {
     buffer = Buffer(bytes);

@@ -39,7 +39,7 @@ struct NodeCore {
         store(std::move(segment_store)),
         segments(engine, *store, options.memory_bytes, options.memory),
         answers(std::move(kept_answers)),
-        measurements(options, *store, engine),
+        measurements(options, *store, segments, engine),
         slot(options.workers),
         input_slot(options.input_workers > 0 ? std::make_unique<ComputeSlot>(options.input_workers) : nullptr),
         shares(options.workers),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <csignal>
 #include <filesystem>
 #include <optional>
 #include <random>
@@ -15,6 +16,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/machine.h"
+#include "core/platform/memory_ceiling.h"
 #include "core/platform/process.h"
 #include "core/platform/temp_folder.h"
 #include "planning/profile/short_profile.h"
@@ -149,8 +151,8 @@ struct Measurements::Job {
   }
 };
 
-Measurements::Measurements(const NodeOptions& options, SegmentStore& store, const Engine& engine)
-    : options_(options), store_(store), engine_(engine), machine_(machine_kind()) {}
+Measurements::Measurements(const NodeOptions& options, SegmentStore& store, LoadedSegments& segments, const Engine& engine)
+    : options_(options), store_(store), segments_(segments), engine_(engine), machine_(machine_kind()) {}
 
 Measurements::~Measurements() { stop(); }
 
@@ -285,6 +287,15 @@ void Measurements::work() {
   works_ = false;
 }
 
+Bytes Measurements::headroom(const Job& job, const Process& profiler) {
+  Bytes room = memory_headroom(0, profiler.id());
+  if (room > 0 || !job.is_short()) return room;
+  profiler.signal(SIGSTOP);
+  while (room == 0 && segments_.drop_one()) room = memory_headroom(0, profiler.id());
+  if (room > 0) profiler.signal(SIGCONT);
+  return room;
+}
+
 Result<std::string> Measurements::measure(Job& job) {
   const auto say = [&](std::uint32_t done_ppm, std::string what) {
     const std::lock_guard lock(mutex_);
@@ -309,7 +320,11 @@ Result<std::string> Measurements::measure(Job& job) {
                       .pipe_output = true,
                       .error_file = errors}));
   while (true) {
-    const auto line = process.read_line(deadline_in(kLook), CancelToken());
+    const Bytes room = headroom(job, process);
+    if (room == 0)
+      return Error{ErrorCode::kOverloaded, fmt::format("[node] '{}' cannot be measured within --memory {}", printable(name, 100),
+                                                       format_bytes(memory_ceiling()))};
+    const auto line = process.read_line(deadline_in(std::min(kLook, time_to_fill(room))), CancelToken());
     if (line) {
       // "42 % blocks"
       std::uint32_t percent = 0;

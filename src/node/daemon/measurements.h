@@ -22,10 +22,12 @@
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "core/platform/process.h"
 #include "models/engine/engine.h"
 #include "net/wire/messages.h"
 #include "node/daemon/options.h"
 #include "node/daemon/segment_store.h"
+#include "node/daemon/segments.h"
 
 namespace tideline {
 
@@ -39,7 +41,7 @@ inline constexpr std::chrono::hours kProfileUnfetched{24};
 class Measurements {
  public:
   // All must outlive it.
-  Measurements(const NodeOptions& options, SegmentStore& store, const Engine& engine);
+  Measurements(const NodeOptions& options, SegmentStore& store, LoadedSegments& segments, const Engine& engine);
   ~Measurements();
   Measurements(const Measurements&) = delete;
   Measurements& operator=(const Measurements&) = delete;
@@ -63,6 +65,8 @@ class Measurements {
   void work();
   // The profile's text.
   Result<std::string> measure(Job& job);
+  // Below the node's memory ceiling. Idle segments make room for a short measurement, for which a caller is waiting.
+  Bytes headroom(const Job& job, const Process& profiler);
   bool is_over(const Job& job);
   // The job to run now; null: none. REQUIRES: mutex_ is held.
   std::shared_ptr<Job> next_job() const;
@@ -70,6 +74,7 @@ class Measurements {
 
   const NodeOptions& options_;
   SegmentStore& store_;
+  LoadedSegments& segments_;
   const Engine& engine_;
   const Sha256 machine_;
 

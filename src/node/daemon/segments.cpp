@@ -7,6 +7,7 @@
 
 #include "core/base/limits.h"
 #include "core/platform/heap.h"
+#include "core/platform/memory_ceiling.h"
 #include "models/model/streamed.h"
 #include "net/transport/transport.h"
 
@@ -59,6 +60,25 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegment::use(SteadyTime deadline,
 
 bool LoadedSegment::drop_another() { return all_.drop_one(); }
 
+Bytes LoadedSegments::capacity() const {
+  if (memory_ceiling() > 0) return usable_memory(memory_ceiling());
+  return std::min(memory_max_ > 0 ? memory_max_ : ~Bytes{0}, budget_ ? budget_->limit() : ~Bytes{0});
+}
+
+Result<std::unique_ptr<Session>> LoadedSegments::open(const Sha256& hash, Bytes bytes, SteadyTime deadline) {
+  const SessionOptions options{.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))};
+  const bool is_mapped = bytes >= kMappedBytesMin;
+  TIDELINE_TRY(const std::string source, is_mapped ? store_.verified_file(hash) : store_.read(hash));
+  while (true) {
+    auto session = is_mapped ? engine_.load_file(source, options) : engine_.load(source, options);
+    if (session || session.error().code != ErrorCode::kOverloaded || memory_ceiling() == 0) return session;
+    if (!drop_one())
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[node] loading a segment of {} would exceed --memory {}; raise it or place fewer blocks here",
+                               format_bytes(bytes), format_bytes(memory_ceiling()))};
+  }
+}
+
 std::shared_ptr<void> LoadedSegments::reserve(Bytes bytes) {
   // The owner first: once the bytes are counted, nothing may throw.
   struct Reservation {
@@ -106,7 +126,7 @@ bool LoadedSegments::drop_one() {
 
 Result<std::shared_ptr<void>> LoadedSegments::make_room(std::unique_lock<std::mutex>& lock, Bytes bytes, SteadyTime deadline,
                                                         const CancelToken* cancel) {
-  const Bytes most = std::min(memory_max_ > 0 ? memory_max_ : ~Bytes{0}, budget_ ? budget_->limit() : ~Bytes{0});
+  const Bytes most = capacity();
   if (bytes > most)
     return Error{
         ErrorCode::kOverloaded,
@@ -190,14 +210,7 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegments::bring(const Sha256& has
   TIDELINE_TRY(const Bytes bytes, store_.size(hash));
   TIDELINE_TRY(segment->reservation, make_room(lock, bytes, deadline, cancel));
   lock.unlock();
-  const SessionOptions options{.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))};
-  if (bytes < kMappedBytesMin) {
-    TIDELINE_TRY(const std::string package, store_.read(hash));
-    TIDELINE_TRY(segment->session, engine_.load(package, options));
-  } else {
-    TIDELINE_TRY(const std::string file, store_.verified_file(hash));
-    TIDELINE_TRY(segment->session, engine_.load_file(file, options));
-  }
+  TIDELINE_TRY(segment->session, open(hash, bytes, deadline));
   // Loading frees several copies of the weights, which glibc would keep. A request that waits for a reload does not pay for this.
   if (!for_request) trim_heap();
   lock.lock();
@@ -211,7 +224,7 @@ Result<std::shared_ptr<void>> LoadedSegments::set_aside(Bytes bytes, std::string
     if (auto reserved = reserve(bytes)) return reserved;
     if (!drop_one()) break;
   }
-  const Bytes most = std::min(memory_max_ > 0 ? memory_max_ : ~Bytes{0}, budget_ ? budget_->limit() : ~Bytes{0});
+  const Bytes most = capacity();
   return Error{ErrorCode::kOverloaded,
                fmt::format("[node] {} needs {}, which does not fit beside the segments in use within {}; reduce its size", what,
                            format_bytes(bytes), format_bytes(most))};

@@ -79,6 +79,8 @@ class LoadedSegments {
   // `release` frees room that was set aside and that no plan uses; false: there is none. A segment without room calls it before
   // dropping others, with no lock held. REQUIRES: nothing is loading.
   void set_release_unused(std::function<bool()> release) { release_unused_ = std::move(release); }
+  // Gives up the memory of one that nobody uses now; false: there is none.
+  bool drop_one();
   // In memory now.
   std::size_t count();
   Bytes reserved_bytes() const;
@@ -105,12 +107,14 @@ class LoadedSegments {
   Result<std::shared_ptr<void>> make_room(std::unique_lock<std::mutex>& lock, Bytes bytes, SteadyTime deadline,
                                           const CancelToken* cancel);
   std::shared_ptr<void> reserve(Bytes bytes);
+  Bytes capacity() const;
+  // Without mutex_. Drops others while the engine lacks memory.
+  Result<std::unique_ptr<Session>> open(const Sha256& hash, Bytes bytes, SteadyTime deadline);
   // With mutex_; the answer goes without it.
   class Loan;
   std::shared_ptr<SegmentInMemory> lend(std::shared_ptr<SegmentInMemory> memory);
   // With mutex_.
   bool drop_one(std::shared_ptr<SegmentInMemory>& dropped);
-  bool drop_one();  // without it
   void forget(const Sha256& hash);
   // After memory has been given back, without mutex_.
   void tell_of_room();

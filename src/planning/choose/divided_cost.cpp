@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "core/platform/memory_ceiling.h"
+
 namespace tideline {
 namespace {
 
@@ -130,7 +132,7 @@ Bytes DividedCost::bytes_behind(std::uint32_t last) const {
 
 bool DividedCost::can_hold(std::size_t node, Bytes bytes, std::uint32_t last) const {
   if (node == source_) bytes += bytes_behind(last) + (first_ > 0 ? segment_memory_bytes(of_source(), 0, first_ - 1) : 0);
-  return bytes <= cost_.cluster->nodes[node].memory_bytes.value_or(std::numeric_limits<Bytes>::max());
+  return bytes <= usable_memory(cost_.cluster->nodes[node].memory_bytes.value_or(std::numeric_limits<Bytes>::max()));
 }
 
 Bill empty_bill(const Cluster& cluster) {

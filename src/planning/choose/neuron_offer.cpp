@@ -8,6 +8,7 @@
 #include <numeric>
 #include <utility>
 
+#include "core/platform/memory_ceiling.h"
 #include "models/neurons/dense_layer.h"
 #include "models/tiles/strips.h"
 #include "models/tiles/tiling.h"
@@ -234,7 +235,7 @@ class NeuronSearch {
     if (strips_)
       for (const StageEstimate& stage : strips_->estimate.stages)
         if (stage.at != kStageBehindTiles && stage.node == node(index).name) used += stage.memory_bytes;
-    return static_cast<double>(*node(index).memory_bytes) - static_cast<double>(used);
+    return static_cast<double>(usable_memory(*node(index).memory_bytes)) - static_cast<double>(used);
   }
 
   std::vector<double> shares_within_memory(const NeuronTeam& team, const std::vector<std::uint32_t>& divided) const {

@@ -167,8 +167,7 @@ void fit_to_input_size(const LoadedModel& loaded, Profile& profile, std::vector<
                     "of inputs of all sizes",
                     printable(profile.host), format_bytes(bytes)));
   profile = at_input_size(std::move(profile), bytes);
-  for (std::size_t k = 0; k < profile.blocks.size(); ++k)
-    profile.blocks[k].activation_bytes = working_bytes(loaded.model.graph(), loaded.chain.blocks[k]);
+  estimate_memory(loaded.model.graph(), loaded.chain, profile);
 }
 
 // The sizes of the input given now, such as its image file. Around output steps the profile's measured sizes stay.
@@ -199,6 +198,8 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
   inputs.input_name = input_name_of(chain);
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
   for (const auto& each : inputs.profiles) {
+    // Profiles of earlier releases have other margins.
+    if (loaded.model.graph().parameter_bytes >= kMarginFromBytes) estimate_memory(loaded.model.graph(), chain, *each);
     fit_to_input_size(loaded, *each, inputs.notes);
     check_exits(loaded, *each);
     use_input_sizes(chain, *each);

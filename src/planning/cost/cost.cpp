@@ -8,6 +8,7 @@
 
 #include "core/base/text.h"
 #include "core/codec/codec.h"
+#include "core/platform/memory_ceiling.h"
 #include "planning/cost/workers.h"
 #include "planning/profile/gates.h"
 #include "planning/profile/variant_profiles.h"
@@ -52,8 +53,8 @@ std::string lacking_memory(const Cluster& cluster, const std::vector<Bytes>& nee
   std::string why;
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i) {
     const Node& node = cluster.nodes[i];
-    if (node.memory_bytes && needs[i] > *node.memory_bytes)
-      why += fmt::format("{}{}: needs {}, has {}", why.empty() ? "" : "; ", node.name, format_bytes(needs[i]),
+    if (node.memory_bytes && memory_for(needs[i]) > *node.memory_bytes)
+      why += fmt::format("{}{}: needs {}, has {}", why.empty() ? "" : "; ", node.name, format_bytes(memory_for(needs[i])),
                          format_bytes(*node.memory_bytes));
   }
   return why;

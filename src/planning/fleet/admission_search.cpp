@@ -11,6 +11,7 @@
 #include <string_view>
 #include <tuple>
 
+#include "core/platform/memory_ceiling.h"
 #include "planning/fleet/sums.h"
 #include "planning/schedule/random.h"
 
@@ -655,7 +656,7 @@ double AdmissionSearch::cost(std::size_t task, std::uint32_t cut, const Pricing&
     sum += draw_load(demands_, draw) / std::pow(kPricePole - std::min(1.0, test_.power_load(draw.node)), pricing.steepness);
   // Memory that is not loaded yet is priced like load.
   for (const SegmentMemory& segment : demands_.cuts(task)[cut].memory) {
-    const auto limit = static_cast<double>(*fleet_.cluster.nodes[segment.node].memory_bytes);
+    const auto limit = static_cast<double>(usable_memory(*fleet_.cluster.nodes[segment.node].memory_bytes));
     const double price = 1 / (kPricePole - std::min(1.0, static_cast<double>(test_.memory_used(segment.node)) / limit));
     sum += static_cast<double>(test_.memory_added(segment.node, demands_.cuts(task)[cut])) / limit * price /
            static_cast<double>(classes_[class_of_[task]].size());

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "core/platform/memory_ceiling.h"
 #include "planning/fleet/admission_search.h"
 #include "planning/fleet/demand.h"
 #include "planning/fleet/site_schedule.h"
@@ -61,7 +62,8 @@ void AdviceTrials::grant(const FleetNeed& need, Fleet& trial) const {
     Node& node = trial.cluster.nodes[n];
     if (node.name != need.what) continue;
     if (need.unit == "cores") node.slowdown /= 1 + lacking / workers_of(fleet_, profiles_, n);
-    if (need.unit == "MB" && node.memory_bytes) *node.memory_bytes += static_cast<Bytes>(std::ceil(1e6 * lacking));
+    if (need.unit == "MB" && node.memory_bytes)
+      node.memory_bytes = memory_for(usable_memory(*node.memory_bytes) + static_cast<Bytes>(std::ceil(1e6 * lacking)));
   }
   for (std::size_t n = 0; need.unit == "Mbit/s" && n < trial.cluster.links.size(); ++n) {
     if (link_name(trial.cluster, n) != need.what) continue;

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "core/platform/memory_ceiling.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/request_cost.h"
@@ -257,7 +258,8 @@ std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
   result.memory.erase(std::unique(result.memory.begin(), result.memory.end()), result.memory.end());
   std::map<std::uint32_t, Bytes> used;
   for (const SegmentMemory& segment : result.memory)
-    if ((used[segment.node] += segment.bytes) > *fleet_.cluster.nodes[segment.node].memory_bytes) return std::nullopt;
+    if ((used[segment.node] += segment.bytes) > usable_memory(*fleet_.cluster.nodes[segment.node].memory_bytes))
+      return std::nullopt;
   if (!fleet_.power_budget_w.empty()) result.power = power_on(task, result.routes);
   return result;
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/platform/memory_ceiling.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/tile_admission.h"
 
@@ -92,9 +93,9 @@ Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& pr
   for (const std::size_t node : {source, server, dealer}) {
     const Node& host = fleet.cluster.nodes[node];
     if (!host.memory_bytes) continue;
-    if (const Bytes needed = private_memory_on(fleet, profiles, all, node); needed > *host.memory_bytes)
+    if (const Bytes needed = private_memory_on(fleet, profiles, all, node); needed > usable_memory(*host.memory_bytes))
       return refusal(fmt::format("private inference would need {} on node '{}', whose `memory` is {}", format_bytes(needed),
-                                 host.name, format_bytes(*host.memory_bytes)));
+                                 host.name, format_bytes(usable_memory(*host.memory_bytes))));
   }
   for (const FleetTask& each : all) {
     const Millis longest = fleet.profile_margin * longest_private_request(all, each);

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/energy.h"
+#include "core/platform/memory_ceiling.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/sums.h"
@@ -164,7 +165,8 @@ class Diagnosis {
     std::vector<FleetNeed> needs;
     for (const SegmentMemory& segment : cut.memory) {
       const Node& node = fleet_.cluster.nodes[segment.node];
-      const Bytes free = *node.memory_bytes - test_.memory_used(segment.node), added = test_.memory_added(segment.node, cut);
+      const Bytes free = usable_memory(*node.memory_bytes) - test_.memory_used(segment.node),
+                  added = test_.memory_added(segment.node, cut);
       if (added <= free || (!needs.empty() && needs.back().what == node.name)) continue;
       needs.push_back({.what = node.name,
                        .unit = "MB",

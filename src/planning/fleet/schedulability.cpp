@@ -4,6 +4,7 @@
 #include <bit>
 #include <cmath>
 
+#include "core/platform/memory_ceiling.h"
 #include "planning/fleet/sums.h"
 
 namespace tideline::fleet {
@@ -217,7 +218,7 @@ bool Schedulability::is_overloaded(std::uint32_t place, double more) const {
 
 bool Schedulability::is_out_of_memory(std::size_t node, Bytes more) const {
   const std::optional<Bytes>& limit = fleet_.cluster.nodes[node].memory_bytes;
-  return limit && memory_[node].used + more > *limit + memory_[node].extra;
+  return limit && memory_[node].used + more > usable_memory(*limit) + memory_[node].extra;
 }
 
 double Schedulability::watts_used(std::size_t node) const { return nanowatts_[node] / kNanowattsPerWatt; }

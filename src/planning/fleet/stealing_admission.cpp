@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/platform/memory_ceiling.h"
 #include "planning/choose/tile_demand.h"
 #include "planning/fleet/tile_admission.h"
 #include "planning/plan/tiling.h"
@@ -229,7 +230,7 @@ class StealingSearch {
     site_.hold(demand, computes_tiles ? std::vector{node} : std::vector<std::size_t>(), held);
     Bytes sum = 0;
     for (const auto& [part, bytes] : held[node]) sum += bytes;
-    return sum <= fleet_.cluster.nodes[node].memory_bytes.value_or(sum);
+    return sum <= usable_memory(fleet_.cluster.nodes[node].memory_bytes.value_or(~Bytes{0}));
   }
 
   Result<TiledPlacement> place(const TileDemand& demand) const {

@@ -288,15 +288,9 @@ Profile to_profile(const Engine& engine, const Graph& graph, const Chain& chain,
   profile.threads = engine.threads();
   profile.engine = engine.version();
   profile.date = utc_now();
-  for (std::uint32_t k = 0; k < chain.block_count(); ++k) {
-    const Block& block = chain.blocks[k];
-    profile.blocks.push_back(
-        {.name = block.name,
-         .time = fit.blocks[k],
-         .parameter_bytes = engine.device() == "cpu" ? weight_bytes_on_cpu(graph, block) : block.parameter_bytes,
-         .activation_bytes = working_bytes(graph, block),
-         .op_shares = std::move(op_shares[k])});
-  }
+  for (std::uint32_t k = 0; k < chain.block_count(); ++k)
+    profile.blocks.push_back({.name = chain.blocks[k].name, .time = fit.blocks[k], .op_shares = std::move(op_shares[k])});
+  estimate_memory(graph, chain, profile);
   for (const SegmentTiming& timing : timings.segments) {
     if (timing.range.first == timing.range.last) profile.blocks[timing.range.first].spread = timing.spread;
   }

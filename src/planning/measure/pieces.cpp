@@ -5,19 +5,18 @@
 
 #include <fmt/format.h>
 
-#include "models/model/streamed.h"
+#include "core/base/device.h"
+#include "core/platform/memory_ceiling.h"
 
 namespace tideline {
 namespace {
 
-// An idle process with ONNX Runtime takes about 40 MB; graphs, kernels and buffers take the rest.
-constexpr Bytes kProcessBytes = 64'000'000;
-constexpr Bytes kMeasuringMemoryMin = 128'000'000;
 constexpr Bytes kMeasuredPieceBytesMax = 64'000'000;
 // A full profile loads the weights dozens of times.
 constexpr Bytes kWholeProfileBytesMax = 1'000'000'000;
 
-constexpr Bytes kMarginFromBytes = 32 << 20;
+// The engine's copies of one node of the graph while it loads. Measured on a Piper voice, which has 6,400 nodes.
+constexpr Bytes kGraphNodeBytes = 12'000;
 
 // The CPU computes most float16 ops in float32, and converts their weights when it loads them.
 Bytes widened_bytes(const Graph& graph, const Op& op) {
@@ -53,21 +52,32 @@ std::string work_of(const Graph& graph, const Block& block) {
   return text;
 }
 
-}  // namespace
-
 Bytes weight_bytes_on_cpu(const Graph& graph, const Block& block) {
   Bytes bytes = block.parameter_bytes;
-  if (graph.parameter_bytes >= kLargeModelBytes)
-    for (const OpId id : block.ops) bytes += widened_bytes(graph, graph.op(id));
+  if (graph.parameter_bytes < kMarginFromBytes) return bytes;
+  for (const OpId id : block.ops) {
+    const Op& op = graph.op(id);
+    const auto constants = std::ranges::count_if(op.inputs, [&](TensorId input) { return graph.tensor(input).is_constant; });
+    bytes += widened_bytes(graph, op) + (1 + static_cast<Bytes>(constants)) * kGraphNodeBytes;
+  }
   return bytes;
 }
 
 Bytes working_bytes(const Graph& graph, const Block& block) {
   if (graph.parameter_bytes < kMarginFromBytes || block.is_step()) return block.activation_bytes;
-  // A node's budget also pays for the graph, the kernels' scratch space and the arena's rounding.
-  if (graph.parameter_bytes < kLargeModelBytes) return block.activation_bytes * 5 / 4 + graph.parameter_bytes / 100;
-  // The quarter is for the heap's fragments, which grow with the matrices.
-  return block.activation_bytes + kProcessBytes + packed_bytes(graph, block) * 5 / 4;
+  // Packing ends before the first run. The margins are for scratch space, the arena's rounding and the heap's fragments.
+  return std::max(block.activation_bytes * 3 / 2, packed_bytes(graph, block) * 5 / 4);
+}
+
+}  // namespace
+
+void estimate_memory(const Graph& graph, const Chain& chain, Profile& profile) {
+  const bool is_cpu = device_of_engine(profile.engine) == "cpu";
+  for (std::size_t k = 0; k < profile.blocks.size(); ++k) {
+    const Block& block = chain.blocks[k];
+    profile.blocks[k].parameter_bytes = is_cpu ? weight_bytes_on_cpu(graph, block) : block.parameter_bytes;
+    profile.blocks[k].activation_bytes = working_bytes(graph, block);
+  }
 }
 
 bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
@@ -82,7 +92,7 @@ bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
   const bool has_images =
       std::ranges::any_of(chain.cuts[chain.input_cut()].tensors, [](const TensorSpec& spec) { return spec.shape.size() >= 4; });
   if (!has_images && cuts > kWholeProfileBytesMax) return true;
-  return graph.parameter_bytes > kWholeProfileBytesMax || bytes > std::max(memory, kMeasuringMemoryMin);
+  return graph.parameter_bytes > kWholeProfileBytesMax || bytes > std::max(memory, kMemoryCeilingMin);
 }
 
 bool can_measure(const Graph& graph, const Chain& chain, SegmentRange range, Bytes memory) {
@@ -91,11 +101,11 @@ bool can_measure(const Graph& graph, const Chain& chain, SegmentRange range, Byt
     weights += weight_bytes_on_cpu(graph, chain.blocks[k]);
     working = std::max(working, chain.blocks[k].activation_bytes + packed_bytes(graph, chain.blocks[k]));
   }
-  return kProcessBytes + weights + working <= std::max(memory, kMeasuringMemoryMin);
+  return kProcessBytes + weights + working <= std::max(memory, kMemoryCeilingMin);
 }
 
 ProfilePieces profile_pieces(const Graph& graph, const Chain& chain, Bytes memory) {
-  const Bytes most = std::min(std::max(memory, kMeasuringMemoryMin) / 8, kMeasuredPieceBytesMax);
+  const Bytes most = std::min(std::max(memory, kMemoryCeilingMin) / 8, kMeasuredPieceBytesMax);
   ProfilePieces pieces;
   std::map<std::string, std::uint32_t> seen;
   Bytes bytes = 0;  // of weights, since the last range began

@@ -4,15 +4,15 @@
 #include <vector>
 
 #include "planning/measure/bench.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 
-// A block's weights once they are loaded: in a large model, float16 counts as float32.
-Bytes weight_bytes_on_cpu(const Graph& graph, const Block& block);
+// From these weights on, estimates include the engine's overhead: its graph, float16 as float32, and copies while it packs.
+inline constexpr Bytes kMarginFromBytes = 32 << 20;
 
-// What a node needs for a block beside its weights: its activations, and for a large model also the process itself and the second
-// copy of a matrix while the engine packs it.
-Bytes working_bytes(const Graph& graph, const Block& block);
+// Sets what each block of the profile holds once it is loaded, and what it needs for a while. The process is not included.
+void estimate_memory(const Graph& graph, const Chain& chain, Profile& profile);
 
 // Whether measuring the whole model would take more than `memory`, or too long. Limits too small for any process are raised.
 bool needs_pieces(const Graph& graph, const Chain& chain, Bytes memory);

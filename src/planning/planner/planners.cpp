@@ -10,6 +10,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
+#include "core/platform/memory_ceiling.h"
 #include "planning/planner/exits.h"
 #include "planning/planner/route_candidates.h"
 #include "planning/planner/search/model_walks.h"
@@ -25,7 +26,7 @@ std::string oversized_block(const CostInput& cost) {
   for (const Node& node : cost.cluster->nodes) most = std::max(most, node.memory_bytes.value_or(~Bytes{0}));
   const Profile& profile = *cost.profiles[0];
   std::uint32_t largest = 0;
-  const auto needs = [&](std::uint32_t block) { return segment_memory_bytes(profile, block, block); };
+  const auto needs = [&](std::uint32_t block) { return memory_for(segment_memory_bytes(profile, block, block)); };
   for (std::uint32_t k = 1; k < profile.blocks.size(); ++k)
     if (needs(k) > needs(largest)) largest = k;
   if (needs(largest) <= most) return "";
@@ -268,6 +269,15 @@ class ModelProblem {
     return finish(used, std::move(*solution));
   }
 
+  // Labels were too many, and no placement is known. `earlier`: what the search before them said.
+  Error undecided(const Error& earlier) const {
+    const auto forward = solve_chain_exact(problem_, context());
+    if (forward || forward.error().code != ErrorCode::kInfeasible) return earlier;
+    return {ErrorCode::kInfeasible,
+            "[plan] no placement with one segment on each node meets the memory limits, and the others are too many to search "
+            "all: raise `memory` in the cluster file or add a node"};
+  }
+
   // Labels add up what each node holds, however often a route visits it. What is known bounds their search, and stays the answer
   // where there are too many of them.
   Result<PlanResult> best_within_memory(std::string_view used, Result<Solution> known) const {
@@ -285,7 +295,7 @@ class ModelProblem {
     if (found && (!best || (*found)[0].values.latency_ms < best->values.latency_ms * (1 - kSameValue)))
       return std::move((*found)[0]);
     if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
-    if (!best) return found.error().code == ErrorCode::kUnsupported ? known.error() : found.error();
+    if (!best) return found.error().code == ErrorCode::kUnsupported ? undecided(known.error()) : found.error();
     // Every route was looked at.
     if (found || found.error().code == ErrorCode::kInfeasible) best->stats.note.clear();
     return std::move(*best);

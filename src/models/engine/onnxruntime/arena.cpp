@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <new>
 
+#include "core/platform/memory_ceiling.h"
+
 namespace tideline::ort {
 
 // In front of every piece of memory that the engine gets; as large as the alignment that its kernels like.
@@ -43,13 +45,19 @@ Arena::Arena(std::shared_ptr<MemoryBudget> budget)
   Alloc = [](OrtAllocator* self, std::size_t bytes) { return static_cast<Arena*>(self)->take(bytes); };
   Free = [](OrtAllocator* self, void* bytes) { static_cast<Arena*>(self)->give_back(bytes); };
   Info = [](const OrtAllocator* self) -> const OrtMemoryInfo* { return static_cast<const Arena*>(self)->about_; };
-  Reserve = [](OrtAllocator*, std::size_t bytes) { return take_uncounted(bytes); };
+  Reserve = [](OrtAllocator* self, std::size_t bytes) { return static_cast<Arena*>(self)->take_uncounted(bytes); };
   keeper_ = budget_->add_keeper([this] { trim(); });
 }
 
 Arena::~Arena() {
   keeper_.reset();
   trim();
+}
+
+void Arena::check_ceiling(std::size_t bytes) {
+  if (fits_memory_ceiling(bytes)) return;
+  trim();
+  if (!fits_memory_ceiling(bytes)) throw std::bad_alloc();
 }
 
 void* Arena::take(std::size_t bytes) {
@@ -66,6 +74,7 @@ void* Arena::take(std::size_t bytes) {
       return block->data();
     }
   }
+  check_ceiling(size);
   if (!budget_->take(size)) throw std::bad_alloc();
   void* const memory = ::operator new (size, std::align_val_t{alignof(Block)}, std::nothrow);
   if (memory == nullptr) {
@@ -81,6 +90,8 @@ void* Arena::take(std::size_t bytes) {
 void* Arena::take_uncounted(std::size_t bytes) {
   if (bytes == 0) return nullptr;
   if (bytes > SIZE_MAX - sizeof(Block)) throw std::bad_alloc();
+  // Packing a matrix also makes its mapped original resident.
+  check_ceiling(2 * std::min(bytes, SIZE_MAX / 2));
   void* const memory = ::operator new (sizeof(Block) + bytes, std::align_val_t{alignof(Block)});
   return (new (memory) Block{.size_class = kUncounted})->data();
 }

@@ -30,9 +30,10 @@ class Arena final : public OrtAllocator {
   // Sizes up to 1 TiB in steps of an eighth, so that runs on other sizes find blocks that fit.
   static constexpr std::size_t kClasses = 250;
 
-  // Both throw std::bad_alloc, which the engine turns into an error of the run.
+  // These throw std::bad_alloc, which the engine turns into an error of the run.
   void* take(std::size_t bytes);
-  static void* take_uncounted(std::size_t bytes);
+  void* take_uncounted(std::size_t bytes);
+  void check_ceiling(std::size_t bytes);
   void give_back(void* bytes);
 
   const Ort::MemoryInfo about_;

@@ -6,6 +6,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/platform/memory_ceiling.h"
 #include "core/tensor/strings.h"
 #include "models/engine/binary/rewrite.h"
 #include "models/engine/lookup/rewrite.h"
@@ -136,13 +137,15 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
     }
     if (session->binary_) session->binary_->add_to(ort_options);
     if (onnx.find(kNoiseOpType) != std::string_view::npos) add_noise_operator(ort_options);
-    Watchdog::Watch watch(session->environment_->watchdog, options.deadline, options.cancel, [&ort_options] {
+    const auto stop = [&ort_options] {
       try {
         ort_options.SetLoadCancellationFlag(true);
       } catch (const Ort::Exception&) {  // Nothing more can be done to stop it.
         report_exception("cancelling the engine");
       }
-    });
+    };
+    // The optimiser allocates outside the arena.
+    Watchdog::Watch watch(session->environment_->watchdog, options.deadline, options.cancel, stop, memory_ceiling() > 0);
     const Status status = guard("loading", [&]() -> Status {
       session->create(session->binary_ ? *rewritten : graph, ort_options);
       return {};

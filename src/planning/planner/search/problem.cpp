@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "core/platform/memory_ceiling.h"
+
 namespace tideline {
 namespace {
 
@@ -54,7 +56,8 @@ void set_memory(const CostInput& cost, Problem& problem) {
   const std::vector<Node>& nodes = cost.cluster->nodes;
   if (std::none_of(nodes.begin(), nodes.end(), [](const Node& node) { return node.memory_bytes.has_value(); })) return;
   for (const std::uint32_t id : problem.node_ids) {
-    problem.memory.push_back(nodes[id].memory_bytes);
+    const std::optional<Bytes>& memory = nodes[id].memory_bytes;
+    problem.memory.push_back(memory ? std::optional(usable_memory(*memory)) : std::nullopt);
     problem.profiles.push_back(cost.profiles[id]);
   }
 }
