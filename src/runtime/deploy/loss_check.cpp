@@ -19,6 +19,9 @@ namespace {
 constexpr double kCheckedShare = 0.03, kSuspectShare = 0.2;
 // In checked frames. A longer one would let the past hide a change for more than a thousand frames.
 constexpr std::size_t kCheckWindow = 60;
+// Frames that are close in time fail together, so a short run of checks proves only a loss of several times the budget.
+constexpr std::uint64_t kShortRunFrames = 30;
+constexpr double kShortRunFactor = 3;
 constexpr std::chrono::minutes kCheckTimeout{10};
 // With room for a camera's jitter.
 constexpr Millis kRecordedGapMin{900 / SceneFrames::kRateMax};
@@ -131,7 +134,8 @@ std::vector<MeasuredAgreement> LossCheck::take_breaches() {
   std::vector<MeasuredAgreement> breaches;
   const MutexLock lock(mutex_);
   for (const auto& [option, checked] : options_)
-    if (checked.scene.is_outside(max_loss_)) breaches.push_back(measured_agreement(option, checked.scene, labels_));
+    if (checked.scene.is_outside(max_loss_ * (checked.scene.frames() < kShortRunFrames ? kShortRunFactor : 1)))
+      breaches.push_back(measured_agreement(option, checked.scene, labels_));
   for (const MeasuredAgreement& breach : breaches) options_.erase(breach.option);
   return breaches;
 }
