@@ -27,6 +27,7 @@
 #include "net/transport/transport.h"
 #include "net/trust/credentials.h"
 #include "net/trust/names.h"
+#include "node/daemon/idle_cores.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
 #include "node/streams/video_decoders.h"
@@ -66,6 +67,7 @@ struct NodeArguments {
   std::string device = "cpu";
   std::optional<int> threads;
   std::optional<int> workers;
+  bool uses_idle_cores = false;
   std::size_t connections = 0;  // not given
   double slowdown = 1;
   bool follows_input = false;
@@ -282,7 +284,11 @@ Status run_node(NodeArguments options, Context& context) {
   engine_options.memory = node_options.memory;
   // One arena for all has cost a stream no processor time that could be told from noise.
   use_one_heap_arena();
-  TIDELINE_TRY(const auto engine, make_engine(engine_options, options.device));
+  TIDELINE_TRY(auto engine, make_engine(engine_options, options.device));
+  if (options.uses_idle_cores && node_options.workers > 1) {
+    TIDELINE_TRY(auto wide, make_engine({.threads = node_options.workers, .memory = node_options.memory}));
+    engine = with_idle_cores(std::move(engine), std::move(wide));
+  }
   // The libraries of accelerators allocate without asking.
   if (node_options.memory_bytes >= kMemoryCeilingMin && engine->device() == "cpu" && node_options.memory->take(kProcessBytes))
     set_memory_ceiling(node_options.memory_bytes);
@@ -452,6 +458,9 @@ void add_node_command(CLI::App& app, Context& context) {
                    "For --join: file with a token from `trust token` or `fleet invite`; -: standard input")
       ->type_name("FILE");
   // Not on_run(): joining creates the trust folder that it would open.
+  auto* idle_cores = command->add_flag("--idle-cores", options->uses_idle_cores,
+                                       "Give a lone request the cores of all workers; weights then take twice the memory");
+  for (const char* other : {"--threads", "--device", "--slowdown", "--memory"}) idle_cores->excludes(other);
   command->callback([options, command, &context] {
     options->has_name = command->get_option("--name")->count() > 0;
     set_log_level(context.quiet ? LogLevel::kError : log_level_of(options->log_level));
