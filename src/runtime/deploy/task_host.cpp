@@ -66,12 +66,14 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
 Result<DeployReport> TaskHost::deploy(ModelExecutor& replica, const ModelRoute& route, const Control& control) const {
   TIDELINE_TRY(const DeployReport report, replica.deploy(route, control));
   const auto* const next = std::get_if<PlanRoute>(&route);
-  // A warm-up would only delay the requests that the same engine is running.
-  const auto was_standby = [&](const ModelRoute& present) {
+  // A warm-up would only delay the requests that the same engine is running, and use up their share.
+  const auto is_warm = [&](const ModelRoute& present) {
     const auto* const was = std::get_if<PlanRoute>(&present);
-    return next != nullptr && was != nullptr && was->standby && was->standby->plan.route == next->plan.route;
+    if (next == nullptr || was == nullptr) return false;
+    return (was->plan == next->plan && was->shares != next->shares) ||
+           (was->standby && was->standby->plan.route == next->plan.route);
   };
-  if (!options_.warm_up || std::ranges::any_of(routes_, was_standby)) return report;
+  if (!options_.warm_up || std::ranges::any_of(routes_, is_warm)) return report;
   InferRequest request = *options_.warm_up;
   request.cancel = control.cancel;
   for (int n = 0; n < kWarmUps; ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
