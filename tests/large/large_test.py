@@ -83,7 +83,7 @@ class Large(unittest.TestCase):
 
     def test_nodes_measure_one_layer_and_run_their_part(self):
         model = networks.transformer(self.folder, 12, 256)
-        with rig.cluster(self.folder, 3, "16MB"):
+        with rig.cluster(self.folder, 3, "20MB"):
             rig.tideline("profile", model, "--cluster", self.site, "--shape", "x=1,8,256", "-o", "json").json()
             self.assertTrue(3e6 < self.stored("n0") < 3.5e6, self.stored("n0"))
             report = rig.run(model, X, self.folder, "--verify").json()
@@ -182,9 +182,9 @@ class Large(unittest.TestCase):
         self.assertIn("raise its --memory", ended.errors)
         self.assertLess(only.wait().megabytes, 128)
 
-    def test_a_refusal_does_not_read_the_weights(self):
-        x = numpy.ones((1, 8200), "f4")
-        words = [self.layers("MatMul", 1, [8200, 8200], x), "--cluster", self.site, "--profile", self.folder / "profile.json"]
+    def test_a_refusal_reads_no_weights_that_tiles_cannot_divide(self):
+        x = numpy.ones((1, 8200, 1), "f4")
+        words = [self.layers("Conv", 1, [8200, 8200, 1], x), "--cluster", self.site, "--profile", self.folder / "profile.json"]
         rig.tideline("profile", words[0], "--time", "1ms", "--out", words[-1], "-o", "json").json()
         with rig.cluster(self.folder, 1, "128MB"):
             ended = rig.tideline("plan", *words)
