@@ -15,7 +15,7 @@ constexpr std::uint16_t spare_rank_of(std::int64_t priority) { return static_cas
 struct HedgePolicy {
   std::optional<Millis> deadline = {};
   std::uint16_t spare_rank = spare_rank_of(0);
-  // False: only one attempt of a request crosses a link, because a second would disclose another draw of its noise.
+  // False: a request runs once, because a second run would draw its noise again. New requests still skip an overdue route.
   bool duplicates = true;
   // The standbys are less accurate, so a hedge starts as late as the deadline allows.
   bool is_last_resort = false;

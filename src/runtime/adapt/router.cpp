@@ -50,8 +50,6 @@ bool Router::depends_on(InstallId route, InstallId other) const {
   return !links.empty() && std::ranges::includes(known_.at(route).facts.links, links);
 }
 
-bool Router::is_local(InstallId route) const { return known_.contains(route) && known_.at(route).facts.links.empty(); }
-
 std::optional<Millis> Router::standby_latency(InstallId route) const {
   if (!hedging_ || !known_.contains(route) || known_.at(route).facts.links.empty()) return std::nullopt;
   std::optional<Millis> least;
@@ -63,10 +61,8 @@ std::optional<Millis> Router::standby_latency(InstallId route) const {
 std::vector<InstallId> Router::open_routes(std::span<const InstallId> overdue_on) const {
   std::vector<InstallId> open;
   std::vector<InstallId> suspended;
-  const bool must_stay =
-      hedging_ && !hedging_->duplicates && !std::ranges::all_of(overdue_on, [&](InstallId id) { return is_local(id); });
   for (const InstallId route : routes_) {
-    bool is_blocked = must_stay && !is_local(route);
+    bool is_blocked = false;
     bool is_suspended = false;
     for (const auto& [id, known] : known_) {
       if (!depends_on(route, id)) continue;
@@ -126,7 +122,7 @@ bool Router::lost(InstallId route, InstallId winner, Millis now) {
 
 bool Router::begin_trial(InstallId route, Millis now) {
   Known& known = known_.at(route);
-  if (!hedging_ || known.overdue > 0 || now < known.trial_at) return false;
+  if (!hedging_ || !hedging_->duplicates || known.overdue > 0 || now < known.trial_at) return false;
   return !std::exchange(known.is_in_trial, true);
 }
 

@@ -41,8 +41,6 @@ class Router {
 
   // Whether another route avoids one of its links.
   bool has_standby(InstallId route) const { return standby_latency(route).has_value(); }
-  // Whether it is known to cross no link.
-  bool is_local(InstallId route) const;
   // The routes on which an attempt may begin, by preference. `overdue_on`: those of the request's earlier attempts.
   std::vector<InstallId> open_routes(std::span<const InstallId> overdue_on = {}) const;
   // After this time an attempt is overdue.

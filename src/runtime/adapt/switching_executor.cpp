@@ -162,12 +162,8 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     const auto starved = std::ranges::find_if(router.routes(), [&](InstallId id) { return id == starved_on_; });
     preferred_ = starved != router.routes().end() ? *starved : choose(router.routes());
     is_hedged_ = may_hedge_ && router.has_standby(preferred_);
-    std::vector<InstallId> open = is_hedged_ ? router.open_routes() : std::vector<InstallId>();
+    const std::vector<InstallId> open = is_hedged_ ? router.open_routes() : std::vector<InstallId>();
     const bool skips = !open.empty() && std::ranges::find(open, preferred_) == open.end();
-    // With noise, a trial is possible only beside an attempt that stays on the source.
-    const auto local = std::ranges::find_if(open, [&](InstallId id) { return router.is_local(id); });
-    const bool may_try = policy().duplicates || local != open.end();
-    if (may_try && !policy().duplicates) std::erase_if(open, [&](InstallId id) { return !router.is_local(id); });
     const std::shared_ptr<Attempt> first = make_attempt(skips ? choose(open) : preferred_);
     lock.unlock();
     // Borrowed inputs end with their request.
@@ -178,7 +174,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     if (is_hedged_) {
       lock.lock();
       is_hedged_ = launch(first);
-      if (is_hedged_ && skips && may_try && router.has_standby(preferred_)) begin_trial();
+      if (is_hedged_ && skips && router.has_standby(preferred_)) begin_trial();
       lock.unlock();
     }
     if (!is_hedged_) attempts_.push_back(first);
@@ -230,7 +226,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
           owner_.router_.count_overdue(attempt->id, 1);
       }
       if (next == kNoDeadline) {
-        if (!hedge(tried)) return nullptr;
+        if (policy().duplicates && !hedge(tried)) return nullptr;
         next = now + kHedgeRecheck;
       }
       has_outcome_.wait_until(lock, request_.cancel.source().get_token(), next, [&] { return decisive() != nullptr; });
@@ -306,7 +302,8 @@ class SwitchingExecutor::Request final : public Executor::Pending {
     }
     const auto route = owner_.routes_.find(winner.id);
     const std::string news = route == owner_.routes_.end() ? "" : owner_.note_winner(*route->second);
-    if (is_hedged_ && std::exchange(owner_.has_cold_standbys_, false) && attempts_.size() == 1) warm_standbys();
+    if (is_hedged_ && policy().duplicates && std::exchange(owner_.has_cold_standbys_, false) && attempts_.size() == 1)
+      warm_standbys();
     release(lock, &winner);
     if (!news.empty()) log(LogLevel::kInfo, news);
     return response;

@@ -110,7 +110,7 @@ TEST(SwitchingExecutor, WithoutARouteTheTimeoutNamesTheLastFailure) {
 // Route 1 crosses a link that is silent until heal(); route 2 is its standby.
 class Hedging : public testing::Test {
  protected:
-  void open(const Behaviour& standby, HedgePolicy policy = {}, const std::vector<std::uint32_t>& standby_links = {}) {
+  void open(const Behaviour& standby, HedgePolicy policy = {}) {
     const auto remote = [this](const InferRequest& request) -> Result<InferResponse> {
       ++sent_;
       while (!healed_.wait_for(std::chrono::milliseconds(1)))
@@ -120,7 +120,7 @@ class Hedging : public testing::Test {
       return InferResponse();
     };
     switching_ = std::make_unique<SwitchingExecutor>(SwitchingOptions{.hedging = policy});
-    switching_->set_routes({route(1, remote), route(2, standby)}, {{1, {{0}, Millis(1)}}, {2, {standby_links, Millis(200)}}});
+    switching_->set_routes({route(1, remote), route(2, standby)}, {{1, {{0}, Millis(1)}}, {2, {{}, Millis(200)}}});
   }
   PlanId winner(const InferRequest& request = {}) { return switching_->run(request).value().plan; }
   void heal() { healed_.cancel(); }
@@ -183,25 +183,16 @@ TEST_F(Hedging, AStarvedHedgeOfARetiredExecutorBecomesAnOrdinaryRequest) {
   EXPECT_EQ(sent_, 1);
 }
 
-TEST_F(Hedging, NoiseAndVideoCrossOneLink) {
+TEST_F(Hedging, NoiseAndVideoRunOnce) {
   for (const bool is_video : {false, true}) {
     healed_ = CancelToken();
-    open(works, {.duplicates = is_video}, {1});
+    open(works, {.duplicates = is_video});
     auto first = std::async(std::launch::async, [&] { return winner({.frame = {.is_video = is_video}}); });
     EXPECT_EQ(first.wait_for(std::chrono::milliseconds(300)), std::future_status::timeout);
     heal();
     EXPECT_EQ(first.get(), 1U);
     EXPECT_EQ(switching_->traffic().hedges, 0U);
   }
-}
-
-TEST_F(Hedging, NoiseIsHedgedOnTheSourceAndReturns) {
-  open(works, {.duplicates = false});
-  EXPECT_EQ(winner(), 2U);
-  heal();
-  int requests = 2;
-  while (winner() != 1) ++requests;
-  EXPECT_LE(sent_, requests);
 }
 
 TEST(SwitchingExecutor, WarmsAStandbyOnceAndWaitsForNothing) {
