@@ -13,8 +13,14 @@ namespace tideline::app {
 namespace {
 
 void take_value(TaskSpec& spec, const TaskOption& option, const std::string& text) {
-  if (option.form == OptionForm::kSetting) return set_option(spec, option.flag, text);
-  if (const Status read = set_option(spec, option, text); !read) CLI::refuse(std::string(option.flag), read.error().message);
+  if (option.form == OptionForm::kSetting)
+    set_option(spec, option.flag, text);
+  else if (const Status read = set_option(spec, option, text); !read)
+    CLI::refuse(std::string(option.flag), read.error().message);
+  // The parser knows only which flags exclude each other, and not which values.
+  for (const Conflict& conflict : conflicts_of(features_of(spec)))
+    if (conflict.rule->effect == OnConflict::kUsage && conflict.other == Feature::kLossyCodec)
+      CLI::refuse("--codec", respelled(conflict.error().message, spec.entry));
 }
 
 // Whether a word behind the option's first value is another one, and not the command's own argument.

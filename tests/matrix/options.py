@@ -282,7 +282,8 @@ def conflict_cells():
                 # model.yaml itself refuses variants beside noise and caches.
                 model = "net" if config.keys() & {"noise", "gates"} else first.model if second.model == "net" else second.model
                 a, b = spelled(subject, entry), spelled(other, entry)
-                messages = [(3, f"{a} cannot be used with {b}: {spelled(row['Reason'], entry)}"),
+                code = 2 if other == "a lossy --codec" and entry != LIBRARY else 3
+                messages = [(code, f"{a} cannot be used with {b}: {spelled(row['Reason'], entry)}"),
                             (2, f"{a} excludes {b}"), (2, f"{b} excludes {a}")]
                 if entry == WATCH and config:  # it checks the model in the fleet that it writes
                     messages.append((3, spelled(messages[0][1], FLEET)))

@@ -23,7 +23,7 @@ std::span<const TaskRule> task_rules() {
       {kAdapt, {kTiles}, kUnsupported, "tiles have no cut to move, and fail over by themselves"},
       {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kMinAccuracy, kLatency}, kUsage,
        "it chooses a plan for each request"},
-      {kExitDeadline, {kLossyCodec}, kInvalid, "it ranks exits by their accuracy without loss"},
+      {kExitDeadline, {kLossyCodec}, kUsage, "it ranks exits by their accuracy without loss"},
       {kExitDeadline, {kCostLimit, kTiles}, kInvalid, "it chooses an exit and cuts for each request"},
       {kExitDeadline, {kNodeGates}, kUnsupported, "it chooses the exit itself; remove these gates from model.yaml"},
       {kExitDeadline, {kResultElsewhere}, kUnsupported, "it counts until the result is at the source"},
