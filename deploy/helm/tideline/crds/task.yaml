@@ -80,6 +80,11 @@ spec:
               exit:
                 description: Stop at this early exit of model.yaml (an output name)
                 x-kubernetes-preserve-unknown-fields: true
+              max_loss:
+                description: Agreement with the original model that a plan may lose, such as 3%. Measures
+                  int8, JPEG, video and a bottleneck on the source's frames, and plans with those that
+                  stay within it (docs/guides/max-loss.md)
+                x-kubernetes-preserve-unknown-fields: true
               dealer:
                 description: 'With `private`: the node that deals the randomness (default: dealer)'
                 x-kubernetes-preserve-unknown-fields: true
