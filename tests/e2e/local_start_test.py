@@ -79,9 +79,9 @@ class LocalStart(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, self.text("caller.log"))
             time.sleep(0.3)
 
-    def write_profiles(self, gateway_ms=600):
+    def write_profiles(self, gateway_ms=600, flags=""):
         """By default the gateway meets the deadline, but not the rate."""
-        profile = json.loads(self.tideline("profile m.onnx --time 0.1s --codecs none -o json"))
+        profile = json.loads(self.tideline("profile m.onnx --time 0.1s --codecs none -o json" + flags))
         for name, block_ms in ("server", 0.1), ("gateway", gateway_ms):
             for block in profile["blocks"]:
                 block.update(time_ms=block_ms, spread_ms=0)
@@ -91,9 +91,10 @@ class LocalStart(unittest.TestCase):
     def task(self):
         return json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
 
-    def spawn_fleet(self, **model):
+    def spawn_fleet(self, task=(), **model):
         self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", **model}],
-                                  "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "2/s", "deadline": "30s"}],
+                                  "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "2/s", "deadline": "30s",
+                                             **dict(task)}],
                                   "events": [{"file": "events.jsonl"}]})
         self.spawn("fleet up fleet.yaml --dashboard off", "caller")
 
@@ -117,6 +118,25 @@ class LocalStart(unittest.TestCase):
         self.start_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
         self.wait_for(lambda: self.task()["nodes"] == ["server"])
         self.assertEqual(self.task()["failed"], 0)
+
+    @unittest.skipUnless(os.path.exists(BINARY + "-camera"), "video needs tideline-camera")
+    def test_a_task_with_a_budget_keeps_its_results_across_the_fit(self):
+        (self.folder / "frames").mkdir()
+        subprocess.run("ffmpeg -nostdin -v error -f lavfi -i testsrc=s=128x128:r=5:d=12 frames/%02d.png".split(), cwd=self.folder,
+                       check=True)
+        self.write("m.yaml", {"input": {"size": [32, 32], "channels": "grey"}, "output": {"steps": ["softmax"]}})
+        self.write_profiles(gateway_ms=10, flags=" --config m.yaml --input frames/01.png")
+        # Without loss, the uplink is of no use. The task fills the gateway at a lower rate.
+        self.write_site("8kbit/s")
+        self.spawn_fleet({"rate": "12/s", "deadline": "1s", "max_loss": "20%"}, config="m.yaml", input="frames",
+                         profiles={"gateway": "gateway.json", "server": "server.json"})
+        self.wait_for(lambda: "reloaded" in self.text("caller.log"))
+        self.wait_for(lambda: "uploading to node 'server'" in json.dumps(self.task()))
+        count = self.text("events.jsonl").count("\n") + 15
+        self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
+        self.assertEqual((self.task()["state"], self.task()["nodes"]), ("running", ["gateway"]))
+        self.proxy.released.set()
+        self.wait_for(lambda: "h264" in self.text("events.jsonl"))
 
     def test_a_move_that_keeps_failing_does_not_stop_the_task(self):
         self.write_site("1Gbit/s")

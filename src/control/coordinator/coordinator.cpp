@@ -560,7 +560,9 @@ void Coordinator::begin(Task& task) {
   const auto deployment = std::make_shared<Deployment>();
   const bool uploads_slowly = has_slow_upload(task);
   // A node that reads the camera may still be running the plan of an earlier coordinator.
-  const bool is_first = !task.runner && !task.predecessor && !(task.cameras && task.tally->counters().requests > 0);
+  // The predecessor of a task with a budget holds the shares that it needs, and may run a withdrawn option.
+  const bool is_first =
+      !task.runner && (!task.predecessor || task.task.max_loss) && !(task.cameras && task.tally->counters().requests > 0);
   const auto local =
       uploads_slowly && is_first && !std::exchange(task.has_tried_local_start, true) ? local_place(task) : std::nullopt;
   deployment->is_local_start = local.has_value();

@@ -14,8 +14,10 @@ bool Coordinator::has_slow_upload(const Task& task) const {
   const Cluster& cluster = setup_.fleet.cluster;
   return std::ranges::any_of(task.plan.routes, [&](const TaskRoute& route) {
     const std::size_t link = link_between(cluster, route.gateway, route.server);
+    // A budget is meant for narrow links, which a tunnel or a relay on this host would hide.
     return link != SitePath::kNoLink &&
-           is_slow_upload(cluster, cluster.links[link], weight_bytes_of(*models_[task.task.model]->inputs.loaded));
+           (task.task.max_loss ||
+            is_slow_upload(cluster, cluster.links[link], weight_bytes_of(*models_[task.task.model]->inputs.loaded)));
   });
 }
 
@@ -41,6 +43,23 @@ std::optional<Coordinator::Place> Coordinator::local_place(const Task& task) con
     local.ways.push_back({.plan = fallback->plan, .shares = {}, .source = way.source});
     local.ways.back().rate_share = way.rate_share;
   }
+  if (!asked.max_loss) return local;
+  // Such a task may be planned for far more frames than its gateway runs.
+  constexpr double kLocalLoadMax = 0.9;
+  const std::size_t gateway = task.plan.routes.front().gateway;
+  double cores = 0;
+  for (const auto& other : tasks_) {
+    if (other->removed || !other->place || other->plan.routes.empty() || other->plan.routes.front().gateway != gateway) continue;
+    if (const Profile* const profile = setup_.profiles.of_task(other->task)[gateway])
+      cores +=
+          other->task.rate_hz *
+          run_ms(setup_.fleet, setup_.profiles, other->task, gateway, 0, static_cast<std::uint32_t>(profile->blocks.size())) /
+          1e3;
+  }
+  TaskRunner::SourcePlan& way = local.ways.front();
+  way.shares.clear();
+  if (cores > 0)
+    way.rate_share = std::min(way.rate_share, kLocalLoadMax * workers_of(setup_.fleet, setup_.profiles, gateway) / cores);
   return local;
 }
 

@@ -38,9 +38,14 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     if (is_new) {
       TIDELINE_TRY(replicas.emplace_back(), ModelExecutor::make(loaded_, cluster, transport_, options_.model, routes[i]));
     }
-    report = deploy(*replicas[i], routes[i], control);
-    if (!report && is_new && report.error().code == ErrorCode::kOverloaded) (void)retire();
-    if (!report) return report;
+    Result<DeployReport> deployed = deploy(*replicas[i], routes[i], control);
+    if (!deployed && (!is_new || deployed.error().code != ErrorCode::kOverloaded)) return deployed;
+    if (report) report = std::move(deployed);
+  }
+  // The present routes hold the shares. They give way only now, so that the next attempt has nothing left to upload.
+  if (!report) {
+    (void)retire();
+    return report;
   }
   auto next = std::make_shared<adapt::Route>(adapt::Route{.id = ++installations_, .executor = replicas.front()});
   if (replicas.size() > 1) {
