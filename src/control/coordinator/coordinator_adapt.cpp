@@ -72,6 +72,11 @@ void Coordinator::expect_traffic(Task& task) const {
                                                         TaskTraffic::Expected{static_cast<std::uint32_t>(node), compute});
       // Its results do not say by which of two cuts they came.
       if (!is_new && known->second.compute != compute) known->second.compute = Millis(0);
+      if (task.task.max_loss) {
+        const std::string option = option_name(plan_of(setup_.fleet, setup_.profiles, task.task, route));
+        Millis& of_route = known->second.by_route.try_emplace({option, node == route.server}, compute).first->second;
+        if (of_route != compute) of_route = Millis(0);
+      }
       known->second.is_last = known->second.is_last || node == route.server;
       const std::size_t link = link_between(setup_.fleet.cluster, route.gateway, node);
       if (is_new && link != SitePath::kNoLink) known->second.uplink.emplace(link, setup_.fleet.cluster.links[link]);

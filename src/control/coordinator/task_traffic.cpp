@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 #include <utility>
 
 #include "runtime/adapt/model_replanner.h"
@@ -47,7 +48,7 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   if (has_reached_end) on_standby_since_.reset();
   if (answer.ending > 0 || !answer.caches.empty()) return;
   if (has_reached_end)
-    measure(answer.stages);
+    measure(answer.stages, &answer.origin.variant);
   else if (!on_standby_since_)
     on_standby_since_ = heard_;
 }
@@ -57,15 +58,22 @@ std::optional<Millis> TaskTraffic::time_on_standby() const {
   return on_standby_since_ ? std::optional(Millis(heard_ - *on_standby_since_)) : std::nullopt;
 }
 
-void TaskTraffic::measure(const std::vector<StageReport>& stages) {
+void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::string* variant) {
   for (std::size_t i = 0; i < stages.size() && samples_.size() < kTaskSamplesMax; ++i) {
     const StageReport& stage = stages[i];
     const auto expected = expected_.find(stage.node);
     if (const auto uplink = expected != expected_.end() && i > 0 ? expected->second.uplink : std::nullopt)
       std::ranges::copy(adapt::samples_of(uplink->second, uplink->first, stages[i - 1], stage), std::back_inserter(samples_));
+    if (expected == expected_.end() || stage.compute <= Millis(0)) continue;
+    Millis planned = expected->second.compute;
+    const bool ends_here =
+        std::ranges::none_of(std::span(stages).subspan(i + 1), [](const StageReport& next) { return next.compute > Millis(0); });
+    // A standby's result matches no route.
+    if (const auto& routes = expected->second.by_route; variant != nullptr && routes.size() > 1)
+      planned = routes.contains({*variant, ends_here}) ? routes.at({*variant, ends_here}) : Millis(0);
     // Queues are no part of it: admission models them.
-    if (expected != expected_.end() && stage.compute > Millis(0) && adapt::is_measurable(expected->second.compute, stage.compute))
-      samples_.push_back({adapt::Sample::Kind::kSlowdown, expected->second.node, stage.compute / expected->second.compute});
+    if (adapt::is_measurable(planned, stage.compute))
+      samples_.push_back({adapt::Sample::Kind::kSlowdown, expected->second.node, stage.compute / planned});
   }
 }
 

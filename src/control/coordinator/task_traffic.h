@@ -23,6 +23,8 @@ class TaskTraffic {
     bool is_last = false;  // a route ends here
     // The link by which requests reach a server; nothing if there are several.
     std::optional<std::pair<std::uint32_t, Link>> uplink = {};
+    // Replaces `compute` where routes differ in it: by a result's variant, and by whether it ends on this node.
+    std::map<std::pair<std::string, bool>, Millis> by_route = {};
   };
   // The task runs under a new plan. By the name of the node; empty: the plan is changing, or has no such prediction.
   void expect(std::map<std::string, Expected> by_node);
@@ -41,8 +43,8 @@ class TaskTraffic {
   std::vector<adapt::Sample> take_samples();
 
  private:
-  void count(bool is_late);                              // with mutex_
-  void measure(const std::vector<StageReport>& stages);  // the same
+  void count(bool is_late);                                                                    // with mutex_
+  void measure(const std::vector<StageReport>& stages, const std::string* variant = nullptr);  // the same
 
   mutable std::mutex mutex_;
   // Guarded by mutex_:
