@@ -222,7 +222,11 @@ void Demands::add_mixes(const FleetTask& task, std::vector<Cut>& cuts) {
   std::vector<TaskRoute> routes;
   for (const Cut& single : cuts) {
     if (peak_load(single) < kMixedLoadMin) return;
-    routes.push_back(single.routes.front());
+    // Such a route adds a frame or two a second, and any jitter makes it late, along with the results behind it.
+    const auto is_long_upload = [&](const Visit& visit) {
+      return visit.place >= up(0) && kMsPerS * visit.busy_s > task.time_left().count() / 2;
+    };
+    if (std::ranges::none_of(single.streams.front().visits, is_long_upload)) routes.push_back(single.routes.front());
   }
   const auto peak_of = [&](const TaskPlacement& mix) {
     const std::optional<Cut> mixed = cut(task, mix);

@@ -102,6 +102,14 @@ TEST_F(TaskBudget, AVariantThatGainsNothingIsNotUsed) {
   EXPECT_EQ(plan().tasks[0].first_variant(), "");
 }
 
+TEST_F(TaskBudget, AnUploadThatTakesMostOfTheDeadlineGetsNoShare) {
+  set_tasks("rate: 9.7/s");
+  fleet.tasks[0].deadline = Millis(5000);
+  EXPECT_EQ(plan().tasks[0].routes.size(), 2);
+  fleet.tasks[0].deadline = Millis(1900);
+  EXPECT_LE(plan().tasks[0].routes.size(), 1);
+}
+
 TEST_F(TaskBudget, SparseVideoIsLarger) {
   set_tasks("rate: 35/s");
   give(0, {video}, 100);
