@@ -18,7 +18,7 @@ namespace {
 // Of an option's results. While its estimate is outside the budget, more are checked, to settle that soon.
 constexpr double kCheckedShare = 0.03, kSuspectShare = 0.2;
 // In checked frames. A longer one would let the past hide a change for more than a thousand frames.
-constexpr std::size_t kCheckWindow = 60;
+constexpr std::size_t kCheckWindow = 60, kRecentWindow = 12;
 // Frames that are close in time fail together, so a short run of checks proves only a loss of several times the budget.
 constexpr std::uint64_t kShortRunFrames = 30;
 constexpr double kShortRunFactor = 3;
@@ -85,7 +85,8 @@ LossCheck::LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact,
       max_loss_(max_loss),
       picture_(picture_tensor(loaded.chain).value_or(0)),
       labels_(loaded.labels),
-      unseen_(loaded.result_parts, box_threshold(loaded.chain.output_steps), kCheckWindow) {}
+      unseen_{.scene = {loaded.result_parts, box_threshold(loaded.chain.output_steps), kCheckWindow},
+              .recent = {loaded.result_parts, box_threshold(loaded.chain.output_steps), kRecentWindow}} {}
 
 std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> executor, std::string option) {
   return std::make_shared<Watched>(shared_from_this(), std::move(executor), std::move(option));
@@ -93,7 +94,7 @@ std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> executor, s
 
 void LossCheck::offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs) {
   const MutexLock lock(mutex_);
-  if (!options_.contains(option)) options_.emplace(option, Checked{unseen_});
+  if (!options_.contains(option)) options_.emplace(option, unseen_);
   Checked& checked = options_.at(option);
   checked.credit += checked.is_suspect ? kSuspectShare : kCheckedShare;
   if (checked.credit < 1 || is_comparing_) return;
@@ -117,9 +118,11 @@ void LossCheck::compare(const std::string& option, const SharedInputs& inputs, c
   SceneAgreement& scene = found->second.scene;
   const std::uint64_t before = scene.frames();
   scene.add(reference->outputs, outputs);
+  found->second.recent.add(reference->outputs, outputs);
+  const bool has_dropped = found->second.recent.overall() < 1 - 2 * max_loss_;
   const double least = std::min(scene.overall(), scene.worst_class().value_or(SceneAgreement::OfClass()).agreement);
   // More checks of an empty scene would settle nothing.
-  found->second.is_suspect = least < 1 - max_loss_ && scene.frames() > before;
+  found->second.is_suspect = (least < 1 - max_loss_ || has_dropped) && scene.frames() > before;
 }
 
 std::vector<MeasuredAgreement> LossCheck::measured() const {
@@ -134,8 +137,10 @@ std::vector<MeasuredAgreement> LossCheck::take_breaches() {
   std::vector<MeasuredAgreement> breaches;
   const MutexLock lock(mutex_);
   for (const auto& [option, checked] : options_)
-    if (checked.scene.is_outside(max_loss_ * (checked.scene.frames() < kShortRunFrames ? kShortRunFactor : 1)))
+    if (checked.scene.frames() >= kShortRunFrames && checked.scene.is_outside(max_loss_))
       breaches.push_back(measured_agreement(option, checked.scene, labels_));
+    else if (checked.recent.is_outside(kShortRunFactor * max_loss_))
+      breaches.push_back(measured_agreement(option, checked.recent, labels_));
   for (const MeasuredAgreement& breach : breaches) options_.erase(breach.option);
   return breaches;
 }

@@ -60,7 +60,8 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   class Watched;
   struct Checked {
     SceneAgreement scene;
-    double credit = 1;  // a check is due from 1 on
+    SceneAgreement recent;  // earlier frames with many boxes would hide a change to a scene with few
+    double credit = 1;      // a check is due from 1 on
     bool is_suspect = false;
   };
   void offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs);
@@ -71,7 +72,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   const double max_loss_;
   const std::size_t picture_;
   const std::vector<std::string> labels_;
-  const SceneAgreement unseen_;
+  const Checked unseen_;
   const CancelToken stop_;
   mutable Mutex mutex_;
   std::map<std::string, Checked> options_ TIDELINE_GUARDED_BY(mutex_);
