@@ -148,6 +148,9 @@ struct Import {
       const fs::path copy = name.parent_path() / relative;
       if (original.extension() == ".onnx") {
         TIDELINE_CHECK_OK(copy_model(original, copy));
+        // A filter uses it without naming it.
+        if (const fs::path own = input_config_beside(original.string()); !own.empty() && !is_nested)
+          TIDELINE_CHECK_OK(copy_config(own, copy.parent_path() / own.filename(), true));
       } else if (is_nested || original.extension() != ".yaml" || !copy_config(original, copy, true)) {
         copies[copy.string()] = original.string();
       }

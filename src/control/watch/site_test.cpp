@@ -112,6 +112,19 @@ TEST(WatchSite, SettingsOfVersion1StillOpen) {
   EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0])));
 }
 
+TEST(WatchSite, AFilterMovesWithItsOwnConfig) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string own = "input: {size: [8, 8], channels: bgr}";
+  ASSERT_TRUE(write_file_atomic(folder.path() + "/small.onnx", ""));
+  ASSERT_TRUE(write_file_atomic(folder.path() + "/small.yaml", own));
+  Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
+  site.config = folder.path() + "/net.yaml";
+  ASSERT_TRUE(write_file_atomic(site.config, "gates: [{filter: small.onnx, no: 0.1}]"));
+  const auto created = create_site(folder.path() + "/home", site);
+  ASSERT_TRUE(created) << created.error().message;
+  EXPECT_EQ(read_file(folder.path() + "/home/models/small.yaml", 100).value(), own);
+}
+
 TEST(WatchSite, ALeakageFileMovesWithTheSite) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string original = folder.path() + "/mine.json", home = folder.path() + "/home";
