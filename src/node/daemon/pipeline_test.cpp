@@ -146,6 +146,8 @@ TEST_F(PipelineTest, ANodeTurnsToTheNextRequestWhileTheLastIsElsewhere) {
     return Status();
   };
   engines_[2]->before_run = [&](const RunOptions&) {
+    // The results of tiny runs leave together, which would stop the window.
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
     const int next = std::min(kRequests, ++server + 1);
     if (!soon([&] { return camera >= next; })) waited_in_vain = true;
     return Status();
