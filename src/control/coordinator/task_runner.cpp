@@ -34,12 +34,13 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
   std::vector<PlanRoute> plans;
   for (const SourcePlan& way : ways)
     plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby, way.turns});
-  if (setup_.cameras)
+  if (setup_.cameras) {
     setup_.cameras->set_rate_share(ways.front().rate_share);
-  else
-    sources_[source]->set_rate_share(ways.front().rate_share);
-  if (setup_.cameras) return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
-  return sources_[source]->deploy(std::move(plans), cluster, cancel);
+    return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
+  }
+  TIDELINE_CHECK_OK(sources_[source]->deploy(std::move(plans), cluster, cancel));
+  sources_[source]->set_rate_share(ways.front().rate_share);
+  return {};
 }
 
 Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
@@ -85,8 +86,11 @@ Status TaskRunner::change(Change next, const CancelToken& cancel) {
   // After an error the sources are under different plans, and the next call installs all.
   const std::vector<SourcePlan> before = std::exchange(ways_, {});
   for (std::size_t source = 0; source < setup_.task.sources.size(); ++source) {
-    const std::vector<SourcePlan> ways = ways_from(source, next.ways);
-    if (!ways.empty() && (next.is_lost || next.is_down || ways != ways_from(source, before)))
+    const std::vector<SourcePlan> ways = ways_from(source, next.ways), previous = ways_from(source, before);
+    // A higher rate waits for the routes that carry it.
+    if (!setup_.cameras && !ways.empty() && !previous.empty())
+      sources_[source]->set_rate_share(std::min(ways.front().rate_share, previous.front().rate_share));
+    if (!ways.empty() && (next.is_lost || next.is_down || ways != previous))
       TIDELINE_CHECK_OK(deploy_source(source, ways, *next.cluster, cancel));
   }
   ways_ = std::move(next.ways);
