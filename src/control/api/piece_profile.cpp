@@ -10,6 +10,23 @@
 #include "planning/profile/short_profile.h"
 
 namespace tideline {
+namespace {
+
+// A few blocks that need little memory, and run long enough to show a node's speed.
+ProfilePieces small_blocks(const Chain& chain, const Profile& profile) {
+  constexpr std::size_t kCountMax = 4;
+  const Millis least = profile.whole / (4 * chain.block_count());
+  ProfilePieces pieces;
+  for (std::uint32_t k = 0; k < chain.block_count(); ++k)
+    if (!chain.blocks[k].is_step() && profile.blocks[k].time >= least) pieces.ranges.push_back({k, k});
+  std::ranges::sort(pieces.ranges, {}, [&](SegmentRange one) {
+    return chain.blocks[one.first].parameter_bytes + chain.blocks[one.first].activation_bytes;
+  });
+  pieces.ranges.resize(std::min(pieces.ranges.size(), kCountMax));
+  return pieces;
+}
+
+}  // namespace
 
 bool is_out_of_memory(const Error& error) {
   const auto says = [&](std::string_view words) { return error.message.find(words) != std::string::npos; };
@@ -51,23 +68,36 @@ Result<const PieceProfiler::Local*> PieceProfiler::measure_locally(const Profile
   return &local_.at(key);
 }
 
-Result<Profile> PieceProfiler::measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node) {
+Result<Profile> PieceProfiler::measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node,
+                                       const std::function<Result<Profile>()>& finer) {
   const Graph& graph = loaded_.model.graph();
   const ProfilePieces pieces = profile_pieces(graph, loaded_.chain, memory);
   TIDELINE_TRY(const Local* const local, measure_locally(pieces, sample));
   std::map<std::uint32_t, Millis> measured;
   Millis here(0), there(0);
   Profile remote;
-  for (const SegmentRange range : pieces.ranges) {
-    if (!can_measure(graph, loaded_.chain, range, memory)) continue;
-    TIDELINE_TRY(const ModelFiles files, piece_files(loaded_, range.first, range.last, local->values));
+  const auto try_piece = [&](SegmentRange range, const std::vector<Tensor>& values) -> Status {
+    if (!can_measure(graph, loaded_.chain, range, memory)) return {};
+    TIDELINE_TRY(const ModelFiles files, piece_files(loaded_, range.first, range.last, values));
     Result<Profile> answer = on_node(files);
-    if (!answer && is_out_of_memory(answer.error())) continue;
+    if (!answer && is_out_of_memory(answer.error())) return {};
     TIDELINE_TRY(remote, std::move(answer));
     const Millis own = std::max(segment_time(local->profile, range.first, range.last), Millis(1e-9));
     for (std::uint32_t k = range.first; k <= range.last; ++k) measured[k] = local->profile.blocks[k].time * (remote.whole / own);
     here += own;
     there += remote.whole;
+    return {};
+  };
+  for (const SegmentRange range : pieces.ranges) TIDELINE_CHECK_OK(try_piece(range, local->values));
+  if (measured.empty()) {
+    const ProfilePieces singles = small_blocks(loaded_.chain, local->profile);
+    TIDELINE_TRY(const std::vector<Tensor> values, piece_inputs(singles, sample));
+    for (const SegmentRange range : singles.ranges) TIDELINE_CHECK_OK(try_piece(range, values));
+  }
+  if (measured.empty() && finer) {
+    TIDELINE_TRY(remote, finer());
+    here = local->profile.whole;
+    there = remote.whole;
   }
   if (there <= Millis(0))
     return Error{ErrorCode::kOverloaded, fmt::format("no block of {} can be measured within a node's {}: raise its --memory",

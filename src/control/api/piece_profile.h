@@ -24,7 +24,9 @@ class PieceProfiler {
   // Returns the node's profile of that model.
   using MeasureOnNode = std::function<Result<Profile>(const ModelFiles&)>;
   // Steps, exits and pieces that do not fit get this host's times, scaled by the node's speed on the other pieces.
-  Result<Profile> measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node);
+  // `finer` measures the model with more cuts, if every block of this one is too large.
+  Result<Profile> measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node,
+                          const std::function<Result<Profile>()>& finer = nullptr);
 
  private:
   struct Local {

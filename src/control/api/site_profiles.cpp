@@ -25,6 +25,7 @@
 #include "core/platform/machine.h"
 #include "core/platform/thread_pool.h"
 #include "models/engine/devices.h"
+#include "models/load/sample_picture.h"
 #include "models/model/quantised_groups.h"
 #include "net/client/client.h"
 #include "planning/choose/measure_model.h"
@@ -294,7 +295,15 @@ class Asking {
       TIDELINE_TRY(const std::string text, fetch(i, std::move(part), kAskAgainShort));
       return parse_profile(text, node(i).name);
     };
-    TIDELINE_TRY(Profile profile, pieces_.measure(memory_of(i), sample_for(i), on_node));
+    const auto finer = [&]() -> Result<Profile> {
+      constexpr std::uint32_t kFinerCutWidth = 4;
+      ModelArguments wider = arguments_;
+      wider.cut_width = kFinerCutWidth;
+      wider.known_chains.clear();
+      TIDELINE_TRY(const LoadedModel model, load_camera_model(wider, {.cancel = cancel_}));
+      return PieceProfiler(model, cancel_).measure(memory_of(i), sample_for(i), on_node);
+    };
+    TIDELINE_TRY(Profile profile, pieces_.measure(memory_of(i), sample_for(i), on_node, finer));
     add_reach(loaded_, profile);
     TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], profile, options_.anew));
     return site_profile(std::move(entry), true);
