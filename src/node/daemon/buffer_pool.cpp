@@ -25,6 +25,8 @@ BufferPool::Counted::Counted(std::shared_ptr<MemoryBudget> its_budget, std::size
   budget = std::move(its_budget);
   try {
     buffer = Buffer(bytes);
+    // The ceiling counts only pages that have been written.
+    if (memory_ceiling() > 0) std::ranges::fill(buffer.span(), std::byte{0});
   } catch (...) {
     if (budget) budget->give_back(bytes);
     throw;

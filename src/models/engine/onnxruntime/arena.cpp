@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstdint>
+#include <cstring>
 #include <new>
 
 #include "core/platform/memory_ceiling.h"
@@ -81,6 +82,8 @@ void* Arena::take(std::size_t bytes) {
     budget_->give_back(size);
     throw std::bad_alloc();
   }
+  // The ceiling counts only pages that have been written.
+  if (memory_ceiling() > 0) std::memset(memory, 0, size);
   const std::lock_guard lock(mutex_);
   used_bytes_ += size;
   used_most_ = std::max(used_most_, used_bytes_);
