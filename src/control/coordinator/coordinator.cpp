@@ -563,8 +563,10 @@ void Coordinator::begin(Task& task) {
   // The predecessor of a task with a budget holds the shares that it needs, and may run a withdrawn option.
   const bool is_first =
       !task.runner && (!task.predecessor || task.task.max_loss) && !(task.cameras && task.tally->counters().requests > 0);
+  // After a failed move it may have no route, and its next plan may need other segments.
+  const bool needs_route = is_first || (task.task.max_loss && task.failing_since);
   const auto local =
-      uploads_slowly && is_first && !std::exchange(task.has_tried_local_start, true) ? local_place(task) : std::nullopt;
+      uploads_slowly && needs_route && !std::exchange(task.has_tried_local_start, true) ? local_place(task) : std::nullopt;
   deployment->is_local_start = local.has_value();
   deployment->place = local.value_or(*task.place);
   deployment->runner = task.runner;
@@ -599,7 +601,7 @@ void Coordinator::begin(Task& task) {
   // Unless one of these is lost, the present plan serves frames until the next is deployed.
   const std::vector<std::size_t> needed = indispensable_nodes(setup_.fleet.cluster, task.task, task.runner_nodes);
   const TaskRunner::Change change{
-      .ways = task.place->ways,
+      .ways = deployment->place.ways,
       .cluster = task.place->cluster,
       .is_lost = std::exchange(task.is_lost, false),
       .is_down = crosses_outage(needed) || (task.runner_nodes != task.place->nodes && is_slow(needed))};
@@ -658,11 +660,12 @@ bool Coordinator::take_results() {
       task->runner_nodes = deployment->place.nodes;
       task->installed = now;
       task->runs_locally = deployment->is_local_start;
+      if (task->task.max_loss && !task->runs_locally) task->has_tried_local_start = false;
       if (!setup_.trial) expect_traffic(*task);
       task->state = TaskState::kRunning;
       task->why.clear();
       task->failing_since.reset();
-    } else if (deployment->is_local_start) {
+    } else if (deployment->is_local_start && !task->runner) {
       log(LogLevel::kInfo, fmt::format("task '{}' cannot start on its gateway: {}", task->task.name, done.error().message));
       let_go(std::move(deployment->runner));
     } else if (task->runner && task->runs_locally && is_offline(done.error())) {
@@ -678,6 +681,7 @@ bool Coordinator::take_results() {
       // The previous plan or its standby still gives results. Not after a timeout: those results would hide a stuck node.
       task->again = now + kRetryPeriod;
     } else {
+      if (task->task.max_loss && task->runner) task->has_tried_local_start = false;
       task->runner.reset();
       let_go(std::move(deployment->runner));
       // Such tasks are retried at once and count as starting, so the news never name them.
