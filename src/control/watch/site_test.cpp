@@ -115,7 +115,8 @@ TEST(WatchSite, SettingsOfVersion1StillOpen) {
 TEST(WatchSite, AFilterMovesWithItsOwnConfig) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string own = "input: {size: [8, 8], channels: bgr}";
-  ASSERT_TRUE(write_file_atomic(folder.path() + "/small.onnx", ""));
+  const std::string empty_graph{0x08, 0x08, 0x3a, 0x00};
+  ASSERT_TRUE(write_file_atomic(folder.path() + "/small.onnx", empty_graph));
   ASSERT_TRUE(write_file_atomic(folder.path() + "/small.yaml", own));
   Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
   site.config = folder.path() + "/net.yaml";
