@@ -179,7 +179,8 @@ class Large(unittest.TestCase):
         nodes = [node("Equal", ["x", "x"], ["c"]), node("If", ["c"], ["y"], then_branch=branch, else_branch=branch)]
         with rig.cluster(self.folder, 1, "128MB") as (only,):
             ended = rig.run(self.save(nodes, {"x": [1]}, {"y": [1]}), numpy.ones(1, "f4"), self.folder)
-        self.assertIn("raise its --memory", ended.errors)
+        # If the other block can be measured, it is the run that is refused.
+        self.assertRegex(ended.errors, "raise its --memory|more memory than is available")
         self.assertLess(only.wait().megabytes, 128)
 
     def test_a_refusal_reads_no_weights_that_tiles_cannot_divide(self):
