@@ -592,7 +592,7 @@ void Coordinator::begin(Task& task) {
     if (task.state != TaskState::kDown || task.why.empty()) task.why = "starting";
     task.state = TaskState::kDown;
   }
-  // Requests are done sooner on the new nodes than behind the queue of a slow one.
+  // Requests are done sooner on the new nodes than behind the queue of a slow one, unless they would wait for an upload.
   const auto is_slow = [&](const std::vector<std::size_t>& nodes) {
     return std::ranges::any_of(controller_->basis().slow, [&](const auto& slow) {
       return std::ranges::count(nodes, slow.first.from) > 0 && std::ranges::count(nodes, slow.first.to) > 0;
@@ -604,7 +604,7 @@ void Coordinator::begin(Task& task) {
       .ways = deployment->place.ways,
       .cluster = task.place->cluster,
       .is_lost = std::exchange(task.is_lost, false),
-      .is_down = crosses_outage(needed) || (task.runner_nodes != task.place->nodes && is_slow(needed))};
+      .is_down = crosses_outage(needed) || (!uploads_slowly && task.runner_nodes != task.place->nodes && is_slow(needed))};
   // Tasks that wait for an upload must not hold up the start or the fail-over of others.
   ThreadPool& pool = uploads_slowly && !local && !change.is_down ? *uploading_ : *deploying_;
   const bool is_taken = pool.post([this, deployment, setup, timing, tally = task.tally, change] {
