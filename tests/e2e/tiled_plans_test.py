@@ -148,7 +148,9 @@ class TiledPlans(unittest.TestCase):
 
     def test_other_wishes_exclude_tiles(self):
         self.assertNotIn("tiling", self.json(f"{PLAN} --tiles off -o json"))
-        planned = [f"{PLAN} -o json {more}" for more in ("--result-to left", "--objective upload", "--keep-on-source 4")]
+        self.assertNotIn("tiling", self.json(f"{PLAN} --result-to left -o json"))
+        self.assertIn("tiling", self.json(f"{PLAN} --result-to left --tiles 2x2 -o json"))
+        planned = [f"{PLAN} -o json {more}" for more in ("--objective upload", "--keep-on-source 4")]
         run = [f"{RUN} --profile slow.json {more}" for more in ("--cuts 4", "--deadline 10s", "--split")]
         for command in planned + run:
             with self.subTest(command):

@@ -202,7 +202,7 @@ TEST_F(Mixes, StripsStayOnNodesThatCanKeepThemAndOldNodesAreDoneWithout) {
     const Plan in_strips =
         make_tiled_plan({.kind = PlanTiling::Kind::kStrips}, cluster_, loaded->chain.model_sha256, shape_of(loaded->chain));
     DeployReport deployed;
-    const auto strips = open_tiling_executor(*loaded, cluster_, *transport_, in_strips, {.runs_rest_here = true}, {}, deployed);
+    auto strips = open_tiling_executor(*loaded, cluster_, *transport_, in_strips, {.runs_rest_here = true}, {}, deployed);
     if (!strips) {
       EXPECT_FALSE(has(kinds[0], wire::kCapRecalls));
       return expect_too_old(strips);
@@ -226,6 +226,8 @@ TEST_F(Mixes, StripsStayOnNodesThatCanKeepThemAndOldNodesAreDoneWithout) {
         EXPECT_THAT(missing->why, HasSubstr("too old")) << kNames[i];
       }
     }
+    // Or it would ask the missing nodes again.
+    strips->reset();
     for (const auto& released : released_)
       if (released) released->forget();
   });
