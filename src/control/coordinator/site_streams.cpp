@@ -476,7 +476,7 @@ bool SiteStreams::say_wishes(std::size_t node, ClusterClient& client) {
 }
 
 bool SiteStreams::say_wish(std::size_t node, ClusterClient& client, const Sha256& id, Stream& stream) {
-  // Whoever starts it just now has decided otherwise.
+  // A concurrent start() overrides the pause or the end.
   const std::unique_lock saying(stream.saying, std::try_to_lock);
   std::unique_lock lock(mutex_);
   const Wish wish = stream.wish;

@@ -38,7 +38,7 @@ Resident resident_of(const std::string& process) {
   return {all * page_bytes(), of_files * page_bytes()};
 }
 
-// Most resident code ran only at the start or while a model loaded. What is still needed comes back from the page cache.
+// Most resident code ran only at the start or while a model loaded. Needed pages are reloaded from the page cache.
 int release_code(dl_phdr_info* library, std::size_t /*size*/, void* /*data*/) {
   for (const auto& part : std::span(library->dlpi_phdr, library->dlpi_phnum)) {
     if (part.p_type != PT_LOAD || (part.p_flags & PF_W) != 0) continue;

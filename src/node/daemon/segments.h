@@ -83,7 +83,7 @@ class LoadedSegments {
   // `release` frees room that was set aside and that no plan uses; false: there is none. A segment without room calls it before
   // dropping others, with no lock held. REQUIRES: nothing is loading.
   void set_release_unused(std::function<bool()> release) { release_unused_ = std::move(release); }
-  // Gives up the memory of one that nobody uses now; false: there is none.
+  // Evicts one unused segment. False if there is none.
   bool drop_one();
   // In memory now.
   std::size_t count();
