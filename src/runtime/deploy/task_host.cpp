@@ -9,11 +9,31 @@
 namespace tideline {
 namespace {
 
+// Before the first request. Later there is one, since requests wait behind it.
 constexpr int kWarmUps = 2;
 
 bool is_on_same_nodes(const ModelRoute& present, const ModelRoute& next) {
   const auto *const was = std::get_if<PlanRoute>(&present), *const now = std::get_if<PlanRoute>(&next);
   return was != nullptr && now != nullptr && was->plan.route == now->plan.route && was->plan.tiling == now->plan.tiling;
+}
+
+bool is_interim(const ModelRoute& route) {
+  const auto* const planned = std::get_if<PlanRoute>(&route);
+  return planned != nullptr && planned->is_interim;
+}
+
+bool lacks_room(const Result<DeployReport>& report) { return !report && report.error().code == ErrorCode::kOverloaded; }
+
+// Goes on after a replica that lacks room, so that the others upload their segments and return their shares.
+Result<DeployReport> deploy_all(const std::vector<std::shared_ptr<ModelExecutor>>& replicas,
+                                const std::vector<ModelRoute>& routes, const Control& control) {
+  Result<DeployReport> report = DeployReport();
+  for (std::size_t i = 0; i < routes.size(); ++i) {
+    Result<DeployReport> deployed = replicas[i]->deploy(routes[i], control);
+    if (!deployed && !lacks_room(deployed)) return deployed;
+    if (report) report = std::move(deployed);
+  }
+  return report;
 }
 
 }  // namespace
@@ -33,20 +53,18 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     replicas = replicas_;
   }
   const bool is_new = replicas.empty();
-  Result<DeployReport> report = DeployReport();
-  for (std::size_t i = 0; i < routes.size(); ++i) {
-    if (is_new) {
-      TIDELINE_TRY(replicas.emplace_back(), ModelExecutor::make(loaded_, cluster, transport_, options_.model, routes[i]));
-    }
-    Result<DeployReport> deployed = deploy(*replicas[i], routes[i], control);
-    if (!deployed && (!is_new || deployed.error().code != ErrorCode::kOverloaded)) return deployed;
-    if (report) report = std::move(deployed);
+  for (std::size_t i = 0; is_new && i < routes.size(); ++i) {
+    TIDELINE_TRY(replicas.emplace_back(), ModelExecutor::make(loaded_, cluster, transport_, options_.model, routes[i]));
   }
+  Result<DeployReport> report = deploy_all(replicas, routes, control);
+  // A later replica may have returned the share that an earlier one needs.
+  if (lacks_room(report) && !is_new && routes.size() > 1) report = deploy_all(replicas, routes, control);
+  const bool was_interim = std::ranges::any_of(routes_, is_interim);
   // The present routes hold the shares. They give way only now, so that the next attempt has nothing left to upload.
-  if (!report) {
-    (void)retire();
-    return report;
-  }
+  if (lacks_room(report) && (is_new || routes.size() > 1) && !was_interim && retire()) has_given_way_ = true;
+  if (!report) return report;
+  if (!std::exchange(has_given_way_, false))
+    for (std::size_t i = 0; i < routes.size(); ++i) TIDELINE_CHECK_OK(warm_up(*replicas[i], routes[i], control.cancel));
   auto next = std::make_shared<adapt::Route>(adapt::Route{.id = ++installations_, .executor = replicas.front()});
   if (replicas.size() > 1) {
     std::vector<std::uint32_t> turns;
@@ -63,13 +81,13 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   routes_ = routes;
   // The standbys have no share, so the new routes could starve the requests that they have left.
   if (std::exchange(is_on_standby_, false) && replaced && switching_->traffic().in_flight > 1) replaced->abort.cancel();
+  if (was_interim && is_new && replaced) replaced->abort.cancel();
   // Otherwise their last request would wait for that.
   for (const auto& both : previous) both->end_trials();
   return report;
 }
 
-Result<DeployReport> TaskHost::deploy(ModelExecutor& replica, const ModelRoute& route, const Control& control) const {
-  TIDELINE_TRY(const DeployReport report, replica.deploy(route, control));
+Status TaskHost::warm_up(ModelExecutor& replica, const ModelRoute& route, const CancelToken& cancel) const {
   const auto* const next = std::get_if<PlanRoute>(&route);
   // A warm-up would only delay the requests that the same engine is running, and use up their share.
   const auto is_warm = [&](const ModelRoute& present) {
@@ -78,11 +96,11 @@ Result<DeployReport> TaskHost::deploy(ModelExecutor& replica, const ModelRoute& 
     return (was->plan == next->plan && was->shares != next->shares) ||
            (was->standby && was->standby->plan.route == next->plan.route);
   };
-  if (!options_.warm_up || std::ranges::any_of(routes_, is_warm)) return report;
+  if (!options_.warm_up || is_interim(route) || std::ranges::any_of(routes_, is_warm)) return {};
   InferRequest request = *options_.warm_up;
-  request.cancel = control.cancel;
-  for (int n = 0; n < kWarmUps; ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
-  return report;
+  request.cancel = cancel;
+  for (int n = 0; n < (installations_ == 0 ? kWarmUps : 1); ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
+  return {};
 }
 
 void TaskHost::adopt(Replicas replicas) {

@@ -62,7 +62,7 @@ class TaskHost {
 
  private:
   using Replicas = std::vector<std::shared_ptr<ModelExecutor>>;
-  Result<DeployReport> deploy(ModelExecutor& replica, const ModelRoute& route, const Control& control) const;
+  Status warm_up(ModelExecutor& replica, const ModelRoute& route, const CancelToken& cancel) const;
   std::vector<std::shared_ptr<adapt::SwitchingExecutor>> hedged() const;
   // Requests no longer take the present routes.
   std::shared_ptr<const adapt::Route> retire();
@@ -77,6 +77,7 @@ class TaskHost {
   std::shared_ptr<const adapt::Route> installed_;
   std::vector<ModelRoute> routes_;
   bool is_on_standby_ = false;
+  bool has_given_way_ = false;  // requests are waiting for the next routes, which therefore get no warm-up
   adapt::InstallId installations_ = 0;
   mutable Mutex mutex_;
   Replicas replicas_ TIDELINE_GUARDED_BY(mutex_);
