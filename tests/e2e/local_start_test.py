@@ -13,12 +13,11 @@ import time
 import unittest
 
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
-# Of one connection: less than the model, and more than a link probe.
-PASSED_BYTES = 150_000
 
 
 class Proxy(socketserver.ThreadingTCPServer):
     daemon_threads = True
+    passed_bytes = 150_000  # of one connection: less than the model, and more than a link probe
     message_bytes_max = 65536  # a larger one ends its connection
 
     class Handler(socketserver.BaseRequestHandler):
@@ -29,7 +28,7 @@ class Proxy(socketserver.ThreadingTCPServer):
                     sent += len(data) * (end is self.request)
                     if len(data) > self.server.message_bytes_max:
                         return
-                    if sent > PASSED_BYTES:
+                    if sent > self.server.passed_bytes:
                         self.server.released.wait()
                     (node if end is self.request else self.request).sendall(data)
 
@@ -44,12 +43,34 @@ class LocalStart(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.tideline("zoo lenet5 -o m.onnx")
-        self.ports = {name: int(self.spawn(f"node --name {name} --listen 127.0.0.1:0 --store {name}", name).stdout.readline().split(":")[-1])
-                      for name in ("gateway", "server")}
+        self.nodes, self.ports = {}, {}
+        for name in "gateway", "server":
+            self.start_node(name)
         self.proxy = self.enterContext(Proxy(self.ports["server"]))
         self.addCleanup(self.proxy.shutdown)
         self.addCleanup(self.proxy.released.set)
         self.write_site("400kbit/s")
+
+    def start_node(self, name):
+        """With an empty store."""
+        self.nodes[name] = self.spawn(f"node --name {name} --listen 127.0.0.1:0 --store {name}{self.ports.get(name, '')}", name)
+        self.ports[name] = int(self.nodes[name].stdout.readline().split(":")[-1])
+
+    def replace_server(self):
+        """The next one is up at once, so the plan need not change."""
+        previous = self.nodes["server"]
+        self.start_node("server")
+        self.proxy.target = ("127.0.0.1", self.ports["server"])
+        previous.kill()
+        # An upload resumes on each new connection.
+        self.proxy.passed_bytes = 50_000
+        self.proxy.released.clear()
+
+    def expect_local_results(self, more):
+        self.wait_for(lambda: "uploading to node 'server'" in json.dumps(self.task()))
+        count = self.text("events.jsonl").count("\n") + more
+        self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
+        self.wait_for(lambda: (self.task()["state"], self.task()["nodes"]) == ("running", ["gateway"]))
 
     def write_site(self, bandwidth):
         self.write("site.yaml", {"version": 2, "source": "gateway", "nodes": [
@@ -113,9 +134,16 @@ class LocalStart(unittest.TestCase):
         self.write_site("1Gbit/s")
         self.start_fleet()
 
-    def test_a_task_moves_when_its_segment_has_arrived(self):
+    def test_results_and_edits_continue_whenever_the_server_lacks_its_segment(self):
         self.write_profiles()
         self.start_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
+        self.wait_for(lambda: self.task()["nodes"] == ["server"])
+        self.replace_server()
+        self.expect_local_results(2)
+        (self.folder / "fleet.yaml").write_text(self.text("fleet.yaml").replace("2/s", "3/s"))
+        self.assertEqual(json.loads(self.tideline("fleet reload fleet.yaml -o json"))["not_running"], [])
+        self.expect_local_results(2)
+        self.proxy.released.set()
         self.wait_for(lambda: self.task()["nodes"] == ["server"])
         self.assertEqual(self.task()["failed"], 0)
 
@@ -131,10 +159,7 @@ class LocalStart(unittest.TestCase):
         self.spawn_fleet({"rate": "12/s", "deadline": "1s", "max_loss": "20%"}, config="m.yaml", input="frames",
                          profiles={"gateway": "gateway.json", "server": "server.json"})
         self.wait_for(lambda: "reloaded" in self.text("caller.log"))
-        self.wait_for(lambda: "uploading to node 'server'" in json.dumps(self.task()))
-        count = self.text("events.jsonl").count("\n") + 15
-        self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
-        self.assertEqual((self.task()["state"], self.task()["nodes"]), ("running", ["gateway"]))
+        self.expect_local_results(15)
         self.proxy.released.set()
         self.wait_for(lambda: "h264" in self.text("events.jsonl"))
 

@@ -1,6 +1,6 @@
 # A fleet that is kept up: the coordinator, its state, its control.
 tideline_library(coordinator
-  SOURCES camera_gates.cpp control.cpp coordinator.cpp coordinator_adapt.cpp coordinator_control.cpp coordinator_costs.cpp coordinator_local_start.cpp coordinator_news.cpp coordinator_plan.cpp coordinator_tiles.cpp
+  SOURCES camera_gates.cpp control.cpp coordinator.cpp coordinator_adapt.cpp coordinator_control.cpp coordinator_costs.cpp coordinator_deploy.cpp coordinator_upload.cpp coordinator_news.cpp coordinator_plan.cpp coordinator_tiles.cpp
           coordinator_trial.cpp fallback_plan.cpp fleet_controller.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
           group_cameras.cpp group_news.cpp result_format.cpp retired_results.cpp
           latencies.cpp node_cameras.cpp node_watch.cpp plan_costs.cpp profile_refiner.cpp site_streams.cpp state_keys.cpp store.cpp stored_routes.cpp stream_sinks.cpp task_runner.cpp task_tally.cpp

@@ -1,4 +1,4 @@
-// The coordinator's life: its thread, and what becomes of its tasks.
+// The coordinator's life: its thread, its tasks' inputs and its stored state.
 #include "control/coordinator/coordinator.h"
 
 #include <algorithm>
@@ -14,12 +14,9 @@
 #include "control/coordinator/state_keys.h"
 #include "control/coordinator/stored_routes.h"
 #include "control/tasks/fleet_models.h"
-#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
-#include "core/platform/open_files.h"
 #include "models/tiles/tile_crew.h"
-#include "net/client/old_nodes.h"
 #include "net/client/uploads.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_routes.h"
@@ -38,34 +35,14 @@ constexpr std::chrono::milliseconds kSnapshotPeriod{500};
 constexpr std::chrono::seconds kStatisticsPeriod{60};
 // How long a status request waits for its counters to be written.
 constexpr std::chrono::milliseconds kStatusSaveTimeout{250};
-// Between installations of a camera's plan that its node keeps losing.
-constexpr std::chrono::seconds kRetryPeriod{2};
 // Tasks that are deployed at the same time; each holds one segment in memory meanwhile.
 constexpr std::size_t kDeploymentsAtOnce = 8;
 // Runners that are ended at the same time: each may wait for a node that hangs, and nobody waits for them.
 constexpr std::size_t kEndingsAtOnce = 16;
-// Shares that others give back may be free a little later than they are needed.
-constexpr std::chrono::milliseconds kRoomRetry{250};
-constexpr std::chrono::seconds kRoomPatience{4};
 // For nodes to hear that their cameras are wanted no more.
 constexpr std::chrono::seconds kLetGoTime{5};
 
 constexpr double kLinkProbesPerInterval = 5;
-
-const Error kShort{ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"};
-
-// Those of a plan's nodes without which it gives no results. Thieves are not among them: others compute their tiles.
-std::vector<std::size_t> indispensable_nodes(const Cluster& cluster, const FleetTask& task, std::vector<std::size_t> nodes) {
-  if (!task.stealing) return nodes;
-  const std::size_t source = task.sources.front().node;
-  const std::size_t gateway = task.stealing->gateway.empty() ? source : node_index(cluster, task.stealing->gateway);
-  const auto is_linked = [&](std::size_t from, std::size_t to) { return link_between(cluster, from, to) != SitePath::kNoLink; };
-  const bool needs_relay = gateway != source && !is_linked(source, gateway);
-  std::erase_if(nodes, [&](std::size_t node) {
-    return node != source && node != gateway && !(needs_relay && is_linked(source, node) && is_linked(node, gateway));
-  });
-  return nodes;
-}
 
 }  // namespace
 
@@ -502,237 +479,6 @@ void Coordinator::go_on() {
 std::optional<Error> Coordinator::failure() const {
   const std::lock_guard lock(mutex_);
   return failure_ ? failure_ : streams_->term()->superseded();
-}
-
-void Coordinator::let_go(std::shared_ptr<TaskRunner> runner, bool drains) {
-  if (!runner) return;
-  runner->stop();
-  // Its end waits for nodes. Without a thread for that it is here that it ends, after a second or so.
-  const auto held = std::make_shared<std::shared_ptr<TaskRunner>>(std::move(runner));
-  (void)ending_runners_->post([held, drains] {
-    if (drains) (*held)->drain();
-    held->reset();
-  });
-}
-
-void Coordinator::advance(Task& task) {
-  if (task.deployment) {
-    if (task.place && task.deployment->is_local_start) return;
-    if (task.place && task.place->nodes == task.deployment->place.nodes) return;  // what has changed besides follows it
-    (void)ending_runners_->post([unwanted = task.deployment] { unwanted->cancel.cancel(); });
-    // A runner has one change at a time.
-    if (task.runner && task.place) return;
-    task.deployment.reset();
-  }
-  if (!task.place) {
-    let_go(std::move(task.runner));
-    let_go(std::move(task.predecessor), true);
-    rest(task);
-    // Nobody looks at what its camera sees. Standard input comes once, and who asks by HTTP is to hear why there is no answer.
-    // A queue goes on filling, and a video continues where it was.
-    const FrameOrigin::Kind kind = task.task.frames.kind;
-    auto* const queue = dynamic_cast<QueueFeed*>(task.feed.get());
-    if (queue != nullptr && (!queue->is_paced() || kind == FrameOrigin::Kind::kCommand)) queue->set_unread();
-    const bool is_kept = !task.removed && (queue != nullptr || reads_whole_video(task.task));
-    if (kind != FrameOrigin::Kind::kModel && kind != FrameOrigin::Kind::kListen && !is_kept) task.feed.reset();
-    return;
-  }
-  if (task.runner && !task.is_lost && task.runner->ways() == task.place->ways) {
-    task.failing_since.reset();
-    return;
-  }
-  if (setup_.clock->now() >= task.again && !is_held_back(task)) begin(task);
-}
-
-void Coordinator::begin(Task& task) {
-  if (!task.feed && !task.cameras) {
-    if (const Status fed = feed(task); !fed) {
-      task.state = TaskState::kDown;
-      task.why = fed.error().message;
-      task.why_code = fed.error().code;
-      task.place.reset();
-      let_go(std::move(task.predecessor), true);
-      return;
-    }
-  }
-  task.rests = false;
-  task.traffic->expect({});
-  const auto deployment = std::make_shared<Deployment>();
-  const bool uploads_slowly = has_slow_upload(task);
-  // A node that reads the camera may still be running the plan of an earlier coordinator.
-  // The predecessor of a task with a budget holds the shares that it needs, and may run a withdrawn option.
-  const bool is_first =
-      !task.runner && (!task.predecessor || task.task.max_loss) && !(task.cameras && task.tally->counters().requests > 0);
-  // After a failed move it may have no route, and its next plan may need other segments.
-  const bool needs_route = is_first || (task.task.max_loss && task.failing_since);
-  const auto local =
-      uploads_slowly && needs_route && !std::exchange(task.has_tried_local_start, true) ? local_place(task) : std::nullopt;
-  deployment->is_local_start = local.has_value();
-  deployment->place = local.value_or(*task.place);
-  deployment->runner = task.runner;
-  deployment->predecessor = std::move(task.predecessor);
-  const TaskRunner::Setup setup{.task = task.task,
-                                .with_shares = !setup_.trial || setup_.trial->settings.shares,
-                                .fails_over = !setup_.trial,
-                                .loaded = *models_[task.task.model]->inputs.loaded,
-                                .inputs = models_[task.task.model]->inputs,
-                                .feed = task.feed,
-                                .cameras = task.cameras,
-                                .transport = transport_,
-                                .pool = *pool_,
-                                .cluster = task.place->cluster,
-                                .sink = sink_of(task),
-                                .crops = feeds_.crops_of(task.task),
-                                .tile_pool = tile_pool_,
-                                .loss_check = budgets_->check_of(task.task.lossy.folder)};
-  const SourceTiming timing{
-      .number = task.number, .periodic = setup_.fleet.periodic, .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)};
-  if (!task.runner) {
-    // A task that is down keeps its reason until a retry has succeeded.
-    if (task.state != TaskState::kDown || task.why.empty()) task.why = "starting";
-    task.state = TaskState::kDown;
-  }
-  // Requests are done sooner on the new nodes than behind the queue of a slow one, unless they would wait for an upload.
-  const auto is_slow = [&](const std::vector<std::size_t>& nodes) {
-    return std::ranges::any_of(controller_->basis().slow, [&](const auto& slow) {
-      return std::ranges::count(nodes, slow.first.from) > 0 && std::ranges::count(nodes, slow.first.to) > 0;
-    });
-  };
-  // Unless one of these is lost, the present plan serves frames until the next is deployed.
-  const std::vector<std::size_t> needed = indispensable_nodes(setup_.fleet.cluster, task.task, task.runner_nodes);
-  const TaskRunner::Change change{
-      .ways = deployment->place.ways,
-      .cluster = task.place->cluster,
-      .is_lost = std::exchange(task.is_lost, false),
-      .is_down = crosses_outage(needed) || (!uploads_slowly && task.runner_nodes != task.place->nodes && is_slow(needed))};
-  // Tasks that wait for an upload must not hold up the start or the fail-over of others.
-  ThreadPool& pool = uploads_slowly && !local && !change.is_down ? *uploading_ : *deploying_;
-  const bool is_taken = pool.post([this, deployment, setup, timing, tally = task.tally, change] {
-    Status done;
-    // Also after a failure: the next attempt may need its shares.
-    const auto end_predecessor = [&] {
-      const auto predecessor = std::move(deployment->predecessor);
-      if (predecessor) predecessor->drain();
-      return predecessor != nullptr;
-    };
-    try {
-      if (deployment->cancel.cancelled()) {
-        done = Error{ErrorCode::kCancelled, "[fleet] interrupted"};
-      } else if (deployment->runner) {
-        done = deployment->runner->change(change, deployment->cancel);
-      } else if (auto runner = TaskRunner::deploy(setup, deployment->place.ways, deployment->cancel)) {
-        deployment->runner = std::move(*runner);
-        if (end_predecessor()) deployment->runner->skip_frame();
-        // What failed elsewhere says nothing of how it is here.
-        tally->begins();
-        if (!setup_.trial) done = deployment->runner->start(std::chrono::steady_clock::now(), timing);
-      } else {
-        done = runner.error();
-      }
-      (void)end_predecessor();
-    } catch (const std::exception&) {
-      report_exception("deploying a task");
-      done = kShort;
-    }
-    const std::lock_guard lock(mutex_);
-    deployment->done = std::move(done);
-    has_changed_ = true;
-    changed_.notify_all();
-  });
-  if (!is_taken) deployment->done = kShort;
-  task.deployment = deployment;
-}
-
-bool Coordinator::take_results() {
-  const SteadyTime now = setup_.clock->now();
-  bool has_ended = false;
-  for (const auto& task : tasks_) {
-    if (!task->deployment) continue;
-    {
-      const std::lock_guard lock(mutex_);
-      if (!task->deployment->done) continue;
-    }
-    has_ended = true;
-    const auto deployment = std::exchange(task->deployment, nullptr);
-    const Status& done = *deployment->done;
-    if (done) {
-      task->runner = deployment->runner;
-      task->runner_nodes = deployment->place.nodes;
-      task->installed = now;
-      task->runs_locally = deployment->is_local_start;
-      if (task->task.max_loss && !task->runs_locally) task->has_tried_local_start = false;
-      if (!setup_.trial) expect_traffic(*task);
-      task->state = TaskState::kRunning;
-      task->why.clear();
-      task->failing_since.reset();
-    } else if (deployment->is_local_start && !task->runner) {
-      log(LogLevel::kInfo, fmt::format("task '{}' cannot start on its gateway: {}", task->task.name, done.error().message));
-      let_go(std::move(deployment->runner));
-    } else if (task->runner && task->runs_locally && is_offline(done.error())) {
-      // The next attempt resumes the upload.
-      task->failing_since = now;
-      task->again = now + kRetryPeriod;
-    } else if (task->runner && now - task->failing_since.value_or(now) < kRoomPatience) {
-      // Its requests wait meanwhile. Shares may become free, or a probe finds the node dead and the task moves.
-      task->failing_since = task->failing_since.value_or(now);
-      task->again = deployment->cancel.cancelled() ? now : now + kRoomRetry;
-    } else if (task->runner && done.error().code == ErrorCode::kDisconnected &&
-               task->traffic->silence() < task->task.deadline + Millis(1e3 / (task->task.rate_hz * task->rate_share))) {
-      // The previous plan or its standby still gives results. Not after a timeout: those results would hide a stuck node.
-      task->again = now + kRetryPeriod;
-    } else {
-      if (task->task.max_loss && task->runner) task->has_tried_local_start = false;
-      task->runner.reset();
-      let_go(std::move(deployment->runner));
-      // Such tasks are retried at once and count as starting, so the news never name them.
-      const std::string limit = open_file_limit_text();
-      const auto is_at_limit = [&](const auto& other) { return other->why.find(limit) != std::string::npos; };
-      if (done.error().message.find(limit) != std::string::npos && std::ranges::none_of(tasks_, is_at_limit))
-        log(LogLevel::kWarning, "further tasks cannot start: " + limit);
-      task->state = TaskState::kDown;
-      task->why = done.error().message;
-      task->why_code = done.error().code;
-      if (!drop_refused_video(*task, done.error())) avoid_old_node(*task, done.error());
-      if (done.error().code == ErrorCode::kOverloaded && now - task->failing_since.value_or(now) < kRoomPatience) {
-        task->failing_since = task->failing_since.value_or(now);
-        task->again = now + kRoomRetry;
-      } else {
-        task->failing_since.reset();
-        task->place.reset();
-      }
-    }
-    advance(*task);
-  }
-  return has_ended;
-}
-
-void Coordinator::avoid_old_node(Task& task, const Error& refusal) const {
-  const std::optional<std::size_t> node = too_old_node(refusal, setup_.fleet.cluster);
-  if (!node ||
-      std::ranges::count(task.task.avoided, *node) + std::ranges::count(task.task.sources, *node, &FleetSource::node) > 0)
-    return;
-  task.task.avoided.push_back(*node);
-  task.home.reset();
-  log(LogLevel::kWarning, fmt::format("task '{}' avoids a node where it can: {}", task.task.name, refusal.message));
-}
-
-void Coordinator::mend() {
-  const std::set<std::size_t> restarted = watch_->take_restarted();
-  const SteadyTime now = setup_.clock->now();
-  for (const auto& task : tasks_) {
-    // It may have been updated. One that could not profile the model is used once it has.
-    std::erase_if(task->task.avoided, [&](std::size_t node) {
-      return restarted.contains(node) && setup_.profiles.of[task->task.model][node] != nullptr;
-    });
-    if (task->runner && !task->deployment) {
-      const bool was_on =
-          std::any_of(task->runner_nodes.begin(), task->runner_nodes.end(), [&](auto node) { return restarted.contains(node); });
-      task->is_lost = task->is_lost || was_on ||
-                      (now - task->installed > (task->cameras ? kRetryPeriod : kRoomRetry) && task->runner->take_lost());
-    }
-    // Also those that wait for room.
-    if (task->is_lost || task->failing_since) advance(*task);
-  }
 }
 
 void Coordinator::take_snapshot() {

@@ -162,11 +162,24 @@ class Coordinator {
   // What a crew does for one task.
   struct Deployment {
     Place place;
-    std::shared_ptr<TaskRunner> runner;       // that is changed, or has been started
-    std::shared_ptr<TaskRunner> predecessor;  // taken from the task
-    bool is_local_start = false;
+    std::shared_ptr<TaskRunner> runner;        // that is changed, or has been started
+    std::shared_ptr<TaskRunner> predecessor;   // taken from the task
+    bool is_local = false;                     // of Upload::local
+    std::vector<std::size_t> computing_nodes;  // as in FleetTaskPlan::nodes
     CancelToken cancel;
     std::optional<Status> done;  // guarded by mutex_
+  };
+  // Brings the segments of a place to its servers, before anything is installed or stopped.
+  struct Upload {
+    std::vector<TaskRunner::SourcePlan> ways;  // of that place
+    Place local;                               // where the task can run meanwhile
+    SteadyTime local_at;                       // not earlier, since the servers may have the segments
+    bool needs_local = false;                  // the present routes cannot stay
+    bool has_failed_locally = false;
+    CancelToken cancel;
+    std::future<Status> attempt;
+    SteadyTime retry_at;
+    bool is_done = false;
   };
   // Only a running task measures its camera, so a measurement that has stopped it must expire.
   struct Remeasuring {
@@ -185,23 +198,24 @@ class Coordinator {
     std::vector<std::string> tile_nodes;        // the workers of its last tiles; none once it is cut
     FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
-    double rate_share = 1;                    // of its rate, for which it has that place
-    std::string rate_note;                    // why that is less than 1
-    std::string variant_note;                 // why its plan has a variant
-    bool has_settled_variant = false;         // instead of a home: it last ran a variant while all nodes on its paths worked
-    std::vector<std::size_t> nodes;           // of its place, or of the last one that it had
-    std::shared_ptr<TaskRunner> runner;       // what sends now
-    std::shared_ptr<TaskRunner> predecessor;  // of before a reload; it sends until the new runner is deployed
-    std::vector<std::size_t> runner_nodes;    // where
-    std::shared_ptr<Deployment> deployment;   // what is under way to its place
-    bool lacks_capacity = false;              // as TaskView has it
-    bool is_lost = false;                     // a node has lost what was installed
-    bool has_tried_local_start = false;
-    bool runs_locally = false;                // until its servers have their segments
-    SteadyTime installed{};                   // when it was last installed
-    std::optional<SteadyTime> failing_since;  // its deployment has failed since then, as for want of shares
-    SteadyTime again{};                       // when to try that again
-    bool was_admitted = false;                // at any time; it then gets a lower rate rather than none
+    double rate_share = 1;                     // of its rate, for which it has that place
+    std::string rate_note;                     // why that is less than 1
+    std::string variant_note;                  // why its plan has a variant
+    bool has_settled_variant = false;          // instead of a home: it last ran a variant while all nodes on its paths worked
+    std::vector<std::size_t> nodes;            // of its place, or of the last one that it had
+    std::shared_ptr<TaskRunner> runner;        // what sends now
+    std::shared_ptr<TaskRunner> predecessor;   // of before a reload; it sends until the new runner is deployed
+    std::vector<std::size_t> runner_nodes;     // where
+    std::shared_ptr<Deployment> deployment;    // what is under way to its place
+    bool lacks_capacity = false;               // as TaskView has it
+    bool is_lost = false;                      // a node has lost what was installed
+    std::unique_ptr<Upload> upload;            // null: the deployment itself uploads
+    std::vector<std::size_t> computing_nodes;  // of the runner's plan
+    bool runs_locally = false;                 // until its servers have their segments
+    SteadyTime installed{};                    // when it was last installed
+    std::optional<SteadyTime> failing_since;   // its deployment has failed since then, as for want of shares
+    SteadyTime again{};                        // when to try that again
+    bool was_admitted = false;                 // at any time; it then gets a lower rate rather than none
     Remeasuring remeasuring;
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
@@ -209,6 +223,9 @@ class Coordinator {
     std::shared_ptr<TaskCameras> cameras;  // that its nodes read; null: its frames come from here
     bool rests = false;                    // those nodes have been told to leave them alone
     std::shared_ptr<FrameFeed> feed;       // a camera only while it has a place; null: it sends its model's input in turn
+
+    bool awaits_upload() const { return upload && !upload->is_done; }
+    bool is_moving() const { return deployment || awaits_upload(); }
   };
   // One that was submitted and that the fleet's file has no model or node for any more. It stays as it was stored.
   struct UnfitTask {
@@ -334,7 +351,19 @@ class Coordinator {
 
   // Begins whatever brings the task to its place, unless that is under way.
   void advance(Task& task);
+  // Deploys its place, or its local place while it awaits an upload.
   void begin(Task& task);
+  void cancel_deployment(Task& task);
+  // Of the runner's nodes and links.
+  bool is_route_down(const Task& task) const;
+  bool is_route_slow(const Task& task) const;
+  // Starts, retries, completes or drops the upload for the task's place.
+  void follow_upload(Task& task);
+  void drop_upload(Task& task);
+  // Whether to deploy the local place now. REQUIRES: the task awaits an upload, and has no deployment.
+  bool needs_local_route(Task& task) const;
+  // Tasks that await an upload give up what their previous plan has reserved on these nodes.
+  void reclaim_shares(const std::vector<std::size_t>& nodes);
   // Whether the task's place has a server that would take long to receive the model.
   bool has_slow_upload(const Task& task) const;
   // The task's place without its servers, if the gateways can run the model in time.

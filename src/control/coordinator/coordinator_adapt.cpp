@@ -179,7 +179,7 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool has_stalled = is_stalled(*task);
     if (has_stalled) stalled.push_back(task.get());
     // A deployment takes its time, and its segments fill the link.
-    const bool is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
+    const bool is_late = task->runner && task->place && !task->is_moving() && (has_stalled || task->traffic->is_late());
     // Hedges bridge a short fault. After that the task needs a plan with reservations.
     const std::optional<Millis> on_standby = task->place ? task->traffic->time_on_standby() : std::nullopt;
     for (const TaskRoute& route : on_standby ? task->plan.routes : TaskPlacement())

@@ -127,7 +127,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   if (view.frames && !view.frames->spool_error.empty())
     view.notes.push_back("its input cannot be stored: " + view.frames->spool_error);
   std::set<std::size_t> awaited(task.task.avoided.begin(), task.task.avoided.end());
-  if (task.deployment) awaited.insert(task.nodes.begin(), task.nodes.end());
+  if (task.is_moving()) awaited.insert(task.nodes.begin(), task.nodes.end());
   for (const std::size_t node : awaited)
     std::ranges::move(transport_.shared<Uploads>().progress(setup_.fleet.cluster.nodes[node].name),
                       std::back_inserter(view.notes));
@@ -161,6 +161,12 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   if (task.runs_locally) {
     view.notes.push_back(fmt::format("it runs on its gateway until the model has reached {}", fmt::join(view.nodes, ", ")));
     view.nodes = view.gateways;
+    if (task.upload) view.rate_share = task.upload->local.ways.front().rate_share;
+    view.bound.reset();
+  } else if (task.awaits_upload()) {
+    view.notes.push_back(fmt::format("it keeps its previous plan until the model has reached {}", fmt::join(view.nodes, ", ")));
+    view.nodes.clear();
+    std::ranges::transform(task.computing_nodes, std::back_inserter(view.nodes), name_of);
     view.bound.reset();
   } else if (task.runner && task.failing_since) {
     view.notes.emplace_back("its new plan could not be deployed yet; any results come from the previous one");

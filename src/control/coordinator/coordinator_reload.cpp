@@ -273,6 +273,7 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
     if (present == nullptr || task.removed) continue;
     task.was_admitted = present->was_admitted && task.task.rate_hz <= present->task.rate_hz;
     task.predecessor = std::move(present->runner ? present->runner : present->predecessor);
+    task.runs_locally = present->runs_locally || present->awaits_upload();
     // Its streams go on, or are drained before their successors.
     streams_->release(task.task.name);
     present->cameras.reset();
@@ -373,7 +374,7 @@ void Coordinator::replan_after_edit(bool has_new_cluster, bool has_new_policy) {
   }
   reconcile(setup_.readmit);
   for (const auto& task : tasks_)
-    if (task->place && task->runner && !task->deployment) expect_traffic(*task);
+    if (task->place && task->runner && !task->is_moving()) expect_traffic(*task);
 }
 
 }  // namespace tideline::fleet
