@@ -426,7 +426,9 @@ bool Coordinator::decide() {
     if (!has_plan_ && setup_.trial) begin_trial();
     if (!has_plan_) {
       if (!first_plan_by_) first_plan_by_ = setup_.clock->now() + kSettleTime;
-      if (!watch_->is_settled() && setup_.clock->now() < *first_plan_by_) return true;
+      const bool is_measuring = awaits_profiles();
+      if (is_measuring) (void)update_costs();
+      if ((is_measuring || !watch_->is_settled()) && setup_.clock->now() < *first_plan_by_) return true;
       if (const Status planned = first_plan(); !planned) {
         const std::lock_guard lock(mutex_);
         failure_ = planned.error();

@@ -306,6 +306,12 @@ class Coordinator {
   Status first_plan();
   // Whether there are new profiles or camera loads, which the plan has to follow.
   bool update_costs();
+  // Lets nodes measure the profiles that a submitted task lacks. Whether a working node has yet to finish.
+  bool awaits_profile(const FleetTask& task);
+  // The same for all tasks that were submitted earlier.
+  bool awaits_profiles();
+  // Copies the profiles of submitted tasks into a reloaded fleet, whose file does not ask for them.
+  void carry_profiles(CoordinatorSetup& next, const std::vector<std::shared_ptr<HeldModel>>& models) const;
   void observe_cameras();
   void expire_camera_load(Task& task, SteadyTime now);
   // Whether nodes have died or come back.

@@ -15,6 +15,9 @@
 namespace tideline::fleet {
 namespace {
 
+// For an upload and a short profile; `fleet submit` itself waits longer.
+constexpr std::chrono::seconds kProfileWaitMax{120};
+
 std::future<std::string> at_once(std::string answer) {
   std::promise<std::string> made;
   made.set_value(std::move(answer));
@@ -85,6 +88,13 @@ std::optional<Result<std::string>> Coordinator::go_on_with(Asked& asked) {
   if (!asked.decided) {
     if (!watch_->is_settled() && setup_.clock->now() < asked.settled_by) return std::nullopt;
     if (look()) (void)follow_site(false);
+    // The others of a group are like the first, and like its second task.
+    if (awaits_profile(asked.tasks.front()) || awaits_profile(asked.tasks.back())) {
+      if (setup_.clock->now() < asked.settled_by + kProfileWaitMax) return std::nullopt;
+      return Result<std::string>(
+          Error{ErrorCode::kDeadlineExceeded,
+                "[fleet] the nodes have not yet profiled the task's model: see the coordinator's log, and submit it again"});
+    }
     auto decided = submit(asked);
     if (!decided) return Result<std::string>(decided.error());
     asked.decided = std::move(*decided);

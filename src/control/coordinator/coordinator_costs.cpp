@@ -1,8 +1,10 @@
 // Keeps the costs that a coordinator plans with up to date (plan_costs.h).
+#include <algorithm>
 #include <iterator>
 
 #include "control/api/budget_keeper.h"
 #include "control/coordinator/coordinator.h"
+#include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
 namespace {
@@ -40,6 +42,33 @@ void Coordinator::observe_cameras() {
     if (counts.is_away || counts.ended) continue;
     for (const auto& [node, cores] : task->task.camera.decoding)
       use_->add(setup_.fleet.cluster.nodes[node].name, cores * elapsed.count());
+  }
+}
+
+bool Coordinator::awaits_profile(const FleetTask& task) {
+  return costs_ && std::ranges::any_of(costs_->measure_for(task), [&](std::size_t node) { return !seen_.dead.contains(node); });
+}
+
+bool Coordinator::awaits_profiles() {
+  bool awaits = false;
+  for (const auto& task : tasks_)
+    if (!task->removed && !task->spec.empty()) awaits = awaits_profile(task->task) || awaits;
+  return awaits;
+}
+
+void Coordinator::carry_profiles(CoordinatorSetup& next, const std::vector<std::shared_ptr<HeldModel>>& models) const {
+  for (std::size_t m = 0; m < models.size(); ++m) {
+    const auto was = static_cast<std::size_t>(std::ranges::find(models_, models[m]) - models_.begin());
+    const auto needs_it = [&](const auto& task) { return !task->spec.empty() && may_run_model(setup_.fleet, task->task, was); };
+    if (was == models_.size() || std::ranges::none_of(tasks_, needs_it)) continue;
+    const std::vector<Node>& nodes = setup_.fleet.cluster.nodes;
+    for (std::size_t node = 0; node < next.fleet.cluster.nodes.size(); ++node) {
+      const auto same = std::ranges::find(nodes, next.fleet.cluster.nodes[node]);
+      const Profile* const known = same == nodes.end() ? nullptr : setup_.profiles.of[was][same - nodes.begin()];
+      const Profile*& profile = next.profiles.of[m][node];
+      if (known == nullptr || profile != nullptr) continue;
+      profile = next.profiles.owned.emplace_back(std::make_shared<Profile>(*known)).get();
+    }
   }
 }
 

@@ -99,6 +99,7 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
   if (edit.setup.revises && edit.setup.revises != site_)
     return Error{ErrorCode::kOverloaded, "[fleet] another reload came first"};
   TIDELINE_CHECK_OK(carry_models(edit));
+  carry_profiles(edit.setup, edit.models);
   take_snapshot();
   const std::shared_ptr<const StoredFleet> stored = told_;
   auto edited = prepare_tasks(edit, *stored);
@@ -120,6 +121,7 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
                               edit.setup.fleet.power_budget_w != setup_.fleet.power_budget_w;
   replace_tasks(std::move(*edited), edit.models);
   replace_site(edit);
+  (void)awaits_profiles();
   settle_feeds();
   replan_after_edit(has_new_cluster, has_new_policy);
   (void)save();

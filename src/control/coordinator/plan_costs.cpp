@@ -5,33 +5,73 @@
 
 #include <fmt/format.h>
 
+#include "control/tasks/fleet_models.h"
 #include "control/tasks/frame_profiles.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
-namespace {
-
-std::vector<std::pair<std::size_t, std::size_t>> needed_profiles(const std::vector<PendingProfiles>& pending) {
-  std::vector<std::pair<std::size_t, std::size_t>> needed;
-  for (const PendingProfiles& of_model : pending)
-    for (const std::size_t node : of_model.needed_nodes) needed.emplace_back(of_model.model, node);
-  return needed;
-}
-
-}  // namespace
 
 PlanCosts::PlanCosts(const Fleet& fleet, const std::vector<LoadedModel>& models, FleetProfiles profiles,
                      std::vector<PendingProfiles> pending, Transport& transport)
     : fleet_(fleet),
       models_(models),
-      needed_(needed_profiles(pending)),
-      last_{.profiles = std::move(profiles)},
-      refiner_(fleet, models, std::move(pending), transport, [this](std::size_t model, std::size_t node, Profile profile) {
-        const std::lock_guard lock(mutex_);
-        measured_.insert_or_assign({model, node}, std::move(profile));
-      }) {}
+      transport_(transport),
+      at_start_(std::move(pending)),
+      last_{.profiles = std::move(profiles)} {
+  add_refiner(at_start_);
+}
+
+ProfileRefiner& PlanCosts::add_refiner(std::vector<PendingProfiles> pending) {
+  const auto on_profile = [this](std::size_t model, std::size_t node, Profile profile) {
+    const std::lock_guard lock(mutex_);
+    measured_.insert_or_assign({model, node}, std::move(profile));
+  };
+  return refiners_.emplace_back(fleet_, models_, std::move(pending), transport_, on_profile);
+}
+
+void PlanCosts::refine() {
+  for (ProfileRefiner& refiner : refiners_) (void)refiner.start();
+}
+
+std::set<std::size_t> PlanCosts::measure_for(const FleetTask& task) {
+  ProfileNeeds needs;
+  needs.add(fleet_, task);
+  needs.others.insert(needs.needed.begin(), needs.needed.end());
+  std::set<std::size_t> awaited;
+  for (const PendingProfiles& known : at_start_) {
+    const std::size_t model = known.model;
+    // Models are profiled whole, and one that ends at an exit may no longer be.
+    if (!may_run_model(fleet_, task, model) || (!fleet_.models[model].exit.empty() && !known.whole)) continue;
+    const auto is_lacking = [&](std::size_t node) {
+      return last_.profiles.of[model][node] == nullptr && std::ranges::count(known.missing_nodes, node) == 0;
+    };
+    // As at the start, optional nodes are measured only together with a needed one.
+    const bool lacks_needed = std::ranges::any_of(needs.needed, is_lacking);
+    PendingProfiles pending{.model = model, .options = known.options, .whole = known.whole};
+    for (const std::size_t node : needs.others) {
+      // A reload has carried it over.
+      if (const Profile* const profile = last_.profiles.of[model][node];
+          profile != nullptr && profile->is_short && fleet_.models[model].profile.empty() &&
+          !fleet_.models[model].profiles.contains(fleet_.cluster.nodes[node].name) &&
+          std::ranges::count(known.missing_nodes, node) == 0 && requested_.emplace(model, node).second)
+        pending.short_nodes.push_back(node);
+      if (!lacks_needed || !is_lacking(node)) continue;
+      if (needs.needed.contains(node)) awaited.insert(node);
+      if (requested_.emplace(model, node).second) pending.missing_nodes.push_back(node);
+    }
+    if (pending.missing_nodes.empty() && pending.short_nodes.empty()) continue;
+    if (std::ranges::count(pending.options.codecs, task.codec) == 0) pending.options.codecs.push_back(task.codec);
+    Fleet with_task = fleet_;
+    FleetTask& added = with_task.tasks.emplace_back(task);
+    // Whether crops may leave their source depends on the first task, which is not known here.
+    if (task.frames.kind == FrameOrigin::Kind::kCrops) added.keep_on_source = std::max(added.keep_on_source, 1U);
+    pending.options.policy = sample_policy_of(with_task, model);
+    (void)add_refiner({std::move(pending)}).start();
+  }
+  return awaited;
+}
 
 void PlanCosts::observe(const FleetTask& task, const camera::CameraLoad& load) {
   have_cameras_changed_ = cameras_.observe(fleet_, task, load) || have_cameras_changed_;
@@ -46,8 +86,9 @@ void PlanCosts::observe(const FleetTask& task, const camera::CameraLoad& load) {
 
 std::set<std::size_t> PlanCosts::unmeasured_nodes() const {
   std::set<std::size_t> nodes;
-  for (const auto& [model, node] : needed_)
-    if (last_.profiles.of[model][node] == nullptr) nodes.insert(node);
+  for (const PendingProfiles& pending : at_start_)
+    for (const std::size_t node : pending.needed_nodes)
+      if (last_.profiles.of[pending.model][node] == nullptr) nodes.insert(node);
   return nodes;
 }
 

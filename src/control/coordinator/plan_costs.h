@@ -8,6 +8,7 @@
 
 #include <condition_variable>
 #include <cstddef>
+#include <list>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -36,7 +37,10 @@ class PlanCosts {
             std::vector<PendingProfiles> pending, Transport& transport);
 
   // Lets nodes measure from now on.
-  void refine() { (void)refiner_.start(); }
+  void refine();
+  // For a task that the fleet file does not have: lets the nodes measure whose profiles it lacks. Returns those that have not
+  // finished in the last update.
+  std::set<std::size_t> measure_for(const FleetTask& task);
   void observe(const FleetTask& task, const camera::CameraLoad& load);
   // Never waits.
   std::optional<Update> take_update();
@@ -48,12 +52,15 @@ class PlanCosts {
  private:
   using ModelAndNode = std::pair<std::size_t, std::size_t>;
   using ModelAndFormat = std::pair<std::size_t, camera::FrameFormat>;
+  ProfileRefiner& add_refiner(std::vector<PendingProfiles> pending);
   // On a thread of the pool.
   Update updated(Update update, std::map<ModelAndNode, Profile> measured, const std::set<ModelAndFormat>& formats) const;
 
   const Fleet& fleet_;
   const std::vector<LoadedModel>& models_;
-  std::vector<ModelAndNode> needed_;
+  Transport& transport_;
+  const std::vector<PendingProfiles> at_start_;
+  std::set<ModelAndNode> requested_;  // by measure_for()
   Update last_;
   CameraLoads cameras_;
   std::map<std::string, ModelAndFormat> formats_;  // by task
@@ -66,7 +73,7 @@ class PlanCosts {
   std::condition_variable became_ready_;
   // Last, so that they end first.
   ThreadPool pool_;
-  ProfileRefiner refiner_;
+  std::list<ProfileRefiner> refiners_;
 };
 
 }  // namespace tideline::fleet

@@ -12,6 +12,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "planning/fleet/task_routes.h"
 
 namespace tideline::fleet {
 namespace {
@@ -35,6 +36,23 @@ Result<Profile> profile_in(const SiteProfile& found) {
 }
 
 }  // namespace
+
+void ProfileNeeds::add(const Fleet& fleet, const FleetTask& task) {
+  codecs.insert(task.codec);
+  if (const auto& stealing = task.stealing) {
+    needed.insert(task.sources.front().node);
+    if (!stealing->gateway.empty()) needed.insert(node_index(fleet.cluster, stealing->gateway));
+    for (const std::string& node : stealing->nodes) others.insert(node_index(fleet.cluster, node));
+  }
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    // The first path is needed, and the others are optional.
+    auto* nodes = &needed;
+    for (const SitePath& way : paths_of(fleet, task, i)) {
+      nodes->insert({way.gateway_computes ? way.gateway : way.cloud, way.cloud});
+      nodes = &others;
+    }
+  }
+}
 
 ProfileRefiner::ProfileRefiner(const Fleet& fleet, const std::vector<LoadedModel>& models, std::vector<PendingProfiles> pending,
                                Transport& transport, OnProfile on_profile)

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,6 +30,15 @@ struct PendingProfiles {
   std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that a task cannot be planned without
   bool has_deferred_upload = false;                    // one of missing_nodes works, and has yet to get the model
   std::shared_ptr<const LoadedModel> whole = nullptr;  // of a model that ends at an exit
+};
+
+// The nodes whose profiles tasks are planned with.
+struct ProfileNeeds {
+  std::set<std::size_t> needed;  // by a task
+  std::set<std::size_t> others;  // on the tasks' other paths
+  std::set<std::string> codecs;  // that the tasks send in
+
+  void add(const Fleet& fleet, const FleetTask& task);
 };
 
 class ProfileRefiner {

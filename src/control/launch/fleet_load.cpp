@@ -16,6 +16,7 @@
 #include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
 #include "models/model/weight_file.h"
+#include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
@@ -45,6 +46,31 @@ Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& 
     model.config = named.config;
   }
   return found;
+}
+
+// Whether the model and its variants load, and fit the profiles that the file names.
+Status try_model(const TaskCaller& caller, const Fleet& fleet, std::size_t model) {
+  Fleet alone;
+  alone.cluster = fleet.cluster;
+  for (std::size_t m = model; m < fleet.models.size(); ++m)
+    if (full_model_of(fleet, m) == model) alone.models.emplace_back(fleet.models[m]).full_model = 0;
+  TIDELINE_CHECK_OK(fetch_fleet_models(caller, alone));
+  TIDELINE_TRY(const FleetProfiles profiles, load_profiles(alone));
+  TIDELINE_CHECK_OK(load_models(alone, profiles, caller.control, {}));
+  return {};
+}
+
+// A model without tasks is there for submitted ones. A file that the fleet neither names nor needs must not stop it.
+void configure_spare_models(const TaskCaller& caller, Fleet& fleet) {
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    std::optional<Fleet> configured = with_spare_config(fleet, m);
+    if (!configured) continue;
+    if (const Status fits = try_model(caller, *configured, m); fits)
+      fleet = std::move(*configured);
+    else
+      caller.note(fmt::format("model '{}' does not use {}: {}", fleet.models[m].name, configured->models[m].config,
+                              fits.error().message));
+  }
 }
 
 // Models are profiled whole. From here on, one with an `exit` ends there. `models`: empty if none are loaded.
@@ -88,6 +114,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
 
 Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet fleet, const FleetPlanOptions& plan,
                                                 double profile_seconds, const std::string& weights_folder) {
+  configure_spare_models(caller, fleet);
   TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, fleet, Profiling::kToStart, profile_seconds));
   const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
   // A coordinator needs weights only while it pushes segments. The folder for temporary files may be in memory itself.

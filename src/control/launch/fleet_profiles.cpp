@@ -28,36 +28,15 @@ Control announced(const TaskCaller& caller, const std::string& model) {
 }
 
 // Nodes without a profile of a model, and the codecs that its tasks send in.
-struct Missing {
-  std::set<std::size_t> needed;  // by a task
-  std::set<std::size_t> others;  // on the tasks' other paths
-  std::set<std::string> codecs;
-};
-
-Missing missing_of(const Fleet& fleet, std::size_t model) {
+ProfileNeeds missing_of(const Fleet& fleet, std::size_t model) {
   const Cluster& cluster = fleet.cluster;
   const auto has_profile = [&](std::size_t node) {
     const FleetModel& of = fleet.models[model];
     return !of.profile.empty() || of.profiles.contains(cluster.nodes[node].name);
   };
-  Missing missing;
-  for (const FleetTask& task : fleet.tasks) {
-    if (!may_run_model(fleet, task, model)) continue;
-    missing.codecs.insert(task.codec);
-    if (const auto& stealing = task.stealing) {
-      missing.needed.insert(task.sources.front().node);
-      if (!stealing->gateway.empty()) missing.needed.insert(node_index(cluster, stealing->gateway));
-      for (const std::string& node : stealing->nodes) missing.others.insert(node_index(cluster, node));
-    }
-    for (std::size_t i = 0; i < task.sources.size(); ++i) {
-      // The first path is needed, and the others are optional.
-      auto* nodes = &missing.needed;
-      for (const SitePath& way : paths_of(fleet, task, i)) {
-        nodes->insert({way.gateway_computes ? way.gateway : way.cloud, way.cloud});
-        nodes = &missing.others;
-      }
-    }
-  }
+  ProfileNeeds missing;
+  for (const FleetTask& task : fleet.tasks)
+    if (may_run_model(fleet, task, model)) missing.add(fleet, task);
   std::erase_if(missing.others, [&](std::size_t node) { return missing.needed.contains(node) || has_profile(node); });
   std::erase_if(missing.needed, has_profile);
   return missing;
@@ -102,20 +81,24 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
   added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
     const FleetModel& model = fleet.models[m];
-    const Missing missing = missing_of(fleet, m);
-    if (missing.needed.empty()) continue;
-    TIDELINE_TRY(added.models[m], load_model_of(fleet, m, caller.control));
-    const LoadedModel& loaded = *added.models[m];
-    if (const auto& full = added.models[model.full_model]; !model.variant.empty() && full)
-      TIDELINE_CHECK_OK(check_variant(*full, loaded));
-    std::vector<std::size_t> nodes(missing.needed.begin(), missing.needed.end());
-    nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
+    const ProfileNeeds missing = missing_of(fleet, m);
     const SiteProfileOptions options{
         .folder = folder,
         .time = Millis{seconds * 1e3},
         .codecs = {missing.codecs.begin(), missing.codecs.end()},
         .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax && !model.is_private,
         .policy = sample_policy_of(fleet, m)};
+    const bool may_measure_later = profiling == Profiling::kToStart && !model.is_private;
+    if (missing.needed.empty()) {
+      if (may_measure_later) added.pending.push_back({.model = m, .options = options});
+      continue;
+    }
+    TIDELINE_TRY(added.models[m], load_model_of(fleet, m, caller.control));
+    const LoadedModel& loaded = *added.models[m];
+    if (const auto& full = added.models[model.full_model]; !model.variant.empty() && full)
+      TIDELINE_CHECK_OK(check_variant(*full, loaded));
+    std::vector<std::size_t> nodes(missing.needed.begin(), missing.needed.end());
+    nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
     SiteProfileOptions first = options;
     if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(fleet, m, weight_bytes_of(loaded));
     TIDELINE_TRY(
@@ -151,7 +134,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     note_profiles(caller, found, folder, model.name, options.may_be_short);
     if (!model.exit.empty() && pending.short_nodes.size() + pending.missing_nodes.size() > 0)
       pending.whole = std::make_shared<LoadedModel>(*std::exchange(added.models[m], std::nullopt));
-    if (profiling == Profiling::kToStart && !model.is_private) added.pending.push_back(std::move(pending));
+    if (may_measure_later) added.pending.push_back(std::move(pending));
   }
   return added;
 }

@@ -42,7 +42,10 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   const bool has_cameras = std::any_of(fleet.tasks.begin(), fleet.tasks.end(), [&](const FleetTask& task) {
     return task.model == full_model_of(fleet, number) && task.frames.kind != FrameOrigin::Kind::kModel && task.devices.empty();
   });
-  auto read = has_cameras ? load_camera_model(arguments, control) : load_model(arguments, control);
+  const bool is_spare = std::ranges::count(fleet.tasks, full_model_of(fleet, number), &FleetTask::model) == 0;
+  auto read = has_cameras || is_spare ? load_camera_model(arguments, control) : load_model(arguments, control);
+  if (!read && read.error().message.ends_with("give one with --input FILE"))
+    return Error{read.error().code, fmt::format("[fleet] model '{}' needs a sample image: name one as its `input`", model.name)};
   if (!read && !model.variant.empty())
     return with_context(std::move(read).error(),
                         fmt::format("[fleet] variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",

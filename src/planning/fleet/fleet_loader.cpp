@@ -49,9 +49,7 @@ std::vector<std::string> configured_classes(const FleetModel& model) {
   return names;
 }
 
-// Also appends its variants. A file that cannot be read is reported when the model is loaded.
-void read_model_traits(Fleet& fleet, std::size_t number) {
-  FleetModel& model = fleet.models[number];
+std::string config_beside(const Fleet& fleet, const FleetModel& model) {
   // The config of hf:OWNER/NAME is NAME.yaml beside the fleet file, unless that belongs to a local model.
   std::string file = model.file;
   if (const auto reference = hub::parse_reference(file); reference && hub::is_reference(file)) {
@@ -59,7 +57,13 @@ void read_model_traits(Fleet& fleet, std::size_t number) {
     if (std::error_code ignored; !std::filesystem::exists(local, ignored)) file = local.string();
   }
   // A lookup that would lose the noise of another file is refused when the model is loaded.
-  if (model.config.empty() && takes_raw_input(fleet, number) && find_config(file).noise) model.config = input_config_beside(file);
+  return find_config(file).noise ? input_config_beside(file) : "";
+}
+
+// Also appends its variants. A file that cannot be read is reported when the model is loaded.
+void read_model_traits(Fleet& fleet, std::size_t number) {
+  FleetModel& model = fleet.models[number];
+  if (model.config.empty() && takes_raw_input(fleet, number)) model.config = config_beside(fleet, model);
   if (model.config.empty()) {
     model.untrackable = why_untrackable({}, {});
     return;
@@ -130,6 +134,18 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) {
   TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty));
   if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
   return fleet;
+}
+
+std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model) {
+  const FleetModel& own = fleet.models[model];
+  if (!own.config.empty() || std::ranges::count(fleet.tasks, model, &FleetTask::model) > 0 ||
+      (!own.input.empty() && is_array_file(own.input)))
+    return std::nullopt;
+  Fleet configured = fleet;
+  configured.models[model].config = config_beside(fleet, own);
+  if (configured.models[model].config.empty()) return std::nullopt;
+  read_model_traits(configured, model);
+  return configured;
 }
 
 Status check_sink_classes(const Fleet& fleet) {

@@ -1,6 +1,7 @@
 // load_fleet() for fleet files that Tideline generates, and a check beyond it.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,10 @@ namespace tideline::fleet {
 // For a file whose tasks are added and removed one by one, as the operator's are. It may have no tasks, and the fleet's sinks
 // need not fit any of them yet: see check_fleet_zones().
 Result<Fleet> load_partial_fleet(const std::string& path);
+
+// The fleet in which that model uses the NAME.yaml beside it. Nothing if it has a config, a task or an array as its sample, or if
+// there is no such file.
+std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model);
 
 // Refuses `classes` of sinks that would filter out every event. For `config validate` and reloads: a site that ran with such a
 // class must still start.
