@@ -15,6 +15,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const std::string written = write_task_program(*program);
     const auto again = parse_task_program(written);
     if (!again || write_task_program(*again) != written) std::abort();
+    if (program->two_party) (void)private_run_of(*program->two_party, "gateway");
   }
   FrameCounts counts;
   read_source_counts(bytes, counts);

@@ -18,6 +18,7 @@
 #include "net/client/stage_cache.h"
 #include "net/wire/string_tensors.h"
 #include "planning/choose/source_policy.h"
+#include "planning/fleet/private_admission.h"
 #include "planning/fleet/second_task.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/task_program.h"
@@ -216,6 +217,12 @@ Status NodeCameras::check(const FleetTask& task, const LoadedModel& loaded) {
 
 Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
   TIDELINE_CHECK_OK(check(setup.task, setup.loaded));
+  if (const auto& parts = setup.inputs.private_parts;
+      parts && parts->model.server && parts->weights_bytes > HostedPrivate::kTrialWeightsBytesMax)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[fleet] task '{}': a trial sends at most {} of weights through the camera's node: "
+                             "use the public file of `tideline plan --private`",
+                             setup.task.name, format_bytes(HostedPrivate::kTrialWeightsBytesMax))};
   std::shared_ptr<NodeCameras> cameras(new NodeCameras(std::move(setup)));
   for (std::size_t i = 0; i < cameras->setup_.task.sources.size(); ++i) {
     const LoadedModel& loaded = cameras->setup_.loaded;
@@ -319,14 +326,19 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     TIDELINE_TRY(program.filters, gates->push_filters(client, seen.nodes[own.node()].name, cancel));
   }
   PlanParts parts;
-  if (plan.tiling) {
+  if (task.parties) {
+    TIDELINE_TRY(const PrivateRoles roles, roles_of(seen, task));
+    TIDELINE_TRY(PushedPrivate pushed, push_private(setup_.loaded, setup_.inputs.private_parts->model, roles, client, cancel));
+    parts = std::move(pushed.plan);
+    program.two_party = std::move(pushed.hosted);
+  } else if (plan.tiling) {
     const auto gateway = task.stealing ? std::optional(task.stealing->gateway) : std::nullopt;
     TIDELINE_TRY(PushedTiles pushed, push_tiles(setup_.loaded, seen, client, plan, gateway, cancel));
     parts = std::move(pushed.before);
     program.tiles = std::move(pushed.tiles);
     own.tiles_note = std::move(pushed.note);
   }
-  // To its camera and its gates, a task in tiles is one that runs on the source.
+  // To its camera and its gates, a private task or one in tiles is one that runs on the source.
   Plan untiled = plan;
   untiled.tiling.reset();
   if (plan.tiling) untiled.codecs.clear();

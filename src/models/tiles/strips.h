@@ -35,6 +35,7 @@ struct StripTensor {
   StripLayout layout;
   std::size_t step = 0;   // that makes it; of the picture, none
   std::size_t place = 0;  // among what that step makes
+  bool operator==(const StripTensor&) const = default;
 };
 
 struct StripStep {
@@ -44,10 +45,12 @@ struct StripStep {
     StripLayout made;
     std::int64_t made_lines = 0;
     bool cuts = false;  // it may read less of the strip than all of it
+    bool operator==(const Window&) const = default;
   };
   struct Read {
     std::size_t tensor = 0;
     std::vector<Window> windows;
+    bool operator==(const Read&) const = default;
   };
   // Its inputs, input_name(0) and so on: of each of `reads` the strip, if it is the picture's, and its border lines; for each
   // window which of these stand before the strip and which behind it, and if it cuts, which lines of the strip it reads; of each
@@ -61,6 +64,7 @@ struct StripStep {
   std::vector<std::size_t> kept;
   StripLayout layout;  // a node that has no lines of it has no part in the step
   double flops = 0;
+  bool operator==(const StripStep&) const = default;
 };
 
 struct StripPart {
@@ -68,6 +72,7 @@ struct StripPart {
   std::vector<StripTensor> tensors;  // the first is the part's input, the last its output
   std::vector<StripStep> steps;
   Bytes parameter_bytes = 0;
+  bool operator==(const StripPart&) const = default;
 };
 
 // Blocks first..last of the chain. kUnsupported names the op that needs more than a neighbourhood, or what else cannot be cut.

@@ -96,9 +96,10 @@ class ClusterClient {
   // Only the first half: the segments are on the nodes, and nothing is installed. kUnsupported when the answer goes nowhere.
   Result<PlanParts> push(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                          const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},
-                         const std::vector<GatedCache>& caches = {});
+                         const std::vector<GatedCache>& caches = {}, const Staying& staying = {});
   // Only the second: kNotFound when a node has no such segment any more.
   Status deploy(const PlanParts& plan, const CancelToken& cancel);
+  Result<std::uint32_t> deploy_beside(const PlanParts& plan, const CancelToken& cancel);
   // Stages for that node alone, beside its plans, which others call; later plans of this client take their place. kUnsupported
   // when the node is too old for them.
   Status install_at(std::size_t node, const std::vector<wire::ProgramStage>& stages, const Patience& patience);
@@ -212,6 +213,8 @@ class ClusterClient {
                                             const std::vector<GatedExit>& exits, const std::vector<GatedCache>& caches,
                                             const CancelToken& cancel, const Progress& progress, const NodeShares& shares,
                                             DeployReport& report, std::uint16_t sent = 0, const Staying& staying = {});
+  Result<std::shared_ptr<Deployed>> prepare(const PlanParts& plan) const;
+  Result<std::uint32_t> install_beside(const std::shared_ptr<Deployed>& next, const CancelToken& cancel);
   // Installs it, and gives later requests to it.
   Status take_over(const std::shared_ptr<Deployed>& next, const Patience& patience);
   class Turn;

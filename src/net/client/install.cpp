@@ -313,6 +313,15 @@ Result<std::uint32_t> ClusterClient::deploy_beside(const Model& model, const Cha
                                                    const CancelToken& cancel, const Progress& progress, DeployReport& report,
                                                    const Staying& staying, const NodeShares& shares) {
   TIDELINE_TRY(const auto next, prepare(model, chain, plan, {}, {}, cancel, progress, shares, report, 0, staying));
+  return install_beside(next, cancel);
+}
+
+Result<std::uint32_t> ClusterClient::deploy_beside(const PlanParts& plan, const CancelToken& cancel) {
+  TIDELINE_TRY(const auto next, prepare(plan));
+  return install_beside(next, cancel);
+}
+
+Result<std::uint32_t> ClusterClient::install_beside(const std::shared_ptr<Deployed>& next, const CancelToken& cancel) {
   next->epoch = ++epochs_;
   if (Status installed = install(*next, {kNoDeadline, cancel}); !installed)
     return explain_old_steps(std::move(installed).error());
@@ -323,9 +332,9 @@ Result<std::uint32_t> ClusterClient::deploy_beside(const Model& model, const Cha
 
 Result<PlanParts> ClusterClient::push(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                                       const NodeShares& shares, const std::vector<GatedExit>& exits,
-                                      const std::vector<GatedCache>& caches) {
+                                      const std::vector<GatedCache>& caches, const Staying& staying) {
   DeployReport report;
-  TIDELINE_TRY(const auto ready, prepare(model, chain, plan, exits, caches, cancel, {}, shares, report));
+  TIDELINE_TRY(const auto ready, prepare(model, chain, plan, exits, caches, cancel, {}, shares, report, 0, staying));
   if (ready->outputs.empty())
     return Error{ErrorCode::kUnsupported, "[client] this plan does not return its results to its source"};
   PlanParts parts{
@@ -335,8 +344,8 @@ Result<PlanParts> ClusterClient::push(const Model& model, const Chain& chain, co
   return parts;
 }
 
-Status ClusterClient::deploy(const PlanParts& plan, const CancelToken& cancel) {
-  const auto next = std::make_shared<Deployed>();
+Result<std::shared_ptr<ClusterClient::Deployed>> ClusterClient::prepare(const PlanParts& plan) const {
+  auto next = std::make_shared<Deployed>();
   for (const wire::StartStream::Part& part : plan.parts) {
     Way way{.peer = static_cast<std::size_t>(cluster_.source), .via = part.way, .hops = {}};
     for (const wire::Forward::Hop& hop : part.way) {
@@ -352,6 +361,11 @@ Status ClusterClient::deploy(const PlanParts& plan, const CancelToken& cancel) {
   next->answer = next->outputs = plan.outputs;
   next->endings = plan.endings;
   next->variant = plan.variant;
+  return next;
+}
+
+Status ClusterClient::deploy(const PlanParts& plan, const CancelToken& cancel) {
+  TIDELINE_TRY(const auto next, prepare(plan));
   return take_over(next, {kNoDeadline, cancel});
 }
 

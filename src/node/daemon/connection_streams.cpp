@@ -46,7 +46,8 @@ Status NodeConnection::handle_start_stream(const Frame& frame) {
   for (const auto* parts : {&request->parts, &request->fallback_parts})
     for (const wire::StartStream::Part& part : *parts)
       for (const wire::Forward::Hop& hop : part.way)
-        if (const Status allowed = may_call(core_, hop.node, hop.address); !allowed) return refuse(id, allowed.error());
+        if (const Status allowed = may_call(core_.options.allow_next, hop.node, hop.address); !allowed)
+          return refuse(id, allowed.error());
   const Status started = core_.options.streams->start(*request, lent.bytes, owner());
   if (!started) return refuse(id, started.error());
   return send(id, wire::StreamNews{}, {}, transfer_deadline(0));

@@ -215,9 +215,9 @@ bool NextWays::lead_to(const std::string& name) const {
   return false;
 }
 
-Status may_call(const NodeCore& core, const std::string& name, const std::string& address) {
+Status may_call(const std::vector<std::string>& allow_next, const std::string& name, const std::string& address) {
   TIDELINE_TRY(const Address where, parse_address(address));
-  if (may_lead_to(core.options.allow_next, where)) return {};
+  if (may_lead_to(allow_next, where)) return {};
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("[node] this node may not call '{}' at the address given (--allow-next)", name)};
 }
@@ -228,7 +228,7 @@ Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionO
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[node] the stage leads back to '{}', which the request has already passed: routing loop", name)};
   return ways.find(name, address, [&]() -> Result<std::shared_ptr<NextNode>> {
-    TIDELINE_CHECK_OK(may_call(core, name, address));
+    TIDELINE_CHECK_OK(may_call(core.options.allow_next, name, address));
     TIDELINE_TRY(const Address where, parse_address(address));
     const auto link = core.options.links.find(name);
     auto next = core.next_nodes.make(core, {.transport = link == core.options.links.end() ? &core.onward : link->second,

@@ -106,7 +106,7 @@ class NextWays {
 };
 
 // Whether the node's operator lets a plan lead there.
-Status may_call(const NodeCore& core, const std::string& name, const std::string& address);
+Status may_call(const std::vector<std::string>& allow_next, const std::string& name, const std::string& address);
 
 // The way from here to that node for the stages of the session's caller that has `ways`. kInvalidArgument when the request has
 // passed the node already, or when may_call() says no.

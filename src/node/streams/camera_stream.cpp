@@ -12,8 +12,11 @@
 #include "core/codec/video.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/tensor/lists.h"
+#include "models/private_model/party_memory.h"
 #include "net/wire/string_tensors.h"
 #include "node/daemon/authorisation.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/private_memory.h"
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
@@ -68,6 +71,15 @@ wire::StartStream without_shares(wire::StartStream request) {
   for (wire::StartStream::Part& part : request.parts)
     for (wire::ProgramStage& stage : part.program.stages) stage.share = {};
   return request;
+}
+
+// Checks the addresses, and reserves the memory of one request.
+Result<std::shared_ptr<void>> admit_device(const HostedPrivate& hosted, const StreamPlace& place) {
+  TIDELINE_TRY(const PrivateRun run, private_run_of(hosted, place.node));
+  TIDELINE_CHECK_OK(may_call(place.device_limits.allow_next, hosted.server, hosted.server_address));
+  TIDELINE_CHECK_OK(may_call(place.device_limits.allow_next, hosted.dealer, hosted.dealer_address));
+  const twoparty::Circuit& circuit = run.model.device.circuit;
+  return reserve_private(place.device_limits.memory, private_request_bytes(circuit, twoparty::cost_of(circuit)));
 }
 
 // The outputs, then the details and the picture.
@@ -329,6 +341,9 @@ Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const Str
   const TaskProgram& task = hosted.program.task;
   if (hosted_ && hosted_->program.task.takes_crops() != task.takes_crops())
     return Error{ErrorCode::kInvalidArgument, "[streams] a stream cannot change between crops and a source"};
+  if (task.two_party) {
+    TIDELINE_TRY(hosted.private_memory, admit_device(*task.two_party, place_));
+  }
   if (task.signal) {
     TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, next, hosted.program));
   }

@@ -15,6 +15,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/log.h"
+#include "core/base/memory_budget.h"
 #include "node/streams/cameras_file.h"
 #include "node/streams/node_feeds.h"
 #include "node/streams/node_sinks.h"
@@ -31,6 +32,12 @@ namespace tideline::streams {
 using OpenCamera = std::function<Result<std::unique_ptr<camera::FrameReader>>(const camera::CameraSettings& settings)>;
 Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSettings& settings);
 
+// What the daemon would enforce, for the device of private inference, which computes and calls outside it. As in NodeOptions.
+struct DeviceLimits {
+  std::vector<std::string> allow_next = {};
+  std::shared_ptr<MemoryBudget> memory = nullptr;
+};
+
 // What all streams of a node have in common. It outlives them.
 struct StreamPlace {
   std::string node;
@@ -41,6 +48,7 @@ struct StreamPlace {
   StreamStore& store;
   NodeSinks& sinks;
   NodeFeeds& feeds;
+  const DeviceLimits& device_limits;
   std::function<void()> has_news;
 };
 
@@ -77,6 +85,7 @@ class CameraStream {
   // What outlasts a change of the plan.
   struct Hosted {
     StreamProgram program = {};
+    std::shared_ptr<void> private_memory = nullptr;
     std::shared_ptr<FeedLease> windows = nullptr;  // of sound or readings
     std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
     SteadyTime since = std::chrono::steady_clock::now();

@@ -91,6 +91,7 @@ void Streams::serve(Address node) {
                              .store = *store_,
                              .sinks = *sinks_,
                              .feeds = feeds_,
+                             .device_limits = options_.device_limits,
                              .has_news = [this] {
                                const std::lock_guard news(mutex_);
                                ++news_;

@@ -37,6 +37,7 @@ struct StreamsOptions {
   NamedSinks sinks = {};
   std::string sinks_folder = {};    // the working directory of their commands
   std::optional<Bytes> quota = {};  // of one owner's streams and results; absent: no limit
+  DeviceLimits device_limits = {};
 };
 
 class Streams final : public NodeStreams {

@@ -8,7 +8,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "runtime/adapt/adaptive_executor.h"
-#include "runtime/executors/tile_executor.h"
+#include "runtime/executors/divided_executor.h"
 
 namespace tideline::streams {
 namespace {
@@ -112,6 +112,7 @@ Result<std::unique_ptr<Executor::Pending>> start_keeping(std::shared_ptr<Executo
 
 std::shared_ptr<Executor> StreamPlans::executor() const {
   if (tiles) return std::make_shared<KeptByRequests>(tiles);
+  if (two_party) return std::make_shared<KeptByRequests>(two_party);
   if (both) return both;
   return first ? first->executor() : nullptr;
 }

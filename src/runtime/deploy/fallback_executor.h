@@ -10,7 +10,7 @@
 #include "runtime/executors/executor.h"
 
 namespace tideline {
-class TileExecutor;
+class DividedExecutor;
 }
 
 namespace tideline::adapt {
@@ -52,7 +52,8 @@ class FallbackExecutor final : public Executor {
 struct StreamPlans {
   std::shared_ptr<StreamPlan> first = {};       // null: none is installed
   std::shared_ptr<FallbackExecutor> both = {};  // null: there is no fall-back plan
-  std::shared_ptr<TileExecutor> tiles = {};     // null: there are none; otherwise `first` has only the blocks before them
+  std::shared_ptr<DividedExecutor> tiles = {};  // null: there are none; otherwise `first` has only the blocks before them
+  std::shared_ptr<Executor> two_party = {};     // of a private task, whose `first` computes nothing
   // Null if none is installed. Its pending requests keep the plans.
   std::shared_ptr<Executor> executor() const;
   // A node that the stream can do without needs its segments pushed again.

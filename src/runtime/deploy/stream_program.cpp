@@ -6,10 +6,52 @@
 #include <vector>
 
 #include "runtime/deploy/task_host.h"
+#include "runtime/executors/strip_executor.h"
 #include "runtime/executors/tile_executor.h"
 #include "runtime/gating/source_rules.h"
 
 namespace tideline::streams {
+namespace {
+
+// In a session of its own.
+Result<StreamPlans> install_locally(const wire::StartStream& plan, const StreamPlans::Caller& caller, const CancelToken& cancel) {
+  if (plan.parts.size() != 1 || plan.parts.front().program.stages.empty() || !plan.fallback_parts.empty() ||
+      !plan.endings.empty())
+    return Error{ErrorCode::kInvalidArgument, "[streams] this part of the task must run on the camera's node, without exits"};
+  return StreamPlans().successors(plan, caller, StreamPlans::Start::kFirstPlan, cancel);
+}
+
+std::vector<TensorSpec> named_inputs(const wire::StartStream& plan) {
+  std::vector<TensorSpec> inputs;
+  for (const std::string& name : plan.parts.front().program.stages.front().inputs) inputs.push_back({.name = name});
+  return inputs;
+}
+
+Result<StreamPlans> install_private(const HostedPrivate& hosted, const wire::StartStream& request,
+                                    const StreamPlans::Caller& caller, const CancelToken& cancel) {
+  TIDELINE_TRY(StreamPlans plans, install_locally(request, caller, cancel));
+  const auto install_part = [&](const wire::StartStream& plan) -> Result<PrivateExecutor::ClearPart> {
+    TIDELINE_TRY(const StreamPlans own, install_locally(plan, caller, cancel));
+    return PrivateExecutor::ClearPart{.plan = own.executor(), .inputs = named_inputs(plan)};
+  };
+  PrivateExecutor::Ends ends{.inputs = named_inputs(request), .outputs = request.outputs};
+  for (const wire::StartStream& plan : hosted.before) {
+    TIDELINE_TRY(ends.before.emplace_back(), install_part(plan));
+  }
+  if (hosted.after) {
+    TIDELINE_TRY(ends.after, install_part(*hosted.after));
+  }
+  const auto run = std::make_shared<PrivateRun>();
+  TIDELINE_TRY(*run, private_run_of(hosted, caller.node));
+  run->to_server = run->to_dealer = &caller.transport;
+  run->owner = caller.owner;
+  const std::chrono::milliseconds timeout(std::min<std::uint64_t>(request.patience_us / 1000, wire::kPrivateTimeoutMsMax));
+  TIDELINE_TRY(plans.two_party,
+               PrivateExecutor::open(std::move(ends), run, std::max<Nanos>(timeout, limits::kConnectTimeout), cancel));
+  return plans;
+}
+
+}  // namespace
 
 std::string_view program_part(const wire::StartStream& request, std::string_view payload) {
   return payload.substr(0, payload.size() - request.description_bytes - request.format_bytes);
@@ -39,9 +81,7 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
   std::vector<std::shared_ptr<Executor>> scorers;
   for (const HostedFilter& filter : task.filters) {
     TIDELINE_TRY(const auto told, wire::decode<wire::StartStream>(filter.plan, 0));
-    if (told.parts.size() != 1 || !told.parts.front().way.empty() || !told.fallback_parts.empty())
-      return Error{ErrorCode::kInvalidArgument, "[streams] a filter model must run on the camera's node"};
-    const auto plans = StreamPlans().successors(told, caller, StreamPlans::Start::kFirstPlan, cancel);
+    const auto plans = install_locally(told, caller, cancel);
     if (!plans) return with_context(plans.error(), kFilterFeature);
     scorers.push_back(plans->executor());
   }
@@ -51,12 +91,11 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
 Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wire::StartStream& request,
                                            const StreamPlans::Caller& caller, StreamPlans::Start start,
                                            const CancelToken& cancel) const {
+  if (task.two_party) return install_private(*task.two_party, request, caller, cancel);
   if (!task.tiles) return present.successors(request, caller, start, cancel);
-  if (request.parts.size() != 1 || !request.fallback_parts.empty() || !request.endings.empty())
-    return Error{ErrorCode::kInvalidArgument, "[streams] the blocks before tiles must run on the camera's node, without exits"};
   wire::StartStream before = request;
   before.outputs = {task.tiles->input};
-  TIDELINE_TRY(StreamPlans plans, StreamPlans().successors(before, caller, start, cancel));
+  TIDELINE_TRY(StreamPlans plans, install_locally(before, caller, cancel));
   const TileHost host{.transport = caller.transport,
                       .node = caller.node,
                       .address = caller.address,
@@ -64,7 +103,11 @@ Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wir
                       .before = plans.executor(),
                       .input_count = inputs.values->size(),
                       .outputs = request.outputs};
-  TIDELINE_TRY(plans.tiles, TileExecutor::open(host, *task.tiles, cancel));
+  if (task.tiles->strips) {
+    TIDELINE_TRY(plans.tiles, StripExecutor::open(host, *task.tiles, cancel));
+  } else {
+    TIDELINE_TRY(plans.tiles, TileExecutor::open(host, *task.tiles, cancel));
+  }
   return plans;
 }
 

@@ -25,7 +25,7 @@ struct StreamProgram {
   // Null if there are none. Installs the plans of its filter models, which end with the gates.
   Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request, const StreamPlans::Caller& caller,
                                                   const CancelToken& cancel) const;
-  // StreamPlans::successors() of `present`, with the task's tiles. Those always have new sessions.
+  // StreamPlans::successors() of `present`, with the task's tiles or private inference. Those always have new sessions.
   Result<StreamPlans> install(const StreamPlans& present, const wire::StartStream& request, const StreamPlans::Caller& caller,
                               StreamPlans::Start start, const CancelToken& cancel) const;
   // stream_over() for these routes. `crops`, `period`: of a task with a second model, whose crops `pool` runs.

@@ -33,6 +33,8 @@ Status check_program(const TaskProgram& program) {
   if (program.takes_crops() && !program.state.empty()) return damaged_program("has crops with state");
   if (program.tiles && (program.signal || program.takes_crops() || !program.state.empty()))
     return damaged_program("has tiles with windows, crops or state");
+  if (program.tiles && program.two_party) return damaged_program("has tiles in private inference");
+  if (program.tiles) TIDELINE_CHECK_OK(check_hosted_tiles(*program.tiles));
   if (!program.then) return {};
   const bool is_valid = program.then->pad >= 0 && program.then->pad <= kCropPadMax && program.then->score >= 0 &&
                         program.then_deadline.count() > 0 && program.then_deadline <= limits::kRequestDeadlineMax;
@@ -74,6 +76,13 @@ Result<HostedFilter> read_filter(const proto::TaskProgram::Filter& message) {
   return HostedFilter{std::move(rule), message.position(), {plan.begin(), plan.end()}};
 }
 
+// A plan beyond the protocol's limits becomes one that the reader refuses.
+std::string write_part_plan(const wire::StartStream& plan) {
+  std::vector<std::byte> bytes;
+  if (!wire::encode(plan, bytes)) bytes.resize(1);
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
 void write_tiles(const HostedTiles& tiles, proto::TaskProgram::Tiles& message) {
   const auto write_side = [&](const TileSpan& span, std::int64_t length, std::int64_t Tile::*start, auto& side) {
     side.set_scale(span.scale);
@@ -82,34 +91,28 @@ void write_tiles(const HostedTiles& tiles, proto::TaskProgram::Tiles& message) {
     side.set_length(length);
     for (const Tile& tile : tiles.tiles) side.add_starts(tile.*start);
   };
-  // A plan beyond the protocol's limits becomes one that the reader refuses.
-  const auto encoded = [](const wire::StartStream& plan) {
-    std::vector<std::byte> bytes;
-    if (!wire::encode(plan, bytes)) bytes.resize(1);
-    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  };
   message.set_input(tiles.input.name);
   message.mutable_input_shape()->Add(tiles.input.shape.begin(), tiles.input.shape.end());
   message.set_output(tiles.output.name);
   message.mutable_output_shape()->Add(tiles.output.shape.begin(), tiles.output.shape.end());
   write_side(tiles.rows, tiles.height, &Tile::row, *message.mutable_rows());
   write_side(tiles.columns, tiles.width, &Tile::column, *message.mutable_columns());
-  for (const wire::StartStream& plan : tiles.workers) message.add_workers(encoded(plan));
-  if (tiles.behind) message.set_behind(encoded(*tiles.behind));
+  for (const wire::StartStream& plan : tiles.workers) message.add_workers(write_part_plan(plan));
+  if (tiles.behind) message.set_behind(write_part_plan(*tiles.behind));
   message.set_is_stealing(tiles.is_stealing);
   message.set_merges_on_gateway(tiles.merges_on_gateway);
 }
 
-Result<wire::StartStream> read_tile_plan(const std::string& bytes) {
+Result<wire::StartStream> read_part_plan(const std::string& bytes) {
   auto plan = wire::decode<wire::StartStream>(std::as_bytes(std::span(bytes)), 0);
-  if (!plan) return damaged_program("has an invalid plan for tiles: " + plan.error().message);
+  if (!plan) return damaged_program("has an invalid plan: " + plan.error().message);
   return plan;
 }
 
-Result<HostedTiles> read_tiles(const proto::TaskProgram::Tiles& message) {
+Result<HostedTiles> read_tiles(const proto::TaskProgram::Tiles& message, std::size_t steps = 1) {
   const auto &rows = message.rows(), &columns = message.columns();
   if (rows.starts_size() != columns.starts_size() || rows.starts_size() > static_cast<int>(kTileGridMax * kTileGridMax) ||
-      static_cast<std::size_t>(message.workers_size()) > HostedTiles::kWorkersMax)
+      static_cast<std::size_t>(message.workers_size()) > HostedTiles::kWorkersMax * steps)
     return damaged_program("has an invalid number of tiles or workers");
   HostedTiles tiles{.height = rows.length(),
                     .width = columns.length(),
@@ -121,13 +124,102 @@ Result<HostedTiles> read_tiles(const proto::TaskProgram::Tiles& message) {
   tiles.columns = {columns.scale(), columns.before(), columns.region()};
   for (int i = 0; i < rows.starts_size(); ++i) tiles.tiles.push_back({rows.starts(i), columns.starts(i)});
   for (const std::string& plan : message.workers()) {
-    TIDELINE_TRY(tiles.workers.emplace_back(), read_tile_plan(plan));
+    TIDELINE_TRY(tiles.workers.emplace_back(), read_part_plan(plan));
   }
   if (!message.behind().empty()) {
-    TIDELINE_TRY(tiles.behind, read_tile_plan(message.behind()));
+    TIDELINE_TRY(tiles.behind, read_part_plan(message.behind()));
   }
-  TIDELINE_CHECK_OK(check_hosted_tiles(tiles));
   return tiles;
+}
+
+void write_strips(const HostedTiles& tiles, proto::TaskProgram::Strips& message) {
+  write_tiles(tiles, *message.mutable_plans());
+  message.set_axis(tiles.strips->axis);
+  message.mutable_speeds()->Add(tiles.speeds.begin(), tiles.speeds.end());
+  for (const StripTensor& tensor : tiles.strips->tensors) {
+    auto& to = *message.add_tensors();
+    to.set_name(tensor.spec.name);
+    to.mutable_shape()->Add(tensor.spec.shape.begin(), tensor.spec.shape.end());
+    to.set_lines(tensor.layout.lines);
+    to.set_scale(tensor.layout.scale);
+    to.set_step(tensor.step);
+    to.set_place(tensor.place);
+  }
+  const auto write_read = [](const StripStep::Read& read, proto::TaskProgram::Strips::Read& written) {
+    written.set_tensor(read.tensor);
+    for (const StripStep::Window& window : read.windows) {
+      auto& to = *written.add_windows();
+      to.set_stride(window.stride);
+      to.set_padding(window.padding);
+      to.set_extent(window.extent);
+      to.set_lines(window.made.lines);
+      to.set_scale(window.made.scale);
+      to.set_made_lines(window.made_lines);
+      to.set_cuts(window.cuts);
+    }
+  };
+  for (const StripStep& step : tiles.strips->steps) {
+    auto& to = *message.add_steps();
+    for (const StripStep::Read& read : step.reads) write_read(read, *to.add_reads());
+    to.mutable_makes()->Add(step.makes.begin(), step.makes.end());
+    to.mutable_kept()->Add(step.kept.begin(), step.kept.end());
+    to.set_lines(step.layout.lines);
+    to.set_flops(step.flops);
+  }
+}
+
+Result<HostedTiles> read_strips(const proto::TaskProgram::Strips& message) {
+  const auto steps = static_cast<std::size_t>(message.steps_size());
+  if (steps > limits::kNodeStagesPerCallerMax || static_cast<std::size_t>(message.tensors_size()) > limits::kFrameTensorsMax)
+    return damaged_program("has too many steps or tensors in strips");
+  TIDELINE_TRY(HostedTiles tiles, read_tiles(message.plans(), steps));
+  tiles.speeds.assign(message.speeds().begin(), message.speeds().end());
+  StripPart& part = tiles.strips.emplace(StripPart{.axis = message.axis()});
+  for (const auto& from : message.tensors()) {
+    const TensorSpec spec{from.name(), DType::kFloat32, {from.shape().begin(), from.shape().end()}};
+    part.tensors.push_back({spec, StripLayout{from.lines(), from.scale()}, from.step(), from.place()});
+  }
+  for (const auto& from : message.steps()) {
+    StripStep& step = part.steps.emplace_back(StripStep{.layout = {.lines = from.lines()}, .flops = from.flops()});
+    step.makes.assign(from.makes().begin(), from.makes().end());
+    step.kept.assign(from.kept().begin(), from.kept().end());
+    for (const auto& read : from.reads()) {
+      auto& windows = step.reads.emplace_back(StripStep::Read{.tensor = read.tensor()}).windows;
+      for (const auto& one : read.windows())
+        windows.push_back({one.stride(), one.padding(), one.extent(), {one.lines(), one.scale()}, one.made_lines(), one.cuts()});
+    }
+  }
+  return tiles;
+}
+
+void write_two_party(const HostedPrivate& hosted, proto::TaskProgram::TwoParty& message) {
+  message.set_public_file(hosted.public_file);
+  message.set_weights_file(hosted.weights_file);
+  message.set_server(hosted.server);
+  message.set_dealer(hosted.dealer);
+  message.set_server_address(hosted.server_address);
+  message.set_dealer_address(hosted.dealer_address);
+  message.set_dealer_address_at_server(hosted.dealer_address_at_server);
+  for (const wire::StartStream& plan : hosted.before) message.add_before(write_part_plan(plan));
+  if (hosted.after) message.set_after(write_part_plan(*hosted.after));
+}
+
+Result<HostedPrivate> read_two_party(const proto::TaskProgram::TwoParty& message) {
+  if (message.before_size() > 2) return damaged_program("has more than input steps and layers before its private part");
+  HostedPrivate hosted{.public_file = message.public_file(),
+                       .weights_file = message.weights_file(),
+                       .server = message.server(),
+                       .dealer = message.dealer(),
+                       .server_address = message.server_address(),
+                       .dealer_address = message.dealer_address(),
+                       .dealer_address_at_server = message.dealer_address_at_server()};
+  for (const std::string& plan : message.before()) {
+    TIDELINE_TRY(hosted.before.emplace_back(), read_part_plan(plan));
+  }
+  if (!message.after().empty()) {
+    TIDELINE_TRY(hosted.after, read_part_plan(message.after()));
+  }
+  return hosted;
 }
 
 }  // namespace
@@ -139,8 +231,9 @@ std::vector<std::string> TaskProgram::needs() const {
   if (silence) features.emplace_back("silence gate");
   if (!crops_key.empty()) features.emplace_back("second model");
   if (!filters.empty()) features.emplace_back(kFilterFeature);
-  if (tiles) features.emplace_back("tiles");
+  if (tiles) features.emplace_back(tiles->strips ? "strips" : "tiles");
   if (tiles && tiles->merges_on_gateway) features.emplace_back("merging on a gateway");
+  if (two_party) features.emplace_back("private inference");
   return features;
 }
 
@@ -157,7 +250,11 @@ std::string write_task_program(const TaskProgram& program) {
     message.mutable_silence()->set_hold_ms(program.silence->hold_ms);
   }
   for (const HostedFilter& filter : program.filters) write_filter(filter, *message.add_filters());
-  if (program.tiles) write_tiles(*program.tiles, *message.mutable_tiles());
+  if (program.tiles && program.tiles->strips)
+    write_strips(*program.tiles, *message.mutable_strips());
+  else if (program.tiles)
+    write_tiles(*program.tiles, *message.mutable_tiles());
+  if (program.two_party) write_two_party(*program.two_party, *message.mutable_two_party());
   message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
   message.set_crops_key(program.crops_key);
@@ -205,8 +302,11 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
       return damaged_program("has an invalid list of filter models");
     TIDELINE_TRY(program.filters.emplace_back(), read_filter(filter));
   }
-  if (message.has_tiles()) {
-    TIDELINE_TRY(program.tiles, read_tiles(message.tiles()));
+  if (message.has_tiles() || message.has_strips()) {
+    TIDELINE_TRY(program.tiles, message.has_strips() ? read_strips(message.strips()) : read_tiles(message.tiles()));
+  }
+  if (message.has_two_party()) {
+    TIDELINE_TRY(program.two_party, read_two_party(message.two_party()));
   }
   const std::vector<std::string> understood = program.needs();
   for (const std::string& feature : message.needs())

@@ -1,5 +1,5 @@
-// TaskProgram: what a node needs beyond START_STREAM's plans to host a whole task. It has no weights, and names no source, file
-// or command. A value; the functions are pure, and the readers are safe for untrusted bytes.
+// TaskProgram: what a node needs beyond START_STREAM's plans to host a whole task. It names no source, file or command.
+// A value; the functions are pure, and the readers are safe for untrusted bytes.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +16,7 @@
 #include "models/model/gate_section.h"
 #include "models/signal/signal_section.h"
 #include "runtime/events/model_signature.h"
+#include "runtime/executors/hosted_private.h"
 #include "runtime/executors/hosted_tiles.h"
 #include "runtime/pipeline/frame_feed.h"
 
@@ -39,6 +40,7 @@ struct TaskProgram {
   std::string fleet = {};     // tells tasks of the same name apart, so that only a task's next stream takes over its source
   std::vector<HostedFilter> filters = {};  // by rising position
   std::optional<HostedTiles> tiles = {};
+  std::optional<HostedPrivate> two_party = {};
 
   bool takes_crops() const { return !crops_key.empty() && !then; }
   // What a node must support, for messages too. Empty: every node that reads cameras runs the task.

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "net/results/result_json.h"
+#include "net/wire/stream_messages.h"
 #include "runtime/events/result_details.h"
 
 namespace tideline {
@@ -53,6 +54,33 @@ TEST(TaskProgram, TilesReadBackAndUnsafeOnesAreRefused) {
                  [](HostedTiles& tiles) { tiles.output.shape[1] = tiles.rows.length = tiles.columns.length = 65536; });
   expect_refusal("1 to 65 nodes", [](HostedTiles& tiles) { tiles.workers.clear(); });
   expect_refusal("invalid plan", [](HostedTiles& tiles) { tiles.behind->parts.front().program.stages.clear(); });
+}
+
+TEST(TaskProgram, StripsReadBackAndUnsafeOnesAreRefused) {
+  wire::StartStream plan{.task = "tiles", .camera = "tiles", .roots = {0}, .outputs = {wire::Receipt::spec()}};
+  plan.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
+  const TensorSpec map{"x", DType::kFloat32, {1, 3, 10, 10}};
+  const StripStep::Window window{.padding = 1, .extent = 3, .made = {10}, .made_lines = 10};
+  const StripPart part{.tensors = {{map, {10}}, {map, {10}}, {map, {10}, 1}},
+                       .steps = {{.reads = {{0, {window}}}, .makes = {1}, .layout = {10}},
+                                 {.reads = {{1, {window}}}, .makes = {2}, .kept = {1}, .layout = {10}}}};
+  const TaskProgram program{.tiles =
+                                HostedTiles{.input = map, .output = map, .workers = {plan, plan}, .strips = part, .speeds = {1}}};
+  EXPECT_THAT(program.needs(), testing::ElementsAre("strips"));
+  EXPECT_EQ(parse_task_program(write_task_program(program)).value(), program);
+  const auto expect_refusal = [&](const char* why, void (*damage)(HostedTiles&)) {
+    TaskProgram damaged = program;
+    damage(*damaged.tiles);
+    const auto read = parse_task_program(write_task_program(damaged));
+    EXPECT_THAT(read ? "" : read.error().message, testing::HasSubstr(why));
+  };
+  expect_refusal("invalid step", [](HostedTiles& tiles) { tiles.strips->steps[0].reads[0].tensor = 1; });
+  expect_refusal("invalid step", [](HostedTiles& tiles) { tiles.strips->steps[1].kept = {3}; });
+  expect_refusal("invalid size", [](HostedTiles& tiles) { tiles.strips->tensors[1].layout.scale = 2; });
+  expect_refusal("do not cover", [](HostedTiles& tiles) { tiles.strips->axis = 4; });
+  expect_refusal("invalid plan", [](HostedTiles& tiles) { tiles.speeds = {0}; });
+  expect_refusal("invalid plan", [](HostedTiles& tiles) { tiles.workers[0].outputs = {tiles.input}; });
+  expect_refusal("need more than", [](HostedTiles& tiles) { tiles.strips->tensors[1].spec.shape = {1, 65536, 10, 65536}; });
 }
 
 TEST(ResultDetails, EveryKindOfSecondResultGivesTheSameJson) {

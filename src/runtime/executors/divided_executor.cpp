@@ -134,7 +134,7 @@ DividedExecutor::DividedExecutor(const TileHost& host, const HostedTiles& tiles)
       first_block_(0),
       end_block_(0),
       image_(tiles.input),
-      worker_count_(tiles.workers.size()),
+      worker_count_(tiles.workers.size() / tiles.step_count()),
       hosted_before_(host.before),
       usage_(worker_count_) {}
 
@@ -144,9 +144,14 @@ NodePart DividedExecutor::blocks_as_part(const LoadedModel& loaded, std::uint32_
                                          const std::string& codec) {
   const Chain& whole = loaded.chain;
   Chain part = whole;
+  // Uploads are remembered by this and by block numbers, which begin at 0 in every part.
+  part.sha256 = sha256(fmt::format("{} {} {}", whole.sha256.hex(), first, last));
   part.blocks.assign(whole.blocks.begin() + first, whole.blocks.begin() + last + 1);
   part.cuts.assign(whole.cuts.begin() + first, whole.cuts.begin() + last + 2);
-  if (first > 0) part.input.reset();
+  if (first > 0) {
+    part.input.reset();
+    part.signal.reset();
+  }
   if (last + 1 < whole.block_count()) part.output_steps.clear();
   return {.model = std::shared_ptr<const Model>(std::shared_ptr<const Model>(), &loaded.model),
           .chain = std::make_shared<const Chain>(std::move(part)),
@@ -161,10 +166,10 @@ bool DividedExecutor::lacks_segment() const {
 }
 
 // In blocks per second, whatever they are. Only with a profile of each node can profiles be compared.
-std::vector<double> DividedExecutor::expected_speeds(const Site& site) {
+std::vector<double> DividedExecutor::expected_speeds(const Cluster& cluster, const std::vector<std::string>& nodes) {
   std::vector<double> by_slowdown, by_profile;
-  for (const std::string& name : site.nodes) {
-    const Node& node = site.cluster.nodes[node_index(site.cluster, name)];
+  for (const std::string& name : nodes) {
+    const Node& node = cluster.nodes[node_index(cluster, name)];
     by_slowdown.push_back(1 / node.slowdown);
     const auto text = read_file(node.profile, limits::kConfigFileBytesMax);
     const auto profile = text ? parse_profile(*text, node.profile) : Result<Profile>(text.error());
@@ -173,7 +178,13 @@ std::vector<double> DividedExecutor::expected_speeds(const Site& site) {
     for (const BlockProfile& block : profile->blocks) time += block.time;
     if (time > Millis(0)) by_profile.push_back(1 / (node.slowdown * time.count()));
   }
-  return by_profile.size() == site.nodes.size() ? by_profile : by_slowdown;
+  return by_profile.size() == nodes.size() ? by_profile : by_slowdown;
+}
+
+Tensor DividedExecutor::zeros_of(const TensorSpec& spec) {
+  Tensor tensor{.spec = spec, .data = Buffer(byte_size(spec.dtype, spec.shape).value())};
+  std::ranges::fill(tensor.data.span(), std::byte{0});
+  return tensor;
 }
 
 Result<NodePart> DividedExecutor::make_part(const LoadedModel& loaded, const std::string& onnx, const std::string& name,
@@ -217,15 +228,14 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
   }
   if (sharing.through_gateway) {
     std::vector<Tensor> blank;
-    blank.push_back({.spec = image_, .data = Buffer(byte_size(image_.dtype, image_.shape).value())});
-    std::ranges::fill(blank.front().data.span(), std::byte{0});
+    blank.push_back(zeros_of(image_));
     TIDELINE_TRY(NodePart receipt, make_part(loaded, receipt_model(image_), "frame upload", blank, control));
     TIDELINE_TRY(upload_, add_part(sharing.gateway, cluster_, std::move(receipt)));
   }
   PlanNeurons neurons = site.neurons.value_or(PlanNeurons{});
   if (site.neurons) {
     TIDELINE_TRY(neurons.blocks, dense_layers(loaded.model, loaded.chain, end_block_, neurons.blocks));
-    if (neurons.shares.empty()) neurons.shares = expected_speeds(site);
+    if (neurons.shares.empty()) neurons.shares = expected_speeds(site.cluster, site.nodes);
   }
   std::uint32_t count = loaded.chain.block_count();
   if (site.result_to != ResultTo::kSource) {
@@ -261,8 +271,10 @@ Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, c
   if (first == count)
     return Error{ErrorCode::kUnsupported,
                  "[tiles] --result-to needs a block behind the divided ones: add output steps to model.yaml"};
-  const NodePart part = blocks_as_part(site.loaded, first, count - 1);
-  TIDELINE_TRY(const Plan plan, deliver_to(part.plan_along({source_name(cluster_)}), cluster_, site.result_to));
+  const NodePart part = blocks_as_part(site.loaded, first, count - 1, site.codec);
+  const std::string& gateway = site.options.sharing.gateway;
+  TIDELINE_TRY(const std::vector<std::string> route, route_to(gateway.empty() ? source_name(cluster_) : gateway, cluster_));
+  TIDELINE_TRY(const Plan plan, deliver_to(part.plan_along(route), cluster_, site.result_to));
   const auto client = std::make_shared<ClusterClient>(site.transport, cluster_, site.options.connect_timeout);
   TIDELINE_TRY(const DeployReport own, client->deploy(*part.model, *part.chain, plan, control.cancel, push_progress(control)));
   report.segments += own.segments;
@@ -275,25 +287,26 @@ Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, c
 Status DividedExecutor::install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel) {
   if (outputs_.size() != (tiles.behind ? tiles.behind->outputs.size() : 1))
     return Error{ErrorCode::kInvalidArgument, "[tiles] the task's tiles do not end in its outputs"};
-  const auto add_node = [&](const wire::StartStream& plan) {
-    const std::vector<std::string> route = hosted_route(host, plan);
+  const auto add_node = [&](std::span<const wire::StartStream> plans) {
+    const std::vector<std::string> route = hosted_route(host, plans.front());
     TilingNode::Setup setup{.name = route[route.size() / 2],
                             .route = route,
                             .parts = {},
                             .shares = {},
                             .connect_timeout = limits::kConnectTimeout,
-                            .pushed = PlanParts{.parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs, .endings = {}},
                             .owner = host.owner};
+    for (const wire::StartStream& plan : plans)
+      setup.pushed.push_back({.parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs, .endings = {}});
     nodes_.push_back(std::make_unique<TilingNode>(host.transport, cluster_, std::move(setup)));
   };
   std::set<std::string> names;
-  for (const wire::StartStream& plan : tiles.workers) {
-    add_node(plan);
+  for (std::size_t i = 0; i < worker_count_; ++i) {
+    add_node(std::span(tiles.workers).subspan(i * tiles.step_count(), tiles.step_count()));
     if (!names.insert(nodes_.back()->name()).second)
       return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] node '{}' is named twice", nodes_.back()->name())};
   }
   if (tiles.behind) {
-    add_node(*tiles.behind);
+    add_node({&*tiles.behind, 1});
     behind_.push_back({.blocks = Undivided{.here = nullptr, .node = worker_count_}});
   }
   DeployReport report;
@@ -472,6 +485,8 @@ Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request, S
                             .cancel = request.cancel};
     TIDELINE_TRY(InferResponse delivered, delivery_->run(last));
     for (const StageReport& stage : delivered.stages) behind.compute += stage.compute;
+    if (!delivered.stages.empty()) behind.node = std::ranges::max(delivered.stages, {}, &StageReport::compute).node;
+    add_transfers(delivered, merged.details.transfers);
     response.outputs = std::move(delivered.outputs);
     response.receipt = delivered.receipt;
     response.finished = delivered.finished;

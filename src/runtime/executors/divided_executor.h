@@ -36,9 +36,13 @@ class DividedExecutor : public BlockingExecutor {
   // A generated model as a part. `sample` gives its shapes.
   static Result<NodePart> make_part(const LoadedModel& loaded, const std::string& onnx, const std::string& name,
                                     const std::vector<Tensor>& sample, const Control& control);
+  // For such a sample. REQUIRES: a fixed size.
+  static Tensor zeros_of(const TensorSpec& spec);
   // Blocks first..last of `loaded`, which must outlive the part. REQUIRES: all input steps or none, and the same of output steps.
   static NodePart blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last,
                                  const std::string& codec = "raw");
+  // Of these nodes, by the cluster file, relative to each other.
+  static std::vector<double> expected_speeds(const Cluster& cluster, const std::vector<std::string>& nodes);
   // A node cannot take part until its segment is pushed again.
   bool lacks_segment() const;
 
@@ -48,8 +52,6 @@ class DividedExecutor : public BlockingExecutor {
   // On the source's node, which knows no block numbers.
   DividedExecutor(const TileHost& host, const HostedTiles& tiles);
 
-  // Of the site's nodes, by the cluster file, relative to each other.
-  static std::vector<double> expected_speeds(const Site& site);
   // Once, before the first request. Each worker gets all `steps`.
   Status deploy(const Site& site, const std::vector<NodePart>& steps, const Control& control, DeployReport& report);
   // The same for segments that are on the nodes already.

@@ -1,6 +1,7 @@
 #include "runtime/executors/hosted_tiles.h"
 
 #include <algorithm>
+#include <cstring>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "core/base/log.h"
 #include "net/wire/stored_tiles.h"
 #include "planning/plan/tiling.h"
+#include "runtime/executors/strip_executor.h"
 #include "runtime/executors/tile_executor.h"
 
 namespace tideline {
@@ -19,6 +21,8 @@ namespace {
 constexpr std::int64_t kHostedSideMax = 1 << 16;
 // Of the image, the merged result and one region for each worker. A 4K image takes 100 MB.
 constexpr Bytes kHostedTileBytesMax = 512'000'000;
+// Of speeds and operation counts, so that their sums and ratios stay finite.
+constexpr double kStripMagnitudeMax = 1e30;
 // Workers and gateway are at most two links from the source, and a worker may call the gateway.
 constexpr std::size_t kHostedHopsMax = 3, kHostedPartsMax = 5;
 // Sources do not know of each other. With next to no share, a stolen tile runs only while the thief has no work of its own, and
@@ -71,13 +75,116 @@ bool is_part_plan(const wire::StartStream& plan) {
          plan.fallback_parts.empty() && plan.endings.empty();
 }
 
-wire::StartStream as_message(const PlanParts& plan) {
-  return {.task = "tiles", .camera = "tiles", .parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs};
-}
-
 bool returns_receipt(const wire::StartStream& plan) {
   if (plan.outputs.empty()) return false;
   return plan.outputs.back().dtype == DType::kInt64 && plan.outputs.back().shape == wire::Receipt::spec().shape;
+}
+
+double map_bytes(const TensorSpec& spec) {
+  return sizeof(float) * static_cast<double>(spec.shape[1] * spec.shape[2] * spec.shape[3]);
+}
+
+// The bytes of its buffers on the source.
+Result<double> check_grid(const HostedTiles& tiles) {
+  if (!is_tile_span(tiles.rows) || !is_tile_span(tiles.columns) || !is_side(tiles.height) || !is_side(tiles.width))
+    return invalid_tiles("have an invalid size");
+  if (tiles.merges_on_gateway &&
+      (!tiles.behind || tiles.tiles.size() > kGatewayTilesMax || !std::ranges::all_of(tiles.workers, returns_receipt)))
+    return invalid_tiles("cannot be merged on a gateway");
+  if (!covers_output(tiles)) return invalid_tiles("do not cover their result");
+  const std::int64_t regions = std::ssize(tiles.workers) * tiles.input.shape[1] * tiles.rows.length * tiles.columns.length;
+  return map_bytes(tiles.input) + map_bytes(tiles.output) + sizeof(float) * static_cast<double>(regions);
+}
+
+// Every strip then lies within so many lines.
+bool is_strip_layout(const StripLayout& layout, std::int64_t lines) {
+  return is_side(lines) && is_side(layout.lines) && is_side(layout.scale) && (layout.lines - 1) * layout.scale <= lines;
+}
+
+// A step may use only tensors of which an earlier step has made every line. Returns the bytes of all workers' inputs.
+Result<double> check_strip_step(const StripPart& part, std::size_t number, std::int64_t workers) {
+  const StripStep& step = part.steps[number];
+  const auto is_made_here = [&](std::size_t tensor) {
+    return tensor > 0 && tensor < part.tensors.size() && part.tensors[tensor].step == number &&
+           part.tensors[tensor].layout.lines == step.layout.lines;
+  };
+  const auto is_made_before = [&](std::size_t tensor) {
+    return tensor < part.tensors.size() && part.tensors[tensor].step < number &&
+           std::ranges::count(part.steps[part.tensors[tensor].step].makes, tensor) > 0;
+  };
+  std::size_t inputs = step.makes.size() + step.kept.size() + step.reads.size();
+  for (const StripStep::Read& read : step.reads) inputs += 2 * read.windows.size();
+  if (inputs > limits::kFrameTensorsMax || step.makes.empty() || step.layout.scale != 1 ||
+      !(step.flops >= 0 && step.flops <= kStripMagnitudeMax) || !std::ranges::all_of(step.makes, is_made_here) ||
+      !std::ranges::all_of(step.kept, is_made_before))
+    return invalid_tiles("have an invalid step");
+  double bytes = 0;
+  for (const StripStep::Read& read : step.reads) {
+    if (read.tensor != 0 && !is_made_before(read.tensor)) return invalid_tiles("have an invalid step");
+    const TensorSpec& spec = part.tensors[read.tensor].spec;
+    const double line_bytes = map_bytes(spec) / static_cast<double>(spec.shape[part.axis]) + sizeof(std::int64_t);
+    if (read.tensor == 0) bytes += map_bytes(spec);
+    for (const StripStep::Window& window : read.windows) {
+      if (!is_side(window.stride) || !is_tile_span({window.stride, window.padding, window.extent}) ||
+          !is_strip_layout(window.made, window.made_lines))
+        return invalid_tiles("have an invalid size");
+      bytes += line_bytes * static_cast<double>(window.made_lines * window.stride + workers * window.extent);
+    }
+  }
+  return bytes;
+}
+
+// The bytes of their buffers on the source.
+Result<double> check_strips(const HostedTiles& tiles) {
+  const StripPart& part = *tiles.strips;
+  const std::size_t steps = part.steps.size();
+  const auto is_speed = [](double speed) { return speed >= 1 / kStripMagnitudeMax && speed <= kStripMagnitudeMax; };
+  if (tiles.workers.size() != steps * tiles.speeds.size() || !std::ranges::all_of(tiles.speeds, is_speed) ||
+      tiles.merges_on_gateway)
+    return invalid_tiles("have an invalid plan");
+  for (std::size_t i = 0; i < tiles.workers.size(); ++i)
+    if ((i + 1) % steps != 0 && !returns_receipt(tiles.workers[i])) return invalid_tiles("have an invalid plan");
+  if ((part.axis != 2 && part.axis != 3) || part.tensors.empty() || part.tensors.front().spec != tiles.input ||
+      part.steps.back().makes != std::vector{part.tensors.size() - 1})
+    return invalid_tiles("do not cover their result");
+  double held = map_bytes(tiles.input), sent = 0;
+  for (const StripTensor& tensor : part.tensors) {
+    if (!is_feature_map(tensor.spec) || !is_strip_layout(tensor.layout, tensor.spec.shape[part.axis]))
+      return invalid_tiles("have an invalid size");
+    held += map_bytes(tensor.spec);
+  }
+  for (std::size_t step = 0; step < steps; ++step) {
+    TIDELINE_TRY(const double bytes, check_strip_step(part, step, std::ssize(tiles.speeds)));
+    sent = std::max(sent, bytes);
+  }
+  return held + sent;
+}
+
+// The geometry of a plan's divided part, and what each worker runs.
+struct Division {
+  BlockRange blocks;
+  HostedTiles tiles;
+  std::vector<NodePart> steps;
+};
+
+Result<Division> divide_into_tiles(const LoadedModel& loaded, const Plan& plan, const Control& control) {
+  const PlanTiling& planned = *plan.tiling;
+  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, {planned.rows, planned.columns}, planned.last_block,
+                                                planned.nodes.size()));
+  const TiledPart& part = tiling.part;
+  TIDELINE_TRY(const NodePart step, TileExecutor::make_step(loaded, part, nullptr, tile_codec(plan), control));
+  return Division{{tiling.first_block, tiling.last_block},
+                  {part.input, part.output, part.rows, part.columns, part.height, part.width, part.tiles},
+                  {step}};
+}
+
+Result<Division> divide_into_strips(const LoadedModel& loaded, const Plan& plan, const Control& control) {
+  TIDELINE_TRY(const BlockRange blocks, divided_blocks(loaded.model, loaded.chain, plan.tiling->last_block, "strips"));
+  TIDELINE_TRY(StripPart part, make_strips(loaded.model, loaded.chain, blocks.first, blocks.last));
+  TIDELINE_TRY(std::vector<NodePart> steps, StripExecutor::make_steps(loaded, part, control));
+  for (StripStep& step : part.steps) step.onnx.clear();
+  return Division{
+      blocks, {.input = part.tensors.front().spec, .output = part.tensors.back().spec, .strips = part}, std::move(steps)};
 }
 
 // Pushes the parts of one task.
@@ -89,7 +196,7 @@ class TilePusher {
   // Its outputs return to the source.
   Result<PlanParts> push(const NodePart& part, const std::string& node, const NodeShares& shares = {}) const {
     TIDELINE_TRY(const Plan plan, plan_on(part, node));
-    return client_.push(*part.model, *part.chain, plan, cancel_, shares);
+    return client_.push(*part.model, *part.chain, plan, cancel_, shares, {}, {}, part.staying);
   }
 
   // Its output is stored on `gateway`. The tile's origin returns with the receipt, which makes the output a part of a result:
@@ -159,21 +266,24 @@ class TilePusher {
 
 }  // namespace
 
+wire::StartStream as_message(const PlanParts& plan) {
+  return {.task = "tiles", .camera = "tiles", .parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs};
+}
+
+std::int64_t receipt_in(const std::vector<Tensor>& outputs) {
+  std::int64_t number = 0;
+  std::memcpy(&number, outputs.back().data.data(), sizeof(number));
+  return number;
+}
+
 Status check_hosted_tiles(const HostedTiles& tiles) {
-  if (tiles.workers.empty() || tiles.workers.size() > HostedTiles::kWorkersMax)
+  if (tiles.workers.empty() || tiles.workers.size() > HostedTiles::kWorkersMax * tiles.step_count())
     return invalid_tiles(fmt::format("need 1 to {} nodes", HostedTiles::kWorkersMax));
   if (!std::ranges::all_of(tiles.workers, is_part_plan) || (tiles.behind && !is_part_plan(*tiles.behind)))
     return invalid_tiles("have an invalid plan");
-  if (!is_feature_map(tiles.input) || !is_feature_map(tiles.output) || !is_tile_span(tiles.rows) ||
-      !is_tile_span(tiles.columns) || !is_side(tiles.height) || !is_side(tiles.width))
-    return invalid_tiles("have an invalid size");
-  if (tiles.merges_on_gateway &&
-      (!tiles.behind || tiles.tiles.size() > kGatewayTilesMax || !std::ranges::all_of(tiles.workers, returns_receipt)))
-    return invalid_tiles("cannot be merged on a gateway");
-  if (!covers_output(tiles)) return invalid_tiles("do not cover their result");
-  const auto values = [](const TensorSpec& spec) { return spec.shape[1] * spec.shape[2] * spec.shape[3]; };
-  const std::int64_t regions = std::ssize(tiles.workers) * tiles.input.shape[1] * tiles.rows.length * tiles.columns.length;
-  if (static_cast<Bytes>(values(tiles.input) + values(tiles.output) + regions) * sizeof(float) > kHostedTileBytesMax)
+  if (!is_feature_map(tiles.input) || !is_feature_map(tiles.output)) return invalid_tiles("have an invalid size");
+  TIDELINE_TRY(const double bytes, tiles.strips ? check_strips(tiles) : check_grid(tiles));
+  if (bytes > kHostedTileBytesMax)
     return invalid_tiles(fmt::format("need more than {} on their source", format_bytes(kHostedTileBytesMax)));
   return {};
 }
@@ -182,25 +292,18 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
                                const std::optional<std::string>& gateway, const CancelToken& cancel) {
   TIDELINE_CHECK_OK(check_tiled_plan(plan, cluster, shape_of(loaded.chain)));
   const PlanTiling& planned = *plan.tiling;
-  if (planned.kind != PlanTiling::Kind::kTiles || planned.reuse || !loaded.chain.input)
-    return invalid_tiles("must be a grid on an image, without overlap reuse, for a node to cut them");
-  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, {planned.rows, planned.columns}, planned.last_block,
-                                                planned.nodes.size()));
+  if (planned.neurons || planned.reuse || !loaded.chain.input)
+    return invalid_tiles("must be a grid or strips on an image, without overlap reuse, for a node to cut them");
+  const auto divide = planned.kind == PlanTiling::Kind::kStrips ? divide_into_strips : divide_into_tiles;
+  TIDELINE_TRY(Division division, divide(loaded, plan, {.cancel = cancel}));
   const TilePusher pusher(cluster, client, cancel);
   const std::string& source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
-  TIDELINE_TRY(PlanParts before, pusher.push(DividedExecutor::blocks_as_part(loaded, 0, tiling.first_block - 1), source));
+  TIDELINE_TRY(PlanParts before, pusher.push(DividedExecutor::blocks_as_part(loaded, 0, division.blocks.first - 1), source));
   before.outputs = loaded.chain.cuts.back().tensors;
-  const TiledPart& part = tiling.part;
-  HostedTiles tiles{.input = part.input,
-                    .output = part.output,
-                    .rows = part.rows,
-                    .columns = part.columns,
-                    .height = part.height,
-                    .width = part.width,
-                    .tiles = part.tiles,
-                    .is_stealing = gateway.has_value()};
+  HostedTiles& tiles = division.tiles;
+  tiles.is_stealing = gateway.has_value();
   const std::string& last_node = gateway && !gateway->empty() ? *gateway : source;
-  const std::uint32_t first = tiling.last_block + 1, last = loaded.chain.block_count() - 1;
+  const std::uint32_t first = division.blocks.last + 1, last = loaded.chain.block_count() - 1;
   std::string note;
   if (first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax) {
     const auto merging = pusher.push_merging(DividedExecutor::blocks_as_part(loaded, first, last), last_node);
@@ -216,17 +319,25 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
                  pusher.push(DividedExecutor::blocks_as_part(loaded, first, last, tile_codec(plan)), last_node));
     tiles.behind = as_message(behind);
   }
-  TIDELINE_TRY(const NodePart step, TileExecutor::make_step(loaded, part, nullptr, tile_codec(plan), {.cancel = cancel}));
-  for (const std::string& node : planned.nodes) {
+  const std::vector<double> speeds = DividedExecutor::expected_speeds(cluster, planned.nodes);
+  const auto add_worker = [&](const std::string& node, double speed) -> Status {
     const NodeShares shares = gateway && node != source ? NodeShares{{node, kThiefShare}} : NodeShares();
-    const auto pushed =
-        tiles.merges_on_gateway ? pusher.push_delivering(step, node, last_node, shares) : pusher.push(step, node, shares);
-    if (pushed)
-      tiles.workers.push_back(as_message(*pushed));
-    else if (node == source || cancel.cancelled() || (tiles.workers.empty() && node == planned.nodes.back()))
-      return pushed.error();
-    else
-      log(LogLevel::kWarning, fmt::format("[tiles] node '{}' is left out until the next plan: {}", node, pushed.error().message));
+    std::vector<wire::StartStream> plans;
+    for (const NodePart& step : division.steps) {
+      TIDELINE_TRY(const PlanParts pushed, tiles.merges_on_gateway ? pusher.push_delivering(step, node, last_node, shares)
+                                                                   : pusher.push(step, node, shares));
+      plans.push_back(as_message(pushed));
+    }
+    tiles.workers.insert(tiles.workers.end(), plans.begin(), plans.end());
+    if (tiles.strips) tiles.speeds.push_back(speed);
+    return {};
+  };
+  for (std::size_t i = 0; i < planned.nodes.size(); ++i) {
+    const std::string& node = planned.nodes[i];
+    const Status added = add_worker(node, speeds[i]);
+    if (added) continue;
+    if (node == source || cancel.cancelled() || (tiles.workers.empty() && node == planned.nodes.back())) return added.error();
+    log(LogLevel::kWarning, fmt::format("[tiles] node '{}' is left out until the next plan: {}", node, added.error().message));
   }
   TIDELINE_CHECK_OK(check_hosted_tiles(tiles));
   return PushedTiles{std::move(before), std::move(tiles), std::move(note)};

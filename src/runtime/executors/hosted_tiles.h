@@ -1,4 +1,4 @@
-// HostedTiles: a grid of tiles that the camera's own node cuts and schedules (docs/internals/tiles.md#on-a-cameras-node). It has
+// HostedTiles: tiles or strips that the camera's own node cuts and schedules (docs/internals/tiles.md#on-a-cameras-node). It has
 // geometry and plans, but no weights. The blocks before the tiles are the stream's own plan. A value.
 #pragma once
 
@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "models/tiles/strips.h"
 #include "models/tiles/tiles.h"
 #include "runtime/executors/tiling_executor.h"
 
@@ -23,18 +24,28 @@ struct HostedTiles {
   std::int64_t height = 0, width = 0;
   std::vector<Tile> tiles = {};
 
-  // Only `parts`, `roots` and `outputs` count. Each plan has one segment.
+  // Only `parts`, `roots` and `outputs` count. Each plan has one segment. By worker, and then by step.
   std::vector<wire::StartStream> workers = {};
   std::optional<wire::StartStream> behind = {};
   bool is_stealing = false;  // the source computes its tiles first
   // Workers store their results on the node of `behind`, which merges them. The source gets only receipts.
   bool merges_on_gateway = false;
 
+  // In place of the grid, and without the steps' models.
+  std::optional<StripPart> strips = {};
+  std::vector<double> speeds = {};  // by worker, until they are measured
+
+  std::size_t step_count() const { return strips ? strips->steps.size() : 1; }
   bool operator==(const HostedTiles&) const = default;
 };
 
 // kInvalidArgument unless it is safe to cut and merge by it, within a limit on memory.
 Status check_hosted_tiles(const HostedTiles& tiles);
+
+// A pushed plan as a task's program has it.
+wire::StartStream as_message(const PlanParts& plan);
+// REQUIRES: they end with a wire::Receipt, as check_hosted_tiles() demands of a plan whose outputs stay on a node.
+std::int64_t receipt_in(const std::vector<Tensor>& outputs);
 
 struct PushedTiles {
   PlanParts before;  // its `outputs` are the model's

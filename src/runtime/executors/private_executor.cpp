@@ -48,6 +48,25 @@ class NamedTensors {
     return views;
   }
 
+  Status run(const PrivateExecutor::ClearPart& part, SteadyTime deadline, const CancelToken& cancel) {
+    if (part.here) return run(*part.here, {.deadline = deadline, .cancel = &cancel});
+    TIDELINE_TRY(const std::vector<Tensor> inputs, copies(part.inputs));
+    const InferRequest request{
+        .inputs = borrow_inputs(inputs), .timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel};
+    TIDELINE_TRY(InferResponse response, part.plan->run(request));
+    for (const Tensor& output : returned_.emplace_back(std::move(response.outputs))) set(output.spec.name, output);
+    return {};
+  }
+
+  Result<std::vector<Tensor>> copies(const std::vector<TensorSpec>& specs) const {
+    TIDELINE_TRY(const std::vector<TensorView> views, get(specs));
+    std::vector<Tensor> tensors;
+    tensors.reserve(views.size());
+    for (const TensorView& one : views) tensors.push_back({*one.spec, Buffer::copy_of(one.bytes)});
+    return tensors;
+  }
+
+ private:
   Status run(Session& session, const RunOptions& options) {
     TIDELINE_TRY(const std::vector<TensorView> inputs, get(session.inputs()));
     std::vector<RunOutput>& outputs = made_.emplace_back(session.outputs().size());
@@ -59,8 +78,8 @@ class NamedTensors {
     return {};
   }
 
- private:
   std::deque<TensorSpec> specs_;
+  std::deque<std::vector<Tensor>> returned_;
   std::deque<std::vector<RunOutput>> made_;
   std::map<std::string, TensorView> views_;
 };
@@ -85,8 +104,8 @@ struct PrivateExecutor::Outcome {
   PrivateTraffic traffic;
 };
 
-PrivateExecutor::PrivateExecutor(const LoadedModel& loaded, std::shared_ptr<const PrivateRun> run, Nanos timeout)
-    : loaded_(loaded),
+PrivateExecutor::PrivateExecutor(Ends ends, std::shared_ptr<const PrivateRun> run, Nanos timeout)
+    : ends_(std::move(ends)),
       run_(std::move(run)),
       cost_(twoparty::cost_of(run_->model.device.circuit)),
       scales_(run_->model.device.scales.value_or(twoparty::unit_scales(run_->model.device.circuit))),
@@ -99,8 +118,28 @@ PrivateExecutor::~PrivateExecutor() = default;
 
 Result<std::shared_ptr<PrivateExecutor>> PrivateExecutor::open(const LoadedModel& loaded, std::shared_ptr<const PrivateRun> run,
                                                                Nanos timeout, const CancelToken& cancel) {
-  std::shared_ptr<PrivateExecutor> executor(new PrivateExecutor(loaded, std::move(run), timeout));
-  TIDELINE_CHECK_OK(executor->load_clear_parts());
+  const Chain& chain = loaded.chain;
+  Ends ends{.inputs = chain.cuts.front().tensors, .outputs = chain.cuts.back().tensors};
+  const auto load_steps = [&](std::uint32_t first, std::uint32_t end) -> Result<ClearPart> {
+    TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, chain, first, end - 1));
+    TIDELINE_TRY(auto session, loaded.engine->load(segment.bytes, {}));
+    return ClearPart{.here = std::move(session)};
+  };
+  if (chain.input_cut() > 0) {
+    TIDELINE_TRY(ends.before.emplace_back(), load_steps(0, chain.input_cut()));
+  }
+  if (const std::string& head = run->model.device.head; !head.empty()) {
+    TIDELINE_TRY(ends.before.emplace_back().here, loaded.engine->load_onnx(head, {}));
+  }
+  if (chain.output_cut() < chain.block_count()) {
+    TIDELINE_TRY(ends.after, load_steps(chain.output_cut(), chain.block_count()));
+  }
+  return open(std::move(ends), std::move(run), timeout, cancel);
+}
+
+Result<std::shared_ptr<PrivateExecutor>> PrivateExecutor::open(Ends ends, std::shared_ptr<const PrivateRun> run, Nanos timeout,
+                                                               const CancelToken& cancel) {
+  std::shared_ptr<PrivateExecutor> executor(new PrivateExecutor(std::move(ends), std::move(run), timeout));
   // The first alone, so that the others find its peers. They connect at once: each takes three handshakes.
   TIDELINE_CHECK_OK(executor->add_idle_lines(timeout, cancel));
   std::vector<Status> others(executor->max_in_flight() - 1,
@@ -120,24 +159,6 @@ Status PrivateExecutor::add_idle_lines(Nanos timeout, const CancelToken& cancel)
   return {};
 }
 
-Status PrivateExecutor::load_clear_parts() {
-  const Chain& chain = loaded_.chain;
-  const auto load_steps = [&](std::uint32_t first, std::uint32_t end) -> Result<std::unique_ptr<Session>> {
-    TIDELINE_TRY(const Segment segment, extract_segment(loaded_.model, chain, first, end - 1));
-    return loaded_.engine->load(segment.bytes, {});
-  };
-  if (chain.input_cut() > 0) {
-    TIDELINE_TRY(before_.emplace_back(), load_steps(0, chain.input_cut()));
-  }
-  if (const std::string& head = run_->model.device.head; !head.empty()) {
-    TIDELINE_TRY(before_.emplace_back(), loaded_.engine->load_onnx(head, {}));
-  }
-  if (chain.output_cut() < chain.block_count()) {
-    TIDELINE_TRY(after_, load_steps(chain.output_cut(), chain.block_count()));
-  }
-  return {};
-}
-
 Result<std::unique_ptr<PrivateLine>> PrivateExecutor::open_line(PrivateLine::Role role, const Patience& timeout) {
   std::shared_ptr<Peer> peer;
   {
@@ -152,7 +173,9 @@ Result<std::unique_ptr<PrivateLine>> PrivateExecutor::open_line(PrivateLine::Rol
                               .address = address_over(is_dealer ? roles.device_to_dealer : roles.device_to_server, node),
                               .session = wire::random_session_id(),
                               .own_name = "caller",
-                              .peer_name = node.name};
+                              .peer_name = node.name,
+                              .hide_address = run_->owner.has_value(),
+                              .on_behalf_of = run_->owner.value_or("")};
     TIDELINE_TRY(peer, Peer::connect(options, timeout));
     const MutexLock lock(mutex_);
     peers_[role] = peer;
@@ -264,14 +287,13 @@ Status PrivateExecutor::compare_with_plain(std::span<const TensorView> inputs, c
 Result<InferResponse> PrivateExecutor::execute(const InferRequest& request) {
   const SteadyTime began = std::chrono::steady_clock::now();
   const SteadyTime deadline = deadline_in(request.timeout);
-  const RunOptions options{.deadline = deadline, .cancel = &request.cancel};
-  const std::vector<TensorSpec>& names = loaded_.chain.cuts.front().tensors;
+  const std::vector<TensorSpec>& names = ends_.inputs;
   if (request.inputs->size() != names.size())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[runtime] the model has {} inputs, not {}", names.size(), request.inputs->size())};
   NamedTensors tensors;
   for (std::size_t i = 0; i < names.size(); ++i) tensors.set(names[i].name, (*request.inputs)[i]);
-  for (const auto& session : before_) TIDELINE_CHECK_OK(tensors.run(*session, options));
+  for (const ClearPart& part : ends_.before) TIDELINE_CHECK_OK(tensors.run(part, deadline, request.cancel));
   Millis in_the_clear = std::chrono::steady_clock::now() - began;
 
   const twoparty::Circuit& circuit = run_->model.device.circuit;
@@ -284,10 +306,9 @@ Result<InferResponse> PrivateExecutor::execute(const InferRequest& request) {
   const SteadyTime revealed = std::chrono::steady_clock::now();
   TIDELINE_TRY(const std::vector<Tensor> outputs, twoparty::unscale_outputs(circuit, scales_, scaled, outcome.outputs));
   for (const Tensor& output : outputs) tensors.set(output.spec.name, output);
-  if (after_) TIDELINE_CHECK_OK(tensors.run(*after_, options));
-  TIDELINE_TRY(const std::vector<TensorView> results, tensors.get(loaded_.chain.cuts.back().tensors));
+  if (ends_.after) TIDELINE_CHECK_OK(tensors.run(*ends_.after, deadline, request.cancel));
   InferResponse response;
-  for (const TensorView& result : results) response.outputs.push_back({*result.spec, Buffer::copy_of(result.bytes)});
+  TIDELINE_TRY(response.outputs, tensors.copies(ends_.outputs));
   response.finished = std::chrono::steady_clock::now();
   response.latency = *response.finished - began;
   in_the_clear += *response.finished - revealed;

@@ -6,6 +6,9 @@
 
 #include <map>
 #include <memory>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "core/base/mutex.h"
 #include "models/private_model/split.h"
@@ -26,8 +29,9 @@ struct PrivateRun {
   PrivateRoles roles;
   Transport* to_server = nullptr;  // these outlive the executor
   Transport* to_dealer = nullptr;
-  std::uint32_t in_flight = 1;  // 1 to kPrivateInFlightMax
-  bool verify = false;          // compare each result with fixed-point inference in the clear. REQUIRES: model.server
+  std::uint32_t in_flight = 1;            // 1 to kPrivateInFlightMax
+  bool verify = false;                    // compare each result with fixed-point inference in the clear. REQUIRES: model.server
+  std::optional<std::string> owner = {};  // of the stream, if a node is the device; as ClusterClient takes it
 };
 
 // Payloads of one request, without the frames' heads.
@@ -54,10 +58,25 @@ inline constexpr std::size_t kDeviceStage = 0, kServerStage = 1, kDealerStage = 
 
 class PrivateExecutor final : public BlockingExecutor {
  public:
+  // Blocks that run in the clear: in this process, or as a plan of the node that is the device.
+  struct ClearPart {
+    std::unique_ptr<Session> here = {};
+    std::shared_ptr<Executor> plan = {};
+    std::vector<TensorSpec> inputs = {};  // of that plan; only their names count
+  };
+  // The model around its circuit.
+  struct Ends {
+    std::vector<TensorSpec> inputs, outputs;  // only their names count
+    std::vector<ClearPart> before = {};       // input steps, then layers
+    std::optional<ClearPart> after = {};      // output steps
+  };
+
   // Connects at once, and does not retry that. `loaded` is the whole model or the public file's stand-in, and must outlive it.
   // `timeout` is that of connecting, and the longest that the server keeps a request.
   static Result<std::shared_ptr<PrivateExecutor>> open(const LoadedModel& loaded, std::shared_ptr<const PrivateRun> run,
                                                        Nanos timeout, const CancelToken& cancel);
+  static Result<std::shared_ptr<PrivateExecutor>> open(Ends ends, std::shared_ptr<const PrivateRun> run, Nanos timeout,
+                                                       const CancelToken& cancel);
   ~PrivateExecutor() override;
 
   std::uint32_t max_in_flight() const override { return run_->in_flight; }
@@ -69,8 +88,7 @@ class PrivateExecutor final : public BlockingExecutor {
  private:
   struct Lines;
   struct Outcome;
-  PrivateExecutor(const LoadedModel& loaded, std::shared_ptr<const PrivateRun> run, Nanos timeout);
-  Status load_clear_parts();
+  PrivateExecutor(Ends ends, std::shared_ptr<const PrivateRun> run, Nanos timeout);
   Result<std::unique_ptr<PrivateLine>> open_line(PrivateLine::Role role, const Patience& timeout);
   Result<std::unique_ptr<Lines>> connect(SteadyTime deadline, const CancelToken& cancel);
   Status add_idle_lines(Nanos timeout, const CancelToken& cancel);
@@ -78,13 +96,11 @@ class PrivateExecutor final : public BlockingExecutor {
   Result<Outcome> evaluate(std::span<const TensorView> inputs, SteadyTime deadline, const CancelToken& cancel);
   Status compare_with_plain(std::span<const TensorView> inputs, const std::vector<Tensor>& outputs);
 
-  const LoadedModel& loaded_;
+  const Ends ends_;
   const std::shared_ptr<const PrivateRun> run_;
   const twoparty::Cost cost_;
   const twoparty::Scales scales_;
   const std::uint32_t timeout_ms_;
-  std::vector<std::unique_ptr<Session>> before_;  // input steps, then layers
-  std::unique_ptr<Session> after_;                // output steps; null: there are none
   mutable Mutex mutex_;
   std::map<PrivateLine::Role, std::weak_ptr<Peer>> peers_ TIDELINE_GUARDED_BY(mutex_);  // all lines to a node share one
   std::vector<std::unique_ptr<Lines>> idle_ TIDELINE_GUARDED_BY(mutex_);

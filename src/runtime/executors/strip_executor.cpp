@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <cstring>
 #include <future>
 #include <numeric>
 #include <utility>
@@ -25,12 +24,6 @@ Tensor reference_to(const std::string& name, std::uint64_t number, std::size_t p
   return {.spec = wire::KeptInput::spec(name), .data = Buffer::copy_of(std::as_bytes(std::span(numbers)))};
 }
 
-Tensor zeros_of(const TensorSpec& spec) {
-  Tensor tensor{.spec = spec, .data = Buffer(byte_size(spec.dtype, spec.shape).value())};
-  std::memset(tensor.data.data(), 0, tensor.data.size());
-  return tensor;
-}
-
 // Whether strips of the one are about as high as of the other.
 bool are_alike(const std::vector<double>& a, const std::vector<double>& b) {
   const double all_a = std::accumulate(a.begin(), a.end(), 0.0), all_b = std::accumulate(b.begin(), b.end(), 0.0);
@@ -39,15 +32,25 @@ bool are_alike(const std::vector<double>& a, const std::vector<double>& b) {
   });
 }
 
+std::vector<std::size_t> last_readers_of(const StripPart& part) {
+  std::vector<std::size_t> readers(part.steps.size(), 0);
+  for (std::size_t step = 0; step < part.steps.size(); ++step)
+    for (const std::size_t tensor : part.steps[step].kept) readers[part.tensors[tensor].step] = step;
+  return readers;
+}
+
 }  // namespace
 
 StripExecutor::StripExecutor(const Site& site, const BlockRange& blocks, StripPart part)
     : DividedExecutor(site, blocks.first, blocks.last, part.tensors.front().spec),
       part_(std::move(part)),
-      last_readers_(part_.steps.size(), 0) {
-  for (std::size_t step = 0; step < part_.steps.size(); ++step)
-    for (const std::size_t tensor : part_.steps[step].kept) last_readers_[part_.tensors[tensor].step] = step;
-  for (const double speed : expected_speeds(site)) speeds_.push_back({.expected = speed});
+      last_readers_(last_readers_of(part_)) {
+  for (const double speed : expected_speeds(site.cluster, site.nodes)) speeds_.push_back({.expected = speed});
+}
+
+StripExecutor::StripExecutor(const TileHost& host, const HostedTiles& tiles)
+    : DividedExecutor(host, tiles), part_(*tiles.strips), last_readers_(last_readers_of(part_)) {
+  for (const double speed : tiles.speeds) speeds_.push_back({.expected = speed});
 }
 
 Result<std::shared_ptr<Executor>> StripExecutor::open(const Site& site, const PlanTiling& planned, const Control& control,
@@ -55,26 +58,34 @@ Result<std::shared_ptr<Executor>> StripExecutor::open(const Site& site, const Pl
   const LoadedModel& loaded = site.loaded;
   TIDELINE_TRY(const BlockRange blocks, divided_blocks(loaded.model, loaded.chain, planned.last_block, "strips"));
   TIDELINE_TRY(StripPart part, make_strips(loaded.model, loaded.chain, blocks.first, blocks.last));
+  const std::shared_ptr<StripExecutor> executor(new StripExecutor(site, blocks, std::move(part)));
+  TIDELINE_TRY(const std::vector<NodePart> steps, make_steps(loaded, executor->part_, control));
+  TIDELINE_CHECK_OK(executor->deploy(site, steps, control, report));
+  return std::shared_ptr<Executor>(executor);
+}
+
+Result<std::shared_ptr<StripExecutor>> StripExecutor::open(const TileHost& host, const HostedTiles& tiles,
+                                                           const CancelToken& cancel) {
+  std::shared_ptr<StripExecutor> executor(new StripExecutor(host, tiles));
+  TIDELINE_CHECK_OK(executor->install(host, tiles, cancel));
+  return executor;
+}
+
+// Each runs once, with all lines in one strip, to learn its shapes.
+Result<std::vector<NodePart>> StripExecutor::make_steps(const LoadedModel& loaded, const StripPart& part,
+                                                        const Control& control) {
   if (part.steps.size() > limits::kNodeStagesPerCallerMax)
     return Error{
         ErrorCode::kUnsupported,
         fmt::format("[strips] the plan needs {} border exchanges, but nodes support at most {}: choose an earlier last block",
                     part.steps.size(), limits::kNodeStagesPerCallerMax)};
-  const std::shared_ptr<StripExecutor> executor(new StripExecutor(site, blocks, std::move(part)));
-  TIDELINE_TRY(const std::vector<NodePart> steps, executor->make_steps(loaded, control));
-  TIDELINE_CHECK_OK(executor->deploy(site, steps, control, report));
-  return std::shared_ptr<Executor>(executor);
-}
-
-// Each runs once, with all lines in one strip, to learn its shapes.
-Result<std::vector<NodePart>> StripExecutor::make_steps(const LoadedModel& loaded, const Control& control) const {
   std::vector<NodePart> steps;
-  StripPicture whole(part_, {1}, zeros_of(part_.tensors.front().spec));
-  for (std::size_t step = 0; step < part_.steps.size(); ++step) {
-    const StripStep& one = part_.steps[step];
-    control.report({"Reading strips", step, part_.steps.size(), ""});
+  StripPicture whole(part, {1}, zeros_of(part.tensors.front().spec));
+  for (std::size_t step = 0; step < part.steps.size(); ++step) {
+    const StripStep& one = part.steps[step];
+    control.report({"Reading strips", step, part.steps.size(), ""});
     std::vector<Tensor> inputs = whole.inputs(step, 0);
-    for (const std::size_t tensor : one.kept) inputs.push_back(zeros_of(part_.tensors[tensor].spec));
+    for (const std::size_t tensor : one.kept) inputs.push_back(zeros_of(part.tensors[tensor].spec));
     TIDELINE_TRY(NodePart made,
                  make_part(loaded, one.onnx, fmt::format("{}, step {}", loaded.chain.model_name, step + 1), inputs, control));
     const std::vector<TensorSpec>& taken = made.chain->cuts.front().tensors;
@@ -82,7 +93,7 @@ Result<std::vector<NodePart>> StripExecutor::make_steps(const LoadedModel& loade
                                  [](const TensorSpec& spec, const Tensor& input) { return spec.name == input.spec.name; });
     if (!fits) return Error{ErrorCode::kInternal, "[strips] a step takes its inputs in a different order"};
     made.staying = {.inputs = static_cast<std::uint16_t>(one.kept.size()),
-                    .sent = static_cast<std::uint16_t>(step + 1 < part_.steps.size() ? one.makes.size() : 0)};
+                    .sent = static_cast<std::uint16_t>(step + 1 < part.steps.size() ? one.makes.size() : 0)};
     steps.push_back(std::move(made));
   }
   return steps;
@@ -159,7 +170,10 @@ bool StripExecutor::run_on_all(std::size_t step, StripPicture& strips, const Run
       is_complete = false;
       continue;
     }
-    if (answer->receipt) progress[i].kept[step] = answer->receipt->number;
+    // A pushed plan returns its receipt as an output.
+    if (step + 1 < part_.steps.size())
+      progress[i].kept[step] =
+          answer->receipt ? answer->receipt->number : static_cast<std::uint64_t>(receipt_in(answer->outputs));
     progress[i].flops += flops_per_line * static_cast<double>(strips.lines_of(made, i));
     for (const StageReport& stage : answer->stages) progress[i].busy += stage.compute;
   }

@@ -21,6 +21,10 @@ class StripExecutor final : public DividedExecutor {
  public:
   static Result<std::shared_ptr<Executor>> open(const Site& site, const PlanTiling& planned, const Control& control,
                                                 DeployReport& report);
+  // On the source's node. REQUIRES: tiles.strips, and check_hosted_tiles(tiles).
+  static Result<std::shared_ptr<StripExecutor>> open(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel);
+  // The models that each worker runs.
+  static Result<std::vector<NodePart>> make_steps(const LoadedModel& loaded, const StripPart& part, const Control& control);
 
  private:
   struct Speed {
@@ -36,7 +40,7 @@ class StripExecutor final : public DividedExecutor {
   };
 
   StripExecutor(const Site& site, const BlockRange& blocks, StripPart part);
-  Result<std::vector<NodePart>> make_steps(const LoadedModel& loaded, const Control& control) const;
+  StripExecutor(const TileHost& host, const HostedTiles& tiles);
   Result<Merged> compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) override;
   // 0 for workers that failed; the previous speeds while little has changed.
   const std::vector<double>& speeds_now(const std::vector<std::string>& failures);
@@ -47,7 +51,7 @@ class StripExecutor final : public DividedExecutor {
   std::vector<Tensor> inputs_of(std::size_t step, std::size_t index, StripPicture& strips, const Progress& progress) const;
 
   const StripPart part_;
-  std::vector<std::size_t> last_readers_;  // by step: the last one that reads what it keeps
+  const std::vector<std::size_t> last_readers_;  // by step: the last one that reads what it keeps
   std::vector<Speed> speeds_;
   std::vector<double> speeds_in_use_;
 };

@@ -3,7 +3,6 @@
 #include "net/wire/stored_tiles.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 namespace tideline {
@@ -11,13 +10,6 @@ namespace {
 
 // A tile's origin travels as a float beside its region, and fp16 rounds larger integers.
 constexpr std::int64_t kFloat16OriginMax = 2048;
-
-// REQUIRES: they end with a wire::Receipt, as check_hosted_tiles() demands of the plan.
-std::int64_t receipt_in(const std::vector<Tensor>& outputs) {
-  std::int64_t number = 0;
-  std::memcpy(&number, outputs.back().data.data(), sizeof(number));
-  return number;
-}
 
 }  // namespace
 

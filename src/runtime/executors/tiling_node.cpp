@@ -27,7 +27,7 @@ TilingNode::TilingNode(Transport& transport, const Cluster& cluster, Setup setup
 
 Status TilingNode::connect(const Control& control, DeployReport& report) {
   auto client = std::make_shared<ClusterClient>(transport_, cluster_, setup_.connect_timeout, setup_.owner);
-  if (setup_.pushed) TIDELINE_CHECK_OK(client->deploy(*setup_.pushed, control.cancel));
+  for (const PlanParts& part : setup_.pushed) TIDELINE_CHECK_OK(client->deploy_beside(part, control.cancel));
   const ClusterClient::Progress progress = push_progress(control);
   for (const NodePart& part : setup_.parts) {
     TIDELINE_TRY([[maybe_unused]] const std::uint32_t number,
@@ -65,7 +65,7 @@ Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView
     if (!client_) return health_.failure().value_or(Error{});
     client = client_;
   }
-  request.plan = setup_.pushed ? 0 : static_cast<std::uint32_t>(part + 1);
+  request.plan = static_cast<std::uint32_t>(part + 1);
   Result<RunAnswer> answer = client->run(inputs, request);
   const MutexLock lock(mutex_);
   if (answer) {

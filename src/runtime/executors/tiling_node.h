@@ -34,8 +34,8 @@ class TilingNode {
     std::vector<NodePart> parts;
     NodeShares shares;
     Nanos connect_timeout;
-    // In place of `parts`: one whose segments another caller has pushed, and that caller, as ClusterClient takes it.
-    std::optional<PlanParts> pushed = {};
+    // In place of `parts`: those whose segments another caller has pushed, and that caller, as ClusterClient takes it.
+    std::vector<PlanParts> pushed = {};
     std::string owner = {};
   };
   // `transport` and `cluster` must outlive it.
