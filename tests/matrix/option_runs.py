@@ -24,6 +24,7 @@ class Task:
     source: str | None = None  # a video, or the name of a camera
     results: int = 2
     config: dict = dataclasses.field(default_factory=dict)  # added to model.yaml, for refusals
+    more_sources: tuple = ()  # cameras, for `watch`
 
 
 @dataclasses.dataclass
@@ -87,7 +88,8 @@ def command(site, entry, task):
     own = {RUN: ["--input", source or "frame.jpg", "-n", task.results, "-o", "json"],
            SERVE: ["--listen", site.address("service")],
            DETECTOR: ["--listen", f"tcp://{site.address('service')}", "--timeout", f"{TIMEOUT_S}s", "--threads", 1],
-           WATCH: [source or site.cameras.url("door"), "--dashboard", "off", "--profile-time", "0.1"]}[entry]
+           WATCH: [source or site.cameras.url("door"), *map(site.cameras.url, task.more_sources),
+                   "--dashboard", "off", "--profile-time", "0.1"]}[entry]
     flags = [f"--{name}" if value is True else f"--{name}={value}" for name, value in pairs(task.options)]
     if entry == WATCH and task.options.get("codec") == "fp16":
         flags.append("--tolerance=0.01")
@@ -146,6 +148,7 @@ def observe(site, entry, task, lines):
                 before, boxes = counters(), detect(site)
             else:
                 wait("too few events", lambda: sum(map(is_complete, read_events(site))) >= task.results)
+                wait("a source has no event", lambda: len({one["task"] for one in read_events(site)}) > len(task.more_sources))
             service.stop(signal.SIGINT)
             service.reader.join(TIMEOUT_S)
     (gateway, _), (server, received) = counters() - before

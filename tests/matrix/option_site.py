@@ -34,6 +34,7 @@ PROFILES = {"fast": {}, "front": {"head": 2000}, "back": {"a": 3000}, "slow": {"
 CLUSTERS = {"site": {"gateway": "front", "server": "back"}, "fast": {"gateway": "fast", "server": "fast"},
             "slow": {"gateway": "slow", "server": "slow"}, "bare": {"gateway": None, "server": None},
             "tiled": {"gateway": "back", "server": "front"}, "far": {"gateway": None, "helper": None},
+            "storing": {"gateway": "back", "server": "front"},
             "parties": dict.fromkeys([*NODES, "spare"])}
 MODELS = {"net": {}, "exits": {"accuracy": 0.9, "exits": [{"output": "early", "accuracy": 0.8}]},
           "varied": {"variants": [{"name": "small", "model": "small.onnx", "accuracy": 0.9}]}}
@@ -158,7 +159,7 @@ class Site(Testbed):
                 "cuts": [{"cut": cut, "leakage": 1 if cut < first else 0.25} for cut in range(len(profile["cuts"]))]})
         for name, nodes in CLUSTERS.items():
             write_json(self.folder / f"{model}-{name}.yaml", {
-                "version": 2, "source": "gateway",
+                "version": 2, "source": "gateway", "result_to": "server" if name == "storing" else "source",
                 "nodes": [{"name": node, "tier": NODES.get(node, "cloud"), "address": self.address(node), "workers": 1}
                           | ({"profile": f"{model}-{times}.json"} if times else {}) for node, times in nodes.items()],
                 "links": [{"from": a, "to": b, "bandwidth": "100Mbit/s", "rtt": "1ms"}

@@ -88,6 +88,10 @@ RECIPES = [
     Recipe({"exit": "early", "tiles": "2x2"}, "exits", "tiled", computed_by="exit", effect=lambda seen: seen.sent, at=(FLEET,)),
     Recipe({"result-to": "server"}, effect=has_stored_results),
     Recipe({"result-to": "server", "tiles": "2x2"}, cluster="tiled", effect=has_stored_results),
+    Recipe({"tiles": "2x2"}, cluster="storing", effect=has_stored_results, at=(WATCH, FLEET)),
+    Recipe({"tiles": "2x2", "work-stealing": {"gateway": "server"}, "rate": 0.2}, cluster="storing", results=1,
+           effect=has_stored_results, at=(FLEET,)),
+    Recipe({"tiles": "2x2"}, cluster="tiled", more_sources=("yard",), effect=lambda seen: seen.sent, at=(WATCH,)),
     Recipe({"tiles": "2x2", "limit": "upload=1MB"}, cluster="tiled", effect=lambda seen: seen.sent, at=(RUN,)),
     Recipe({"tiles": "2x2", "limit": "upload=1kB"}, cluster="tiled", error="above the limit", at=(RUN,)),
     Recipe({"tiles": "2x2"}, cluster="tiled", effect=lambda seen: abs(seen.sent - TILE_BYTES) < 100),
@@ -123,6 +127,8 @@ RECIPES = [
            effect=lambda seen: second_results(seen) == ["beside"] * 4 and not seen.sent and not seen.requests["gateway"]),
     Recipe(PRIVATE, cluster="parties",
            effect=lambda seen: seen.requests["server"] and not seen.sent and not seen.requests["gateway"]),
+    Recipe(PRIVATE | {"frames": {"camera": "door"}}, cluster="parties", results=1, at=(FLEET,),
+           effect=lambda seen: seen.requests["server"] and not seen.sent and seen.requests["gateway"]),
     Recipe({"timeout": "50ms", "cuts": 5}, cluster="far", error="deadline|timed out"),
     Recipe({"in-flight": 3}, effect=lambda seen: seen.report["in_flight"] == 3),
     Recipe({"camera-timeout": "300ms"}, source="late", error="not responded for 0.3 s"),
@@ -144,7 +150,7 @@ FEATURES = {"any --limit but leakage": {"limit": "upload=1MB"}, "--limit leakage
             "--result-to nowhere": {"result-to": "nowhere"}, "--verify": {"verify": True},
             "--save-output": {"save-output": "saved"}, "node": {"node": "server"}, "a lossy --codec": {"codec": "fp16"},
             "a second model off the source": THEN | {"then-cuts": 3}}
-OTHER_KEYS = {("verify", RUN), ("save-output", RUN), ("node", FLEET)}
+OTHER_KEYS = {("verify", RUN), ("save-output", RUN), ("node", FLEET), ("frames", FLEET), ("work-stealing", FLEET)}
 # Features of models and sources. A fleet checks them before it loads a model, so there the graph need not fit its config.
 WINDOW = {"window": {"length": 8, "hop": 8000}}
 SOUND = {"input": {"type": "sound", "rate": 8000, **WINDOW}}
@@ -233,7 +239,7 @@ def cell(kind, check, entry, task, *arguments):
 
 def working_cells():
     runs = [(entry, recipe) for recipe in RECIPES for entry in recipe.at
-            if all((name, entry) in PRESENT for name in recipe.options)]
+            if all((name, entry) in PRESENT.keys() | OTHER_KEYS for name in recipe.options)]
     missing = PRESENT.keys() - {(name, entry) for entry, recipe in runs for name in recipe.options}
     require(not missing, f"add a recipe for {sorted(missing)}")
     return [cell("works", check_recipe, *run) for run in runs] + SESSIONS

@@ -84,8 +84,6 @@ RULES = (
          executors=("group",), entry_points=FLEETS),
     Rule(REFUSED, "The images stay on the devices", "a group does not support the gate", executors=("group",),
          gates=other_than(GATES, "no gate", "early exit"), entry_points=("multiview", *FLEETS)),
-    Rule(REFUSED, "Not implemented: use a grid", "`tiles: strips` cannot be used with a camera that a node reads",
-         sources=("node camera",), executors=("strips",)),
     Rule(REFUSED, "These gates need a plan with cuts", "tiles.* with early exits (and|or) feature caches", executors=TILED,
          gates=NODE_GATES),
     Rule(REFUSED, "The deadline chooses the exit", "(--deadline|`exit_deadline`).*exits and feature caches", executors=("deadline",),

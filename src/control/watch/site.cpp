@@ -20,6 +20,7 @@
 #include "core/endpoints/sink_options.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
+#include "planning/choose/tiled_choice.h"
 #include "planning/task/options.h"
 #include "runtime/sinks/destination.h"
 
@@ -303,6 +304,8 @@ std::string task_yaml(const Site& site, const Source& source) {
                                  site.node, fmt::join(pace_lines(site.pace), "\n"), frames_yaml(site.task, source));
   if (!site.task.then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
   text += options_yaml(site.task);
+  // Without it, the first task would reserve the node at which all sources enter.
+  if (site.sources.size() > 1 && parse_tile_grid(site.task.choice.tiles)) text += "    work_stealing: {}\n";
   if (site.tolerance > 0) text += fmt::format("    tolerance: {}\n", site.tolerance);
   if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
   return text;

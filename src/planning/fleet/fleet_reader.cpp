@@ -271,22 +271,28 @@ Status read_work_stealing(const YamlNode& yaml, const Cluster& cluster, FleetTas
   if (!task.forced_tiling || task.forced_tiling->kind != PlanTiling::Kind::kTiles)
     return yaml.error("work stealing needs a grid of tiles: add one, such as tiles: 3x3");
   const std::size_t source = task.sources.front().node;
-  const auto read_reachable = [&](const YamlNode& entry) -> Result<std::string> {
-    TIDELINE_TRY(std::string name, entry.text());
-    TIDELINE_TRY(const std::size_t node, read_node(entry, name, cluster));
+  const auto is_reachable = [&](std::size_t node) {
     const auto leads_there = [&](const Link& link) {
       const auto via = static_cast<std::size_t>(link.to);
       return static_cast<std::size_t>(link.from) == source &&
              (via == node || link_between(cluster, via, node) != SitePath::kNoLink);
     };
-    if (node == source || std::ranges::any_of(cluster.links, leads_there)) return name;
+    return node == source || std::ranges::any_of(cluster.links, leads_there);
+  };
+  const auto read_reachable = [&](const YamlNode& entry) -> Result<std::string> {
+    TIDELINE_TRY(std::string name, entry.text());
+    TIDELINE_TRY(const std::size_t node, read_node(entry, name, cluster));
+    if (is_reachable(node)) return name;
     return entry.error(fmt::format("no link leads from the source '{}' to '{}', directly or through one other node",
                                    cluster.nodes[source].name, name));
   };
   WorkStealing stealing;
-  const YamlNode nodes = map.required("nodes");
-  TIDELINE_TRY(const std::vector<YamlNode> list, nodes.list());
-  if (list.empty() || list.size() > limits::kFleetSourcesMax)
+  const YamlNode nodes = map.optional("nodes");
+  for (std::size_t node = 0; !nodes.present() && node < cluster.nodes.size(); ++node)
+    if (is_reachable(node) && stealing.nodes.size() < limits::kFleetSourcesMax)
+      stealing.nodes.push_back(cluster.nodes[node].name);
+  TIDELINE_TRY(const std::vector<YamlNode> list, nodes.present() ? nodes.list() : std::vector<YamlNode>());
+  if ((nodes.present() && list.empty()) || list.size() > limits::kFleetSourcesMax)
     return nodes.error(fmt::format("expected 1 to {} nodes, found {}", limits::kFleetSourcesMax, list.size()));
   for (const YamlNode& entry : list) {
     TIDELINE_TRY(std::string name, read_reachable(entry));
@@ -417,11 +423,11 @@ Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet,
   }
   if (const std::string why = task.forced_tiling ? codec_conflict(*task.forced_tiling, {task.codec}) : ""; !why.empty())
     errors.add(entry.error("`tiles` cannot be used with `codec`: " + why));
-  if (task.frames.is_on_node() && task.forced_tiling && task.forced_tiling->kind != PlanTiling::Kind::kTiles)
-    errors.add(
-        entry.error(fmt::format("`tiles: {}` cannot be used with a camera that a node reads: use a grid such as 3x3, or give the "
-                                "camera's address under `frames`",
-                                tiles_word(*task.forced_tiling))));
+  if (task.frames.is_on_node() && task.forced_tiling && task.forced_tiling->neurons)
+    errors.add(entry.error(
+        fmt::format("`tiles: {}` is not implemented for a camera that a node reads: use strips or a grid, or give the "
+                    "camera's address under `frames`",
+                    tiles_word(*task.forced_tiling))));
   return errors.status();
 }
 

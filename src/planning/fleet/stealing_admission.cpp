@@ -33,6 +33,7 @@ class StealingSite {
       : fleet_(fleet), profiles_(profiles), task_(task), source_(task.sources.front().node) {
     const WorkStealing& stealing = *task.stealing;
     gateway_ = stealing.gateway.empty() ? source_ : node_index(fleet.cluster, stealing.gateway);
+    if (auto found = tile_delivery(fleet, profiles, task)) result_ = std::move(*found);
     if (profiles.of_task(task)[source_] != nullptr) paths_[source_] = {source_};
     for (const TileRoute& route : tile_routes(fleet, profiles, task)) {
       if (route.node != gateway_ && std::ranges::count(stealing.nodes, fleet.cluster.nodes[route.node].name) == 0) continue;
@@ -50,6 +51,7 @@ class StealingSite {
     std::vector<SiteResource> resources{SiteResource::engine(node)};
     for (const auto& path : {paths_.at(node), merges_on_gateway() ? delivery_from(node) : std::vector<std::size_t>()})
       for (std::size_t at = 0; at + 1 < path.size(); ++at) resources.push_back({path[at], path[at + 1]});
+    if (node == gateway_) resources.insert(resources.end(), result_.links.begin(), result_.links.end());
     return resources;
   }
 
@@ -60,8 +62,10 @@ class StealingSite {
       cluster.nodes.push_back(fleet_.cluster.nodes[node]);
       cost.profiles.push_back(profiles_.of_task(task_)[node]);
     }
-    return tile_demands(cost, {task_.forced_tiling->rows, task_.forced_tiling->columns}, last_block, task_.codec,
-                        task_.tolerance);
+    std::vector<TileDemand> found =
+        tile_demands(cost, {task_.forced_tiling->rows, task_.forced_tiling->columns}, last_block, task_.codec, task_.tolerance);
+    if (result_.needs_last_block) std::erase_if(found, [](const TileDemand& demand) { return !demand.behind; });
+    return found;
   }
 
   TileLoad load(const TileDemand& demand, const std::vector<std::size_t>& workers) const {
@@ -79,6 +83,8 @@ class StealingSite {
       if (delivers) behind->input_bytes = kReceiptBytes * static_cast<double>(demand.tiles);
       load.behind.push_back(step(*behind, gateway_));
     }
+    if (!result_.links.empty())
+      load.behind.push_back(step_along(fleet_.cluster, result_.path, Millis(0), result_.bytes, kReceiptBytes));
     return load;
   }
 
@@ -136,6 +142,7 @@ class StealingSite {
   const FleetTask& task_;
   const std::size_t source_;
   std::size_t gateway_ = 0;
+  TileDelivery result_;
   std::map<std::size_t, std::vector<std::size_t>> paths_;  // by node, from the source
 };
 

@@ -49,8 +49,13 @@ bool has_dense_layer(const Profile* profile) {
 
 class TileSearch {
  public:
-  TileSearch(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, TileConstraints how)
-      : fleet_(fleet), profiles_(profiles), task_(task), source_(task.sources.front().node), how_(std::move(how)) {}
+  TileSearch(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, TileConstraints how, TileDelivery delivery)
+      : fleet_(fleet),
+        profiles_(profiles),
+        task_(task),
+        source_(task.sources.front().node),
+        how_(std::move(how)),
+        delivery_(std::move(delivery)) {}
 
   Result<TiledPlacement> run(const SiteUse& use, const std::vector<std::string>& workers) const {
     if (std::string conflict = conflict_with(fleet_, task_, Feature::kTiles); !conflict.empty())
@@ -67,6 +72,8 @@ class TileSearch {
     if (task_.stealing) return find_shared_tiles(fleet_, profiles_, task_, use);
     if (const auto engine = SiteResource::engine(source_); !use.is_free(engine))
       return refusal(fmt::format("tiles need their source for themselves, and {}", use.user_of(engine)));
+    for (const SiteResource& link : delivery_.links)
+      if (!use.is_free(link)) return refusal("its results go to `result_to`, and " + use.user_of(link));
     std::string busy;
     std::vector<TileRoute> routes = tile_routes(fleet_, profiles_, task_);
     std::erase_if(routes, [&](const TileRoute& route) {
@@ -83,7 +90,13 @@ class TileSearch {
     if (task_.codec != "raw") busy += "; the codec must also keep its `tolerance`";
     if (!fastest) return refusal("the model does not divide into tiles that fit the memory of the free nodes" + busy);
     if (!is_in_time(fastest->predicted)) return refusal(why_late(*fastest) + busy);
-    return with_fewer_workers(*fastest, std::move(routes));
+    TiledPlacement tiled = with_fewer_workers(*fastest, std::move(routes));
+    const PlanTiling& tiling = tiled.tiling;
+    const std::size_t last = profiles_.of_task(task_)[source_]->blocks.size() - 1;
+    if (delivery_.needs_last_block &&
+        (tiling.last_block == last || (tiling.neurons && std::ranges::count(tiling.neurons->blocks, last) > 0)))
+      return refusal("`result_to` needs a block behind the divided ones: add output steps to model.yaml");
+    return tiled;
   }
 
  private:
@@ -152,9 +165,13 @@ class TileSearch {
 
   // For a request's input to reach the node, with the round trips.
   double input_ms(const TileRoute& route) const {
-    const auto bytes = static_cast<double>(profiles_.of_task(task_)[source_]->cuts.front().bytes);
+    return transfer_ms(resources_along(source_, route),
+                       static_cast<double>(profiles_.of_task(task_)[source_]->cuts.front().bytes));
+  }
+
+  double transfer_ms(const std::vector<SiteResource>& resources, double bytes) const {
     double ms = 0;
-    for (const SiteResource& resource : resources_along(source_, route)) {
+    for (const SiteResource& resource : resources) {
       if (!resource.is_link()) continue;
       const Link& link = fleet_.cluster.links[link_index(fleet_.cluster, resource).value()];
       ms += link.rtt.count() + kMsPerSecond * bytes / link.bytes_per_s;
@@ -179,9 +196,11 @@ class TileSearch {
     const std::optional<TileOffer> offer = offer_tiles(cost, constraints);
     // All neurons on one node are a plan with cuts.
     if (!offer || (offer->neurons && offer->nodes.size() < 2 && !task_.forced_tiling)) return std::nullopt;
+    const Millis latency = offer->latency + Millis(transfer_ms(delivery_.links, delivery_.bytes));
     TiledPlacement tiled{
-        .tiling = tideline::plan_of(*offer, cost).tiling.value(), .predicted = offer->latency, .bound = bound_of(offer->latency)};
+        .tiling = tideline::plan_of(*offer, cost).tiling.value(), .predicted = latency, .bound = bound_of(latency)};
     std::set<SiteResource> resources{SiteResource::engine(source_)};
+    resources.insert(delivery_.links.begin(), delivery_.links.end());
     for (const TileRoute& route : routes)
       if (std::find(tiled.tiling.nodes.begin(), tiled.tiling.nodes.end(), name_of(route.node)) != tiled.tiling.nodes.end())
         for (const SiteResource& resource : resources_along(source_, route)) resources.insert(resource);
@@ -194,6 +213,7 @@ class TileSearch {
   const FleetTask& task_;
   const std::size_t source_;
   const TileConstraints how_;
+  const TileDelivery delivery_;
 };
 
 // Enters the whole capacity of an engine or a link as reserved, and returns it.
@@ -265,6 +285,8 @@ bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
   if (!task.may_cut()) return true;
   // Its codec was chosen for a cut.
   if (task.codec != "raw") return false;
+  // As in `run`: the model may have no block left to deliver the result.
+  if (fleet.cluster.result_to != ResultTo::kSource.place) return false;
   // Its node may be too old for tiles, and would have no fall-back plan.
   if (task.frames.is_on_node()) return false;
   const std::size_t source = task.sources.front().node;
@@ -292,13 +314,40 @@ std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& prof
   return routes;
 }
 
+Result<TileDelivery> tile_delivery(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  const std::size_t source = task.sources.front().node;
+  const std::string &place = fleet.cluster.result_to, &own = fleet.cluster.nodes[source].name;
+  const Profile* const profile = profiles.of_task(task)[source];
+  if (place == ResultTo::kSource.place || task.frames.is_on_node() || profile == nullptr) return TileDelivery();
+  TileDelivery delivery{.bytes = static_cast<double>(profile->cuts.back().bytes), .needs_last_block = true};
+  if (place == ResultTo::kNowhere.place) return delivery;
+  Cluster cluster = fleet.cluster;
+  cluster.source = static_cast<NodeId>(source);
+  const std::string& last = task.stealing && !task.stealing->gateway.empty() ? task.stealing->gateway : own;
+  Result<Plan> plan = complete_plan({.segments = {{.node = last}}}, cluster);
+  if (plan) plan = deliver_to(*plan, cluster, {place});
+  if (!plan) return Error{ErrorCode::kInfeasible, fmt::format("no route leads from '{}' to `result_to: {}`", last, place)};
+  std::vector<std::size_t>& path = delivery.path;
+  for (std::size_t at = 0; at < plan->route.size(); ++at) {
+    const std::size_t node = node_index(cluster, plan->route[at]);
+    // A node that comes again ends a detour.
+    path.erase(std::ranges::find(path, node), path.end());
+    path.push_back(node);
+    if (at >= plan->segments.front().at && plan->route[at] == place) break;
+  }
+  for (std::size_t at = 1; at < path.size(); ++at) delivery.links.push_back({path[at - 1], path[at]});
+  return delivery;
+}
+
 Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use,
                                   const std::vector<std::string>& workers) {
   if (task.parties) return place_private(fleet, profiles, task, use);
-  if (task.forced_tiling) return TileSearch(fleet, profiles, task, constraints_of(*task.forced_tiling)).run(use, workers);
-  auto tiled = TileSearch(fleet, profiles, task, {}).run(use, workers);
+  TIDELINE_TRY(const TileDelivery delivery, tile_delivery(fleet, profiles, task));
+  if (task.forced_tiling)
+    return TileSearch(fleet, profiles, task, constraints_of(*task.forced_tiling), delivery).run(use, workers);
+  auto tiled = TileSearch(fleet, profiles, task, {}, delivery).run(use, workers);
   if (tiled) return tiled;
-  auto by_neurons = TileSearch(fleet, profiles, task, {.neurons = PlanNeurons{}}).run(use, workers);
+  auto by_neurons = TileSearch(fleet, profiles, task, {.neurons = PlanNeurons{}}, delivery).run(use, workers);
   return by_neurons ? std::move(by_neurons) : std::move(tiled);
 }
 

@@ -30,6 +30,16 @@ struct TileRoute {
 // To the nodes that have a profile of the task's model and are at most two links from its source.
 std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
 
+// How the result reaches the node that the cluster's `result_to` names.
+struct TileDelivery {
+  std::vector<std::size_t> path = {};    // from the source to that node
+  std::vector<SiteResource> links = {};  // along it; none if the result is not sent on
+  double bytes = 0;
+  bool needs_last_block = false;  // only an undivided block can store or discard a result
+};
+// kInfeasible if no route leads there.
+Result<TileDelivery> tile_delivery(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+
 // Tiles that meet the task's deadline and rate on what `use` leaves free; only on `workers`, if any are named. Nodes that it does
 // not need are left to other tasks. kInfeasible with the reason.
 Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use,

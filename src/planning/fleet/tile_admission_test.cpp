@@ -121,7 +121,7 @@ TEST(TileAdmission, ACutIsPreferredUnlessTilesAreForced) {
 TEST(TileAdmission, ForcedTilesAreRefusedWithTheReason) {
   const auto refusal = [](const std::string& more) { return error_text(BoardSite().plan(task_line("a", "gw1", 2000, more))); };
   EXPECT_THAT(refusal(", tiles: 0x2"), HasSubstr("auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS"));
-  EXPECT_THAT(refusal(", tiles: strips, frames: {camera: door}"), HasSubstr("a camera that a node reads"));
+  EXPECT_THAT(refusal(", tiles: neurons, frames: {camera: door}"), HasSubstr("a camera that a node reads"));
   EXPECT_THAT(refusal(", tiles: 2x2, frames: {camera: door}, devices: [b1]"), HasSubstr("`devices`"));
   EXPECT_THAT(refusal(", tiles: 2x2, keep_on_source: 1"), HasSubstr("`keep_on_source`"));
   EXPECT_THAT(error_text(BoardSite().plan(task_line("a", "gw1", 300, ", tiles: 1x2"))), HasSubstr("the deadline is 300"));
@@ -130,8 +130,23 @@ TEST(TileAdmission, ForcedTilesAreRefusedWithTheReason) {
   EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {.model = FleetModelKind::kPaper})), HasSubstr("`model: queueing`"));
   fleet.models[0].features.set(Feature::kNodeGates);
   EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {})), HasSubstr("early exits"));
-  fleet.cluster.result_to = "cloud";
-  EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {})), HasSubstr("`result_to`"));
+}
+
+// 100 bytes take 8 ms at 100 kbit/s, and the round trip 20 ms. Work stealing also counts the receipt.
+TEST(TileAdmission, ResultsForAnotherNodeTakeTheirLinkAndItsTime) {
+  for (const std::string more : {"", ", work_stealing: {nodes: [b1]}"}) {
+    Fleet fleet = BoardSite().with(task_line("a", "gw1", 2000, ", tiles: 2x2" + more)).value();
+    const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+    const TiledPlacement returned = find_tiles_alone(fleet, profiles, fleet.tasks[0]).value();
+    fleet.cluster.result_to = "cloud";
+    const TiledPlacement stored = find_tiles_alone(fleet, profiles, fleet.tasks[0]).value();
+    EXPECT_NEAR((stored.predicted - returned.predicted).count(), 28, more.empty() ? 1e-6 : 3);
+    const SiteResource uplink{node_index(fleet.cluster, "gw1"), node_index(fleet.cluster, "cloud")};
+    EXPECT_EQ(std::ranges::count(returned.resources, uplink), 0);
+    EXPECT_EQ(std::ranges::count(stored.resources, uplink), 1);
+    fleet.cluster.result_to = "gw2";
+    EXPECT_THAT(error_text(find_tiles_alone(fleet, profiles, fleet.tasks[0])), HasSubstr("no route leads"));
+  }
 }
 
 TEST(TileAdmission, RequestsRunOneAtATime) {

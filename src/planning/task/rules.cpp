@@ -43,7 +43,6 @@ std::span<const TaskRule> task_rules() {
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
       {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
       {kTiles, {kPlan, kCuts, kSplit}, kInvalid, "that asks for another plan"},
-      {kTiles, {kResultElsewhere}, kInvalid, "not implemented: admission reserves no link for their result", kFleetTask},
       {kTiles, {kCameraVideo}, kInvalid, "the source decodes the frames that it cuts"},
       {kTiles, {kSound, kSeries, kState}, kInvalid, "a node cuts only single images", kNodeCamera},
       {kTiles, {kSeveralSources}, kInvalid, "write one task for each, with `work_stealing` to share nodes"},
@@ -78,10 +77,10 @@ std::span<const TaskRule> task_rules() {
       {kLeakageLimit, {kSharedCache, kResultElsewhere, kMinAccuracy, kDevices, kExit}, kInvalid,
        "the measurement covers only the cuts of the full model", kFleetTask},
       {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
-      {kPrivate, {kPin, kSeveralSources}, kInvalid, "its route is one source, --server and --dealer", kFleetTask},
-      {kPrivate, {kThen}, kInvalid, "crops must stay on the source, which admission reserves for private tasks", kFleetTask},
-      {kPrivate, {kNodeCamera}, kInvalid,
-       "not implemented: only the coordinator can be the device; give the camera's address under `frames`", kFleetTask},
+      {kPrivate, {kPin, kSeveralSources, kDevices}, kInvalid, "its route is one source, --server and --dealer", kFleetTask},
+      {kPrivate, {kThen}, kInvalid,
+       "not implemented: crops must stay on the source, which admission reserves for private tasks", kFleetTask},
+      {kPrivate, {kCameraVideo}, kInvalid, "the device must decode the frames that it hides"},
       // Results
       {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
   };

@@ -137,12 +137,10 @@ spec:
               work_stealing:
                 description: Shares the nodes of this task's tiles with other such tasks. Needs a grid
                   in tiles.
-                required:
-                - nodes
                 type: object
                 properties:
                   nodes:
-                    description: Nodes that may steal its tiles.
+                    description: 'Nodes that may steal its tiles. Default: all within two links.'
                     minItems: 1
                     maxItems: 64
                     type: array

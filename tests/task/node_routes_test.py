@@ -1,0 +1,164 @@
+#!/usr/bin/python3
+"""Strips and private inference on a node's own camera, and tasks that are submitted for a spare model. NumPy judges them."""
+import json
+import signal
+import subprocess
+import unittest
+from typing import Any
+
+import numpy as np
+import onnx
+import onnx.parser
+from node_tasks_test import BINARY, COORDINATOR, NODE, READINGS, Site, SiteTest, sensors
+from PIL import Image
+
+# isort: split
+from processes import Service
+
+SIDE = 16
+RANDOM = np.random.default_rng(1)
+PIXELS = RANDOM.integers(0, 256, (SIDE, SIDE), np.uint8)
+WEIGHTS = {"wa": RANDOM.normal(0, 0.5, (2, 1, 3, 3)), "wb": RANDOM.normal(0, 0.5, (2, 2, 3, 3)),
+           "wy": RANDOM.normal(0, 0.1, (2 * SIDE * SIDE, 3))}
+STRIPS = {"model": "net", "rate": "4/s", "tiles": "strips"}
+PRIVATE = {"model": "net", "rate": "2/s", "private": True}
+
+
+def expected_scores() -> list[float]:
+    value = PIXELS[None] / 255
+    for kernel in (WEIGHTS["wa"], WEIGHTS["wb"]):
+        windows = np.lib.stride_tricks.sliding_window_view(np.pad(value, ((0, 0), (1, 1), (1, 1))), (1, 3, 3))
+        value = np.maximum(np.einsum("cyxkij,ocij->oyx", windows, kernel), 0)
+    return sorted(value.ravel() @ WEIGHTS["wy"], reverse=True)
+
+
+def write_camera(site: Site) -> None:
+    Image.fromarray(PIXELS).convert("RGB").save(site.folder / "frame.png")
+    subprocess.run("ffmpeg -v error -loop 1 -r 4 -i frame.png -frames 1200 -c copy door.avi".split(), cwd=site.folder, check=True)
+    site.write("cameras.yaml", {"door": "door.avi"})
+
+
+def write_network(site: Site) -> None:
+    """Two convolutions, so that strips exchange their borders. By its profile they are worth dividing."""
+    model = onnx.parser.parse_model(f"""<ir_version: 8, opset_import: ["": 13]>
+        net (float[1, 1, {SIDE}, {SIDE}] x) => (float[1, 3] y) {{
+            a = Conv<pads = [1, 1, 1, 1]>(x, wa)  ra = Relu(a)  b = Conv<pads = [1, 1, 1, 1]>(ra, wb)  rb = Relu(b)
+            flat = Flatten(rb)  y = MatMul(flat, wy) }}""")
+    model.graph.initializer.extend(onnx.numpy_helper.from_array(value.astype("f"), name) for name, value in WEIGHTS.items())
+    onnx.save(model, str(site.folder / "net.onnx"))
+    site.write("net.yaml", {"input": {"size": [SIDE, SIDE], "channels": "grey"}, "output": {"steps": [{"topk": {"k": 3}}]}})
+    write_camera(site)
+    profile = json.loads(site.run(*"profile net.onnx --input frame.png --codecs none --time 0.05s -o json".split()))
+    for block in profile["blocks"]:
+        block.update(time_ms=20 if block.get("reach") else 0.1, spread_ms=0)
+    for cut in profile["cuts"]:
+        cut.update(start_ms=0, end_ms=0)
+    whole = sum(block["time_ms"] for block in profile["blocks"])
+    site.write("net.json", profile | {"whole_ms": whole, "whole_wall_ms": whole, "segment_overhead_ms": 0})
+    site.models = [{"name": "net", "file": "net.onnx", "input": "frame.png", "profiles": "net.json"}]
+
+
+def add_dealer(site: Site) -> Service:
+    address = f"{site.host}:27421"
+    command = [BINARY, "node", "--name", "dealer", "--listen", address, "--store", "dealer", "--dealer"]
+    dealer = site.services["dealer"] = Service("dealer", command, " is ready", site.log, site.folder)
+    site.callback(dealer.close)
+    cluster = json.loads((site.folder / "site.yaml").read_text())
+    cluster["nodes"].append({"name": "dealer", "tier": "cloud", "address": address})
+    cluster["links"] += [cluster["links"][0] | {"from": start, "to": "dealer"} for start in ("gateway", "server")]
+    site.write("site.yaml", cluster)
+    return dealer
+
+
+def expect_result(site: Site, nodes: set[str], destination: str = NODE) -> dict[str, Any]:
+    """A new one that these nodes have computed. All so far are right."""
+    before = len(site.events(destination, "door"))
+    event: dict[str, Any] = site.wait_for(lambda: site.events(destination, "door")[-1:], lambda: next(
+        (each for each in site.events(destination, "door")[before:] if nodes <= set(each["nodes"])), None))
+    for each in site.events(destination, "door"):
+        np.testing.assert_allclose([one["score"] for one in each["answer"]["classes"]], expected_scores(), atol=0.01)
+    return event
+
+
+class Routes(SiteTest):
+    def setUp(self) -> None:
+        super().setUp()
+        write_network(self.site)
+
+    def test_strips_outlast_the_coordinator_and_a_peer(self) -> None:
+        site = self.site
+        site.write_tasks(door=STRIPS)
+        site.start()
+        expect_result(site, {"gateway", "server"})
+        self.assert_coordinator_agrees("door")
+        site.coordinator.stop(signal.SIGKILL)
+        site.server.stop(signal.SIGKILL)
+        site.wait_for("no peer is missed", lambda: expect_result(site, {"gateway"}).get("missing"))
+        site.server.start()
+        expect_result(site, {"gateway", "server"})
+
+    def test_a_node_is_the_device_of_a_public_file_over_tls(self) -> None:
+        site, dealer = self.site, add_dealer(self.site)
+        (self.folder / "weights").mkdir()
+        site.run(*"plan net.onnx --input frame.png --private --cuts 4 --public-out net.public --weights-out weights/net".split())
+        site.server.command += ["--private-models", "weights", "--private-dealer", f"dealer={site.host}:27421"]
+        site.run("trust", "init", "authority")
+        for name, role in {"gateway": "node", "server": "node", "dealer": "node", "coordinator": "caller"}.items():
+            site.run("trust", "issue", "authority", name, "--role", role, "--out", f"{name}.trust")
+            site.services[name].command += ["--trust", f"{name}.trust"]
+        site.coordinator.command += ["--profile-time", "0.1"]
+        site.models = [{"name": "net", "file": "net.public", "config": "net.yaml", "input": "frame.png"}]
+        site.write_tasks(door=PRIVATE)
+        dealer.start()
+        site.start()
+        expect_result(site, {"gateway", "server", "dealer"})
+        self.assert_coordinator_agrees("door")
+        site.coordinator.stop(signal.SIGKILL)
+        dealer.stop(signal.SIGKILL)
+        site.wait_for("no retry", lambda: any("gateway: " in line and "new material" in line for line in site.lines))
+        dealer.start()
+        expect_result(site, {"gateway", "server", "dealer"})
+        self.assertEqual(list(self.folder.glob("server/*.segment")), [])
+
+        site.gateway.stop(signal.SIGTERM)
+        site.gateway.start("--allow-next", site.address("server"))
+        site.wait_for("no refusal", lambda: any("may not call 'dealer'" in line for line in site.lines))
+
+    def test_private_readings_keep_their_state(self) -> None:
+        site, rows = self.site, sensors.rows_from(0, 8)
+        site.add_running_sum("sum", READINGS)
+        (self.folder / "rows.log").write_text("".join(f"{a},{b}\n" for a, b in rows))
+        site.write("cameras.yaml", {"door": {"command": "exec tail -n +1 -f rows.log", "gap": "never"}})
+        site.write_tasks(door=PRIVATE | {"model": "sum"})
+        add_dealer(site).start()
+        site.start()
+        expected = np.cumsum(sensors.expected(rows))
+        np.testing.assert_allclose(sensors.results(site.wait_for_events(NODE, "door", len(expected))), expected, rtol=0.01)
+
+    def test_a_spare_model_is_configured_and_profiled_for_a_submitted_task(self) -> None:
+        site = self.site
+        (self.folder / "other.onnx").write_bytes((self.folder / "net.onnx").read_bytes())
+        site.write("other.yaml", {"input": {"tensor": "absent", "size": [SIDE, SIDE]}})
+        spares = [{"name": "spare", "file": "net.onnx"}, {"name": "named", "file": "net.onnx", "config": "net.yaml"},
+                  {"name": "other", "file": "other.onnx"}]
+        site.write("fleet.yaml", {
+            "version": 1, "cluster": "site.yaml", "models": site.models + spares, "events": [site.sink(COORDINATOR)],
+            "tasks": [{"name": "first", "model": "net", "source": "gateway", "rate": 1, "deadline": "30s"}]})
+        site.coordinator.command += ["--profile-time", "0.1"]
+        site.start()
+        self.assertIn("model 'other' does not use other.yaml", "".join(site.lines))
+        # A frame that left the gateway as an image would be a lossy JPEG.
+        site.run(*"fleet submit fleet.yaml door --model spare --source gateway --camera door --rate 4 --deadline 30s".split(),
+                 "--keep-on-source", "3")
+        expect_result(site, set(), COORDINATOR)
+        site.run("fleet", "reload", "fleet.yaml")
+        self.assertEqual(site.task("door")["state"], "running")
+        self.assertNotIn("no profile", "".join(site.lines))
+        site.coordinator.stop(signal.SIGTERM)
+        site.coordinator.start()
+        site.wait_for_task("door", lambda task: task["state"] == "running")
+        expect_result(site, set(), COORDINATOR)
+
+
+if __name__ == "__main__":
+    unittest.main()
