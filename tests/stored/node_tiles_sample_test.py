@@ -16,9 +16,9 @@ SAMPLES = pathlib.Path(__file__).resolve().parent
 HOST = "127.77.0.14"
 
 
-def save_stores(site, target):
+def save_stores(site, target, camera=None):
     """After the first event of the task `door`."""
-    site.write("cameras.yaml", {"door": site.cameras.url(0)})
+    site.write("cameras.yaml", {"door": camera or site.cameras.url(0)})
     site.start()
     site.wait_for_events(NODE, "door", 1)
     for service in (site.coordinator, site.gateway):

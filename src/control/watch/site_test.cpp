@@ -112,6 +112,14 @@ TEST(WatchSite, SettingsOfVersion1StillOpen) {
   EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0])));
 }
 
+TEST(WatchSite, AStoredDeadlineStaysFixed) {
+  const std::string folder = std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-1";
+  EXPECT_FALSE(site::read_settings(folder).value().is_deadline_fixed);
+  const auto settings = site::read_settings(folder + "-deadline").value();
+  EXPECT_TRUE(settings.is_deadline_fixed);
+  EXPECT_EQ(settings.deadline_s, 1.5);
+}
+
 TEST(WatchSite, AFilterMovesWithItsOwnConfig) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string own = "input: {size: [8, 8], channels: bgr}";
