@@ -25,21 +25,24 @@ void SceneAgreement::add_to(Agreement& agreement, const Agreement::Loss& loss) c
   if (agreement.samples_.size() > window_) agreement.samples_.erase(agreement.samples_.begin());
 }
 
-void SceneAgreement::add(std::span<const Tensor> reference, std::span<const Tensor> result) {
-  bool is_evidence = false;
+std::vector<SceneAgreement::FrameLoss> SceneAgreement::add(std::span<const Tensor> reference, std::span<const Tensor> result) {
+  std::vector<FrameLoss> losses;
   for (std::size_t i = 0; i < parts_.size(); ++i) {
     const ResultPart& part = parts_[i].part_;
     const TensorView expected = view(reference[part.tensor]), found = view(result[part.tensor]);
     const Agreement::Loss loss = parts_[i].loss_of(expected, found);
     const auto by_class = parts_[i].losses_by_class(expected, found, sure_score_);
     if (loss.lost == 0 && (loss.total == 0 || (part.type == ResultType::kMasks && by_class.empty()))) continue;
-    is_evidence = true;
+    losses.push_back({{i, std::nullopt}, loss.lost, loss.total});
     add_to(parts_[i], loss);
     for (const auto& [label, own] : by_class)
-      if (classes_.size() < kJudgedClassesMax || classes_.contains({i, label}))
+      if (classes_.size() < kJudgedClassesMax || classes_.contains({i, label})) {
         add_to(classes_.try_emplace({i, label}, part).first->second, own);
+        losses.push_back({{i, label}, own.lost, own.total});
+      }
   }
-  if (is_evidence) ++frames_;
+  if (!losses.empty()) ++frames_;
+  return losses;
 }
 
 bool SceneAgreement::disagrees_repeatedly(const Agreement& agreement) {

@@ -19,11 +19,17 @@ class SceneAgreement {
     std::int64_t label = 0;
     double agreement = 1;
   };
+  // A part's position, and one of its classes or all together.
+  using Subject = std::pair<std::size_t, std::optional<std::int64_t>>;
+  struct FrameLoss {
+    Subject subject;
+    double lost = 0, total = 0;
+  };
 
   // `threshold`: a detector's box_threshold(). Each part and class keeps the last `window` frames in which it occurs.
   SceneAgreement(const ResultParts& parts, std::optional<double> threshold, std::size_t window);
-  // REQUIRES: both have the tensors of all parts.
-  void add(std::span<const Tensor> reference, std::span<const Tensor> result);
+  // Returns the losses that it has counted. REQUIRES: both have the tensors of all parts.
+  std::vector<FrameLoss> add(std::span<const Tensor> reference, std::span<const Tensor> result);
 
   // Those that were evidence, since the start.
   std::uint64_t frames() const { return frames_; }

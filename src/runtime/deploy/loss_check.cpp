@@ -1,7 +1,5 @@
 #include "runtime/deploy/loss_check.h"
 
-#include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include "core/base/guard.h"
@@ -15,13 +13,6 @@
 namespace tideline {
 namespace {
 
-// Of an option's results. While its estimate is outside the budget, more are checked, to settle that soon.
-constexpr double kCheckedShare = 0.03, kSuspectShare = 0.2;
-// In checked frames. A longer one would let the past hide a change for more than a thousand frames.
-constexpr std::size_t kCheckWindow = 60, kRecentWindow = 12;
-// Frames that are close in time fail together, so a short run of checks proves only a loss of several times the budget.
-constexpr std::uint64_t kShortRunFrames = 30;
-constexpr double kShortRunFactor = 3;
 constexpr std::chrono::minutes kCheckTimeout{10};
 // With room for a camera's jitter.
 constexpr Millis kRecordedGapMin{900 / SceneFrames::kRateMax};
@@ -61,8 +52,7 @@ class LossCheck::Watched final : public Executor {
       if (!response) return response;
       // Only now, so that a damaged image cannot fail a fit.
       owner.check_->offer_frame(arrived, *inputs);
-      if (owner.option_.empty()) return response;
-      response->origin.variant = owner.option_;
+      if (!owner.option_.empty()) response->origin.variant = owner.option_;
       owner.check_->offer_result(owner.option_, *inputs, response->outputs);
       return response;
     }
@@ -82,11 +72,9 @@ Result<std::shared_ptr<Executor>> LossCheck::open_exact(const LoadedModel& loade
 
 LossCheck::LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss)
     : exact_(std::move(exact)),
-      max_loss_(max_loss),
       picture_(picture_tensor(loaded.chain).value_or(0)),
       labels_(loaded.labels),
-      unseen_{.scene = {loaded.result_parts, box_threshold(loaded.chain.output_steps), kCheckWindow},
-              .recent = {loaded.result_parts, box_threshold(loaded.chain.output_steps), kRecentWindow}} {}
+      checks_(loaded.result_parts, box_threshold(loaded.chain.output_steps), max_loss) {}
 
 std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> executor, std::string option) {
   return std::make_shared<Watched>(shared_from_this(), std::move(executor), std::move(option));
@@ -94,12 +82,7 @@ std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> executor, s
 
 void LossCheck::offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs) {
   const MutexLock lock(mutex_);
-  if (!options_.contains(option)) options_.emplace(option, unseen_);
-  Checked& checked = options_.at(option);
-  checked.credit += checked.is_suspect ? kSuspectShare : kCheckedShare;
-  if (checked.credit < 1 || is_comparing_) return;
-  // The remainder keeps the checks out of step with a periodic input.
-  checked.credit -= std::floor(checked.credit);
+  if (!checks_.count_result(option, !is_comparing_)) return;
   // A request may only have borrowed its inputs.
   is_comparing_ = pool_.post([this, option, sent = share_inputs(copies_of(inputs)), result = share_inputs(copies_of(outputs))] {
     guarded("checking a result", [&] { compare(option, sent, *result); });
@@ -113,41 +96,26 @@ void LossCheck::compare(const std::string& option, const SharedInputs& inputs, c
   const auto reference = exact_->run({.inputs = inputs, .timeout = kCheckTimeout, .cancel = stop_});
   if (!reference && !stop_.cancelled()) log(LogLevel::kWarning, "cannot check a lossy result: " + reference.error().message);
   const MutexLock lock(mutex_);
-  const auto found = options_.find(option);
-  if (!reference || reference->outputs.size() != outputs.size() || found == options_.end()) return;
-  SceneAgreement& scene = found->second.scene;
-  const std::uint64_t before = scene.frames();
-  scene.add(reference->outputs, outputs);
-  found->second.recent.add(reference->outputs, outputs);
-  const bool has_dropped = found->second.recent.overall() < 1 - 2 * max_loss_;
-  const double least = std::min(scene.overall(), scene.worst_class().value_or(SceneAgreement::OfClass()).agreement);
-  // More checks of an empty scene would settle nothing.
-  found->second.is_suspect = (least < 1 - max_loss_ || has_dropped) && scene.frames() > before;
+  if (reference && reference->outputs.size() == outputs.size()) checks_.compare(option, reference->outputs, outputs);
 }
 
 std::vector<MeasuredAgreement> LossCheck::measured() const {
   std::vector<MeasuredAgreement> all;
   const MutexLock lock(mutex_);
-  for (const auto& [option, checked] : options_)
-    if (checked.scene.frames() > 0) all.push_back(measured_agreement(option, checked.scene, labels_));
+  for (const auto& [option, scene] : checks_.measured()) all.push_back(measured_agreement(option, scene, labels_));
   return all;
 }
 
 std::vector<MeasuredAgreement> LossCheck::take_breaches() {
   std::vector<MeasuredAgreement> breaches;
   const MutexLock lock(mutex_);
-  for (const auto& [option, checked] : options_)
-    if (checked.scene.frames() >= kShortRunFrames && checked.scene.is_outside(max_loss_))
-      breaches.push_back(measured_agreement(option, checked.scene, labels_));
-    else if (checked.recent.is_outside(kShortRunFactor * max_loss_))
-      breaches.push_back(measured_agreement(option, checked.recent, labels_));
-  for (const MeasuredAgreement& breach : breaches) options_.erase(breach.option);
+  for (const auto& [option, scene] : checks_.take_breaches()) breaches.push_back(measured_agreement(option, scene, labels_));
   return breaches;
 }
 
 void LossCheck::forget() {
   const MutexLock lock(mutex_);
-  options_.clear();
+  checks_.forget();
 }
 
 void LossCheck::offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs) {

@@ -2,7 +2,6 @@
 // process, off their path, and records frames to fit to. Thread-safe; a shared pointer must own it.
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,7 +10,7 @@
 #include "core/base/mutex.h"
 #include "core/platform/thread_pool.h"
 #include "models/load/load.h"
-#include "models/output/scene_agreement.h"
+#include "models/output/drift_checks.h"
 #include "runtime/deploy/measured_agreement.h"
 #include "runtime/executors/executor.h"
 
@@ -58,24 +57,16 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
 
  private:
   class Watched;
-  struct Checked {
-    SceneAgreement scene;
-    SceneAgreement recent;  // earlier frames with many boxes would hide a change to a scene with few
-    double credit = 1;      // a check is due from 1 on
-    bool is_suspect = false;
-  };
   void offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs);
   void offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs);
   void compare(const std::string& option, const SharedInputs& inputs, const std::vector<Tensor>& outputs);
 
   const std::shared_ptr<Executor> exact_;
-  const double max_loss_;
   const std::size_t picture_;
   const std::vector<std::string> labels_;
-  const Checked unseen_;
   const CancelToken stop_;
   mutable Mutex mutex_;
-  std::map<std::string, Checked> options_ TIDELINE_GUARDED_BY(mutex_);
+  DriftChecks checks_ TIDELINE_GUARDED_BY(mutex_);
   bool is_comparing_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<SceneFrames> recording_ TIDELINE_GUARDED_BY(mutex_);
   SteadyTime first_recorded_ TIDELINE_GUARDED_BY(mutex_);
