@@ -115,8 +115,9 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
       is_live_input(input) && !series::names_readings(input) && !reads_sound(input, arguments.model.config)) {
     TIDELINE_TRY(live, LiveInput::open({.address = input}, StepBar(context).control()));
     arguments.model.input = live->first();
-    caller_of(context).note(
-        "exact plans assume the size of the first frame; if that is dark or empty, give a typical image as --input");
+    if (!camera::is_video_file(input))
+      caller_of(context).note(
+          "exact plans assume the size of the first frame; if that is dark or empty, give a typical image as --input");
   }
   std::optional<FoundConfig> found;
   std::optional<GroupInPlan> group;

@@ -99,6 +99,16 @@ class ScaledVideo(unittest.TestCase):
         self.assertEqual(options[0]["option"], "everything on server")
         self.assertEqual({option["agreement"] for option in options}, {1})
 
+    def test_a_black_start_does_not_set_the_size_of_frames(self) -> None:
+        (self.folder / "faded").mkdir()
+        for output in "faded/%02d.png", "faded.mp4":
+            subprocess.run(f"ffmpeg -nostdin -v error -r 5 -i frames/%02d.png -vf fade=in:8:1 {output}".split(), cwd=self.folder,
+                           check=True)
+        for sources in ("faded", "frames"), ("faded.mp4", "clip.mp4"):
+            plans = (self.json_of(f"{PLAN} --input {source} --bandwidth 1Gbit/s --slowdown 100000 -o json") for source in sources)
+            faded, usual = (plan["options"][0]["upload_bytes"] for plan in plans)
+            self.assertAlmostEqual(faded / usual, 1, delta=0.25, msg=sources)
+
     def test_a_budget_is_measured_once_and_then_planned_and_run(self):
         # Fixed times, so that plans do not depend on this machine: the gateway can afford the input steps and no layer.
         self.tideline(f"profile {MODEL} --input frames/01.png --time 0.1s --out server.json")

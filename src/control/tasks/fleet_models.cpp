@@ -28,7 +28,7 @@ bool keeps_input(const Fleet& fleet, const FleetTask& task) {
 Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const Control& control,
                                   std::span<const Profile* const> profiles) {
   const FleetModel& model = fleet.models[number];
-  // A folder's first picture says what the others are like. A model whose pictures come from cameras needs none.
+  // A typical picture of a folder says what the others are like. A model whose pictures come from cameras needs none.
   ModelArguments arguments = arguments_of(model);
   if (model.is_private) {
     TIDELINE_TRY(LoadedPrivateModel split, load_private_model({.control = control}, arguments, {}));

@@ -18,6 +18,7 @@
 #include "core/tensor/convert.h"
 #include "core/tensor/npy.h"
 #include "models/input/picture_files.h"
+#include "models/input/typical_image.h"
 #include "models/signal/wav.h"
 
 namespace tideline {
@@ -145,7 +146,7 @@ class Gathering {
                                shown_value(text), printable(fmt::format("{}", fmt::join(names, ", ")), 400)));
   }
 
-  // NAME.npy for any input; for the only one that is left, the first of the other files stands for all.
+  // NAME.npy for any input; for the only one that is left, one of the other files stands for all.
   Status take_folder(const std::string& folder) {
     const bool has_pictures = section_ != nullptr && !is_given(section_->tensor) && given_.picture.empty();
     std::vector<const TensorSpec*> missing;
@@ -166,8 +167,10 @@ class Gathering {
       if (files.empty())
         return Error{ErrorCode::kNotFound, fmt::format("the folder {} has no {}{}{}", printable(folder, 400), wanted,
                                                        found.note.empty() ? "" : ": ", found.note)};
-      given_.picture = files.front();
       given_.pictures = files;
+      // Where the model's size follows the sample, another sample would change the results.
+      if (has_pictures && !section_->follow) start_at_typical_image(given_.pictures);
+      given_.picture = given_.pictures.front();
       return {};
     }
     if (missing.empty()) return {};
@@ -184,6 +187,14 @@ class Gathering {
                       printable(folder), printable(input_file_name(missing.front()->name)), printable(missing.front()->name))};
     if (files.empty()) return Error{ErrorCode::kNotFound, fmt::format("the folder {} has no .npy files", printable(folder))};
     return take_requests(files, missing);
+  }
+
+  static void start_at_typical_image(std::vector<std::string>& files) {
+    std::vector<Bytes> sizes(files.size());
+    std::error_code ignored;
+    std::ranges::transform(files, sizes.begin(),
+                           [&](const std::string& file) { return std::filesystem::file_size(file, ignored); });
+    std::ranges::rotate(files, files.begin() + static_cast<std::ptrdiff_t>(typical_image(sizes)));
   }
 
   // Nearest to the mean size first, so that a plan does not depend on the names of the files.

@@ -56,9 +56,9 @@ Result<std::unique_ptr<LiveInput>> LiveInput::open(camera::CameraSettings settin
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-live"));
   std::unique_ptr<LiveInput> live = std::make_unique<CameraInput>(settings, std::move(folder));
   settings.logs = false;
-  // One frame is not worth a device, and its fallback would be logged twice.
+  // A sample is not worth a device, and its fallback would be logged twice.
   settings.hwaccel.clear();
-  TIDELINE_TRY(const camera::Frame frame, camera::first_frame(settings, control));
+  TIDELINE_TRY(const camera::Frame frame, camera::typical_frame(settings, control));
   TIDELINE_CHECK_OK(write_file_atomic(live->first(), frame.bytes));
   return live;
 }
