@@ -6,7 +6,6 @@
 #include "control/api/task.h"
 #include "core/base/limits.h"
 #include "core/codec/video.h"
-#include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "models/load/config_lookup.h"
@@ -118,15 +117,6 @@ Status plan_model(Task& task, const TaskCaller& caller) {
   return check_codec_is_measured(task, caller);
 }
 
-// For a model that takes no JPEG.
-Status convert_sample_to_png(std::string& path) {
-  TIDELINE_TRY(const std::string jpeg, read_file(path, limits::kImageFileBytesMax));
-  TIDELINE_TRY(const Image image, decode_image(std::as_bytes(std::span(jpeg)), PixelOrder::kRgb));
-  TIDELINE_TRY(const std::string png, encode_stored_png(image.view()));
-  path += ".png";
-  return write_file_atomic(path, png);
-}
-
 Result<Task> load_second(const Task& first, const TaskCaller& caller) {
   const TaskSpec& given = first.spec;
   TIDELINE_CHECK_OK(cascade::check_first_model(first.loaded, given.then.crops));
@@ -150,8 +140,10 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
   TIDELINE_TRY(model.input, write_sample_crop(folder));
   TIDELINE_TRY(FoundConfig config, FoundConfig::for_pictures(caller, model, ""));
   if (const auto configured = configure(model);
-      configured && configured->section && configured->section->encoding == ImageEncoding::kPng)
-    TIDELINE_CHECK_OK(convert_sample_to_png(model.input));
+      configured && configured->section && configured->section->encoding == ImageEncoding::kPng) {
+    model.input += ".png";
+    TIDELINE_CHECK_OK(write_synthetic_image(model.input, kSampleCropWidth, kSampleCropHeight));
+  }
   TIDELINE_TRY(LoadedModel loaded, load_model(model, caller.control));
   TIDELINE_CHECK_OK(cascade::check_second_model(loaded));
   Task second{.spec = std::move(spec),
@@ -192,9 +184,8 @@ Status plan_second(Task& first, const TaskCaller& caller) {
 }  // namespace
 
 Result<std::string> write_sample_crop(const TempFolder& folder) {
-  TIDELINE_TRY(const std::vector<std::byte> jpeg, synthetic_jpeg(kSampleCropWidth, kSampleCropHeight));
   std::string path = folder.path() + "/crop.jpg";
-  TIDELINE_CHECK_OK(write_file_atomic(path, {reinterpret_cast<const char*>(jpeg.data()), jpeg.size()}));
+  TIDELINE_CHECK_OK(write_synthetic_image(path, kSampleCropWidth, kSampleCropHeight));
   return path;
 }
 

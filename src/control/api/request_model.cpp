@@ -146,9 +146,8 @@ Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_ope
   if (!needs_image && !needs_values) return load_as_given({});
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-sample"));
   if (needs_image) {
-    TIDELINE_TRY(const std::vector<std::byte> image, synthetic_jpeg(kSyntheticImageWidth, kSyntheticImageHeight));
     arguments.input = folder.path() + "/sample.jpg";
-    TIDELINE_CHECK_OK(write_file_atomic(arguments.input, {reinterpret_cast<const char*>(image.data()), image.size()}));
+    TIDELINE_CHECK_OK(write_synthetic_image(arguments.input, kSyntheticImageWidth, kSyntheticImageHeight));
   }
   if (!needs_values) return load_as_given(std::move(folder));
   return load_with_usual_sizes(arguments, configured, open, std::move(folder), control);

@@ -31,16 +31,6 @@ Tensor size_tensor(FrameSize size) {
   return {std::move(spec), std::move(data)};
 }
 
-// Requests are uncompressed, so the usual JPEG as the sample would hide what a codec saves.
-Status write_sample_frame(const InputSection& section, const std::string& path) {
-  constexpr std::uint32_t kUsualSide = 320;
-  const auto [width, height] = section.size_for(kUsualSide, kUsualSide);
-  TIDELINE_TRY(const std::vector<std::byte> jpeg, synthetic_jpeg(width, height));
-  TIDELINE_TRY(const Image image, decode_image(jpeg, PixelOrder::kRgb));
-  TIDELINE_TRY(const std::string png, encode_stored_png(image.view()));
-  return write_file_atomic(path, png);
-}
-
 }  // namespace
 
 Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
@@ -75,8 +65,11 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
       return Error{ErrorCode::kUnsupported,
                    "[frigate] --max-loss needs a model.yaml with an `input` section: run `tideline init`"};
     TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
+    // Requests are uncompressed, so the usual JPEG as the sample would hide what a codec saves.
     model.input = folder->path() + "/sample.png";
-    TIDELINE_CHECK_OK(write_sample_frame(*local.signature().input, model.input));
+    constexpr std::uint32_t kUsualSide = 320;
+    const auto [width, height] = local.signature().input->size_for(kUsualSide, kUsualSide);
+    TIDELINE_CHECK_OK(write_synthetic_image(model.input, width, height));
   }
   const std::string name = printable(std::filesystem::path(paths.model).filename().string());
   for (const std::string& note : local.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name, note));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/image/encode.h"
+#include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/load/configured.h"
@@ -48,15 +49,22 @@ Result<std::vector<std::byte>> synthetic_jpeg(std::uint32_t width, std::uint32_t
   return best;
 }
 
+Status write_synthetic_image(const std::string& path, std::uint32_t width, std::uint32_t height) {
+  TIDELINE_TRY(const std::vector<std::byte> jpeg, synthetic_jpeg(width, height));
+  if (!path.ends_with(".png")) return write_file_atomic(path, {reinterpret_cast<const char*>(jpeg.data()), jpeg.size()});
+  TIDELINE_TRY(const Image image, decode_image(jpeg, PixelOrder::kRgb));
+  TIDELINE_TRY(const std::string png, encode_stored_png(image.view()));
+  return write_file_atomic(path, png);
+}
+
 Result<LoadedModel> load_camera_model(ModelArguments arguments, const Control& control) {
   if (!arguments.input.empty() || arguments.config.empty()) return load_model(arguments, control);
   TIDELINE_TRY(const Configured configured, configure(arguments));
   if (!configured.section || (configured.section->follow && !configured.section->follow->is_line()))
     return load_model(arguments, control);
-  TIDELINE_TRY(const std::vector<std::byte> picture, synthetic_jpeg(kSampleWidth, kSampleHeight));
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-sample"));
   arguments.input = folder.path() + "/camera.jpg";
-  TIDELINE_CHECK_OK(write_file_atomic(arguments.input, {reinterpret_cast<const char*>(picture.data()), picture.size()}));
+  TIDELINE_CHECK_OK(write_synthetic_image(arguments.input, kSampleWidth, kSampleHeight));
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments, control));
   if (loaded.chain.input) loaded.made_up_inputs.push_back(loaded.chain.input->tensor);
   return loaded;
