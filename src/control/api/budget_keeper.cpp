@@ -21,6 +21,8 @@ constexpr std::chrono::milliseconds kKeeperPeriod{500};
 constexpr double kSilentPeriodsMax = 50;
 constexpr std::chrono::minutes kSilenceMax{2};
 constexpr std::chrono::hours kLoneSilenceMax{1};
+// A loss of so many times the budget shows another scene, of which the last fit says nothing.
+constexpr double kOtherSceneFactor = 2;
 
 std::string fitted_text(const LossyOptions& lossy) {
   std::vector<std::string> names;
@@ -106,7 +108,8 @@ void BudgetKeeper::supervise() {
       for (const KeptBudget& kept : budgets()) withdraw_breaches(kept);
       if (is_revision_due_.exchange(false)) revised = revise();
       if (!revised && !stop_.cancelled())
-        report_("cannot plan with the changed lossy options; retrying: " + printable(revised.error().message, 800));
+        report_(LogLevel::kWarning,
+                "cannot plan with the changed lossy options; retrying: " + printable(revised.error().message, 800));
     });
     if (has_returned && revised)
       backoff.reset();
@@ -133,8 +136,14 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
     // Whatever is stored, a plan still uses it.
     is_revision_due_ = true;
     if (withdraw_option(breach.option, lossy)) {
-      report_(fmt::format("{}: {}, which is outside the budget: stepping back and fitting again", kept.name, breach.text()));
-      if (const Status written = write_lossy_options(lossy); !written) report_(written.error().message);
+      // A fleet can lower the rate until the next fit. A lone task would fail without a plan, so it tries the safer options.
+      const bool withdraws_all = !kept.is_alone && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
+      if (withdraws_all)
+        for (LossyOption& option : lossy.options) option.is_within_budget = false;
+      report_(LogLevel::kWarning,
+              fmt::format("{}: {}; its latest results are outside the budget: stepping back{} and fitting again", kept.name,
+                          breach.text(), withdraws_all ? " to exact results" : ""));
+      if (const Status written = write_lossy_options(lossy); !written) report_(LogLevel::kWarning, written.error().message);
     }
     update(kept, [&](Entry& entry) { entry.stored = lossy; });
   }
@@ -165,7 +174,7 @@ void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
     entry.next_fit = deadline_in(entry.backoff.next());
     entry.progress = fitted ? "" : outcome;
   });
-  report_(fmt::format("{}: {}", kept.name, outcome));
+  report_(fitted ? LogLevel::kInfo : LogLevel::kWarning, fmt::format("{}: {}", kept.name, outcome));
 }
 
 Result<LossyOptions> BudgetKeeper::fit(const KeptBudget& kept, bool is_first) {
@@ -195,7 +204,7 @@ Result<LossyOptions> BudgetKeeper::fit(const KeptBudget& kept, bool is_first) {
     entry.has_new_fit = true;
   });
   is_revision_due_ = true;
-  for (const std::string& note : lossy.notes) report_(fmt::format("{}: {}", kept.name, printable(note, 400)));
+  for (const std::string& note : lossy.notes) report_(LogLevel::kInfo, fmt::format("{}: {}", kept.name, printable(note, 400)));
   return lossy;
 }
 

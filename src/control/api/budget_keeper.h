@@ -12,6 +12,7 @@
 
 #include "control/api/lossy_trials.h"
 #include "core/base/backoff.h"
+#include "core/base/logging.h"
 
 namespace tideline {
 
@@ -28,7 +29,7 @@ class BudgetKeeper {
  public:
   // Both are called on the keeper's threads. A revision that fails is retried.
   using Revise = std::function<Status(const CancelToken& cancel)>;
-  using Report = std::function<void(const std::string& line)>;
+  using Report = std::function<void(LogLevel level, const std::string& line)>;
 
   BudgetKeeper(Revise revise, Report report) : revise_(std::move(revise)), report_(std::move(report)) {}
   ~BudgetKeeper() { stop(); }

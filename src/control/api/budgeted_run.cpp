@@ -44,7 +44,7 @@ BudgetedRun::BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> fir
       budget_(budget_of(task).value()),
       hosted_(std::move(first)),
       keeper_([this](const CancelToken& cancel) { return revise(cancel); },
-              [&task](const std::string& line) { log(LogLevel::kWarning, respelled(line, task.spec.entry)); }) {
+              [&task](LogLevel level, const std::string& line) { log(level, respelled(line, task.spec.entry)); }) {
   const double rate_hz = task.spec.choice.rate_per_s;
   keeper_.keep({{.budget = budget_,
                  .name = fmt::format("--max-loss of {}", printable(budget_.arguments.model, 400)),
@@ -85,6 +85,9 @@ Status BudgetedRun::revise(const CancelToken& cancel) {
   if (const Status planned = plan_task(task, caller); !planned)
     return planned.error().code == ErrorCode::kInfeasible ? fail(planned.error()) : planned.error();
   TIDELINE_TRY(next->hosted, HostedTask::open(task, hosting_, caller.control));
+  const std::string option = option_name(task.chosen.plan);
+  log(LogLevel::kInfo, fmt::format("{}: the new plan {}", printable(budget_.arguments.model, 400),
+                                   option.empty() ? "is exact" : "uses " + option));
   // The previous one is destroyed after the lock.
   std::shared_ptr<const HostedTask> hosted(next, next->hosted.get());
   const MutexLock lock(mutex_);

@@ -256,7 +256,9 @@ class LossyTrials {
     auto holds = try_variant(name, methods);
     if (holds || (holds.error().code != ErrorCode::kUnsupported && holds.error().code != ErrorCode::kInvalidArgument))
       return holds;
-    found_.notes.push_back(fmt::format("no {}: {}", name, holds.error().message));
+    const std::string& why = holds.error().message;
+    // A method's own errors begin with its name.
+    found_.notes.push_back(why.starts_with(name + ": ") ? "no " + why : fmt::format("no {}: {}", name, why));
     return false;
   }
 

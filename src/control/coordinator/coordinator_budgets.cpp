@@ -12,7 +12,7 @@
 namespace tideline::fleet {
 
 void Coordinator::keep_budgets() {
-  const auto report = [this](const std::string& line) {
+  const auto report = [this](LogLevel, const std::string& line) {
     const std::lock_guard lock(mutex_);
     news_.push_back(line);
   };
