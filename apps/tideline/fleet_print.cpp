@@ -162,6 +162,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"needs", Json::array()}};
     if (task.max_rate_hz) entry["max_rate_per_s"] = *task.max_rate_hz;
     if (!task.first_variant().empty()) entry["variant"] = task.first_variant();
+    if (fleet.tasks[j].max_loss) entry["max_loss_folder"] = fleet.tasks[j].lossy.folder;
     if (!tiles_of(task).empty()) entry["tiles"] = tiles_of(task);
     for (const fleet::FleetCarriage& way : task.carriages)
       entry["carriages"].push_back(

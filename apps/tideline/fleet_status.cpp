@@ -41,7 +41,7 @@ void print_accounts(const StatusJson& tasks) {
     const bool had_outage = outage >= std::chrono::seconds(1) && count("received") > 0;
     const bool is_notable = had_outage || count("lost") + count("queued") > 0;
     if (!is_notable && !task["frames"].contains("readings")) continue;
-    lines.emplace_back(is_notable, fmt::format("{}: {} received = {} answered + {} filtered + {} queued + {} lost{}",
+    lines.emplace_back(is_notable, fmt::format("{}: {} received = {} answered + {} dropped + {} queued + {} lost{}",
                                                task["name"].get<std::string>(), count("received"), count("answered"),
                                                count("filtered"), count("queued"), count("lost"),
                                                had_outage ? "; " + format_millis(outage) + " without results" : ""));

@@ -13,6 +13,7 @@
 #include "core/platform/wall_time.h"
 #include "net/client/uploads.h"
 #include "planning/fleet/power_budget.h"
+#include "planning/fleet/site.h"
 
 namespace tideline::fleet {
 namespace {
@@ -146,13 +147,15 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
     // Replicas name a common gateway once.
     if (task.task.sources.size() > 1 || view.gateways.empty() || view.gateways.back() != name_of(route.gateway))
       view.gateways.push_back(name_of(route.gateway));
-    view.routes.push_back(
-        {.source = name_of(task.task.sources[route.source].node),
-         .gateway = name_of(route.gateway),
-         .server = name_of(route.server),
-         .cut = cut_name(*setup_.profiles.of[on_route(setup_.fleet, as_planned(task), route).model][route.server], route.blocks),
-         .rate_hz = task.rate_share * rate_on(task.task, task.plan.routes, route),
-         .variant = route.variant});
+    const FleetTask own = on_route(setup_.fleet, as_planned(task), route);
+    view.routes.push_back({.source = name_of(task.task.sources[route.source].node),
+                           .gateway = name_of(route.gateway),
+                           .server = name_of(route.server),
+                           .cut = cut_name(*setup_.profiles.of[own.model][route.server], route.blocks),
+                           .rate_hz = task.rate_share * rate_on(task.task, task.plan.routes, route),
+                           .variant = route.variant});
+    if (const auto path = path_of(setup_.fleet.cluster, own, route))
+      view.routes.back().codec = crossing_of(setup_.fleet, setup_.profiles, own, *path, route.blocks).codec;
     const std::size_t before_last = route.server != route.gateway ? route.gateway : task.task.sources[route.source].node;
     if (task.task.frames.is_on_node() && !task.task.node && before_last != route.server &&
         setup_.fleet.cluster.nodes[before_last].tier != Tier::kDevice && has_power_budget(setup_.fleet, before_last))

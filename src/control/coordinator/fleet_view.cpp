@@ -37,8 +37,9 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
                       {"gateway", route.gateway},
                       {"server", route.server},
                       {"cut", route.cut},
-                      {"rate_hz", route.rate_hz}});
-    if (!route.variant.empty()) routes.back()["variant"] = route.variant;
+                      {"rate_hz", route.rate_hz},
+                      {"variant", text_or_null(route.variant)},
+                      {"codec", route.codec}});
   }
   Json account;
   for (const auto& [name, count] : account_of(task, stored).entries()) account[name] = count;

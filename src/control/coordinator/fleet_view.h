@@ -41,7 +41,8 @@ struct RouteView {
   std::string server;
   std::string cut;
   double rate_hz = 0;
-  std::string variant = {};  // as in TaskRoute
+  std::string variant = {};   // as in TaskRoute
+  std::string codec = "raw";  // between gateway and server
 };
 
 struct TaskView {
