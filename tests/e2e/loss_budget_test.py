@@ -93,11 +93,11 @@ class LossBudget(unittest.TestCase):
     def wait_for_line(self, pattern, name="caller"):
         return wait_for(lambda: f"no '{pattern}' in {self.log(name)}", lambda: re.search(pattern, self.log(name)))
 
-    def start_site(self, server=BINARY):
+    def start_site(self, server=BINARY, server_host="127.0.0.1"):
         nodes = []
-        for name, tier, program in ("gateway", "edge", BINARY), ("server", "cloud", server):
-            self.enterContext(self.running(name, f"node --name {name} --listen 127.0.0.1:0 --store {name}", program))
-            nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(r"127.0.0.1:[1-9]\d+", name)[0]})
+        for name, tier, program, host in ("gateway", "edge", BINARY, "127.0.0.1"), ("server", "cloud", server, server_host):
+            self.enterContext(self.running(name, f"node --name {name} --listen {host}:0 --store {name}", program))
+            nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(rf"{host}:[1-9]\d+", name)[0]})
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes,
                                                "links": [{"from": "gateway", "to": "server", "bandwidth": "72kbit/s", "rtt": "1ms"}]})
 
@@ -129,13 +129,16 @@ class LossBudget(unittest.TestCase):
             self.assertEqual((door["agreement"][0]["overall"], door["lowered_rate_hz"]), (1, None))
             self.assertIn("100.0 % agreement", self.tideline("fleet status fleet.yaml").stdout)
             wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()))
-        self.assertIn("h264:35", self.tideline("fleet plan fleet.yaml -o json").stdout)
+        (planned,) = json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"]
+        self.assertEqual(planned["codec"], "h264:35")
+        self.assertTrue((self.folder / planned["max_loss_folder"] / "options.json").exists())
         self.write_scene(night=64)
         with self.fleet():
             self.wait_for_line("tasks run")
             # An edit that nobody has applied stays out of it.
             (self.folder / "fleet.yaml").write_text("unfinished")
             self.wait_for_step_back()
+            self.assertEqual(re.findall("stepping back.*", self.log()), ["stepping back to exact results and fitting again"])
             self.assertNotIn("planned exactly", self.log())
             self.assertLess(self.door()["lowered_rate_hz"], 25)
             self.assertNotIn("h264", self.wait_for_line("'door': .*within the budget.*")[0])
@@ -152,6 +155,7 @@ class LossBudget(unittest.TestCase):
             door = wait_for(self.log, lambda: (door := self.door())["agreement"] and door)
             local, remote = (round(16 * route["rate_hz"] / 34) for route in door["routes"])
             self.assertLess(local, remote)
+            self.assertEqual([(route["variant"], route["codec"]) for route in door["routes"]], [(None, "raw"), (None, "h264:35")])
             self.assertIn("frames are divided", " ".join(door["notes"]))
             wait_for(self.log, lambda: sum("variant" in event for event in self.events()) > 4 * remote)
             # On a busy machine, hedges change the share for a while.
@@ -166,6 +170,20 @@ class LossBudget(unittest.TestCase):
         next(self.folder.glob("site.yaml.profiles/max-loss/*/*.onnx")).write_text("damaged")
         with self.fleet():
             self.wait_for_line("(?s)planned exactly.*reloaded")
+
+    def test_a_bottleneck_is_not_uploaded_to_be_profiled(self) -> None:
+        (self.folder / "net.onnx").unlink()
+        self.tideline("zoo lenet5 -o net.onnx")
+        write_json(self.folder / "net.yaml", {"input": {"size": [SIDE, SIDE], "channels": "grey"}, "output": {"steps": ["softmax"]}})
+        self.task["rate"] = "5/s"
+        self.start_site(server_host="127.0.0.2")
+        self.write_fleet()
+        self.tideline("fleet plan fleet.yaml --profile-time 0.1")
+        with self.fleet():
+            digits = self.wait_for_line(r"reloaded.*net/bottleneck\.(\w+)")[1]
+        self.assertEqual([any((self.folder / node).rglob(f"{digits}*")) for node in PROFILES], [True, False])
+        profiles = (json.loads(file.read_text()) for file in self.folder.glob("site.yaml.profiles/*-server-*"))
+        self.assertIn(digits, [profile["model_sha256"][:len(digits)] for profile in profiles])
 
     def test_a_server_without_a_decoder_gets_no_video(self):
         # Beside `bin`, so that the copy finds the same libraries.
@@ -213,7 +231,8 @@ class LossBudget(unittest.TestCase):
         with self.running("caller", serve):
             self.assertIsNone(after_a_damaged_image())
             self.assertRegex(wait_for(self.log, after_a_damaged_image), "^jpeg")
-            self.assertNotRegex(self.log(), "h264|retried")
+            self.assertNotRegex(self.log(), "h264|retried|warn.*within the budget")
+            self.assertIn("the new plan uses jpeg", self.log())
         with self.running("caller", serve):
             self.assertRegex(wait_for(self.log, after_a_damaged_image), "^jpeg")
             self.assertNotIn("exact until", self.log())

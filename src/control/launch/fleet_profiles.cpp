@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "control/api/missing_profiles.h"
+#include "control/launch/scaled_profiles.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
@@ -102,10 +103,11 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     SiteProfileOptions first = options;
     if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(fleet, m, weight_bytes_of(loaded));
     TIDELINE_TRY(
-        const std::vector<SiteProfile> found,
+        std::vector<SiteProfile> found,
         profiling == Profiling::kLocal || model.is_private
             ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
             : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, first, announced(caller, model.name)));
+    scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
     PendingProfiles pending{.model = m, .options = options};
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;

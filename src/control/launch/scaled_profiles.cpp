@@ -1,0 +1,64 @@
+#include "control/launch/scaled_profiles.h"
+
+#include <algorithm>
+
+#include "control/api/profile_cache.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "net/client/client.h"
+
+namespace tideline::fleet {
+namespace {
+
+constexpr std::chrono::seconds kGreetingTimeout{5};
+// No node reports it, so the cache never takes an estimate for that node's measurement.
+constexpr const char* kNoMachine = "00000000";
+
+Result<Profile> stored_profile(const std::string& file) {
+  TIDELINE_TRY(const std::string text, read_file(file, limits::kConfigFileBytesMax));
+  return parse_profile(text, file);
+}
+
+// `file`: the variant's profile on the node `from`.
+std::optional<Profile> scale_to_node(const std::string& file, const FleetModel& original, const Node& from, const Node& to) {
+  if (!original.profiles.contains(from.name) || !original.profiles.contains(to.name)) return std::nullopt;
+  const auto variant = stored_profile(file);
+  const auto here = stored_profile(original.profiles.at(from.name)), there = stored_profile(original.profiles.at(to.name));
+  if (!variant || !here || !there || here->engine != there->engine || std::min(here->whole, there->whole) <= Millis(0))
+    return std::nullopt;
+  Profile profile = scaled(*variant, there->whole / here->whole);
+  profile.host = there->host;
+  profile.threads = there->threads;
+  profile.workers = there->workers;
+  profile.power = there->power;
+  profile.whole_wall = {};
+  return profile;
+}
+
+}  // namespace
+
+void scale_deferred_profiles(const Fleet& fleet, std::size_t model, const LoadedModel& loaded,
+                             const std::vector<std::size_t>& nodes, Transport& transport, const CancelToken& cancel,
+                             std::vector<SiteProfile>& found) {
+  const FleetModel& variant = fleet.models[model];
+  const auto measured = std::ranges::find_if(found, [](const SiteProfile& each) { return !each.error; });
+  if (!variant.is_fitted || !variant.variant.starts_with(std::string("bottleneck") + kSceneSeparator) || measured == found.end())
+    return;
+  const Node& from = fleet.cluster.nodes[nodes[static_cast<std::size_t>(measured - found.begin())]];
+  ClusterClient client(transport, fleet.cluster);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!found[i].is_deferred) continue;
+    const Node& to = fleet.cluster.nodes[nodes[i]];
+    const std::optional<Profile> profile = scale_to_node(measured->file, fleet.models[variant.full_model], from, to);
+    if (!profile) continue;
+    // Of an older node, only its own profile shows whether it has the range codec.
+    const auto peer = client.peer(nodes[i], {deadline_in(kGreetingTimeout), cancel});
+    if (!peer || !(*peer)->knows(wire::kCapTaskPrograms)) continue;
+    if (const auto entry = ProfileCache(profiles_folder(fleet.cluster_file), loaded, to.name, {}).store(kNoMachine, *profile))
+      found[i] = {.file = entry->file,
+                  .note = "the times of " + variant.name + " on node '" + to.name + "' are scaled from the original's",
+                  .error = {}};
+  }
+}
+
+}  // namespace tideline::fleet
