@@ -1,9 +1,10 @@
 """Frames a second within a deadline on a site with a slow gateway and a narrow uplink: Tideline against hand-written scripts.
 
-  bench/site/goals.py DATA [grid] [real] [recovery] [report] [--only MODEL[:LOSS]]
+  bench/site/goals.py DATA [grid] [real] [recovery] [replay] [report] [--only MODEL[:LOSS]]
 
-DATA holds OpenCV's vtest.avi and, each as NAME.onnx with its NAME.yaml at a score of 0.5: yolox_nano, ssdlite (MobileNetV2, of
-TensorFlow's Object Detection API) and resnet18 (bench/models/export_resnet18). The method is in docs/performance.md.
+DATA holds OpenCV's vtest.avi and Megamind.avi and, each as NAME.onnx with its NAME.yaml at a score of 0.5: yolox_nano, ssdlite
+(MobileNetV2, of TensorFlow's Object Detection API) and resnet18 (bench/models/export_resnet18). The method is in
+docs/performance.md.
 
 Each stage replaces its rows in bench/results/site.jsonl; `report` writes the tables and the chart from that file. `real` and
 `recovery` always run, and need an idle machine. Everything else is cached under --work. To repeat a step, delete MODEL/loss-N
@@ -16,16 +17,18 @@ import pathlib
 
 import grid
 import live
+import replay
 import report
 from product import Budget, Site
 from scene import NETWORKS, Json, Scene
 
 LOSSES = (3, 10)
-STAGES = ("grid", "real", "recovery", "report")
+STAGES = ("grid", "real", "recovery", "replay", "report")
 # They need less than one real core.
 REAL_CELLS = {("yolox_nano", 3): [Site(8, 0.5), Site(20, 0.25), Site(20, 1)],
               ("ssdlite", 10): [Site(8, 0.25), Site(20, 0.5), Site(20, 1)]}
 RECOVERY_SITES = {("yolox_nano", 3): Site(8, 0.25, 2)}
+REPLAYED = (("yolox_nano", 3), ("yolox_nano", 10), ("ssdlite", 10))
 
 
 def measure(stage: str, scene: Scene, loss: int) -> list[Json]:
@@ -34,7 +37,9 @@ def measure(stage: str, scene: Scene, loss: int) -> list[Json]:
         return grid.rows(Budget(scene, loss))
     if stage == "real":
         return [live.confirm(Budget(scene, loss), site) for site in REAL_CELLS.get(key, [])]
-    return [live.recover(Budget(scene, loss), RECOVERY_SITES[key], view) for view in ("dusk", "turned") if key in RECOVERY_SITES]
+    if stage == "replay":
+        return replay.rows(Budget(scene, loss)) if key in REPLAYED else []
+    return [live.recover(Budget(scene, loss), RECOVERY_SITES[key], view) for view in ("night", "turned") if key in RECOVERY_SITES]
 
 
 def main() -> None:

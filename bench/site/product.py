@@ -1,6 +1,5 @@
 """Tideline's side: `plan --max-loss` measures the options, and `fleet plan` says how many frames a site admits."""
 import dataclasses
-import hashlib
 import json
 import os
 import pathlib
@@ -64,10 +63,6 @@ def write_frames(folder: pathlib.Path, frames: Iterable[Array]) -> None:
         header = b"IHDR" + struct.pack(">IIBBBBB", frame.shape[1], frame.shape[0], 8, 2, 0, 0, 0)
         rows = b"IDAT" + zlib.compress(b"".join(b"\0" + row.tobytes() for row in frame), 0)
         (folder / f"{number:04}.png").write_bytes(b"\x89PNG\r\n\x1a\n" + chunk(header) + chunk(rows) + chunk(b"IEND"))
-
-
-def sha256(data: bytes) -> str:
-    return hashlib.sha256(data).hexdigest()
 
 
 def variant_name(option: Json) -> str:
@@ -150,10 +145,12 @@ class Budget:
 
     def install(self, folder: pathlib.Path) -> None:
         """Puts the profiles there, and the options where a coordinator would have stored them."""
+        (folder / "profile.json").write_text(json.dumps(self.profiles[""]))
+        self.write_fleet(folder, Site(1, 1).cluster(), 1)
+        store = folder / tideline(folder, "fleet", "plan", "fleet.yaml", "--quiet")["tasks"][0]["max_loss_folder"]
         variants = [{"name": name, "profile": profile} for name, profile in self.profiles.items() if name]
         (folder / "profile.json").write_text(json.dumps(self.profiles[""] | ({"variants": variants} if variants else {})))
-        key = f"codecs{sha256(self.scene.model.read_bytes())}{sha256(self.scene.config.read_bytes())} {self.loss / 100} frames"
-        store = shutil.copytree(self.folder / "options", folder / "site.yaml.profiles/max-loss" / sha256(key.encode()))
+        shutil.copytree(self.folder / "options", store)
         (store / "options.json").write_text(json.dumps(self.fit["stored"] | {"fitted_ms": int(1e3 * time.time())}))
         store.touch()
 

@@ -77,8 +77,23 @@ def real_line(run: Json, cells: list[Json]) -> Json:
 
 def recovery_line(run: Json) -> Json:
     return {"Model, agreement": title(run), "Change": run["view"], "Agreement after it": percent(run["agreement"]),
+            "Lossy results": sum(count for name, count in run["results"].items() if name != "exact"),
             "Frames until a step back": run["frames"] or f"none in {run['watched']:,}",
             "Worst remaining option": percent(run["remaining"])}
+
+
+def replay_lines(rows: list[Json]) -> Iterable[Json]:
+    for name, low, high in ("Within the budget", -1, 1), ("Up to twice the budget", 1, 2), ("More", 2, 100):
+        cases = [row for row in rows if low < 100 * (1 - row["agreement"]) / row["loss"] <= high]
+        frames = sorted(count for case in cases for count in case["frames"])
+        delays = sorted(count for case in cases for count in case["frames"][:case["withdrawals"]])
+        spread = "".join(f"{delay:,}" for delay in delays)
+        if len(delays) > 1:
+            spread = f"{delays[0]:,} to {delays[-1]:,} ({statistics.median_high(delays):,})"
+        if cases:
+            yield {"Loss over all boxes": name, "Runs": len(frames), "Step backs": len(delays),
+                   "Within 1,000 frames": sum(delay <= 1000 for delay in delays), "Frames until then (median)": spread,
+                   "Checked": percent(sum(case["checks"] for case in cases) / sum(frames))}
 
 
 def cell_line(cell: Json) -> Json:
@@ -127,7 +142,8 @@ def write() -> str:
     cases, cells = ([row for row in rows if key in row] for key in ("rivals", "mix_hz"))
     tables = (table(summary(case, select(cells, case)) for case in cases)
               + table(real_line(row, cells) for row in rows if row["stage"] == "real")
-              + table(recovery_line(row) for row in rows if row["stage"] == "recovery"))
+              + table(recovery_line(row) for row in rows if row["stage"] == "recovery")
+              + table(replay_lines([row for row in rows if row["stage"] == "replay"])))
     page = ROOT / "docs/performance.md"
     before, rest = page.read_text().split(BEGIN)
     page.write_text(f"{before}{BEGIN}\n{tables}{END}{rest.split(END)[1]}")

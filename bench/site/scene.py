@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 Array: TypeAlias = NDArray[Any]
 Json = dict[str, Any]
-# x1, y1, x2, y2 and the class. A classifier's top class is one box of a fixed size.
+# x1, y1, x2, y2, the class and, from the judge, the score. A classifier's top class is one box of a fixed size.
 Box = list[float]
 
 CAMERA_HZ = 5
@@ -52,7 +52,7 @@ def agreement(expected: Iterable[list[Box]], found: Iterable[list[Box]]) -> floa
             if best and overlap(box, best) >= 0.5:
                 free.remove(best)
                 matched += 2
-    return matched / total
+    return matched / total if total else 1
 
 
 def yolox_input(frame: Array) -> Array:
@@ -71,14 +71,14 @@ def yolox_boxes(outputs: Json) -> list[Box]:
     kept: list[Box] = []
     for score, box in sorted(scored, reverse=True):
         if score >= SCORE_MIN and all(overlap(box, other) <= 0.45 for other in kept):
-            kept.append(box)
+            kept.append([*box, float(score)])
     return kept
 
 
 def ssd_boxes(outputs: Json) -> list[Box]:
     columns = (outputs[f"detection_{name}:0"][0] for name in ("boxes", "scores", "classes"))
-    return [[*(300 * box[[1, 0, 3, 2]]).tolist(), float(label - 1)] for box, score, label in zip(*columns, strict=True)
-            if score >= SCORE_MIN]
+    return [[*(300 * box[[1, 0, 3, 2]]).tolist(), float(label - 1), float(score)]
+            for box, score, label in zip(*columns, strict=True) if score >= SCORE_MIN]
 
 
 def imagenet_input(frame: Array) -> Array:
@@ -87,7 +87,7 @@ def imagenet_input(frame: Array) -> Array:
 
 
 def top_class(outputs: Json) -> list[Box]:
-    return [[0, 0, 1, 1, float(outputs["logits"].argmax())]]
+    return [[0, 0, 1, 1, float(outputs["logits"].argmax()), 1]]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -112,27 +112,39 @@ NETWORKS = {"yolox_nano": Network("YOLOX-nano", 416, 312, yolox_input, yolox_box
 
 
 class Scene:
-    """The video at one model's size. Its views are `sampled`, the `later` frames, and those at `dusk` or `turned`."""
+    """The video at one model's size. Its views are `sampled`, the `later` frames, those at `dusk`, at `night` or
+    `mirrored`, and `turned`, which is another video."""
 
     def __init__(self, name: str, data: pathlib.Path, work: pathlib.Path) -> None:
         self.name, self.network, self.folder = name, NETWORKS[name], work / name
         self.model, self.config, self.video = data / f"{name}.onnx", data / f"{name}.yaml", data / "vtest.avi"
         self.folder.mkdir(parents=True, exist_ok=True)
 
-    @functools.cached_property
-    def decoded(self) -> tuple[Array, float]:
-        """All frames, and the milliseconds that decoding and scaling took for each."""
-        width, height, count = self.network.width, self.network.height, SAMPLED + JUDGED
-        pixels, ms = ffmpeg(["-i", str(self.video), "-vf", f"fps={CAMERA_HZ},scale={width}:{height}:flags=bilinear", "-frames:v",
+    def decode(self, video: pathlib.Path, rate_hz: int, count: int) -> tuple[Array, float]:
+        """The frames, and the milliseconds that decoding and scaling took for each."""
+        width, height = self.network.width, self.network.height
+        pixels, ms = ffmpeg(["-i", str(video), "-vf", f"fps={rate_hz},scale={width}:{height}:flags=bilinear", "-frames:v",
                              str(count), "-f", "rawvideo", "-pix_fmt", "rgb24"])
         return numpy.frombuffer(pixels, numpy.uint8).reshape(count, height, width, 3), ms / count
 
+    @functools.cached_property
+    def decoded(self) -> tuple[Array, float]:
+        return self.decode(self.video, CAMERA_HZ, SAMPLED + JUDGED)
+
     def frames(self, view: str) -> Array:
+        if view == "turned":
+            # It lasts 11 s.
+            return self.decode(self.video.with_name("Megamind.avi"), JUDGED // 10, JUDGED)[0]
         sampled, later = numpy.split(self.decoded[0], [SAMPLED])
         if view == "dusk":
             random = numpy.random.default_rng(1)
             return numpy.stack([(frame / 2 + random.normal(0, 2, frame.shape)).clip(0).astype(numpy.uint8) for frame in later])
-        return numpy.ascontiguousarray({"sampled": sampled, "later": later, "turned": later[:, :, ::-1]}[view])
+        if view == "night":
+            return later // 20
+        return numpy.ascontiguousarray({"sampled": sampled, "later": later, "mirrored": later[:, :, ::-1]}[view])
+
+    def boxes(self, model: pathlib.Path, name: str, frames: Callable[[], Array]) -> list[list[Box]]:
+        return cached(self.folder / f"boxes/{name}-{model.stem}.json", lambda: list(map(self.network.load(model), frames())))
 
     def truth(self, view: str) -> list[list[Box]]:
-        return cached(self.folder / f"judged/{view}.json", lambda: list(map(self.network.load(self.model), self.frames(view))))
+        return self.boxes(self.model, view, lambda: self.frames(view))
