@@ -423,11 +423,6 @@ Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet,
   }
   if (const std::string why = task.forced_tiling ? codec_conflict(*task.forced_tiling, {task.codec}) : ""; !why.empty())
     errors.add(entry.error("`tiles` cannot be used with `codec`: " + why));
-  if (task.frames.is_on_node() && task.forced_tiling && task.forced_tiling->neurons)
-    errors.add(entry.error(
-        fmt::format("`tiles: {}` is not implemented for a camera that a node reads: use strips or a grid, or give the "
-                    "camera's address under `frames`",
-                    tiles_word(*task.forced_tiling))));
   return errors.status();
 }
 

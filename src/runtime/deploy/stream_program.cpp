@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "runtime/deploy/task_host.h"
+#include "runtime/executors/neuron_executor.h"
 #include "runtime/executors/strip_executor.h"
 #include "runtime/executors/tile_executor.h"
 #include "runtime/gating/source_rules.h"
@@ -105,6 +106,8 @@ Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wir
                       .outputs = request.outputs};
   if (task.tiles->strips) {
     TIDELINE_TRY(plans.tiles, StripExecutor::open(host, *task.tiles, cancel));
+  } else if (task.tiles->has_only_layers()) {
+    TIDELINE_TRY(plans.tiles, NeuronExecutor::open(host, *task.tiles, cancel));
   } else {
     TIDELINE_TRY(plans.tiles, TileExecutor::open(host, *task.tiles, cancel));
   }

@@ -192,6 +192,60 @@ Result<HostedTiles> read_strips(const proto::TaskProgram::Strips& message) {
   return tiles;
 }
 
+void write_layer(const HostedLayer& layer, proto::TaskProgram::Layer& message) {
+  if (layer.before) message.set_before(write_part_plan(*layer.before));
+  message.set_block(layer.block);
+  message.set_input(layer.input.name);
+  message.mutable_input_shape()->Add(layer.input.shape.begin(), layer.input.shape.end());
+  message.set_output(layer.output.name);
+  message.mutable_output_shape()->Add(layer.output.shape.begin(), layer.output.shape.end());
+  for (const HostedLayer::Part& part : layer.parts) {
+    auto& to = *message.add_parts();
+    if (part.neurons.neurons.empty()) continue;
+    to.mutable_neurons()->Add(part.neurons.neurons.begin(), part.neurons.neurons.end());
+    to.mutable_inputs()->Add(part.neurons.inputs.begin(), part.neurons.inputs.end());
+    to.set_plan(write_part_plan(part.plan));
+    to.set_standby(write_part_plan(part.standby));
+  }
+}
+
+Result<HostedLayer> read_layer(const proto::TaskProgram::Layer& message) {
+  if (static_cast<std::size_t>(message.parts_size()) > HostedTiles::kWorkersMax) return damaged_program("has too many workers");
+  HostedLayer layer{.block = message.block()};
+  layer.input = {message.input(), DType::kFloat32, {message.input_shape().begin(), message.input_shape().end()}};
+  layer.output = {message.output(), DType::kFloat32, {message.output_shape().begin(), message.output_shape().end()}};
+  if (!message.before().empty()) {
+    TIDELINE_TRY(layer.before, read_part_plan(message.before()));
+  }
+  for (const auto& from : message.parts()) {
+    HostedLayer::Part& part = layer.parts.emplace_back();
+    if (from.neurons().empty()) continue;
+    part.neurons = {{from.neurons().begin(), from.neurons().end()}, {from.inputs().begin(), from.inputs().end()}};
+    TIDELINE_TRY(part.plan, read_part_plan(from.plan()));
+    TIDELINE_TRY(part.standby, read_part_plan(from.standby()));
+  }
+  return layer;
+}
+
+void write_divided(const HostedTiles& tiles, proto::TaskProgram& message) {
+  if (tiles.strips)
+    write_strips(tiles, *message.mutable_strips());
+  else
+    write_tiles(tiles, tiles.layers.empty() ? *message.mutable_tiles() : *message.mutable_around_layers());
+  for (const HostedLayer& layer : tiles.layers) write_layer(layer, *message.add_layers());
+}
+
+Result<HostedTiles> read_divided(const proto::TaskProgram& message) {
+  if (static_cast<std::size_t>(message.layers_size()) > limits::kNodeStagesPerCallerMax)
+    return damaged_program("has too many divided layers");
+  const auto& plans = message.layers().empty() ? message.tiles() : message.around_layers();
+  TIDELINE_TRY(HostedTiles tiles, message.has_strips() ? read_strips(message.strips()) : read_tiles(plans));
+  for (const auto& layer : message.layers()) {
+    TIDELINE_TRY(tiles.layers.emplace_back(), read_layer(layer));
+  }
+  return tiles;
+}
+
 void write_two_party(const HostedPrivate& hosted, proto::TaskProgram::TwoParty& message) {
   message.set_public_file(hosted.public_file);
   message.set_weights_file(hosted.weights_file);
@@ -231,7 +285,8 @@ std::vector<std::string> TaskProgram::needs() const {
   if (silence) features.emplace_back("silence gate");
   if (!crops_key.empty()) features.emplace_back("second model");
   if (!filters.empty()) features.emplace_back(kFilterFeature);
-  if (tiles) features.emplace_back(tiles->strips ? "strips" : "tiles");
+  if (tiles && !tiles->layers.empty()) features.emplace_back("divided layers");
+  if (tiles && !tiles->has_only_layers()) features.emplace_back(tiles->strips ? "strips" : "tiles");
   if (tiles && tiles->merges_on_gateway) features.emplace_back("merging on a gateway");
   if (two_party) features.emplace_back("private inference");
   return features;
@@ -250,10 +305,7 @@ std::string write_task_program(const TaskProgram& program) {
     message.mutable_silence()->set_hold_ms(program.silence->hold_ms);
   }
   for (const HostedFilter& filter : program.filters) write_filter(filter, *message.add_filters());
-  if (program.tiles && program.tiles->strips)
-    write_strips(*program.tiles, *message.mutable_strips());
-  else if (program.tiles)
-    write_tiles(*program.tiles, *message.mutable_tiles());
+  if (program.tiles) write_divided(*program.tiles, message);
   if (program.two_party) write_two_party(*program.two_party, *message.mutable_two_party());
   message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
@@ -302,8 +354,8 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
       return damaged_program("has an invalid list of filter models");
     TIDELINE_TRY(program.filters.emplace_back(), read_filter(filter));
   }
-  if (message.has_tiles() || message.has_strips()) {
-    TIDELINE_TRY(program.tiles, message.has_strips() ? read_strips(message.strips()) : read_tiles(message.tiles()));
+  if (message.has_tiles() || message.has_strips() || !message.layers().empty()) {
+    TIDELINE_TRY(program.tiles, read_divided(message));
   }
   if (message.has_two_party()) {
     TIDELINE_TRY(program.two_party, read_two_party(message.two_party()));

@@ -51,7 +51,22 @@ Cluster hosted_cluster(const TileHost& host, const HostedTiles& tiles) {
   add(host.node);
   std::ranges::for_each(tiles.workers, add_all);
   if (tiles.behind) add_all(*tiles.behind);
+  for (const HostedLayer& layer : tiles.layers) std::ranges::for_each(layer.parts, add_all, &HostedLayer::Part::plan);
   return cluster;
+}
+
+// One session for these plans, which compute on the same node. REQUIRES: there is one.
+std::unique_ptr<TilingNode> hosted_node(const TileHost& host, const Cluster& cluster, std::span<const wire::StartStream> plans) {
+  const std::vector<std::string> route = hosted_route(host, plans.front());
+  TilingNode::Setup setup{.name = route[route.size() / 2],
+                          .route = route,
+                          .parts = {},
+                          .shares = {},
+                          .connect_timeout = limits::kConnectTimeout,
+                          .owner = host.owner};
+  for (const wire::StartStream& plan : plans)
+    setup.pushed.push_back({.parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs, .endings = {}});
+  return std::make_unique<TilingNode>(host.transport, cluster, std::move(setup));
 }
 
 Result<std::vector<std::string>> route_to(const std::string& node, const Cluster& cluster) {
@@ -134,7 +149,7 @@ DividedExecutor::DividedExecutor(const TileHost& host, const HostedTiles& tiles)
       first_block_(0),
       end_block_(0),
       image_(tiles.input),
-      worker_count_(tiles.workers.size() / tiles.step_count()),
+      worker_count_(tiles.worker_count()),
       hosted_before_(host.before),
       usage_(worker_count_) {}
 
@@ -287,28 +302,26 @@ Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, c
 Status DividedExecutor::install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel) {
   if (outputs_.size() != (tiles.behind ? tiles.behind->outputs.size() : 1))
     return Error{ErrorCode::kInvalidArgument, "[tiles] the task's tiles do not end in its outputs"};
-  const auto add_node = [&](std::span<const wire::StartStream> plans) {
-    const std::vector<std::string> route = hosted_route(host, plans.front());
-    TilingNode::Setup setup{.name = route[route.size() / 2],
-                            .route = route,
-                            .parts = {},
-                            .shares = {},
-                            .connect_timeout = limits::kConnectTimeout,
-                            .owner = host.owner};
-    for (const wire::StartStream& plan : plans)
-      setup.pushed.push_back({.parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs, .endings = {}});
-    nodes_.push_back(std::make_unique<TilingNode>(host.transport, cluster_, std::move(setup)));
+  std::vector<std::vector<wire::StartStream>> by_worker(worker_count_);
+  for (std::size_t i = 0; i < tiles.workers.size(); ++i) by_worker[i / tiles.step_count()].push_back(tiles.workers[i]);
+  std::vector<wire::StartStream> undivided;
+  const auto add_undivided = [&](const wire::StartStream& plan) {
+    behind_.push_back({.blocks = Undivided{.here = nullptr, .node = worker_count_, .part = undivided.size()}});
+    undivided.push_back(plan);
   };
+  const auto open = [this, host](const wire::StartStream& plan) { return hosted_node(host, cluster_, {&plan, 1}); };
+  for (const HostedLayer& layer : tiles.layers) {
+    if (layer.before) add_undivided(*layer.before);
+    behind_.push_back({.layer = std::make_unique<DividedLayer>(layer, by_worker, open)});
+  }
+  if (tiles.behind) add_undivided(*tiles.behind);
   std::set<std::string> names;
-  for (std::size_t i = 0; i < worker_count_; ++i) {
-    add_node(std::span(tiles.workers).subspan(i * tiles.step_count(), tiles.step_count()));
+  for (const std::vector<wire::StartStream>& plans : by_worker) {
+    nodes_.push_back(hosted_node(host, cluster_, plans));
     if (!names.insert(nodes_.back()->name()).second)
       return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] node '{}' is named twice", nodes_.back()->name())};
   }
-  if (tiles.behind) {
-    add_node({&*tiles.behind, 1});
-    behind_.push_back({.blocks = Undivided{.here = nullptr, .node = worker_count_}});
-  }
+  if (!undivided.empty()) nodes_.push_back(hosted_node(host, cluster_, undivided));
   DeployReport report;
   return deploy_nodes({.cancel = cancel}, report);
 }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/tensor/lists.h"
 #include "models/load/local_blocks.h"
 #include "models/model/segment.h"
 #include "models/neurons/dense_layer.h"
@@ -28,39 +29,75 @@ std::size_t last_dimension(const TensorSpec& spec) { return static_cast<std::siz
 
 }  // namespace
 
-Result<std::unique_ptr<DividedLayer>> DividedLayer::make(const LoadedModel& loaded, std::uint32_t block, const PlanNeurons& how,
-                                                         std::vector<TilingNode::Setup>& setups, const Control& control) {
+Result<DividedLayer::Division> DividedLayer::divide(const LoadedModel& loaded, std::uint32_t block, const PlanNeurons& how,
+                                                    const Control& control) {
   TIDELINE_TRY(const DenseLayer dense, DenseLayer::read(*loaded.engine, loaded.model, loaded.chain, block));
   NeuronPartition partition =
       how.clusters ? partition_clusters(dense.weights(), how.shares, how.outliers) : partition_rows(dense.weights(), how.shares);
-  std::unique_ptr<DividedLayer> layer(new DividedLayer(loaded, block));
-  layer->outliers_ = std::move(partition.outliers);
-  for (OutlierWeight& outlier : layer->outliers_) outlier.weight *= dense.scale();
-  const std::vector<float> zeros(loaded.chain.cuts[block].bytes / sizeof(float));
+  for (OutlierWeight& outlier : partition.outliers) outlier.weight *= dense.scale();
   const std::string name = fmt::format("{}, neurons of block {}", loaded.chain.model_name, block);
-  for (std::size_t i = 0; i < partition.parts.size(); ++i) {
-    control.report({"Dividing layers", i, partition.parts.size(), ""});
-    Worker& worker = layer->workers_.emplace_back(Worker{.neurons = std::move(partition.parts[i])});
-    if (worker.neurons.neurons.empty()) continue;
-    TIDELINE_TRY(worker.part, DividedExecutor::make_part(loaded, dense.part_onnx(worker.neurons), name,
-                                                         layer->inputs_of(worker, zeros), control));
-    worker.number = setups[i].parts.size();
-    setups[i].parts.push_back(worker.part);
+  std::vector<NodePart> parts(partition.parts.size());
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    control.report({"Dividing layers", i, parts.size(), ""});
+    const NeuronPart& own = partition.parts[i];
+    if (own.neurons.empty()) continue;
+    std::vector<Tensor> sample;
+    sample.push_back(DividedExecutor::zeros_of(part_input(loaded.chain.cuts[block].tensors.front(), own)));
+    TIDELINE_TRY(parts[i], DividedExecutor::make_part(loaded, dense.part_onnx(own), name, sample, control));
+  }
+  return Division{std::move(partition), std::move(parts)};
+}
+
+Result<std::unique_ptr<DividedLayer>> DividedLayer::make(const LoadedModel& loaded, std::uint32_t block, const PlanNeurons& how,
+                                                         std::vector<TilingNode::Setup>& setups, const Control& control) {
+  TIDELINE_TRY(Division division, divide(loaded, block, how, control));
+  std::unique_ptr<DividedLayer> layer(new DividedLayer(loaded.chain, block));
+  layer->outliers_ = std::move(division.partition.outliers);
+  for (std::size_t i = 0; i < division.parts.size(); ++i) {
+    const NodePart& part = division.parts[i];
+    const auto load = [&loaded, part](const CancelToken& /*cancel*/) -> Result<Standby> {
+      TIDELINE_TRY(const Segment segment, extract_segment(*part.model, *part.chain, 0, 0));
+      TIDELINE_TRY(const std::shared_ptr<Session> session, loaded.engine->load(segment.bytes, {}));
+      return Standby([session](const std::vector<Tensor>& inputs, const Frame& frame) {
+        return run_here(*session, inputs, frame.deadline, frame.cancel);
+      });
+    };
+    layer->workers_.push_back({std::move(division.partition.parts[i]), setups[i].parts.size(), load});
+    if (part.model) setups[i].parts.push_back(part);
   }
   return layer;
 }
 
+DividedLayer::DividedLayer(const HostedLayer& hosted, std::vector<std::vector<wire::StartStream>>& plans, const Open& open)
+    : block_(hosted.block), input_(hosted.input), output_(hosted.output) {
+  for (std::size_t i = 0; i < hosted.parts.size(); ++i) {
+    const HostedLayer::Part& part = hosted.parts[i];
+    const auto load = [open, plan = part.standby](const CancelToken& cancel) -> Result<Standby> {
+      const std::shared_ptr<TilingNode> node = open(plan);
+      DeployReport report;
+      TIDELINE_CHECK_OK(node->deploy({.cancel = cancel}, report));
+      return Standby([node](const std::vector<Tensor>& inputs, const Frame& frame) -> Result<std::vector<Tensor>> {
+        const RunRequest request{.timeout = frame.deadline - std::chrono::steady_clock::now(), .cancel = frame.cancel};
+        TIDELINE_TRY(RunAnswer answer, node->run(0, views_of(inputs), request, TilingNode::Drop::kOnLostPlan));
+        return std::move(answer.outputs);
+      });
+    };
+    workers_.push_back({part.neurons, plans[i].size(), load});
+    if (!part.neurons.neurons.empty()) plans[i].push_back(part.plan);
+  }
+}
+
 std::vector<Tensor> DividedLayer::inputs_of(const Worker& worker, std::span<const float> input) const {
   std::vector<Tensor> inputs;
-  inputs.push_back(float_tensor(part_input(input_spec(), worker.neurons),
-                                gather_columns(worker.neurons, input, last_dimension(input_spec()))));
+  inputs.push_back(
+      float_tensor(part_input(input_, worker.neurons), gather_columns(worker.neurons, input, last_dimension(input_))));
   return inputs;
 }
 
 Result<std::vector<float>> DividedLayer::neurons_of(std::size_t index, const Result<RunAnswer>& answer,
                                                     std::span<const float> input, const Frame& frame) {
   Worker& worker = workers_[index];
-  const Bytes expected = input.size_bytes() / last_dimension(input_spec()) * worker.neurons.neurons.size();
+  const Bytes expected = input.size_bytes() / last_dimension(input_) * worker.neurons.neurons.size();
   if (answer && answer->outputs.size() == 1 && answer->outputs.front().data.size() == expected) {
     worker.standby = nullptr;
     return float_values(answer->outputs.front());
@@ -70,22 +107,22 @@ Result<std::vector<float>> DividedLayer::neurons_of(std::size_t index, const Res
     return Error{ErrorCode::kDeadlineExceeded, "[neurons] the layer was not done before the deadline"};
   frame.failures[index] = answer ? "[neurons] the node returned other neurons than were requested" : answer.error().message;
   if (!worker.standby) {
-    TIDELINE_TRY(const Segment segment, extract_segment(*worker.part.model, *worker.part.chain, 0, 0));
-    TIDELINE_TRY(worker.standby, loaded_.engine->load(segment.bytes, {}));
+    TIDELINE_TRY(worker.standby, worker.load_standby(frame.cancel));
   }
-  TIDELINE_TRY(const std::vector<Tensor> outputs,
-               run_here(*worker.standby, inputs_of(worker, input), frame.deadline, frame.cancel));
+  TIDELINE_TRY(const std::vector<Tensor> outputs, worker.standby(inputs_of(worker, input), frame));
+  if (outputs.size() != 1 || outputs.front().data.size() != expected)
+    return Error{ErrorCode::kInvalidArgument, "[neurons] the source computed other neurons than were requested"};
   return float_values(outputs.front());
 }
 
 Result<Tensor> DividedLayer::run(const Tensor& input, const Frame& frame) {
   const SteadyTime began = std::chrono::steady_clock::now();
-  if (input.spec.dtype != DType::kFloat32 || input.spec.shape != input_spec().shape ||
-      input.data.size() != loaded_.chain.cuts[block_].bytes)
+  if (input.spec.dtype != DType::kFloat32 || input.spec.shape != input_.shape ||
+      input.data.size() != byte_size(input_.dtype, input_.shape).value())
     return Error{ErrorCode::kInvalidArgument, fmt::format("[neurons] block {} received {}, but was divided for {}", block_,
-                                                          describe(input.spec), describe(input_spec()))};
+                                                          describe(input.spec), describe(input_))};
   const std::vector<float> values = float_values(input);
-  const std::size_t outputs = last_dimension(output_spec());
+  const std::size_t outputs = last_dimension(output_);
   std::vector<std::future<Result<RunAnswer>>> answers(workers_.size());
   for (std::size_t i = 0; i < workers_.size(); ++i) {
     if (workers_[i].neurons.neurons.empty()) continue;
@@ -96,7 +133,7 @@ Result<Tensor> DividedLayer::run(const Tensor& input, const Frame& frame) {
     answers[i] = task->get_future();
     if (!frame.pool.post([task] { (*task)(); })) (*task)();
   }
-  const std::vector<float> sums = outlier_sums(outliers_, values, last_dimension(input_spec()), outputs);
+  const std::vector<float> sums = outlier_sums(outliers_, values, last_dimension(input_), outputs);
   // Each call ends by its timeout.
   for (const auto& answer : answers)
     if (answer.valid()) answer.wait();
@@ -116,7 +153,7 @@ Result<Tensor> DividedLayer::run(const Tensor& input, const Frame& frame) {
   if (!outliers_.empty()) std::ranges::transform(merged, sums, merged.begin(), std::plus<>());
   report.time = std::chrono::steady_clock::now() - began;
   frame.details.layers.push_back(std::move(report));
-  return float_tensor(output_spec(), merged);
+  return float_tensor(output_, merged);
 }
 
 }  // namespace tideline

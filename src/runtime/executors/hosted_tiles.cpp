@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/log.h"
+#include "models/neurons/dense_layer.h"
 #include "net/wire/stored_tiles.h"
 #include "planning/plan/tiling.h"
 #include "runtime/executors/strip_executor.h"
@@ -160,6 +161,51 @@ Result<double> check_strips(const HostedTiles& tiles) {
   return held + sent;
 }
 
+bool is_source_plan(const wire::StartStream& plan) {
+  return is_part_plan(plan) && plan.parts.size() == 1 && plan.parts.front().way.empty() && plan.outputs.size() == 1;
+}
+
+// Without strips, such a worker would have no plan.
+bool lacks_neurons(const HostedTiles& tiles, std::size_t worker) {
+  return std::ranges::all_of(tiles.layers, [&](const HostedLayer& layer) { return layer.parts[worker].neurons.neurons.empty(); });
+}
+
+// The bytes of its buffers on the source.
+Result<double> check_layer(const HostedLayer& layer, std::size_t workers) {
+  const auto input = byte_size(DType::kFloat32, layer.input.shape), output = byte_size(DType::kFloat32, layer.output.shape);
+  if (!input || !output || *input == 0 || *output == 0 || layer.input.shape.empty() || layer.output.shape.empty())
+    return invalid_tiles("have an invalid size");
+  const auto inputs = static_cast<Bytes>(layer.input.shape.back()), outputs = static_cast<Bytes>(layer.output.shape.back());
+  const Bytes column_bytes = *input / inputs;
+  if (column_bytes != *output / outputs) return invalid_tiles("have an invalid size");
+  if (layer.parts.size() != workers || (layer.before && !is_source_plan(*layer.before)))
+    return invalid_tiles("have an invalid plan");
+  std::vector<std::uint32_t> neurons;
+  double columns = 2 * static_cast<double>(inputs) + 4 * static_cast<double>(outputs);
+  for (const HostedLayer::Part& part : layer.parts) {
+    const NeuronPart& own = part.neurons;
+    if (own.neurons.empty()) continue;
+    if (!is_part_plan(part.plan) || !is_source_plan(part.standby)) return invalid_tiles("have an invalid plan");
+    if (own.inputs.empty() || std::ranges::max(own.inputs) >= inputs) return invalid_tiles("have an invalid size");
+    neurons.insert(neurons.end(), own.neurons.begin(), own.neurons.end());
+    columns += static_cast<double>(own.inputs.size());
+  }
+  std::ranges::sort(neurons);
+  if (neurons.size() != outputs || neurons.back() >= outputs || std::ranges::adjacent_find(neurons) != neurons.end())
+    return invalid_tiles("do not cover their result");
+  return columns * static_cast<double>(column_bytes);
+}
+
+// The same of the grid or the strips.
+Result<double> check_spatial_part(const HostedTiles& tiles) {
+  if (tiles.has_only_layers()) {
+    if (!tiles.workers.empty() || tiles.input != tiles.layers.front().input) return invalid_tiles("have an invalid plan");
+    return 0.0;
+  }
+  if (!is_feature_map(tiles.input) || !is_feature_map(tiles.output)) return invalid_tiles("have an invalid size");
+  return tiles.strips ? check_strips(tiles) : check_grid(tiles);
+}
+
 // The geometry of a plan's divided part, and what each worker runs.
 struct Division {
   BlockRange blocks;
@@ -185,6 +231,13 @@ Result<Division> divide_into_strips(const LoadedModel& loaded, const Plan& plan,
   for (StripStep& step : part.steps) step.onnx.clear();
   return Division{
       blocks, {.input = part.tensors.front().spec, .output = part.tensors.back().spec, .strips = part}, std::move(steps)};
+}
+
+// The spatial part is empty, and lies before the first layer.
+Result<Division> divide_only_layers(const LoadedModel& loaded, const Plan& plan, const Control& /*control*/) {
+  TIDELINE_TRY(const auto layers, dense_layers(loaded.model, loaded.chain, 0, plan.tiling->neurons->blocks));
+  const TensorSpec& input = loaded.chain.cuts[layers.front()].tensors.front();
+  return Division{{layers.front(), layers.front() - 1}, {.input = input, .output = input}, {}};
 }
 
 // Pushes the parts of one task.
@@ -234,6 +287,37 @@ class TilePusher {
     return reply || reply.error().code == ErrorCode::kInvalidArgument ? too_old(gateway) : reply.error();
   }
 
+  // Those from block `first` on, with the blocks before each.
+  Status push_layers(const LoadedModel& loaded, const PlanTiling& planned, std::uint32_t first, HostedTiles& tiles) const {
+    const std::string& source = cluster_.nodes[static_cast<std::size_t>(cluster_.source)].name;
+    PlanNeurons how = *planned.neurons;
+    how.outliers = 0;
+    if (how.shares.empty()) how.shares = DividedExecutor::expected_speeds(cluster_, planned.nodes);
+    TIDELINE_TRY(const auto blocks, dense_layers(loaded.model, loaded.chain, first, how.blocks));
+    const std::vector<Cut>& cuts = loaded.chain.cuts;
+    for (const std::uint32_t block : blocks) {
+      HostedLayer layer{.block = block, .input = cuts[block].tensors.front(), .output = cuts[block + 1].tensors.front()};
+      if (first < block) {
+        TIDELINE_TRY(const PlanParts before, push(DividedExecutor::blocks_as_part(loaded, first, block - 1), source));
+        layer.before = as_message(before);
+      }
+      TIDELINE_TRY(const DividedLayer::Division division, DividedLayer::divide(loaded, block, how, {.cancel = cancel_}));
+      layer.parts.resize(division.parts.size());
+      for (std::size_t i = 0; i < division.parts.size(); ++i) {
+        if (!division.parts[i].model) continue;
+        TIDELINE_TRY(const PlanParts plan, push(division.parts[i], planned.nodes[i]));
+        TIDELINE_TRY(const PlanParts standby, push(division.parts[i], source));
+        layer.parts[i] = {division.partition.parts[i], as_message(plan), as_message(standby)};
+      }
+      tiles.layers.push_back(std::move(layer));
+      first = block + 1;
+    }
+    for (std::size_t i = planned.nodes.size(); !tiles.strips && i-- > 0;)
+      if (lacks_neurons(tiles, i))
+        for (HostedLayer& layer : tiles.layers) layer.parts.erase(layer.parts.begin() + static_cast<std::ptrdiff_t>(i));
+    return {};
+  }
+
  private:
   Result<Plan> plan_on(const NodePart& part, const std::string& node) const {
     TIDELINE_TRY(const Plan routed, complete_plan({.segments = {{.node = node}}}, cluster_));
@@ -277,12 +361,18 @@ std::int64_t receipt_in(const std::vector<Tensor>& outputs) {
 }
 
 Status check_hosted_tiles(const HostedTiles& tiles) {
-  if (tiles.workers.empty() || tiles.workers.size() > HostedTiles::kWorkersMax * tiles.step_count())
+  if ((tiles.strips && tiles.strips->steps.empty()) || tiles.worker_count() == 0 ||
+      tiles.worker_count() > HostedTiles::kWorkersMax)
     return invalid_tiles(fmt::format("need 1 to {} nodes", HostedTiles::kWorkersMax));
   if (!std::ranges::all_of(tiles.workers, is_part_plan) || (tiles.behind && !is_part_plan(*tiles.behind)))
     return invalid_tiles("have an invalid plan");
-  if (!is_feature_map(tiles.input) || !is_feature_map(tiles.output)) return invalid_tiles("have an invalid size");
-  TIDELINE_TRY(const double bytes, tiles.strips ? check_strips(tiles) : check_grid(tiles));
+  TIDELINE_TRY(double bytes, check_spatial_part(tiles));
+  for (const HostedLayer& layer : tiles.layers) {
+    TIDELINE_TRY(const double own, check_layer(layer, tiles.worker_count()));
+    bytes = std::max(bytes, own);
+  }
+  for (std::size_t i = 0; tiles.has_only_layers() && i < tiles.worker_count(); ++i)
+    if (lacks_neurons(tiles, i)) return invalid_tiles("have a node without work");
   if (bytes > kHostedTileBytesMax)
     return invalid_tiles(fmt::format("need more than {} on their source", format_bytes(kHostedTileBytesMax)));
   return {};
@@ -292,9 +382,11 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
                                const std::optional<std::string>& gateway, const CancelToken& cancel) {
   TIDELINE_CHECK_OK(check_tiled_plan(plan, cluster, shape_of(loaded.chain)));
   const PlanTiling& planned = *plan.tiling;
-  if (planned.neurons || planned.reuse || !loaded.chain.input)
-    return invalid_tiles("must be a grid or strips on an image, without overlap reuse, for a node to cut them");
-  const auto divide = planned.kind == PlanTiling::Kind::kStrips ? divide_into_strips : divide_into_tiles;
+  if (planned.reuse || !loaded.chain.input)
+    return invalid_tiles("must be of an image, without overlap reuse, for a node to cut them");
+  const auto divide = planned.kind == PlanTiling::Kind::kStrips ? divide_into_strips
+                      : planned.neurons                         ? divide_only_layers
+                                                                : divide_into_tiles;
   TIDELINE_TRY(Division division, divide(loaded, plan, {.cancel = cancel}));
   const TilePusher pusher(cluster, client, cancel);
   const std::string& source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
@@ -303,7 +395,9 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
   HostedTiles& tiles = division.tiles;
   tiles.is_stealing = gateway.has_value();
   const std::string& last_node = gateway && !gateway->empty() ? *gateway : source;
-  const std::uint32_t first = division.blocks.last + 1, last = loaded.chain.block_count() - 1;
+  if (planned.neurons) TIDELINE_CHECK_OK(pusher.push_layers(loaded, planned, division.blocks.last + 1, tiles));
+  const std::uint32_t first = (tiles.layers.empty() ? division.blocks.last : tiles.layers.back().block) + 1;
+  const std::uint32_t last = loaded.chain.block_count() - 1;
   std::string note;
   if (first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax) {
     const auto merging = pusher.push_merging(DividedExecutor::blocks_as_part(loaded, first, last), last_node);
@@ -336,7 +430,8 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
     const std::string& node = planned.nodes[i];
     const Status added = add_worker(node, speeds[i]);
     if (added) continue;
-    if (node == source || cancel.cancelled() || (tiles.workers.empty() && node == planned.nodes.back())) return added.error();
+    if (node == source || planned.neurons || cancel.cancelled() || (tiles.workers.empty() && node == planned.nodes.back()))
+      return added.error();
     log(LogLevel::kWarning, fmt::format("[tiles] node '{}' is left out until the next plan: {}", node, added.error().message));
   }
   TIDELINE_CHECK_OK(check_hosted_tiles(tiles));

@@ -1,4 +1,4 @@
-// HostedTiles: tiles or strips that the camera's own node cuts and schedules (docs/internals/tiles.md#on-a-cameras-node). It has
+// HostedTiles: tiles, strips or neurons that the camera's own node divides (docs/internals/tiles.md#on-a-cameras-node). It has
 // geometry and plans, but no weights. The blocks before the tiles are the stream's own plan. A value.
 #pragma once
 
@@ -8,11 +8,27 @@
 #include <string>
 #include <vector>
 
+#include "models/neurons/neuron_partition.h"
 #include "models/tiles/strips.h"
 #include "models/tiles/tiles.h"
 #include "runtime/executors/tiling_executor.h"
 
 namespace tideline {
+
+// A divided fully connected layer. It has no outliers, since those are weights.
+struct HostedLayer {
+  struct Part {
+    NeuronPart neurons = {};  // without any, it has no plans
+    wire::StartStream plan = {};
+    wire::StartStream standby = {};  // on the source; installed only while the worker is away
+    bool operator==(const Part&) const = default;
+  };
+  std::optional<wire::StartStream> before = {};  // the undivided blocks that lead to it, on the source
+  std::uint32_t block = 0;
+  TensorSpec input = {}, output = {};
+  std::vector<Part> parts = {};  // by worker
+  bool operator==(const HostedLayer&) const = default;
+};
 
 struct HostedTiles {
   // The source, and as many thieves as a task may name.
@@ -35,7 +51,12 @@ struct HostedTiles {
   std::optional<StripPart> strips = {};
   std::vector<double> speeds = {};  // by worker, until they are measured
 
-  std::size_t step_count() const { return strips ? strips->steps.size() : 1; }
+  // Between the strips and `behind`. Without strips they replace the grid, and `workers` is empty.
+  std::vector<HostedLayer> layers = {};
+
+  bool has_only_layers() const { return !strips && !layers.empty(); }
+  std::size_t step_count() const { return strips ? strips->steps.size() : has_only_layers() ? 0 : 1; }
+  std::size_t worker_count() const { return has_only_layers() ? layers.front().parts.size() : workers.size() / step_count(); }
   bool operator==(const HostedTiles&) const = default;
 };
 
@@ -52,7 +73,8 @@ struct PushedTiles {
   HostedTiles tiles;
   std::string note = {};  // why the source merges tiles that were planned for the gateway
 };
-// Pushes the segments and installs nothing. A worker that fails is left out with a warning, unless it is the source.
+// Pushes the segments and installs nothing. A worker that fails is left out with a warning, unless it is the source or
+// layers are divided.
 // `gateway`: of a task with work stealing, as in TileSharing. REQUIRES: plan.tiling, and `client` is of `cluster`.
 Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster, ClusterClient& client, const Plan& plan,
                                const std::optional<std::string>& gateway, const CancelToken& cancel);

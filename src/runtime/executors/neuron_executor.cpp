@@ -16,6 +16,13 @@ Result<std::shared_ptr<Executor>> NeuronExecutor::open(const Site& site, const C
   return std::shared_ptr<Executor>(executor);
 }
 
+Result<std::shared_ptr<NeuronExecutor>> NeuronExecutor::open(const TileHost& host, const HostedTiles& tiles,
+                                                             const CancelToken& cancel) {
+  std::shared_ptr<NeuronExecutor> executor(new NeuronExecutor(host, tiles));
+  TIDELINE_CHECK_OK(executor->install(host, tiles, cancel));
+  return executor;
+}
+
 Result<DividedExecutor::Merged> NeuronExecutor::compute(Tensor image, SteadyTime /*deadline*/, const CancelToken& /*cancel*/) {
   Merged merged{.output = std::move(image), .details = {}, .failures = std::vector<std::string>(worker_count())};
   merged.details.nodes.resize(worker_count());

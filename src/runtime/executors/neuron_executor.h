@@ -11,8 +11,11 @@ class NeuronExecutor final : public DividedExecutor {
  public:
   // REQUIRES: site.neurons.
   static Result<std::shared_ptr<Executor>> open(const Site& site, const Control& control, DeployReport& report);
+  // REQUIRES: tiles.has_only_layers(), and check_hosted_tiles().
+  static Result<std::shared_ptr<NeuronExecutor>> open(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel);
 
  private:
+  NeuronExecutor(const TileHost& host, const HostedTiles& tiles) : DividedExecutor(host, tiles) {}
   NeuronExecutor(const Site& site, std::uint32_t first_layer);
   Result<Merged> compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) override;
 };
