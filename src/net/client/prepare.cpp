@@ -34,6 +34,17 @@ std::vector<std::string> names_of(const Cut& cut) {
   return names;
 }
 
+// Another chain may get the address of a destroyed one, so the rest must tell segments apart. A chain's hash does not: it omits
+// state and open sizes, and a fleet gives chains of one structure their profile's hash, whichever outputs they select.
+std::string upload_key(const Model& model, const Chain& chain, std::uint32_t first, std::uint32_t last) {
+  std::string key = fmt::format("{} {} {} {} {} {} ", fmt::ptr(&chain), model.sha256().hex(), chain.sha256.hex(), first, last,
+                                chain.state.size());
+  const auto add = [&](const TensorSpec& spec) { key += fmt::format("{}:{} {} ", spec.name.size(), spec.name, describe(spec)); };
+  for (const TensorId input : model.graph().inputs) add(model.graph().tensor(input).spec);
+  for (std::uint32_t cut = first; cut <= last + 1; ++cut) std::ranges::for_each(chain.cuts[cut].tensors, add);
+  return sha256(key).hex();
+}
+
 // The largest ending that the answer to the stage's call may have: gates behind it, up to the stage that goes on with the answer.
 std::uint8_t early_answers(const Program& program, const ProgramStage& calling) {
   std::uint32_t most = 0;
@@ -241,8 +252,7 @@ class ClusterClient::Preparation {
   // Of the clients that need the same segment on a node, one extracts and uploads it.
   Result<Uploads::Extracted> provide(const Way& at, const Chain& chain, std::uint32_t first, std::uint32_t last) {
     Uploads& uploads = client_.transport_.shared<Uploads>();
-    const std::string key =
-        fmt::format("{} {} {} {} {} ", fmt::ptr(&chain), model_.sha256().hex(), chain.sha256.hex(), first, last);
+    const std::string key = upload_key(model_, chain, first, last);
     std::shared_ptr<void> claim;
     while (!claim) {
       if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};

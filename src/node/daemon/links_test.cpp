@@ -3,6 +3,7 @@
 #include <future>
 
 #include "core/platform/batch_scope.h"
+#include "models/model/test_models.h"
 #include "net/client/uploads.h"
 #include "net/wire/link_messages.h"
 #include "node/daemon/nodes_fixture.h"
@@ -38,6 +39,28 @@ class SharedLinks : public NodesTest {
 
   std::vector<std::unique_ptr<ClusterClient>> clients_;
 };
+
+// As when a fleet is reloaded with the other of two like heads, and keeps its profile.
+TEST_F(SharedLinks, AChainAtAReusedAddressGetsItsOwnSegment) {
+  onnx::ModelProto proto = test::chain_model(1);
+  test::add_node(proto, "Relu", {"x"}, {"z"});
+  test::add_output(proto, "z");
+  ClusterClient client(*transport_, cluster_);
+  Chain chain;
+  const auto segment_for = [&](const std::string& output) {
+    ModelOptions options;
+    options.outputs = {output};
+    Model model = test::parse(proto, options).value();
+    test::set_all_shapes(model);
+    chain = make_chain(model.graph(), model.sha256(), {}).value();
+    Plan plan = all_on("gateway");
+    chain.sha256 = plan.chain_sha256;
+    plan.model_sha256 = model.sha256();
+    plan.segments.front().last_block = 0;
+    return client.push(model, chain, plan, {}, {}).value().parts.back().program.stages.front().segment.value();
+  };
+  EXPECT_NE(segment_for("y"), segment_for("z"));
+}
 
 TEST_F(SharedLinks, IdleSessionsHaveOneSocketAndNoThread) {
   const std::ptrdiff_t before = threads();
