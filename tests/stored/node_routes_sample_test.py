@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Today's nodes resume node-strips-1, node-private-1 and node-exit-1 (README.md). `--write FOLDER` writes such samples."""
+"""Today's nodes resume node-{strips,neurons,private,exit}-1 (README.md). `--write FOLDER` writes such samples."""
 import json
 import pathlib
 import shutil
@@ -11,7 +11,7 @@ import onnx
 from node_tiles_sample_test import SAMPLES, Site, save_stores
 
 # isort: split
-from node_routes_test import PRIVATE, STRIPS, add_dealer, expect_result, write_camera, write_network
+from node_routes_test import NEURONS, PRIVATE, STRIPS, add_dealer, expect_result, write_camera, write_network
 
 # Part of the samples: their plans name it.
 HOST = "127.77.0.61"
@@ -30,7 +30,8 @@ def end_in_exit(site: Site) -> None:
 
 
 def write_samples(target: pathlib.Path) -> None:
-    for name, task in {"strips": STRIPS, "private": PRIVATE, "exit": {"model": "net", "rate": "4/s", "exit": "y"}}.items():
+    for name, task in {"strips": STRIPS, "neurons": NEURONS, "private": PRIVATE,
+                       "exit": {"model": "net", "rate": "4/s", "exit": "y"}}.items():
         with tempfile.TemporaryDirectory() as folder, Site(pathlib.Path(folder), HOST) as site:
             write_network(site)
             if name == "private":
@@ -53,6 +54,9 @@ class StoredRoutes(unittest.TestCase):
 
     def test_strips(self) -> None:
         expect_result(self.resume("node-strips-1"), {"gateway", "server"})
+
+    def test_neurons(self) -> None:
+        expect_result(self.resume("node-neurons-1"), {"gateway", "server"})
 
     def test_private_inference(self) -> None:
         expect_result(self.resume("node-private-1"), {"gateway", "server", "dealer"})

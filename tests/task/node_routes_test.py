@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Strips and private inference on a node's own camera, and tasks that are submitted for a spare model. NumPy judges them."""
+"""Strips, neurons and private inference on a node's own camera, and tasks submitted for a spare model. NumPy judges them."""
 import json
 import signal
 import subprocess
@@ -19,8 +19,9 @@ SIDE = 16
 RANDOM = np.random.default_rng(1)
 PIXELS = RANDOM.integers(0, 256, (SIDE, SIDE), np.uint8)
 WEIGHTS = {"wa": RANDOM.normal(0, 0.5, (2, 1, 3, 3)), "wb": RANDOM.normal(0, 0.5, (2, 2, 3, 3)),
-           "wy": RANDOM.normal(0, 0.1, (2 * SIDE * SIDE, 3))}
+           "wy": RANDOM.normal(0, 0.1, (2 * SIDE * SIDE, 3)), "swap": np.eye(3)[::-1]}
 STRIPS = {"model": "net", "rate": "4/s", "tiles": "strips"}
+NEURONS = STRIPS | {"tiles": "neurons"}
 PRIVATE = {"model": "net", "rate": "2/s", "private": True}
 
 
@@ -39,18 +40,18 @@ def write_camera(site: Site) -> None:
 
 
 def write_network(site: Site) -> None:
-    """Two convolutions, so that strips exchange their borders. By its profile they are worth dividing."""
+    """Two convolutions, so that strips exchange their borders. By its profile all layers are worth dividing."""
     model = onnx.parser.parse_model(f"""<ir_version: 8, opset_import: ["": 13]>
         net (float[1, 1, {SIDE}, {SIDE}] x) => (float[1, 3] y) {{
             a = Conv<pads = [1, 1, 1, 1]>(x, wa)  ra = Relu(a)  b = Conv<pads = [1, 1, 1, 1]>(ra, wb)  rb = Relu(b)
-            flat = Flatten(rb)  y = MatMul(flat, wy) }}""")
+            flat = Flatten(rb)  c = MatMul(flat, wy)  row = Flatten(c)  y = MatMul(row, swap) }}""")
     model.graph.initializer.extend(onnx.numpy_helper.from_array(value.astype("f"), name) for name, value in WEIGHTS.items())
     onnx.save(model, str(site.folder / "net.onnx"))
     site.write("net.yaml", {"input": {"size": [SIDE, SIDE], "channels": "grey"}, "output": {"steps": [{"topk": {"k": 3}}]}})
     write_camera(site)
     profile = json.loads(site.run(*"profile net.onnx --input frame.png --codecs none --time 0.05s -o json".split()))
     for block in profile["blocks"]:
-        block.update(time_ms=20 if block.get("reach") else 0.1, spread_ms=0)
+        block.update(time_ms=20 if block.get("reach") or block.get("dense") else 0.1, spread_ms=0)
     for cut in profile["cuts"]:
         cut.update(start_ms=0, end_ms=0)
     whole = sum(block["time_ms"] for block in profile["blocks"])
@@ -85,9 +86,16 @@ class Routes(SiteTest):
         super().setUp()
         write_network(self.site)
 
-    def test_strips_outlast_the_coordinator_and_a_peer(self) -> None:
+    def test_strips_and_neurons_outlast_the_coordinator_and_a_peer(self) -> None:
+        self.outlast_the_coordinator_and_a_peer(STRIPS | {"tiles": "strips+neurons"})
+        self.assertEqual(len(list(self.folder.glob("server/*.segment"))), 4)  # two steps, and its neurons of two layers
+
+    def test_neurons_outlast_the_coordinator_and_a_peer(self) -> None:
+        self.outlast_the_coordinator_and_a_peer(NEURONS)
+
+    def outlast_the_coordinator_and_a_peer(self, task: dict[str, str]) -> None:
         site = self.site
-        site.write_tasks(door=STRIPS)
+        site.write_tasks(door=task)
         site.start()
         expect_result(site, {"gateway", "server"})
         self.assert_coordinator_agrees("door")

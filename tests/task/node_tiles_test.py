@@ -14,7 +14,7 @@ from node_tasks_test import BINARY, NODE, TESTS, SiteTest, frames
 sys.path.append(str(TESTS / "noise"))
 
 from noise_test import Relay
-from processes import Failure, Service
+from processes import Service
 
 BOARDS = ("cam1", "cam2", "cam3")
 PORTS = {name: 27421 + index for index, name in enumerate((*BOARDS, "hub"))}
@@ -171,15 +171,12 @@ class NodeTiles(SiteTest):
         self.expect_whole_recording(lambda hub: hub.signal(signal.SIGSTOP), resume)
         self.assertNotIn("too old", json.dumps(self.site.events(NODE, "cam1")))
 
-    def test_admission_refuses_neurons_and_sources_of_both_kinds(self):
+    def test_admission_refuses_sources_of_both_kinds(self):
         site = self.site
         self.tasks["cam2"] |= {"frames": site.cameras.url(0), "events": [site.sink("file")]}
         site.write_tasks(**self.tasks)
         planned = json.loads(site.run("fleet", "plan", "fleet.yaml", "-o", "json"))["tasks"]
         self.assertIn("the cameras of all or of none", planned[1]["why"])
-        site.write_tasks(door={"model": "net", "source": "cam1", "tiles": "neurons"})
-        with self.assertRaisesRegex(Failure, "`tiles: neurons` is not implemented for a camera that a node reads"):
-            site.run("fleet", "plan", "fleet.yaml")
 
 
 if __name__ == "__main__":

@@ -121,7 +121,6 @@ TEST(TileAdmission, ACutIsPreferredUnlessTilesAreForced) {
 TEST(TileAdmission, ForcedTilesAreRefusedWithTheReason) {
   const auto refusal = [](const std::string& more) { return error_text(BoardSite().plan(task_line("a", "gw1", 2000, more))); };
   EXPECT_THAT(refusal(", tiles: 0x2"), HasSubstr("auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS"));
-  EXPECT_THAT(refusal(", tiles: neurons, frames: {camera: door}"), HasSubstr("a camera that a node reads"));
   EXPECT_THAT(refusal(", tiles: 2x2, frames: {camera: door}, devices: [b1]"), HasSubstr("`devices`"));
   EXPECT_THAT(refusal(", tiles: 2x2, keep_on_source: 1"), HasSubstr("`keep_on_source`"));
   EXPECT_THAT(error_text(BoardSite().plan(task_line("a", "gw1", 300, ", tiles: 1x2"))), HasSubstr("the deadline is 300"));

@@ -56,6 +56,30 @@ TEST(TaskProgram, TilesReadBackAndUnsafeOnesAreRefused) {
   expect_refusal("invalid plan", [](HostedTiles& tiles) { tiles.behind->parts.front().program.stages.clear(); });
 }
 
+TEST(TaskProgram, LayersReadBackAndUnsafeOnesAreRefused) {
+  const TensorSpec row{"x", DType::kFloat32, {1, 2}};
+  wire::StartStream plan{.task = "tiles", .camera = "tiles", .roots = {0}, .outputs = {row}};
+  plan.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
+  const HostedLayer layer{
+      .before = plan, .input = row, .output = row, .parts = {{{{0}, {0, 1}}, plan, plan}, {{{1}, {1}}, plan, plan}}};
+  const TaskProgram program{.tiles = HostedTiles{.input = row, .output = row, .layers = {layer, layer}}};
+  EXPECT_THAT(program.needs(), testing::ElementsAre("divided layers"));
+  EXPECT_EQ(parse_task_program(write_task_program(program)).value(), program);
+  const auto expect_refusal = [&](const char* why, void (*damage)(HostedLayer&)) {
+    TaskProgram damaged = program;
+    damage(damaged.tiles->layers.back());
+    const auto read = parse_task_program(write_task_program(damaged));
+    EXPECT_THAT(read ? "" : read.error().message, testing::HasSubstr(why));
+  };
+  expect_refusal("invalid size", [](HostedLayer& last) { last.parts[0].neurons.inputs = {2}; });
+  expect_refusal("invalid size", [](HostedLayer& last) { last.output.shape = {2, 2}; });
+  expect_refusal("invalid size", [](HostedLayer& last) { last.input.shape = {1, -1}; });
+  expect_refusal("do not cover", [](HostedLayer& last) { last.parts[1].neurons.neurons = {0}; });
+  expect_refusal("do not cover", [](HostedLayer& last) { last.parts[1].neurons.neurons = {2}; });
+  expect_refusal("invalid plan", [](HostedLayer& last) { last.parts.emplace_back(); });
+  expect_refusal("need more than", [](HostedLayer& last) { last.input.shape = last.output.shape = {1 << 24, 2}; });
+}
+
 TEST(TaskProgram, StripsReadBackAndUnsafeOnesAreRefused) {
   wire::StartStream plan{.task = "tiles", .camera = "tiles", .roots = {0}, .outputs = {wire::Receipt::spec()}};
   plan.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
