@@ -215,7 +215,7 @@ Validated validated(const fleet::Fleet& fleet) {
                               {"score", task.then->crops.score},
                               {"pad", task.then->crops.pad},
                               {"max_boxes", task.then->crops.max_boxes > 0 ? Json(task.then->crops.max_boxes) : Json(nullptr)}};
-    if (task.parties)
+    if (task.parties && task.frames.kind != fleet::FrameOrigin::Kind::kCrops)
       tasks.back().update({{"private", true}, {"server", task.parties->server}, {"dealer", task.parties->dealer}});
     if (task.min_accuracy) tasks.back()["min_accuracy"] = *task.min_accuracy;
     if (task.max_loss) tasks.back()["max_loss"] = fmt::format("{:g}%", 100 * *task.max_loss);

@@ -123,8 +123,10 @@ RECIPES = [
     Recipe({"deadline": "20s"}, "exits", "slow", computed_by="exit", at=(RUN,)),
     Recipe({"exit-deadline": "20s"}, "exits", "slow", computed_by="exit"),
     Recipe({"exit-deadline": "20s", "codec": "raw+zstd"}, "exits", effect=lambda seen: 0 < seen.sent < CUT_BYTES["a"] / 2),
-    Recipe(PRIVATE | THEN, cluster="parties", at=(RUN, SERVE, LIBRARY),
+    Recipe(PRIVATE | THEN, cluster="parties",
            effect=lambda seen: second_results(seen) == ["beside"] * 4 and not seen.sent and not seen.requests["gateway"]),
+    Recipe(PRIVATE | THEN | {"frames": {"camera": "door"}}, cluster="parties", at=(FLEET,),
+           effect=lambda seen: second_results(seen) == ["beside"] * 4 and not seen.sent and seen.requests["gateway"]),
     Recipe(PRIVATE, cluster="parties",
            effect=lambda seen: seen.requests["server"] and not seen.sent and not seen.requests["gateway"]),
     Recipe(PRIVATE | {"frames": {"camera": "door"}}, cluster="parties", results=1, at=(FLEET,),
@@ -301,6 +303,8 @@ def conflict_cells():
                 # These are checked behind the roles of the nodes, or behind the first model's plan.
                 if "private" in task.options:
                     task.options, task.cluster = task.options | {"server": "server", "dealer": "helper"}, "parties"
+                    if other == "a second model off the source":  # without a pin, it stays
+                        task.options |= {"then-node": "server"}
                 if "then-cuts" in task.options and config:
                     task.options, task.cluster = task.options | {"measure-here": True, "profile-time": "0.02"}, "bare"
                 yield cell("conflict", check_refusal, entry, task, messages)

@@ -1,6 +1,7 @@
 // A coordinator's tasks in tiles: the nodes that it watches for them, and their plans.
 #include <algorithm>
 #include "control/coordinator/coordinator.h"
+#include "planning/fleet/private_admission.h"
 #include "planning/fleet/tile_admission.h"
 #include "planning/plan/tiling.h"
 
@@ -32,6 +33,7 @@ Coordinator::Place Coordinator::tiled_place(const FleetTask& task, const TiledPl
   const ProgramShape shape{.chain_sha256 = profile.chain_sha256,
                            .block_count = static_cast<std::uint32_t>(profile.blocks.size())};
   place.ways.push_back({.plan = make_tiled_plan(tiled.tiling, from_source, profile.model_sha256, shape), .shares = {}});
+  if (has_private_crops(task)) place.ways.back().plan.tiling.reset();
   if (task.codec != "raw") place.ways.back().plan.codecs = {task.codec};
   for (const SiteResource& resource : tiled.resources)
     if (resource.is_link() && std::ranges::count(place.nodes, resource.to) == 0) place.nodes.push_back(resource.to);

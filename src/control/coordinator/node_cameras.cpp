@@ -326,7 +326,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     TIDELINE_TRY(program.filters, gates->push_filters(client, seen.nodes[own.node()].name, cancel));
   }
   PlanParts parts;
-  if (task.parties) {
+  if (runs_two_party(task)) {
     TIDELINE_TRY(const PrivateRoles roles, roles_of(seen, task));
     TIDELINE_TRY(PushedPrivate pushed, push_private(setup_.loaded, setup_.inputs.private_parts->model, roles, client, cancel));
     parts = std::move(pushed.plan);
@@ -382,7 +382,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(untiled, seen, use, !program.filters.empty()));
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
   own.knows_variants = peer->knows(wire::kCapStreamVariants);
-  if (const auto fallback = setup_.fallback(plan, seen, own.knows_variants); fallback && peer->knows(wire::kCapStreamFallback)) {
+  const auto fallback = task.parties ? std::nullopt : setup_.fallback(plan, seen, own.knows_variants);
+  if (fallback && peer->knows(wire::kCapStreamFallback)) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
     if (auto pushed = push(fallback->plan, {})) {
       stream.fallback_parts = std::move(pushed->parts);

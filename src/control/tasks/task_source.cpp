@@ -260,7 +260,10 @@ Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, 
       TIDELINE_TRY(replica.plan, deliver_to(replica.plan, *seen, {cluster.result_to}));
     }
   std::vector<ModelRoute> routes(plans.begin(), plans.end());
-  if (task_.parties) {
+  if (has_private_crops(task_)) {
+    // This process is the device, so not even the source's node sees a crop.
+    routes = {LocalRoute{}};
+  } else if (task_.parties) {
     TIDELINE_TRY(const PrivateRoles roles, roles_of(cluster, task_));
     routes = {
         PrivateRoute{std::make_shared<PrivateRun>(PrivateRun{inputs_.private_parts->model, roles, &transport_, &transport_})}};

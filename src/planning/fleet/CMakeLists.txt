@@ -10,4 +10,4 @@ tideline_library(fleet
           tideline_private_model tideline_private_plan
   PRIVATE tideline_choose tideline_hub tideline_model fmt::fmt)
 tideline_test(fleet_test SOURCES fleet_test.cpp plan_fleet_test.cpp readmit_test.cpp task_routes_test.cpp tile_admission_test.cpp
-              power_budget_test.cpp task_budget_test.cpp waiting_time_test.cpp DEPENDS tideline_fleet)
+              power_budget_test.cpp private_admission_test.cpp task_budget_test.cpp waiting_time_test.cpp DEPENDS tideline_fleet)

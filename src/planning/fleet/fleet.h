@@ -152,10 +152,10 @@ struct FleetTask {
   std::optional<WorkStealing> stealing = {};  // only with a grid in `forced_tiling`
   // Only with `node`: the gateway that forwards to it, by name as in WorkStealing. Empty: the direct link.
   std::optional<std::string> via = {};
-  std::optional<double> max_leakage = {};  // below 1. Loading the fleet raises `keep_on_source` to the first cut within it
-  std::vector<std::size_t> avoided = {};   // nodes that have turned out to be too old for it; used only if no path is left
-  std::string leakage_file = {};           // empty: beside the model
-  std::optional<PrivateParties> parties = {};
+  std::optional<double> max_leakage = {};      // below 1. Loading the fleet raises `keep_on_source` to the first cut within it
+  std::vector<std::size_t> avoided = {};       // nodes that have turned out to be too old for it; used only if no path is left
+  std::string leakage_file = {};               // empty: beside the model
+  std::optional<PrivateParties> parties = {};  // also of its second task: see runs_two_party()
   std::string exit = {};
   std::optional<double> max_loss = {};  // a fraction
   LossyOptions lossy = {};              // those within it; set by give_lossy_options()

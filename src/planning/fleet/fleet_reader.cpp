@@ -441,7 +441,11 @@ Result<std::optional<FleetTask>> read_then(const YamlNode& yaml, const Fleet& fl
   // Tiles take one request at a time, and a frame has many crops.
   task.allows_tiles = false;
   ErrorList errors;
-  const TaskSpec spec = read_demand(map, kAtThen, fleet, task, errors);
+  TaskSpec spec = read_demand(map, kAtThen, fleet, task, errors);
+  task.parties = first.parties;
+  if (task.parties) task.node = task.sources.front().node;
+  spec.is_private = task.parties.has_value();
+  check_dependent_keys(map, spec, errors);
   errors.add(map.finish());
   TIDELINE_CHECK_OK(errors.status());
   if (fleet.models[task.model].is_live)
@@ -503,6 +507,7 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
     const auto roles = roles_of(fleet.cluster, task);
     if (!roles) return entry.error(respelled(roles.error().message, kAtFleet));
     task.parties = {roles->server.name, roles->dealer.name};
+    if (second) second->parties = task.parties;
   }
   if (const std::string conflict = budget_conflict(fleet, task, task.forced_tiling.has_value()); !conflict.empty())
     return entry.error(conflict);
@@ -558,7 +563,7 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   ErrorList errors;
   for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks));
   for (const FleetTask& task : tasks) {
-    if (task.parties) fleet.models[task.model].is_private = true;
+    if (runs_two_party(task)) fleet.models[task.model].is_private = true;
     if (!task.exit.empty()) fleet.models[task.model].exit = task.exit;
   }
   fleet.tasks = std::move(tasks);
@@ -659,10 +664,10 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
       return root.error("add a task with `leakage_file` to the fleet file, and run `tideline fleet reload`");
     // The file says who is trusted with each role, and its links have been checked for encryption.
     const auto has_same_parties = [&](const FleetTask& other) {
-      return other.parties == task.parties && other.model == task.model &&
+      return runs_two_party(other) && other.parties == task.parties && other.model == task.model &&
              other.sources.front().node == task.sources.front().node;
     };
-    if (task.parties && std::ranges::none_of(fleet.tasks, has_same_parties))
+    if (runs_two_party(task) && std::ranges::none_of(fleet.tasks, has_same_parties))
       return root.error(
           "a submitted task with `private` needs the model, source, server and dealer of another private task: add it to the "
           "fleet file, and run `tideline fleet reload`");

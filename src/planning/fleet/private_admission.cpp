@@ -1,6 +1,7 @@
 #include "planning/fleet/private_admission.h"
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 #include <fmt/format.h>
@@ -16,20 +17,31 @@ bool holds_privately(const FleetTask& task, const SiteResource& resource) {
   return task.parties && task.tiled && std::ranges::count(task.tiled->resources, resource) > 0;
 }
 
-Millis longest_private_request(const std::vector<FleetTask>& tasks, const FleetTask& task) {
+// The crops of one frame come at once, so they count as one request at the rate of the frames.
+double private_rate_hz(const Fleet& fleet, const FleetTask& task) {
+  if (!has_private_crops(task)) return task.rate_hz;
+  const auto first = std::ranges::find(fleet.tasks, task.frames.text, &FleetTask::name);
+  return first == fleet.tasks.end() ? task.rate_hz : first->rate_hz;
+}
+
+double runs_per_request(const Fleet& fleet, const FleetTask& task) {
+  constexpr double kRatioRounding = 1e-9;
+  return std::ceil(task.rate_hz / private_rate_hz(fleet, task) * (1 - kRatioRounding));
+}
+
+Millis longest_private_request(const Fleet& fleet, const std::vector<FleetTask>& tasks, const FleetTask& task) {
   Millis sum{0};
   for (const FleetTask& other : tasks)
     if (std::ranges::any_of(task.tiled->resources, [&](const SiteResource& own) { return holds_privately(other, own); }))
-      sum += other.tiled->predicted;
-  return sum;
+      sum += runs_per_request(fleet, other) * other.tiled->predicted;
+  return fleet.profile_margin * sum;
 }
 
 std::uint32_t last_block_in(const Profile& profile) { return static_cast<std::uint32_t>(profile.blocks.size() - 1); }
 
-// The protocol, and the blocks on the device. The profile of a public file has only its input and output steps.
-Millis private_latency(const PrivateParts& parts, const PrivateRoles& roles, const Profile& profile) {
-  return predict_private(parts.model.device.circuit, roles, parts.computing).total() +
-         roles.device.slowdown * (parts.head_time + segment_time(profile, 0, last_block_in(profile)));
+// What the profile lacks: that of a public file has only its input and output steps.
+Millis private_latency(const PrivateParts& parts, const PrivateRoles& roles) {
+  return predict_private(parts.model.device.circuit, roles, parts.computing).total() + roles.device.slowdown * parts.head_time;
 }
 
 // With one request of each task in flight.
@@ -39,11 +51,13 @@ Bytes private_memory_on(const Fleet& fleet, const FleetProfiles& profiles, const
   std::set<std::size_t> served;
   Bytes sum = 0;
   for (const FleetTask& task : tasks) {
+    const bool is_source = task.sources.front().node == node;
+    if (const Profile* const profile = profiles.of_task(task)[node]; is_source && profile != nullptr)
+      sum += segment_memory_bytes(*profile, 0, last_block_in(*profile));
+    if (has_private_crops(task)) continue;
     const PrivateParts& parts = *fleet.models[task.model].private_parts;
-    if (task.sources.front().node == node) {
+    if (is_source) {
       sum += parts.head_bytes + parts.request_bytes;
-      if (const Profile* const profile = profiles.of_task(task)[node])
-        sum += segment_memory_bytes(*profile, 0, last_block_in(*profile));
     } else if (task.parties->dealer == name) {
       sum += parts.circuit_bytes + parts.request_bytes;
     } else if (task.parties->server == name) {
@@ -72,12 +86,18 @@ Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& pr
   if (!roles) return refusal(fmt::format("its server '{}' or its dealer '{}' is unreachable", parties.server, parties.dealer));
   const auto& parts = fleet.models[task.model].private_parts;
   const Profile* const profile = profiles.of_task(task)[source];
-  if (!parts || profile == nullptr) return refusal("its model has not been timed");
-  TiledPlacement placed{.tiling = {.nodes = {parties.server, parties.dealer}},
-                        .resources = {{source, server}, {source, dealer}, {server, dealer}},
-                        .predicted = private_latency(*parts, *roles, *profile),
+  if (profile == nullptr || (runs_two_party(task) && !parts)) return refusal("its model has not been timed");
+  std::vector<std::size_t> nodes{source};
+  TiledPlacement placed{.tiling = {.nodes = {roles->device.name}},
+                        .predicted = roles->device.slowdown * segment_time(*profile, 0, last_block_in(*profile)),
                         .is_private = true};
-  for (const std::size_t node : {source, server, dealer}) {
+  if (runs_two_party(task)) {
+    nodes = {source, server, dealer};
+    placed.tiling.nodes = {parties.server, parties.dealer};
+    placed.resources = {{source, server}, {source, dealer}, {server, dealer}};
+    placed.predicted += private_latency(*parts, *roles);
+  }
+  for (const std::size_t node : nodes) {
     if (has_power_budget(fleet, node)) return refusal("`private` cannot use nodes with a `power_budget`");
     placed.resources.push_back(SiteResource::engine(node));
   }
@@ -90,7 +110,7 @@ Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& pr
         std::ranges::none_of(all, [&](const FleetTask& other) { return holds_privately(other, resource); }))
       return refusal("only tasks with `private` can share its nodes, and " + use.user_of(resource));
   all.emplace_back(task).tiled = placed;
-  for (const std::size_t node : {source, server, dealer}) {
+  for (const std::size_t node : nodes) {
     const Node& host = fleet.cluster.nodes[node];
     if (!host.memory_bytes) continue;
     if (const Bytes needed = private_memory_on(fleet, profiles, all, node); needed > usable_memory(*host.memory_bytes))
@@ -98,18 +118,19 @@ Result<TiledPlacement> place_private(const Fleet& fleet, const FleetProfiles& pr
                                  host.name, format_bytes(usable_memory(*host.memory_bytes))));
   }
   for (const FleetTask& each : all) {
-    const Millis longest = fleet.profile_margin * longest_private_request(all, each);
-    placed.bound = queueing_bound(longest, each.rate_hz, fleet.periodic);
+    const Millis longest = longest_private_request(fleet, all, each);
+    const double rate_hz = private_rate_hz(fleet, each);
+    placed.bound = queueing_bound(longest, rate_hz, fleet.periodic);
     if (placed.bound > each.time_left())
       return refusal(
           fmt::format("a request of task '{}' could take {}, too long for {:g} requests per second, one at a time, within {}",
-                      each.name, format_millis(longest), each.rate_hz, format_millis(each.time_left())));
+                      each.name, format_millis(longest), rate_hz, format_millis(each.time_left())));
   }
   return placed;
 }
 
 Millis private_bound(const Fleet& fleet, const FleetTask& task) {
-  return queueing_bound(fleet.profile_margin * longest_private_request(fleet.tasks, task), task.rate_hz, fleet.periodic);
+  return queueing_bound(longest_private_request(fleet, fleet.tasks, task), private_rate_hz(fleet, task), fleet.periodic);
 }
 
 }  // namespace tideline::fleet

@@ -22,6 +22,11 @@ struct PrivateParts {
   Bytes request_bytes = 0;
 };
 
+// The second task of a private one has the same `parties`, so it is never cut, and is down whenever the first is. It runs its
+// whole model in the clear on the device.
+inline bool has_private_crops(const FleetTask& task) { return task.parties && task.frames.kind == FrameOrigin::Kind::kCrops; }
+inline bool runs_two_party(const FleetTask& task) { return task.parties && !has_private_crops(task); }
+
 // Errors of private_roles(). REQUIRES: task.parties, as all below.
 Result<PrivateRoles> roles_of(Cluster cluster, const FleetTask& task);
 // kInfeasible with the reason, unless it and the tasks that it meets keep their deadlines and rates, and fit the nodes' memory.

@@ -9,6 +9,7 @@
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/camera_limits.h"
 #include "planning/choose/leakage_limit.h"
+#include "planning/fleet/private_admission.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/task/options.h"
@@ -69,7 +70,11 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     features = features | second_features(fleet.models[second->model].features, !stays);
   }
   TIDELINE_CHECK_OK(check_features(features));
-  if (model.is_private != task.parties.has_value() || model.exit != task.exit)
+  if (has_private_crops(task) && !task.frames.is_on_node() && features.has(Feature::kNodeGates))
+    return Error{ErrorCode::kInvalidArgument,
+                 "exit gates and caches are not implemented for the second model of a private task whose frames the coordinator "
+                 "reads: remove them from model.yaml, or use a camera of the source's node"};
+  if (model.is_private != runs_two_party(task) || model.exit != task.exit)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("all tasks of model '{}' need {}, or none: list the model a second time in the fleet file",
                              model.name, model.exit != task.exit ? "the same --exit" : "--private")};
@@ -109,7 +114,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   Features features = fleet.models[task.model].features;
   features.set(kFleetTask).set(kThen, task.then.has_value());
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
-  features.set(kLeakageLimit, task.max_leakage.has_value()).set(kPrivate, task.parties.has_value());
+  features.set(kLeakageLimit, task.max_leakage.has_value()).set(kPrivate, runs_two_party(task));
   features.set(kMaxLoss, task.max_loss.has_value());
   features.set(kExit, !task.exit.empty()).set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
   features.set(kKeepOnSource, task.keep_on_source > 0 && !task.max_leakage).set(kMinAccuracy, task.min_accuracy.has_value());

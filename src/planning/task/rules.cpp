@@ -78,8 +78,8 @@ std::span<const TaskRule> task_rules() {
        "the measurement covers only the cuts of the full model", kFleetTask},
       {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
       {kPrivate, {kPin, kSeveralSources, kDevices}, kInvalid, "its route is one source, --server and --dealer", kFleetTask},
-      {kPrivate, {kThen}, kInvalid,
-       "not implemented: crops must stay on the source, which admission reserves for private tasks", kFleetTask},
+      {kPrivate, {kSecondElsewhere}, kInvalid, "crops are raw pixels; remove its `node`", kFleetTask},
+      {kPrivate, {kSecondSharedCache}, kUnsupported, "other callers could probe the crops; remove `shared`", kFleetTask},
       {kPrivate, {kCameraVideo}, kInvalid, "the device must decode the frames that it hides"},
       // Results
       {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
