@@ -38,6 +38,19 @@ std::vector<std::size_t> answers_by(const RunReport& report, std::uint32_t plan)
   return found;
 }
 
+// Over the requests that the stage has sent on. Sizes vary with a codec, and the first frame of a video is a key frame.
+Bytes mean_bytes(const RunReport& report, const StageReport& stage) {
+  Bytes sum = 0;
+  Bytes count = 0;
+  for (const std::size_t i : answers_by(report, report.main_plan()))
+    for (const StageReport& other : report.answers[i].stages)
+      if (other.stage == stage.stage && other.node == stage.node && other.bytes > 0) {
+        sum += other.bytes;
+        ++count;
+      }
+  return count == 0 || report.tiling ? stage.bytes : sum / count;
+}
+
 bool has_switched(const RunReport& report) { return report.adaptation && !report.adaptation->switches.empty(); }
 
 // Nothing where no answer of that plan was kept.
@@ -193,7 +206,7 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
                          {"overhead_ms", mean(&StageReport::overhead)},
                          {"encode_ms", mean(&StageReport::encode)},
                          {"decode_ms", mean(&StageReport::decode)},
-                         {"bytes", shape[i].bytes}};
+                         {"bytes", mean_bytes(report, shape[i])}};
     if (const StageEstimate* predicted = predicted_stage(report.predicted, shape[i])) {
       stage["predicted_compute_ms"] = predicted->compute.count();
       stage["predicted_encode_ms"] = predicted->encode.count();
@@ -318,8 +331,8 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
     // A stage on the way back need not call anybody.
     if (i + 1 < shape.size() && (hop != nullptr || send > 0)) {
       accounted += send;
-      rows.push_back({fmt::format("{} -> {} ({})", shape[i].node, shape[i + 1].node, format_bytes(shape[i].bytes)), send,
-                      hop != nullptr ? std::optional(hop->on_link().count()) : std::nullopt, true});
+      rows.push_back({fmt::format("{} -> {} ({})", shape[i].node, shape[i + 1].node, format_bytes(mean_bytes(report, shape[i]))),
+                      send, hop != nullptr ? std::optional(hop->on_link().count()) : std::nullopt, true});
     }
   }
   rows.push_back({"everything else", std::max(0.0, typical.mean(&RunAnswer::latency) - accounted)});
