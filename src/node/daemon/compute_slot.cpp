@@ -7,6 +7,12 @@
 #include "core/base/guard.h"
 
 namespace tideline {
+namespace {
+
+// A request whose share has gone to another one asks again after this time at the earliest.
+constexpr std::chrono::milliseconds kShareRetry{2};
+
+}  // namespace
 
 ComputeSlot::Turn ComputeSlot::give(const std::shared_ptr<Shared>& shared, const QueuePosition& position) {
   // What can throw comes first: a Turn that is destroyed here would take the mutex again.
@@ -77,11 +83,14 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
     return cancel.cancelled() || (shared_->free >= place.workers && *shared_->waiting.begin() == place);
   };
   bool in_time = false;
+  SteadyTime retry_at;
   while (place.beyond_share) {
-    const SteadyTime due = beyond->share ? beyond->share->due() : deadline;
+    const SteadyTime due = beyond->share ? std::max(retry_at, beyond->share->due()) : deadline;
     in_time = shared_->changed.wait_until(lock, std::min(deadline, due), is_over);
     if (in_time || due >= deadline) break;
-    if (!beyond->share->take(std::chrono::steady_clock::now(), beyond->amount)) continue;  // another of the session's has it
+    const SteadyTime now = std::chrono::steady_clock::now();
+    retry_at = now + kShareRetry;
+    if (!beyond->share->take(now, beyond->amount, beyond->precedence)) continue;  // another of the session's has it
     shared_->waiting.erase(place);
     place.beyond_share = false;
     shared_->waiting.insert(place);

@@ -66,6 +66,7 @@ class ComputeSlot {
     std::shared_ptr<RateShare> share = nullptr;  // null for a hedge
     double amount = 0;
     std::uint16_t spare_rank = 0;
+    RateShare::Precedence precedence = nullptr;
   };
   // Waits for the turn. kDeadlineExceeded, kCancelled, or kOverloaded when `waiting_max` wait already. An exclusive turn
   // takes all workers.

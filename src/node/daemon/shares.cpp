@@ -43,9 +43,19 @@ void RateShare::change(double per_second, Nanos burst) {
   burst_ = burst;
 }
 
-bool RateShare::take(SteadyTime now, double amount) {
+RateShare::Precedence RateShare::claim_precedence() {
+  const std::lock_guard lock(mutex_);
+  if (!precedence_.expired()) return nullptr;
+  Precedence claimed = std::make_shared<bool>();
+  precedence_ = claimed;
+  return claimed;
+}
+
+bool RateShare::take(SteadyTime now, double amount, const Precedence& precedence) {
   const std::lock_guard lock(mutex_);
   if (paid_until_ > now + burst_) return false;
+  if (const Precedence first = precedence_.lock(); first && first != precedence) return false;
+  precedence_.reset();
   paid_until_ = std::max(paid_until_, now) + seconds_of(amount / per_second_);
   return true;
 }

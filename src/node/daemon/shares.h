@@ -31,11 +31,15 @@ namespace tideline {
 // One session's rate of something: nanoseconds of the engine per second, or bytes per second of a link.
 class RateShare {
  public:
+  using Precedence = std::shared_ptr<const void>;
+
   RateShare(double per_second, Nanos burst) : per_second_(per_second), burst_(burst) {}
 
   void change(double per_second, Nanos burst);
   // Whether what comes now is within the share; then `amount` is taken from it.
-  bool take(SteadyTime now, double amount);
+  bool take(SteadyTime now, double amount, const Precedence& precedence = nullptr);
+  // The next take() must show the result, while that exists. Null if another request has precedence.
+  Precedence claim_precedence();
   // So much was given beyond the share, of what others had left.
   void add_rest(SteadyTime now, double amount);
   // What was taken turned out to be so much more, or (negative) less.
@@ -50,6 +54,7 @@ class RateShare {
   double per_second_;
   Nanos burst_;
   SteadyTime paid_until_{};  // what was given so far, at the rate
+  std::weak_ptr<const void> precedence_;
 };
 
 // A link as its sender has loaded it: when everything that has left would be through.

@@ -168,7 +168,14 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
       // Beyond its share, it ends when the caller gives up, and begins anew when somebody within theirs wants the engine.
       const auto watch = claim.cancel.watch([wanted = *turn->wanted()] { wanted.cancel(); });
       ran = run(*turn->wanted());
-      if (!ran && ran.error().code == ErrorCode::kCancelled && turn->wanted()->cancelled() && !claim.cancel.cancelled()) continue;
+      if (!ran && ran.error().code == ErrorCode::kCancelled && turn->wanted()->cancelled() && !claim.cancel.cancelled()) {
+        // Otherwise later requests would take the share whenever this one is running, and preempt it each time.
+        if (auto& beyond = claim.beyond; beyond && beyond->share) {
+          if (!beyond->precedence) beyond->precedence = beyond->share->claim_precedence();
+          if (beyond->share->take(Clock::now(), beyond->amount, beyond->precedence)) beyond.reset();
+        }
+        continue;
+      }
     } else {
       ran = run(claim.cancel);
     }

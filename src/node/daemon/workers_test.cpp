@@ -43,6 +43,25 @@ TEST(WorkerSlots, OnlyAsManyRunsArePreemptedAsRequestsLackAWorker) {
   EXPECT_FALSE(older->wanted()->cancelled());
 }
 
+TEST(WorkerSlots, APreemptedRequestGetsItsShareBeforeLaterOnes) {
+  const auto share = std::make_shared<RateShare>(1e9, std::chrono::seconds(1));
+  const ComputeSlot::Beyond preempted{.share = share, .amount = 1, .precedence = share->claim_precedence()};
+  EXPECT_FALSE(share->claim_precedence());
+  ComputeSlot slot(1);
+  const CancelToken never;
+  std::optional running = slot.acquire(kNoDeadline, never, 10, exhausted_share());
+  const CancelToken wanted = *(**running).wanted();
+  EXPECT_FALSE(slot.acquire(deadline_in(std::chrono::milliseconds(10)), never, 10, ComputeSlot::Beyond{share, 1}));
+  EXPECT_FALSE(wanted.cancelled());
+  auto first = std::async(std::launch::async, [&] { return slot.acquire(kNoDeadline, never, 10, preempted); });
+  EXPECT_TRUE(wanted.wait_for(kWorkersPatience));
+  running.reset();
+  EXPECT_FALSE(first.get().value().wanted());
+  // Precedence ends with its use, or with its request.
+  EXPECT_TRUE(share->claim_precedence());
+  EXPECT_TRUE(share->take(std::chrono::steady_clock::now(), 1));
+}
+
 TEST(WorkerSlots, HedgesYieldToOtherRequestsAndGoByRank) {
   ComputeSlot slot(1);
   const CancelToken never;
