@@ -32,6 +32,8 @@ namespace {
 
 // Requests of one source under way at once: those of two deadlines, so that a source that must be answered in time never waits.
 constexpr double kDeadlinesInFlight = 2;
+// How long a result waits for earlier frames at a lowered rate. Above 1, so that a route that loses frames makes its task late.
+constexpr double kHeldDeadlines = 1.5;
 // Multiples of it, modulo one, are spread evenly: the phases of the sources.
 constexpr double kGoldenRatio = 0.6180339887498949;
 // How much more rarely than they say sources that drift send at most: in a run of half a minute everyone then meets everyone.
@@ -110,11 +112,12 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
 
 // Whether a result is late only because it waited, at the source or on nodes.
 bool is_late_by_queueing(const Completion& done, Millis deadline) {
-  if (!done.response || done.latency() <= deadline) return false;
+  const Millis own = done.latency() - done.held;
+  if (!done.response || own <= deadline) return false;
   Millis waited = done.started - done.request.frame.arrived;
   // The wait behind earlier requests of the same connection is in the overhead.
   for (const StageReport& stage : done.response->stages) waited += stage.queue + stage.overhead;
-  return done.latency() - waited <= deadline;
+  return own - waited <= deadline;
 }
 
 // Of a folder of inputs, in one line: "door: 1 of 9 files was left out: ..".
@@ -271,6 +274,16 @@ Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, 
   return {};
 }
 
+void TaskSource::set_rate_share(double share) {
+  if (rate_share_->exchange(share) <= share) return;
+  std::shared_ptr<Pipeline> pipeline;
+  {
+    const MutexLock lock(mutex_);
+    pipeline = pipeline_.lock();
+  }
+  if (pipeline) pipeline->drop_backlog(std::chrono::duration_cast<Nanos>(task_.deadline));
+}
+
 std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles) {
   int workers = 1;
   for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
@@ -372,6 +385,10 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
     if (draining && !done.request.frame.is_video && is_late_by_queueing(done, own->task_.deadline)) draining->skip_next();
     own->report(done, sink);
   };
+  // A lowered rate leaves no capacity for a request that has fallen behind.
+  const auto held_latency_max = [share, limit = std::chrono::duration_cast<Nanos>(kHeldDeadlines * task_.deadline)] {
+    return *share < 1 ? std::optional(limit) : std::nullopt;
+  };
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,
                                                      .executor = host_.open_stream(second_model(pool), kept_states()),
@@ -381,7 +398,13 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
                                                      .cancel = cancel,
                                                      .on_result = std::move(on_result),
                                                      .on_dropped = on_dropped,
-                                                     .may_batch = has_queue && !has_state && !task_.then}));
+                                                     .may_batch = has_queue && !has_state && !task_.then,
+                                                     .may_drop_backlog = may_drop && !has_state,
+                                                     .held_latency_max = held_latency_max}));
+  {
+    const MutexLock lock(mutex_);
+    pipeline_ = pipeline;
+  }
   if (posted != nullptr) posted->route_to(source_, task_.sources[source_].share, pipeline);
   // The pipeline keeps this alive.
   if (cropped != nullptr)

@@ -99,8 +99,9 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   // TaskHost::apply() for these plans, one for each replica. `cluster`: with addresses that work from here.
   Status deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel);
   TaskHost& host() { return host_; }
-  // Below 1, only that part of the frames is sent, evenly spaced, and none that has already missed its deadline.
-  void set_rate_share(double share) { *rate_share_ = share; }
+  // Below 1, only that part of the frames is sent, evenly spaced, and none that has already missed its deadline. A lower share
+  // has no capacity for the requests in flight, so those that miss their deadline are dropped, if the source may drop frames.
+  void set_rate_share(double share);
 
   // Sends from `start` on until the duration is over or the pipeline is stopped; `cancel` ends the requests in flight. A pipeline
   // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy(); a shared pointer owns this.
@@ -129,6 +130,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   EventSource events_;  // the first deploy() sets its source
   mutable Mutex mutex_;
   std::shared_ptr<const Cluster> cluster_ TIDELINE_GUARDED_BY(mutex_);  // as this source sees it
+  std::weak_ptr<Pipeline> pipeline_ TIDELINE_GUARDED_BY(mutex_);
   mutable StealCounts tile_counts_ TIDELINE_GUARDED_BY(mutex_);
 };
 

@@ -71,6 +71,63 @@ TEST(Pipeline, ResultsComeInOrderOnTheCallingThread) {
   EXPECT_EQ(next, 40U);
 }
 
+TEST(Pipeline, LatencyIncludesTheWaitForEarlierResults) {
+  const SteadyTime slowest = time_now() + std::chrono::hours(1);
+  const auto executor = executor_of([&](const InferRequest& request) -> Result<InferResponse> {
+    InferResponse response;
+    if (request.frame.number == 1) response.finished = slowest;
+    return response;
+  });
+  std::vector<bool> has_waited;
+  const auto sink = [&](Completion& done) {
+    has_waited.push_back(done.latency() == Millis(slowest - done.request.frame.arrived));
+    return Status();
+  };
+  EXPECT_FALSE(run_pipeline({.source = clock_source({.frames = 3}), .executor = executor, .in_flight = 3}, sink).error);
+  EXPECT_EQ(has_waited, (std::vector{false, true, true}));
+}
+
+TEST(Pipeline, ADroppedBacklogIsCountedAndLaterFramesGoOn) {
+  std::promise<void> is_full;
+  const auto executor = executor_of([&](const InferRequest& request) -> Result<InferResponse> {
+    if (request.frame.number == 1) is_full.set_value();
+    if (request.frame.number < 2) request.cancel.wait_for(std::chrono::minutes(1));
+    if (request.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+    return InferResponse();
+  });
+  std::vector<std::uint64_t> delivered;
+  std::uint64_t dropped = 0;
+  ThreadPool pool;
+  const PipelineOptions options{.source = clock_source({.frames = 4}),
+                                .executor = executor,
+                                .in_flight = 2,
+                                .on_result = [&](Completion& done) { delivered.push_back(done.request.frame.number); },
+                                .on_dropped = [&](std::uint64_t count) { dropped += count; },
+                                .may_drop_backlog = true};
+  const auto pipeline = Pipeline::start(pool, options).value();
+  is_full.get_future().wait();
+  pipeline->drop_backlog(Nanos(0));
+  pipeline->wait();
+  EXPECT_EQ(dropped, 2U);
+  EXPECT_EQ(delivered, (std::vector<std::uint64_t>{2, 3}));
+}
+
+TEST(Pipeline, ARequestThatHoldsUpALaterResultIsDropped) {
+  const auto executor = executor_of([](const InferRequest& request) -> Result<InferResponse> {
+    if (request.frame.number == 0 && request.cancel.wait_for(std::chrono::minutes(1)))
+      return Error{ErrorCode::kCancelled, "interrupted"};
+    return InferResponse();
+  });
+  const PipelineEnd end = run_pipeline({.source = clock_source({.rate_per_s = 1000, .frames = 2}),
+                                        .executor = executor,
+                                        .in_flight = 2,
+                                        .may_drop_backlog = true,
+                                        .held_latency_max = [] { return Nanos(0); }},
+                                       ignore_result);
+  EXPECT_FALSE(end.error);
+  EXPECT_EQ(end.dropped, 1U);
+}
+
 TEST(Pipeline, WaitingResultsWakeTheirSinkTogether) {
   struct Backlog final : Source {
     Poll poll(const CancelToken& stop) override { return frames->poll(stop); }

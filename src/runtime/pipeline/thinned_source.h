@@ -16,7 +16,7 @@ class ThinnedSource final : public Source {
   ThinnedSource(std::shared_ptr<Source> inner, std::shared_ptr<const std::atomic<double>> share, Millis max_age)
       : inner_(std::move(inner)), share_(std::move(share)), max_age_(max_age) {}
 
-  // Drops the next frame, whatever the share. Thread-safe.
+  // Drops the next frame that the share would pass. Thread-safe.
   void skip_next() { skips_next_ = true; }
 
   Poll poll(const CancelToken& stop) override { return thin(inner_->poll(stop)); }
@@ -29,14 +29,14 @@ class ThinnedSource final : public Source {
     const double share = *share_;
     // Frames that the source has dropped itself count towards the part that is left out.
     credit_ = std::min(credit_, 1.0) + share * static_cast<double>(1 + frame.dropped);
-    if (skips_next_.exchange(false) ||
-        (share < 1 && (credit_ < 1 || std::chrono::steady_clock::now() - frame.arrived > max_age_))) {
+    const bool is_due = share >= 1 || (credit_ >= 1 && std::chrono::steady_clock::now() - frame.arrived <= max_age_);
+    if (is_due) credit_ = std::max(0.0, credit_ - 1);
+    if (!is_due || skips_next_.exchange(false)) {
       skipped_ += 1 + frame.dropped;
       ++polled.dropped;
       polled.frame.reset();
       return polled;
     }
-    credit_ = std::max(0.0, credit_ - 1);
     frame.dropped += std::exchange(skipped_, 0);
     return polled;
   }

@@ -20,8 +20,9 @@ class AgedFrames final : public Source {
 };
 
 // The numbers of those among eight frames that pass.
-std::vector<std::uint64_t> thinned(double share, Nanos age) {
+std::vector<std::uint64_t> thinned(double share, Nanos age, bool skips = false) {
   ThinnedSource source(std::make_shared<AgedFrames>(age), std::make_shared<std::atomic<double>>(share), Millis(60'000));
+  if (skips) source.skip_next();
   std::vector<std::uint64_t> numbers;
   std::uint64_t dropped = 0;
   for (int i = 0; i < 8; ++i) {
@@ -39,6 +40,10 @@ TEST(ThinnedSource, PassesItsShareEvenlyAndNoStaleFrame) {
   EXPECT_THAT(thinned(0.75, Nanos(0)), ElementsAre(1, 2, 3, 5, 6, 7));
   EXPECT_THAT(thinned(0.75, std::chrono::minutes(2)), ElementsAre());
   EXPECT_EQ(thinned(1, std::chrono::minutes(2)).size(), 8U);
+}
+
+TEST(ThinnedSource, ASkipAtALoweredRateSavesARequest) {
+  EXPECT_THAT(thinned(0.5, Nanos(0), true), testing::ElementsAre(3, 5, 7));
 }
 
 TEST(ThinnedSource, SkipsOneFrameOnRequest) {
