@@ -13,7 +13,6 @@ constexpr Millis kTransferClear{5};
 constexpr Millis kTransferAim{15};
 // An echo does not grow further when a slower link on the way takes this long for it.
 constexpr Millis kTransferMax{60};
-constexpr Millis kRepeatBelow{150};
 constexpr double kProbeBytesMin = 500;
 constexpr double kProbeBytesFirst = 16'000;
 constexpr double kProbeBytesMax = 1'000'000;
@@ -32,7 +31,7 @@ Result<Millis> LinkProber::echo(const LinkProbe& asked, bool over_it, double byt
     return Millis(report.total);
   };
   TIDELINE_TRY(const Millis first, once());
-  if (asked.expected_bytes_per_s <= 0 || (bytes > 0 && first > kRepeatBelow)) return first;
+  if (asked.expected_bytes_per_s <= 0) return first;
   TIDELINE_TRY(const Millis second, once());
   return std::min(first, second);
 }

@@ -43,7 +43,7 @@ class LinkProber {
     double bytes = 0;  // of the last echo
   };
   void measure_bandwidth(const LinkProbe& asked, Millis near_empty, Millis far_empty, LinkReading& reading);
-  // The faster of two echoes, which is the less disturbed one; one only if it is slow.
+  // The faster of two echoes, which is the less disturbed one.
   Result<Millis> echo(const LinkProbe& asked, bool over_it, double bytes);
 
   Transport& transport_;

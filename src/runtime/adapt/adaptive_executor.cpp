@@ -64,6 +64,7 @@ void AdaptiveExecutor::observe(const Route& route, const InferRequest& request, 
   // Borrowed inputs end with their request.
   if (!options_.sample && !request.frame.is_video && request.inputs.use_count() > 0) sample_ = request.inputs;
   if (next_.samples.size() < kSamplesMax) next_.samples.insert(next_.samples.end(), samples.begin(), samples.end());
+  latest_ = std::move(samples);
 }
 
 AdaptiveExecutor::~AdaptiveExecutor() {
@@ -230,6 +231,11 @@ void AdaptiveExecutor::try_out(const Route& installed, bool is_measured) {
     if (!response) return fail(installed.id, response.error());
     const auto others = static_cast<std::uint32_t>(before.in_flight + (switching_.traffic().started - before.started));
     if (is_measured && options_.observe) samples = options_.observe(installed.plan, *response, others);
+    // Where requests of another plan run, the trial has waited for them, which would count as other callers' work.
+    const Lock reading(mutex_);
+    for (const Sample& known : latest_)
+      if (others > 0 && known.kind == Sample::Kind::kSlowdown)
+        std::erase_if(samples, [&](const Sample& own) { return own.kind == known.kind && own.index == known.index; });
   }
   notify([&](Observation& seen) {
     seen.samples.insert(seen.samples.end(), samples.begin(), samples.end());

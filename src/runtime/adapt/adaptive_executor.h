@@ -105,6 +105,7 @@ class AdaptiveExecutor final : public Executor {
   bool is_settled_ = false;
   Conditions conditions_;
   SharedInputs sample_;
+  std::vector<Sample> latest_;  // of the last result
   std::deque<Recorded> switches_;
 
   // Of the controller's thread. A route's executor is set once, before it is reported as ready.

@@ -105,6 +105,11 @@ void Estimator::add(std::span<const Sample> samples) {
   for (auto& [key, list] : values) add(key.first, key.second, median(std::move(list)));
 }
 
+void Estimator::forget_node(std::uint32_t index) {
+  slowdowns_.at(index) = ChangePoints();
+  conditions_.nodes[index].slowdown = 1;
+}
+
 void Estimator::add(Sample::Kind kind, std::uint32_t index, double value) {
   switch (kind) {
     case Sample::Kind::kSlowdown: conditions_.nodes[index].slowdown = follow(slowdowns_[index], value); break;

@@ -54,6 +54,7 @@ struct Sample {
   Kind kind = Kind::kSlowdown;
   std::uint32_t index = 0;
   double value = 0;
+  bool is_bound = false;  // the link is at least so good; for fleet::LinkFilter
 };
 
 // Follows the level of each quantity across jumps, and averages the noise between them.
@@ -63,6 +64,8 @@ class Estimator {
   // The samples of one quantity count as one, their median, so the cost does not grow with the request rate. Samples that are
   // not finite, negative or out of range are dropped.
   void add(std::span<const Sample> samples);
+  // The node has its predicted speed again, and no samples.
+  void forget_node(std::uint32_t index);
   // With everything up.
   const Conditions& conditions() const { return conditions_; }
 

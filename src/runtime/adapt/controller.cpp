@@ -114,7 +114,11 @@ class Step {
   void observe(const Observation& seen) {
     state_.estimator.add(seen.samples);
     for (const Sample& sample : seen.samples) note_traffic(sample, seen);
-    for (const Observation::Health& node : seen.nodes) note_health(state_.nodes.at(node.index), node.is_up);
+    for (const Observation::Health& node : seen.nodes) {
+      // An outage looks like slowness until it is noticed.
+      if (node.is_up && !state_.nodes.at(node.index).is_up) state_.estimator.forget_node(node.index);
+      note_health(state_.nodes.at(node.index), node.is_up);
+    }
     for (const Observation::Health& health : seen.links) {
       Resource& link = state_.links.at(health.index);
       note_health(link, health.is_up);
@@ -381,6 +385,19 @@ class Step {
       if (state_.conditions.nodes[i].slowdown > kSlow && now_ - state_.nodes[i].sampled_at >= period) return start_trial(*plan);
   }
 
+  // Whether another plan would be better than the active one if the links had the speed of the cluster file.
+  bool waits_for_links() {
+    const Installation* const active = by_id(state_.active);
+    if (active == nullptr || state_.settings.keeps_all) return true;
+    Conditions recovered = state_.conditions;
+    for (std::size_t i = 0; i < recovered.links.size(); ++i) {
+      recovered.links[i].bandwidth = std::max(1.0, recovered.links[i].bandwidth);
+      recovered.links[i].rtt = std::min(state_.cluster.links[i].rtt, recovered.links[i].rtt);
+    }
+    const std::vector<PlanId> then = planner_.propose(recovered);
+    return then.empty() || then.front() != active->plan;
+  }
+
   void probe() {
     const Installation* const active = by_id(state_.active);
     const Outlook in_use = active != nullptr ? outlook(active->plan).value_or(Outlook()) : Outlook();
@@ -398,10 +415,11 @@ class Step {
       action.link = i;
       // A slow request is probably crossing it: echoes would measure what that one leaves, and wait behind it.
       const bool is_busy = is_used(i) && now_ - link.sampled_at <= intervals(kProbePeriodMax) + 2 * in_use.latency;
-      // Echoes over a fast link are many bytes, and only a slow one has to be seen to recover soon.
+      // Echoes over a fast link are many bytes, and only one that holds a better plan back has to be seen to recover soon.
       const bool is_slow = state_.conditions.links[i].bandwidth < 1 / kSlow ||
                            state_.conditions.links[i].rtt > kSlow * state_.cluster.links[i].rtt + kRoundTripSlack;
-      action.measures = !is_busy && (is_slow || now_ - link.measured_at >= intervals(kProbePeriodMax));
+      action.measures =
+          !is_busy && (now_ - link.measured_at >= intervals(kProbePeriodMax) || (is_slow && (!is_used(i) || waits_for_links())));
       // Plans return to a link at the speed that it has now.
       action.measures = action.measures || !link.is_up;
       if (action.measures) link.measured_at = now_;

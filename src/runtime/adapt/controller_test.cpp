@@ -43,7 +43,7 @@ class Controller : public testing::Test {
   void run_for(Millis time) {
     for (const Millis end = now_ + time; now_ < end; now_ += Millis(100)) {
       seen_.now = now_;
-      if (is_up_ && active_ == kRemote) sample_remote();
+      if (is_up_ && active_ == kRemote && has_samples_) sample_remote();
       Decision decision = step(std::move(state_), std::exchange(seen_, {}), planner_);
       state_ = std::move(decision.state);
       routes_ = decision.routes;
@@ -65,6 +65,7 @@ class Controller : public testing::Test {
     }
     if (action.kind != Action::Kind::kProbe) return;
     ++probes_;
+    if (action.measures) ++measurements_;
     seen_.links.push_back({0, is_up_});
     if (is_up_ && action.measures) seen_.samples.push_back({Sample::Kind::kBandwidth, 0, bandwidth_});
   }
@@ -78,7 +79,9 @@ class Controller : public testing::Test {
   bool is_up_ = true;
   double bandwidth_ = 1, slowdown_ = 1;
   PlanId active_ = kRemote;
+  bool has_samples_ = true;
   int probes_ = 0;
+  int measurements_ = 0;
   std::vector<InstallId> routes_;
   std::vector<Switched> switches_;
 };
@@ -107,6 +110,15 @@ TEST_F(Controller, LeavesASlowLinkAndReturnsWhenItRecovers) {
   run_for(Millis(6000));
   ASSERT_EQ(active_, kRemote);
   EXPECT_GE(switches_[1].at - switches_[0].at, kSwitchIntervalDefault);
+}
+
+TEST_F(Controller, RarelyMeasuresASlowLinkWhoseRecoveryWouldChangeNothing) {
+  has_samples_ = false;
+  bandwidth_ = 0.3;
+  run_for(Millis(20'000));
+  measurements_ = 0;
+  run_for(Millis(60'000));
+  EXPECT_THAT(measurements_, testing::AnyOf(5, 6));
 }
 
 TEST_F(Controller, NoticesTheRecoveryOfAnIdleNode) {
