@@ -318,7 +318,7 @@ class Coordinator {
   void expect_traffic(Task& task) const;
   // With the model to which the routes of its plan refer.
   FleetTask as_planned(const Task& task) const;
-  void try_slow_nodes();
+  void try_slow_nodes(const FleetDecision& decision);
   std::string placement_text(const Task& task) const;
 
   // Tasks with `max_loss`.

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/coordinator.h"
+#include "net/client/uploads.h"
 #include "planning/fleet/site.h"
 
 namespace tideline::fleet {
@@ -18,6 +19,7 @@ constexpr double kStallFactor = 2;
 // A node that is so much busier than planned, while its tasks are stalled, is the cause.
 constexpr double kStuckFactor = 2;
 constexpr double kStuckCoresMin = 0.2;
+constexpr double kFullLoad = 0.8;
 // Beyond the deadline. By then a silent link has been noticed, and a request on a slow one has timed out.
 constexpr Millis kLinkVerdictTime{10'000};
 // In switch intervals. A congested link may look dead, and is measured when its tasks have left it.
@@ -109,7 +111,9 @@ void Coordinator::add_stuck_nodes(const std::vector<const Task*>& stalled, Fleet
   for (const Task* task : stalled)
     for (const TaskRoute& route : task->plan.routes)
       for (const std::size_t node : std::set{route.gateway, route.server}) {
-        const auto status = watch_->status(node);
+        // A node behind a silent link has only a load from before the silence.
+        const auto status = watch_->status(
+            node, std::chrono::steady_clock::now() - std::chrono::duration_cast<Nanos>(task->traffic->silence() / 2));
         const Millis compute = compute_on(setup_.fleet, setup_.profiles, as_planned(*task), route, node);
         const auto sampled = nodes_sampled_.find(node);
         if (!status || compute <= Millis(0) ||
@@ -119,7 +123,9 @@ void Coordinator::add_stuck_nodes(const std::vector<const Task*>& stalled, Fleet
         if (node != route.server && task->traffic->silence() < task->task.deadline + kLinkVerdictTime) continue;
         const double busy_cores = 1e-6 * status->load_ppm * status->workers;
         const double known = std::max(1.0, controller_->conditions().nodes[node].slowdown);
-        if (busy_cores < std::max(kStuckCoresMin, kStuckFactor * planned_cores[node])) continue;
+        const double planned = kStuckFactor * planned_cores[node];
+        // The slowdown that its results have shown explains a load too, but not a full one.
+        if (busy_cores < std::max({kStuckCoresMin, planned, std::min(known * planned, kFullLoad * status->workers)})) continue;
         seen.late.insert(SiteResource::engine(node));
         seen.samples.push_back({adapt::Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node),
                                 std::max(known, kStallFactor * task->task.deadline / compute)});
@@ -168,6 +174,8 @@ FleetObservation Coordinator::observe(SteadyTime now) {
       .now = now - started_, .seen = outage_of(seen_), .samples = std::move(probed.samples), .trial_took = probed.trial_took};
   const bool takes_samples = now - sampled_ >= setup_.switch_interval / kSamplesPerInterval;
   if (takes_samples) sampled_ = now;
+  for (std::size_t node = 0; node < setup_.fleet.cluster.nodes.size(); ++node)
+    if (!transport_.shared<Uploads>().progress(setup_.fleet.cluster.nodes[node].name).empty()) seen.uploading.insert(node);
   std::vector<const Task*> stalled;
   for (const auto& task : tasks_) {
     if (task->removed) continue;
@@ -187,8 +195,9 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool is_hedged = on_standby >= std::max(setup_.switch_interval, kStandbyTimeMin);
     for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
-        if (!is_late && !is_hedged && !is_out(seen.seen, resource)) continue;
-        if (is_late) seen.late.insert(resource);
+        const bool is_cause = is_late && (has_stalled || task->traffic->may_be_late_by(resource));
+        if (!is_cause && !is_hedged && !is_out(seen.seen, resource)) continue;
+        if (is_cause) seen.late.insert(resource);
         if (is_hedged && resource.to == route.server) seen.suspect.insert(resource);
         if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};
       }
@@ -201,7 +210,9 @@ FleetObservation Coordinator::observe(SteadyTime now) {
   return seen;
 }
 
-void Coordinator::try_slow_nodes() {
+void Coordinator::try_slow_nodes(const FleetDecision& decision) {
+  // Trials are also chosen before each new plan, which may take all routes away from a slow node.
+  if (!decision.wants_trial && !decision.replans) return;
   const Outage& basis = controller_->basis();
   std::map<std::size_t, SiteProbes::NodeTrial> trials;
   for (const auto& task : tasks_) {
@@ -218,18 +229,18 @@ void Coordinator::try_slow_nodes() {
         sample.camera = {};
         sample.frames = {};
         const Millis compute = compute_on(setup_.fleet, setup_.profiles, sample, route, node);
+        const std::shared_ptr<HeldModel>& model = models_[on_route(setup_.fleet, sample, route).model];
         if (compute > Millis(0) && (!trials.contains(node) || compute > trials[node].compute))
           trials[node] = {.node = node,
                           .source = sample.sources[route.source].node,
-                          .loaded = models_[on_route(setup_.fleet, sample, route).model]->inputs.loaded,
+                          .loaded = {model, model->inputs.loaded},
                           .plan = plan_of(setup_.fleet, setup_.profiles, sample, route),
                           .compute = compute};
       }
     }
   }
-  std::vector<SiteProbes::NodeTrial> list;
-  for (auto& [node, trial] : trials) list.push_back(std::move(trial));
-  probes_->try_nodes(std::move(list));
+  probes_->set_trials(std::move(trials), basis);
+  if (decision.wants_trial) probes_->try_nodes();
 }
 
 std::string Coordinator::placement_text(const Task& task) const {
@@ -246,7 +257,7 @@ std::string Coordinator::placement_text(const Task& task) const {
 
 bool Coordinator::follow_site(bool has_new_costs) {
   const FleetDecision decision = controller_->update(observe(setup_.clock->now()));
-  if (decision.wants_trial) try_slow_nodes();
+  try_slow_nodes(decision);
   if (!has_plan_ || !(decision.replans || has_new_costs)) return false;
   const char* const otherwise = decision.replans ? "the reachable sources have changed" : "profiles or cameras were measured";
   if (!reconcile_because(decision.why.empty() ? otherwise : decision.why, true) && decision.replans) controller_->forget_switch();

@@ -363,7 +363,7 @@ void Coordinator::replan_after_edit(bool has_new_cluster, bool has_new_policy) {
   // Nodes may run new streams only when the state knows them. A full disk does not stop the fleet; its status says so.
   (void)save();
   (void)look();
-  if (controller_->update(observe(setup_.clock->now())).wants_trial) try_slow_nodes();
+  try_slow_nodes(controller_->update(observe(setup_.clock->now())));
   if (has_new_policy) {
     Reachable now = reachable();
     if (auto first = first_plan_of(now.fleet, setup_.profiles, now.history, setup_.readmit, quick_search(), setup_.plan)) {

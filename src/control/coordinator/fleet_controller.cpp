@@ -87,7 +87,7 @@ std::string changes_text(const Cluster& cluster, const Outage& before, const Out
 }  // namespace
 
 FleetController::FleetController(const Cluster& cluster, Millis switch_interval)
-    : cluster_(cluster), state_(cluster, {.switch_interval = switch_interval, .probes = false}) {}
+    : cluster_(cluster), state_(cluster, {.switch_interval = switch_interval, .probes = false}), link_filter_(switch_interval) {}
 
 Outage FleetController::basis_for(const adapt::Conditions& conditions) const {
   Outage basis;
@@ -142,6 +142,20 @@ void FleetController::forget_switch() {
   in_vain_since_ = now_;
 }
 
+std::vector<adapt::Sample> FleetController::filtered_samples(const FleetObservation& seen) {
+  for (std::uint32_t i = 0; i < cluster_.links.size(); ++i)
+    if (seen.uploading.contains(ends_of(cluster_.links[i]).to)) link_filter_.note_upload(seen.now, i);
+  std::vector<adapt::Sample> samples;
+  for (const adapt::Sample& sample : seen.samples) {
+    if (sample.kind == adapt::Sample::Kind::kSlowdown) {
+      samples.push_back(sample);
+    } else if (sample.index < cluster_.links.size()) {
+      if (const auto kept = link_filter_.add(seen.now, sample, conditions().links[sample.index])) samples.push_back(*kept);
+    }
+  }
+  return samples;
+}
+
 void FleetController::raise_penalties(const FleetObservation& seen) {
   std::erase_if(penalties_, [&](const auto& entry) { return !basis_.slow.contains(entry.first); });
   if (!in_vain_since_ || seen.now - *in_vain_since_ < kPenaltyDelay * state_.settings.switch_interval) return;
@@ -192,7 +206,7 @@ FleetDecision FleetController::update(const FleetObservation& seen) {
   late_ = seen.late;
   late_.insert(seen.suspect.begin(), seen.suspect.end());
   raise_penalties(seen);
-  adapt::Observation observation{.now = seen.now, .samples = seen.samples, .has_new_demand = true};
+  adapt::Observation observation{.now = seen.now, .samples = filtered_samples(seen), .has_new_demand = true};
   add_health(seen, observation);
   if (seen.trial_took) trial_time_ = *seen.trial_took;
   if (seen.trial_took && in_trial_) observation.ready.push_back(*std::exchange(in_trial_, std::nullopt));

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "control/coordinator/link_filter.h"
 #include "planning/fleet/outage.h"
 #include "runtime/adapt/controller.h"
 
@@ -21,8 +22,9 @@ struct FleetObservation {
   Millis now{0};
   Outage seen = {};  // by the health probes; without slowness
   std::vector<adapt::Sample> samples = {};
-  std::set<SiteResource> late = {};     // the nodes and links of late tasks
-  std::set<SiteResource> suspect = {};  // those whose tasks were late a moment ago, or run on their standbys
+  std::set<SiteResource> late = {};      // the nodes and links on which late tasks may have lost their time
+  std::set<SiteResource> suspect = {};   // those whose tasks were late a moment ago, or run on their standbys
+  std::set<std::size_t> uploading = {};  // the nodes that are receiving a model
   // Some task has no route. An unreliable node is then better than none, and returns without a delay.
   bool has_stopped_tasks = false;
   std::optional<Millis> trial_took = {};  // the trial that was asked for has ended
@@ -53,12 +55,14 @@ class FleetController final : private adapt::Replanner {
   std::string name(adapt::PlanId plan) const override;
 
   Outage basis_for(const adapt::Conditions& conditions) const;
+  std::vector<adapt::Sample> filtered_samples(const FleetObservation& seen);
   void raise_penalties(const FleetObservation& seen);
   void add_health(const FleetObservation& seen, adapt::Observation& observation);
   void perform(const adapt::Action& action, adapt::Observation& next, FleetDecision& decision);
 
   const Cluster cluster_;
   adapt::ControlState state_;
+  LinkFilter link_filter_;
   Outage basis_;
   std::map<adapt::PlanId, Outage> bases_;  // that the controller may still name; without sources
   adapt::PlanId last_id_ = 0;

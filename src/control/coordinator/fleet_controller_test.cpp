@@ -82,6 +82,49 @@ TEST_F(FleetControl, ASlowLinkEntersTheBasis) {
   EXPECT_EQ(controller_.basis().slow.size(), 1U);
 }
 
+TEST_F(FleetControl, EchoesBehindRequestsDoNotMakeALinkSlow) {
+  using enum adapt::Sample::Kind;
+  seen_.late = {kUplink};
+  seen_.samples = {{kBandwidth, 0, 0.95, true}, {kRoundTrip, 0, 0, true}, {kBandwidth, 0, 0.06}, {kRoundTrip, 0, 120}};
+  EXPECT_TRUE(run_for(Millis(20'000)).empty());
+  // The requests become slow too.
+  seen_.samples[0].value = 0.25;
+  EXPECT_EQ(run_for(Millis(2000)).size(), 1U);
+  EXPECT_NEAR(controller_.basis().slow.at(kUplink).factor, 4.3, 0.1);
+}
+
+TEST_F(FleetControl, ABoundCanOnlyMakeALinkFaster) {
+  using enum adapt::Sample::Kind;
+  seen_.late = {kUplink};
+  seen_.samples = {{kBandwidth, 0, 0.1, true}};
+  EXPECT_TRUE(run_for(Millis(10'000)).empty());
+  measure(kBandwidth, 0.1);
+  EXPECT_EQ(run_for(Millis(10'000)).size(), 1U);
+  seen_.samples = {{kBandwidth, 0, 1, true}};
+  run_for(Millis(2000));
+  EXPECT_EQ(controller_.basis(), Outage());
+}
+
+TEST_F(FleetControl, EchoesBesideAnUploadCountOnlyIfRequestsAgree) {
+  seen_.suspect = {kUplink};
+  seen_.uploading = {1};
+  measure(adapt::Sample::Kind::kBandwidth, 0.2);
+  EXPECT_TRUE(run_for(Millis(20'000)).empty());
+  seen_.samples.push_back({adapt::Sample::Kind::kBandwidth, 0, 0.2, true});
+  EXPECT_EQ(run_for(Millis(2000)).size(), 1U);
+}
+
+TEST_F(FleetControl, TheSlownessOfANodeEndsWithItsOutage) {
+  seen_.samples = {{adapt::Sample::Kind::kSlowdown, 1, 150}};
+  seen_.late = {SiteResource::engine(1)};
+  ASSERT_EQ(run_for(Millis(1000)).size(), 1U);
+  seen_ = {.now = seen_.now, .seen = {.nodes = {1}}};
+  run_for(Millis(10'000));
+  seen_.seen = {};
+  EXPECT_EQ(run_for(Millis(1000)).size(), 1U);
+  EXPECT_EQ(controller_.basis(), Outage());
+}
+
 TEST_F(FleetControl, WhatStaysLateWithoutAMoveCountsAsSlowerStill) {
   measure(adapt::Sample::Kind::kBandwidth, 0.1);
   seen_.late = {kUplink};

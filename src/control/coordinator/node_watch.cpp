@@ -121,6 +121,7 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
     restarted = watched.started.has_restarted(asked, std::chrono::steady_clock::now(), uptime);
     const std::lock_guard lock(mutex_);
     watched.status = *status;
+    watched.status_at = std::chrono::steady_clock::now();
     return true;
   };
   const auto gateway_responds = [&] { return way.gateway == WatchedWay::kStraight || static_cast<bool>(status_of(way.gateway)); };
@@ -185,11 +186,12 @@ Status NodeWatch::check_access(SteadyTime deadline) {
   return {};
 }
 
-std::optional<wire::NodeStatus> NodeWatch::status(std::size_t node) const {
+std::optional<wire::NodeStatus> NodeWatch::status(std::size_t node, SteadyTime since) const {
   std::optional<wire::NodeStatus> latest;
   const std::lock_guard lock(mutex_);
   for (const auto& [way, watched] : watched_)
-    if (way.node == node && watched->status && (!latest || watched->status->uptime_ms > latest->uptime_ms))
+    if (way.node == node && watched->status && watched->status_at >= since &&
+        (!latest || watched->status->uptime_ms > latest->uptime_ms))
       latest = watched->status;
   return latest;
 }

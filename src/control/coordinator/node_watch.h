@@ -85,8 +85,8 @@ class NodeWatch {
   Status check_access(SteadyTime deadline);
   // Ways that did not answer when they were asked last, twice in a row. One that was not asked yet counts as living.
   NodesSeen seen() const;
-  // What a node said of itself when it answered last.
-  std::optional<wire::NodeStatus> status(std::size_t node) const;
+  // What a node said of itself when it answered last, unless that was before `since`.
+  std::optional<wire::NodeStatus> status(std::size_t node, SteadyTime since = {}) const;
   // The message of its last probe, if that ended with a rejected certificate; otherwise empty.
   std::string denial(std::size_t node) const;
   // Nodes that have started anew since this was asked last, and have lost what was installed.
@@ -101,6 +101,7 @@ class NodeWatch {
     Answers answers;
     bool restarted = false;
     std::optional<wire::NodeStatus> status;
+    SteadyTime status_at;
     std::optional<Error> denial;  // of the last probe
     // Of the checks:
     StartTime started;

@@ -131,6 +131,20 @@ TEST_F(NodeWatchOnNodes, ANodeIsBlamedForItsOwnSilenceButNotForASourceThatComesB
   EXPECT_EQ(first_seen(0).dead, std::set<std::size_t>{2});
 }
 
+TEST_F(NodeWatchOnNodes, ASilentNodeHasNoRecentStatus) {
+  Result<wire::NodeStatus> response = wire::NodeStatus();
+  NodeWatch watch(
+      *transport_, cluster_, nullptr, [&](std::size_t) { return response; }, true);
+  ASSERT_TRUE(watch.add({}));
+  const SteadyTime began = std::chrono::steady_clock::now();
+  watch.probe_all();
+  const SteadyTime silent_since = std::chrono::steady_clock::now() + 1ns;
+  response = Error{ErrorCode::kDeadlineExceeded, "no response"};
+  watch.probe_all();
+  EXPECT_TRUE(watch.status(0, began));
+  EXPECT_FALSE(watch.status(0, silent_since));
+}
+
 TEST(NoThreads, NobodyIsWatched) {
   const auto transport = make_loopback_transport();
   NodeWatch watch(*transport, *parse_cluster(kSite, "site.yaml"));

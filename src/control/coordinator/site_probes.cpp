@@ -67,12 +67,20 @@ void SiteProbes::run_probe(std::size_t source, std::size_t link, double expected
       std::chrono::duration_cast<Nanos>(std::clamp(kLinkRest * reading.busy, period_, kLinkRestPeriodsMax * period_)));
 }
 
-void SiteProbes::try_nodes(std::vector<NodeTrial> trials) {
+void SiteProbes::set_trials(std::map<std::size_t, NodeTrial> trials, const Outage& basis) {
+  trials.merge(trials_);
+  std::erase_if(trials, [&](const auto& entry) {
+    return !basis.slow.contains(SiteResource::engine(entry.first)) || basis.nodes.contains(entry.first);
+  });
+  trials_ = std::move(trials);
+}
+
+void SiteProbes::try_nodes() {
   const std::lock_guard lock(mutex_);
   if (is_trying_) return;
-  is_trying_ = pool_.post([this, trials = std::move(trials)] {
+  is_trying_ = pool_.post([this, trials = trials_] {
     const SteadyTime began = std::chrono::steady_clock::now();
-    for (const NodeTrial& trial : trials) guarded("measuring a node", [&] { run_trial(trial); });
+    for (const auto& entry : trials) guarded("measuring a node", [&] { run_trial(entry.second); });
     const std::lock_guard done(mutex_);
     is_trying_ = false;
     outcomes_.trial_took = Millis(std::chrono::steady_clock::now() - began) / kTrialRuns;

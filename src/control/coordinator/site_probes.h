@@ -13,6 +13,7 @@
 #include "core/platform/thread_pool.h"
 #include "models/load/load.h"
 #include "net/transport/transport.h"
+#include "planning/fleet/outage.h"
 #include "planning/plan/plan.h"
 #include "runtime/adapt/conditions.h"
 
@@ -24,7 +25,7 @@ class SiteProbes {
   struct NodeTrial {
     std::size_t node = 0;
     std::size_t source = 0;
-    const LoadedModel* loaded = nullptr;  // must outlive this
+    std::shared_ptr<const LoadedModel> loaded;  // a reload may replace the model
     Plan plan;
     Millis compute{0};  // of the node, by the profile
   };
@@ -42,8 +43,10 @@ class SiteProbes {
 
   // By way of the source's node. Does nothing while the link rests from its last probe, or many probes are running.
   void probe_link(std::size_t source, std::size_t link, double expected_bandwidth);
-  // One after the other, without reservations. Does nothing while the previous ones are running.
-  void try_nodes(std::vector<NodeTrial> trials);
+  // By node. A node that is slow in `basis` and has no new trial keeps its last one, since its tasks may have left it.
+  void set_trials(std::map<std::size_t, NodeTrial> trials, const Outage& basis);
+  // Runs them one after the other, without reservations. Does nothing while the previous ones are running.
+  void try_nodes();
   Outcomes take();
 
  private:
@@ -54,6 +57,7 @@ class SiteProbes {
   const Cluster cluster_;
   const Millis period_;
   const CancelToken stop_;
+  std::map<std::size_t, NodeTrial> trials_;
   std::mutex mutex_;
   // Guarded by mutex_:
   std::map<std::size_t, SteadyTime> due_;  // by link

@@ -1,7 +1,6 @@
 #include "control/coordinator/task_traffic.h"
 
 #include <algorithm>
-#include <iterator>
 #include <span>
 #include <utility>
 
@@ -13,7 +12,13 @@ namespace {
 constexpr std::size_t kRecentRequests = 10;
 constexpr std::ptrdiff_t kLateRequestsMin = 2;
 // Between two calls of take_samples().
-constexpr std::size_t kTaskSamplesMax = 64;
+constexpr std::size_t kTaskSamplesMax = 128;
+// A cause of lateness accounts for this share of it, or of the largest loss.
+constexpr double kCauseShareMin = 0.5;
+// A message is timed from its header, with which its first packet has arrived.
+constexpr double kFirstPacketBytes = 1500;
+// A message that is read faster has waited in a buffer.
+constexpr Millis kReceiveTimeMin{5};
 
 }  // namespace
 
@@ -22,13 +27,22 @@ void TaskTraffic::expect(std::map<std::string, Expected> by_node) {
   expected_ = std::move(by_node);
   since_ = std::chrono::steady_clock::now();
   if (!expected_.empty()) heard_ = since_;
-  late_.clear();
+  recent_.clear();
   on_standby_since_.reset();
 }
 
-void TaskTraffic::count(bool is_late) {
-  if (late_.size() == kRecentRequests) late_.pop_front();
-  late_.push_back(is_late);
+void TaskTraffic::count(std::optional<Millis> overdue) {
+  if (recent_.size() == kRecentRequests) recent_.pop_front();
+  recent_.push_back({overdue});
+}
+
+void TaskTraffic::add_sample(const adapt::Sample& sample) {
+  if (samples_.size() < kTaskSamplesMax) samples_.push_back(sample);
+}
+
+void TaskTraffic::add_loss(const SiteResource& resource, Millis time) {
+  Millis& lost = recent_.back().lost[resource];
+  lost = std::max(lost, time);
 }
 
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
@@ -40,7 +54,7 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   const Millis age = std::chrono::steady_clock::now() - since_;
   if (expected_.empty() || answer.stages.empty() || age < std::min(latency, std::max(answer.latency, on_nodes) + deadline))
     return;
-  count(latency > deadline);
+  count(latency - deadline);
   measure(answer.overtaken);
   const bool has_reached_end = std::ranges::any_of(answer.stages, [&](const StageReport& stage) {
     return expected_.contains(stage.node) && expected_.at(stage.node).is_last;
@@ -58,12 +72,31 @@ std::optional<Millis> TaskTraffic::time_on_standby() const {
   return on_standby_since_ ? std::optional(Millis(heard_ - *on_standby_since_)) : std::nullopt;
 }
 
+void TaskTraffic::measure_uplink(std::uint32_t index, const Link& link, const StageReport& sender, const StageReport& receiver) {
+  if (sender.send <= Millis(0)) return;
+  using enum adapt::Sample::Kind;
+  const auto bytes = static_cast<double>(sender.bytes);
+  const Millis planned(1e3 * bytes / link.bytes_per_s);
+  // The wait for a full socket is in the sender's overhead.
+  add_loss({static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)},
+           sender.overhead + sender.send - planned - link.rtt);
+  if (bytes > 2 * kFirstPacketBytes) {
+    const Millis took = receiver.receive < kReceiveTimeMin
+                            ? sender.send
+                            : std::min(sender.send, receiver.receive * bytes / (bytes - kFirstPacketBytes));
+    add_sample({.kind = kBandwidth, .index = index, .value = std::min(1.0, planned / took), .is_bound = true});
+  }
+  const Millis round_trip = std::max(link.rtt, sender.send - receiver.receive - sender.back);
+  add_sample({.kind = kRoundTrip, .index = index, .value = round_trip.count(), .is_bound = true});
+  for (const adapt::Sample& sample : adapt::samples_of(link, index, sender, receiver)) add_sample(sample);
+}
+
 void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::string* variant) {
-  for (std::size_t i = 0; i < stages.size() && samples_.size() < kTaskSamplesMax; ++i) {
+  for (std::size_t i = 0; i < stages.size(); ++i) {
     const StageReport& stage = stages[i];
     const auto expected = expected_.find(stage.node);
     if (const auto uplink = expected != expected_.end() && i > 0 ? expected->second.uplink : std::nullopt)
-      std::ranges::copy(adapt::samples_of(uplink->second, uplink->first, stages[i - 1], stage), std::back_inserter(samples_));
+      measure_uplink(uplink->first, uplink->second, stages[i - 1], stage);
     if (expected == expected_.end() || stage.compute <= Millis(0)) continue;
     Millis planned = expected->second.compute;
     const bool ends_here =
@@ -71,20 +104,41 @@ void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::str
     // A standby's result matches no route.
     if (const auto& routes = expected->second.by_route; variant != nullptr && routes.size() > 1)
       planned = routes.contains({*variant, ends_here}) ? routes.at({*variant, ends_here}) : Millis(0);
+    // A result that a node has stored lacks its waits.
+    if (stage.queue + stage.overhead > Millis(0))
+      add_loss(SiteResource::engine(expected->second.node),
+               stage.queue + stage.overhead + stage.decode + stage.compute + stage.encode - planned);
     // Queues are no part of it: admission models them.
     if (adapt::is_measurable(planned, stage.compute))
-      samples_.push_back({adapt::Sample::Kind::kSlowdown, expected->second.node, stage.compute / planned});
+      add_sample({adapt::Sample::Kind::kSlowdown, expected->second.node, stage.compute / planned});
   }
 }
 
 void TaskTraffic::timed_out() {
   const std::lock_guard lock(mutex_);
-  if (!expected_.empty()) count(true);
+  if (!expected_.empty()) count(std::nullopt);
 }
 
 bool TaskTraffic::is_late() const {
   const std::lock_guard lock(mutex_);
-  return std::ranges::count(late_, true) >= kLateRequestsMin;
+  const auto was_late = [](const Request& request) { return !request.overdue || *request.overdue > Millis(0); };
+  return std::ranges::count_if(recent_, was_late) >= kLateRequestsMin;
+}
+
+bool TaskTraffic::may_be_late_by(const SiteResource& resource) const {
+  const std::scoped_lock lock(mutex_);
+  Millis overdue{0};
+  Millis largest{0};
+  std::optional<Millis> own;
+  for (const Request& request : recent_) {
+    if (!request.overdue) return true;
+    overdue = std::max(overdue, *request.overdue);
+    for (const auto& [where, lost] : request.lost) {
+      largest = std::max(largest, lost);
+      if (where == resource) own = std::max(lost, own.value_or(lost));
+    }
+  }
+  return !own || *own >= kCauseShareMin * std::min(overdue, largest);
 }
 
 Millis TaskTraffic::silence() const {

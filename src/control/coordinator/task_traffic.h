@@ -1,5 +1,5 @@
-// TaskTraffic: what the results of one task say about its nodes: how fast they compute, and whether the task is late.
-// Thread-safe.
+// TaskTraffic: what the results of one task say about its nodes: how fast they and their links are, whether the task is late, and
+// where. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 
 #include "core/base/units.h"
 #include "net/client/report.h"
+#include "planning/fleet/fleet.h"
 #include "runtime/adapt/conditions.h"
 
 namespace tideline::fleet {
@@ -33,6 +34,8 @@ class TaskTraffic {
 
   // Two of the last ten requests under this plan were.
   bool is_late() const;
+  // False if the timings of those requests show that they have lost their time elsewhere.
+  bool may_be_late_by(const SiteResource& resource) const;
   // For how long all results have come from a standby. Nothing: the last one has not.
   std::optional<Millis> time_on_standby() const;
   // Since the last result, the last new plan or resume().
@@ -43,8 +46,17 @@ class TaskTraffic {
   std::vector<adapt::Sample> take_samples();
 
  private:
-  void count(bool is_late);                                                                    // with mutex_
-  void measure(const std::vector<StageReport>& stages, const std::string* variant = nullptr);  // the same
+  struct Request {
+    std::optional<Millis> overdue;             // beyond the deadline; nothing: it has timed out
+    std::map<SiteResource, Millis> lost = {};  // beyond the times of the profile and the cluster file
+  };
+
+  // These require mutex_. Measurements belong to the request that was counted last.
+  void count(std::optional<Millis> overdue);
+  void measure(const std::vector<StageReport>& stages, const std::string* variant = nullptr);
+  void measure_uplink(std::uint32_t index, const Link& link, const StageReport& sender, const StageReport& receiver);
+  void add_sample(const adapt::Sample& sample);
+  void add_loss(const SiteResource& resource, Millis time);
 
   mutable std::mutex mutex_;
   // Guarded by mutex_:
@@ -52,7 +64,7 @@ class TaskTraffic {
   SteadyTime since_{};
   SteadyTime heard_ = std::chrono::steady_clock::now();
   std::optional<SteadyTime> on_standby_since_;
-  std::deque<bool> late_;
+  std::deque<Request> recent_;
   std::vector<adapt::Sample> samples_;
 };
 

@@ -18,5 +18,66 @@ TEST(TaskTraffic, EachRouteOfADividedTaskMeasuresItsGateway) {
               testing::ElementsAre(testing::Field(&adapt::Sample::value, 2), testing::Field(&adapt::Sample::value, 4)));
 }
 
+// By the plan a request takes 100 ms on the gateway, 120 ms on the uplink and 20 ms on the server.
+class OffloadedTraffic : public testing::Test {
+ protected:
+  static constexpr SiteResource kOnGateway{0, 0}, kOnUplink{0, 1}, kOnServer{1, 1};
+
+  OffloadedTraffic() {
+    const Link link{.from = NodeId{0}, .to = NodeId{1}, .bytes_per_s = 150'000, .rtt = Millis(20)};
+    traffic_.expect({{"gateway", {.compute = Millis(100)}},
+                     {"server", {.node = 1, .compute = Millis(20), .is_last = true, .uplink = std::pair(0U, link)}}});
+  }
+
+  // Without latency, because a result that is older than the plan does not count.
+  void answer(Millis overdue) { traffic_.answered(Millis(0), -overdue, {.outputs = {}, .stages = {gateway_, server_}}); }
+
+  std::vector<SiteResource> causes() const {
+    std::vector all{kOnGateway, kOnUplink, kOnServer};
+    std::erase_if(all, [&](const SiteResource& resource) { return !traffic_.may_be_late_by(resource); });
+    return all;
+  }
+
+  TaskTraffic traffic_;
+  StageReport gateway_{.node = "gateway", .compute = Millis(100), .send = Millis(120), .bytes = 15'000};
+  StageReport server_{.node = "server", .compute = Millis(20), .overhead = Millis(1), .receive = Millis(90)};
+};
+
+TEST_F(OffloadedTraffic, LatenessIsBlamedOnWhereTheTimeWasLost) {
+  gateway_.queue = Millis(1500);
+  server_.compute *= 6;
+  answer(Millis(800));
+  answer(Millis(800));
+  EXPECT_TRUE(traffic_.is_late());
+  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway));
+  gateway_.send += Millis(900);
+  answer(Millis(1700));
+  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink));
+  traffic_.timed_out();
+  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink, kOnServer));
+}
+
+TEST_F(OffloadedTraffic, AResultWithoutItsWaitsClearsNothing) {
+  gateway_ = {.node = "gateway", .compute = Millis(120)};
+  server_ = {.node = "server", .compute = Millis(120)};
+  answer(Millis(800));
+  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink, kOnServer));
+}
+
+TEST_F(OffloadedTraffic, ATransferBoundsTheBandwidthWithoutItsWaitInAQueue) {
+  const auto bound = [&](Millis receive) {
+    server_.receive = receive;
+    answer(Millis(0));
+    for (const adapt::Sample& sample : traffic_.take_samples())
+      if (sample.kind == adapt::Sample::Kind::kBandwidth && sample.is_bound) return sample.value;
+    return 0.0;
+  };
+  gateway_.send = Millis(1000);
+  EXPECT_DOUBLE_EQ(bound(Millis(90)), 1);
+  EXPECT_DOUBLE_EQ(bound(Millis(360)), 0.25);
+  // It was read from a buffer.
+  EXPECT_DOUBLE_EQ(bound(Millis(0.1)), 0.1);
+}
+
 }  // namespace
 }  // namespace tideline::fleet
