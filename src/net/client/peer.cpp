@@ -350,7 +350,7 @@ Status Peer::push_segment(const Sha256& hash, const ByteSource& bytes, std::uint
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
     if (offset >= bytes.size())
       return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' reports more bytes than the segment has", name_)};
-    TIDELINE_TRY(const std::string piece, bytes.slice(offset, transfer.piece_bytes_max()).read());
+    TIDELINE_TRY(const std::string piece, bytes.slice(offset, transfer.begin_piece(cancel)).read());
     const std::span<const std::byte> payload[] = {std::as_bytes(std::span(piece.data(), piece.size()))};
     auto answer = ask<wire::SegmentProgress>(wire::PutSegment{hash, bytes.size(), offset}, payload,
                                              Patience(transfer_deadline(piece.size()), cancel), via);

@@ -253,6 +253,7 @@ class ClusterClient::Preparation {
   Result<Uploads::Extracted> provide(const Way& at, const Chain& chain, std::uint32_t first, std::uint32_t last) {
     Uploads& uploads = client_.transport_.shared<Uploads>();
     const std::string key = upload_key(model_, chain, first, last);
+    const std::string node_key = key + client_.cluster_.nodes[at.destination()].name;
     std::shared_ptr<void> claim;
     while (!claim) {
       if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
@@ -267,12 +268,17 @@ class ClusterClient::Preparation {
         TIDELINE_CHECK_OK(missing);
         if (missing->empty()) return std::move(*known);
       }
-      claim = uploads.claim_or_wait(key + client_.cluster_.nodes[at.destination()].name, cancel_);
+      claim = uploads.claim_or_wait(node_key, cancel_);
     }
+    if (const auto known = uploads.find(node_key))
+      (void)cancel_.wait_for(std::max<Nanos>(Nanos(0), known->resumable_at - std::chrono::steady_clock::now()));
     TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, chain, first, last));
     TIDELINE_TRY(const Sha256 hash, segment.bytes.hash());
     uploads.remember(key, {hash, segment.outputs});
-    TIDELINE_TRY(const Bytes pushed, client_.bring(at, hash, segment.bytes, cancel_, progress_));
+    Result<Bytes> brought = client_.bring(at, hash, segment.bytes, cancel_, progress_);
+    constexpr std::chrono::seconds kSessionEndTime{1};
+    if (!brought && cancel_.cancelled()) uploads.remember(node_key, {hash, segment.outputs, deadline_in(kSessionEndTime)});
+    TIDELINE_TRY(const Bytes pushed, std::move(brought));
     report_.segments_pushed += pushed > 0 ? 1 : 0;
     report_.bytes_pushed += pushed;
     return Uploads::Extracted{hash, segment.outputs};

@@ -15,6 +15,8 @@ namespace {
 constexpr double kSlowUploadSeconds = 2;
 // A piece may fill the link for two round trips, which uses two thirds of it, within these bounds.
 constexpr Millis kPieceQueueMin{50}, kPieceQueueMax{200};
+// An upload whose connection hangs holds the others up for no longer.
+constexpr std::chrono::seconds kTurnWaitMax{2};
 constexpr std::chrono::seconds kFirstProgressLine{2}, kProgressLinePeriod{15};
 // An entry has some hundred bytes, and a forgotten one costs one extraction.
 constexpr std::size_t kExtractedMax = 4096;
@@ -70,7 +72,7 @@ std::vector<std::string> Uploads::progress(const std::string& node) const {
 }
 
 Uploads::Transfer::Transfer(Uploads& uploads, std::string node, Bytes done, Bytes total)
-    : uploads_(uploads), node_(std::move(node)), total_(total), done_(done), log_at_(advanced_ + kFirstProgressLine) {
+    : uploads_(uploads), node_(std::move(node)), total_(total), done_(done), log_at_(began_ + kFirstProgressLine) {
   const std::lock_guard lock(uploads_.mutex_);
   uploads_.transfers_.insert(this);
 }
@@ -78,14 +80,27 @@ Uploads::Transfer::Transfer(Uploads& uploads, std::string node, Bytes done, Byte
 Uploads::Transfer::~Transfer() {
   const std::lock_guard lock(uploads_.mutex_);
   uploads_.transfers_.erase(this);
+  uploads_.released_.notify_all();
 }
 
-Bytes Uploads::Transfer::piece_bytes_max() const { return uploads_.is_background_ ? sizer_.bytes() : limits::kSegmentPieceBytes; }
+Bytes Uploads::Transfer::begin_piece(const CancelToken& cancel) {
+  if (!uploads_.is_background_) return limits::kSegmentPieceBytes;
+  std::unique_lock lock(uploads_.mutex_);
+  asked_ = std::chrono::steady_clock::now();
+  uploads_.released_.notify_all();
+  const auto is_ahead = [&](const Transfer* other) {
+    return other->node_ == node_ && other->asked_ < asked_ && other->asked_ > asked_ - kTurnWaitMax;
+  };
+  uploads_.released_.wait_for(lock, cancel.source().get_token(), kTurnWaitMax,
+                              [&] { return std::ranges::none_of(uploads_.transfers_, is_ahead); });
+  began_ = std::chrono::steady_clock::now();
+  return sizer_.bytes();
+}
 
 void Uploads::Transfer::advance(Bytes done) {
   const SteadyTime now = std::chrono::steady_clock::now();
   done_ = std::min(done, total_);
-  sizer_.observe(now - std::exchange(advanced_, now));
+  sizer_.observe(now - began_);
   if (!uploads_.is_background_ || now < log_at_) return;
   log_at_ = now + kProgressLinePeriod;
   log(LogLevel::kInfo, text());

@@ -44,6 +44,8 @@ class Uploads {
   struct Extracted {
     Sha256 hash;
     std::vector<TensorSpec> outputs;
+    // After a cancelled upload. The node lets others continue it only once it has seen that session end.
+    SteadyTime resumable_at{};
   };
   std::optional<Extracted> find(const std::string& key) const;
   void remember(const std::string& key, Extracted segment);
@@ -64,7 +66,9 @@ class Uploads {
     ~Transfer();
     Transfer(const Transfer&) = delete;
     Transfer& operator=(const Transfer&) = delete;
-    Bytes piece_bytes_max() const;
+    // Waits for this upload's turn, and returns the most bytes of its next piece. Background uploads to a node take turns,
+    // because each would mistake the others' queue for the round trip, and add its own.
+    Bytes begin_piece(const CancelToken& cancel);
     // After each piece, with the bytes that the node has.
     void advance(Bytes done);
 
@@ -77,7 +81,8 @@ class Uploads {
     const Bytes total_;
     std::atomic<Bytes> done_;
     PieceSizer sizer_;
-    SteadyTime advanced_ = std::chrono::steady_clock::now();
+    SteadyTime asked_{};  // for its latest turn; guarded by the mutex of uploads_
+    SteadyTime began_ = std::chrono::steady_clock::now();
     SteadyTime log_at_;
   };
 
