@@ -18,6 +18,7 @@ constexpr double kPenaltyStep = 1.6;
 constexpr double kPenaltyMax = 6;
 // In switch intervals.
 constexpr double kPenaltyDelay = 0.4;
+constexpr double kPenaltyLifetime = 12;
 constexpr Millis kDelayNoise{5};
 // An echo through two busy hosts can take so much longer on a healthy link.
 constexpr Millis kDelayNotable{20};
@@ -29,7 +30,8 @@ SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.f
 // The factor to plan with. It rises only for late tasks, and falls only by more than a step.
 double next_factor(double planned, double measured, bool is_late, double penalty = 1) {
   if (measured < kSlownessMin) return 1;
-  measured *= penalty;
+  // Little slowness cannot explain much.
+  measured *= std::min(penalty, measured * measured);
   const double rounded = std::pow(kSlownessStep, std::ceil(std::log(measured) / std::log(kSlownessStep)));
   if (rounded > planned) return is_late ? rounded : planned;
   return rounded * kSlownessStep * kSlownessMin < planned ? rounded * kSlownessStep : planned;
@@ -156,8 +158,15 @@ std::vector<adapt::Sample> FleetController::filtered_samples(const FleetObservat
   return samples;
 }
 
-void FleetController::raise_penalties(const FleetObservation& seen) {
+void FleetController::update_penalties(const FleetObservation& seen) {
   std::erase_if(penalties_, [&](const auto& entry) { return !basis_.slow.contains(entry.first); });
+  // The lateness may have had another cause.
+  if (seen.now - penalized_at_ > kPenaltyLifetime * state_.settings.switch_interval) {
+    penalized_at_ = seen.now;
+    for (auto& [resource, penalty] : penalties_)
+      if (!seen.late.contains(resource)) penalty = std::max(1.0, penalty / kPenaltyStep);
+  }
+  if (seen.late.empty() && in_vain_since_) in_vain_since_ = seen.now;
   if (!in_vain_since_ || seen.now - *in_vain_since_ < kPenaltyDelay * state_.settings.switch_interval) return;
   // Only the slowest: the others may just be noisy.
   std::optional<SiteResource> slowest;
@@ -166,6 +175,7 @@ void FleetController::raise_penalties(const FleetObservation& seen) {
   if (!slowest) return;
   double& penalty = penalties_.try_emplace(*slowest, 1).first->second;
   penalty = std::min(kPenaltyMax, penalty * kPenaltyStep);
+  penalized_at_ = seen.now;
   in_vain_since_.reset();
 }
 
@@ -205,7 +215,7 @@ FleetDecision FleetController::update(const FleetObservation& seen) {
   now_ = seen.now;
   late_ = seen.late;
   late_.insert(seen.suspect.begin(), seen.suspect.end());
-  raise_penalties(seen);
+  update_penalties(seen);
   adapt::Observation observation{.now = seen.now, .samples = filtered_samples(seen), .has_new_demand = true};
   add_health(seen, observation);
   if (seen.trial_took) trial_time_ = *seen.trial_took;

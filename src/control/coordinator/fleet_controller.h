@@ -44,7 +44,7 @@ class FleetController final : private adapt::Replanner {
   FleetDecision update(const FleetObservation& seen);
   const Outage& basis() const { return basis_; }
   // The last decision has moved no task. It does not delay the next. If tasks stay late, the plan misjudges what is slow, which
-  // then counts as slower still.
+  // then counts as slower still for a while.
   void forget_switch();
   // As estimated.
   const adapt::Conditions& conditions() const { return state_.conditions; }
@@ -56,7 +56,7 @@ class FleetController final : private adapt::Replanner {
 
   Outage basis_for(const adapt::Conditions& conditions) const;
   std::vector<adapt::Sample> filtered_samples(const FleetObservation& seen);
-  void raise_penalties(const FleetObservation& seen);
+  void update_penalties(const FleetObservation& seen);
   void add_health(const FleetObservation& seen, adapt::Observation& observation);
   void perform(const adapt::Action& action, adapt::Observation& next, FleetDecision& decision);
 
@@ -68,6 +68,7 @@ class FleetController final : private adapt::Replanner {
   adapt::PlanId last_id_ = 0;
   std::set<SiteResource> late_;
   std::map<SiteResource, double> penalties_;  // on the measured slowness, while it lasts
+  Millis penalized_at_{0};
   Millis now_{0};
   std::optional<Millis> in_vain_since_;  // the last decision has moved nothing
   std::optional<adapt::InstallId> in_trial_;

@@ -141,6 +141,19 @@ TEST_F(FleetControl, WhatStaysLateWithoutAMoveCountsAsSlowerStill) {
   EXPECT_EQ(controller_.basis(), Outage());
 }
 
+TEST_F(FleetControl, ASlightlySlowNodeIsNotBlamedMuchOrForLong) {
+  measure(adapt::Sample::Kind::kSlowdown, 1.3);
+  seen_.late = {kGateway, kUplink};
+  for (int round = 0; round < 10; ++round) {
+    run_for(Millis(3000));
+    controller_.forget_switch();
+  }
+  EXPECT_LT(controller_.basis().slow.at(kGateway).factor, 2.5);
+  seen_.late = {};
+  run_for(Millis(300'000));
+  EXPECT_LT(controller_.basis().slow.at(kGateway).factor, 1.8);
+}
+
 TEST_F(FleetControl, ADeadNodeCountsAtOnceAndAFlappingOneStaysOut) {
   seen_.seen.nodes = {1};
   const auto decisions = run_for(Millis(100));
