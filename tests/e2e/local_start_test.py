@@ -147,6 +147,27 @@ class LocalStart(unittest.TestCase):
         self.wait_for(lambda: self.task()["nodes"] == ["server"])
         self.assertEqual(self.task()["failed"], 0)
 
+    def test_a_task_that_waits_for_its_upload_shares_a_full_gateway(self):
+        self.write_profiles(gateway_ms=50)
+        for name in "gateway.json", "server.json":
+            profile = json.loads(self.text(name))
+            # No split pays.
+            for cut in profile["cuts"][1:-1]:
+                cut["bytes"] = 1_000_000
+            self.write(name, profile)
+        rate = 750 / json.loads(self.text("gateway.json"))["whole_ms"]
+        # The link carries one of them, and so does the gateway.
+        self.write_site(f"{rate * 45:.0f}kbit/s")
+        self.spawn_fleet({"count": 2, "rate": rate}, profiles={"gateway": "gateway.json", "server": "server.json"})
+
+        def places():
+            tasks = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"]
+            return sorted((task["nodes"][-1:], "until the uploads have ended" in str(task.get("notes"))) for task in tasks)
+
+        self.wait_for(lambda: self.text("events.jsonl") and places() == [(["gateway"], True)] * 2)
+        self.proxy.released.set()
+        self.wait_for(lambda: places()[1] == (["server"], False) and not places()[0][1])
+
     @unittest.skipUnless(os.path.exists(BINARY + "-camera"), "video needs tideline-camera")
     def test_a_task_with_a_budget_keeps_its_results_across_the_fit(self):
         (self.folder / "frames").mkdir()

@@ -158,23 +158,25 @@ class Coordinator {
     std::vector<TaskRunner::SourcePlan> ways;
     std::vector<std::size_t> nodes;  // on them
     std::shared_ptr<const Cluster> cluster;
+    TaskPlacement routes = {};  // none for tiles
+    std::string variant = {};   // to which they refer
   };
   // What a crew does for one task.
   struct Deployment {
     Place place;
     std::shared_ptr<TaskRunner> runner;        // that is changed, or has been started
     std::shared_ptr<TaskRunner> predecessor;   // taken from the task
-    bool is_local = false;                     // of Upload::local
+    bool is_local = false;                     // until an upload has ended
     std::vector<std::size_t> computing_nodes;  // as in FleetTaskPlan::nodes
     CancelToken cancel;
     std::optional<Status> done;  // guarded by mutex_
   };
   // Brings the segments of a place to its servers, before anything is installed or stopped.
   struct Upload {
-    std::vector<TaskRunner::SourcePlan> ways;  // of that place
-    Place local;                               // where the task can run meanwhile
-    SteadyTime local_at;                       // not earlier, since the servers may have the segments
-    bool needs_local = false;                  // the present routes cannot stay
+    std::vector<Plan> plans;   // of that place
+    SteadyTime local_at;       // the task stays as it is until then, since the servers may have the segments
+    bool needs_local = false;  // the present routes cannot stay
+    bool is_new = false;       // the task joins a running fleet
     bool has_failed_locally = false;
     CancelToken cancel;
     std::future<Status> attempt;
@@ -211,6 +213,8 @@ class Coordinator {
     bool is_lost = false;                      // a node has lost what was installed
     std::unique_ptr<Upload> upload;            // null: the deployment itself uploads
     std::vector<std::size_t> computing_nodes;  // of the runner's plan
+    std::optional<Place> interim;              // by interim_plan(), while any task needs a local route
+    bool is_planned_locally = false;           // by the same; without `interim` there is no room for it
     bool runs_locally = false;                 // until its servers have their segments
     SteadyTime installed{};                    // when it was last installed
     std::optional<SteadyTime> failing_since;   // its deployment has failed since then, as for want of shares
@@ -225,6 +229,10 @@ class Coordinator {
     std::shared_ptr<FrameFeed> feed;       // a camera only while it has a place; null: it sends its model's input in turn
 
     bool awaits_upload() const { return upload && !upload->is_done; }
+    bool needs_local() const { return awaits_upload() && upload->needs_local; }
+    bool runs_at(const Place& where) const { return runner && !deployment && !is_lost && runner->ways() == where.ways; }
+    double present_rate_share() const { return interim ? interim->ways.front().rate_share : rate_share; }
+    const TaskPlacement& present_routes() const { return interim ? interim->routes : plan.routes; }
     bool is_moving() const { return deployment || awaits_upload(); }
   };
   // One that was submitted and that the fleet's file has no model or node for any more. It stays as it was stored.
@@ -319,6 +327,8 @@ class Coordinator {
   // Whether one of these nodes is dead, or cannot be reached from another of them.
   bool crosses_outage(const std::vector<std::size_t>& nodes) const;
   void note_silence(const NodesSeen& before);
+  // Whether frames can be left out: not those that a sender waits for, nor those of standard input, of video or of a group.
+  static bool can_lower_rate(const FleetTask& task, const Fleet& fleet);
   // Stops the tasks that cannot run there.
   Reachable reachable();
   // The tasks of what runs go on, the others are let in where there is room, by falling priority; then everything is as the plan
@@ -357,7 +367,7 @@ class Coordinator {
 
   // Begins whatever brings the task to its place, unless that is under way.
   void advance(Task& task);
-  // Deploys its place, or its local place while it awaits an upload.
+  // Deploys its place, or its interim place.
   void begin(Task& task);
   void cancel_deployment(Task& task);
   // Of the runner's nodes and links.
@@ -366,14 +376,17 @@ class Coordinator {
   // Starts, retries, completes or drops the upload for the task's place.
   void follow_upload(Task& task);
   void drop_upload(Task& task);
-  // Whether to deploy the local place now. REQUIRES: the task awaits an upload, and has no deployment.
-  bool needs_local_route(Task& task) const;
+  void begin_upload(Task& task, std::vector<Plan> plans);
+  // REQUIRES: the task has no deployment.
+  bool keeps_routes_during_upload(const Task& task) const;
   // Tasks that await an upload give up what their previous plan has reserved on these nodes.
   void reclaim_shares(const std::vector<std::size_t>& nodes);
   // Whether the task's place has a server that would take long to receive the model.
   bool has_slow_upload(const Task& task) const;
-  // The task's place without its servers, if the gateways can run the model in time.
-  std::optional<Place> local_place(const Task& task) const;
+  // With the rate and the tiles of its plan, and only the variants that its host runs.
+  FleetTask as_placed(const Task& task) const;
+  // Sets Task::interim of all tasks.
+  void plan_interim();
   // `drains`: its requests in flight are completed first.
   void let_go(std::shared_ptr<TaskRunner> runner, bool drains = false);
   // These say whether anything has changed.

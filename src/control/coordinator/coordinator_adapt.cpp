@@ -8,6 +8,7 @@
 #include "control/coordinator/coordinator.h"
 #include "net/client/uploads.h"
 #include "planning/fleet/site.h"
+#include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
 namespace {
@@ -67,9 +68,10 @@ Millis compute_on(const Fleet& fleet, const FleetProfiles& profiles, const Fleet
 
 void Coordinator::expect_traffic(Task& task) const {
   std::map<std::string, TaskTraffic::Expected> expected;
-  for (const TaskRoute& route : task.plan.routes)
+  const FleetTask running = task.interim ? with_variant(setup_.fleet, task.task, task.interim->variant) : as_planned(task);
+  for (const TaskRoute& route : task.present_routes())
     for (const std::size_t node : {route.gateway, route.server}) {
-      const Millis compute = compute_on(setup_.fleet, setup_.profiles, as_planned(task), route, node);
+      const Millis compute = compute_on(setup_.fleet, setup_.profiles, running, route, node);
       const auto [known, is_new] = expected.try_emplace(setup_.fleet.cluster.nodes[node].name,
                                                         TaskTraffic::Expected{static_cast<std::uint32_t>(node), compute});
       // Its results do not say by which of two cuts they came.
@@ -91,10 +93,10 @@ bool Coordinator::is_stalled(const Task& task) const {
   // A window may take any time to fill.
   const bool sends_by_itself =
       !task.task.frames.has_readings() && !task.task.frames.is_submitted() && !setup_.fleet.models[task.task.model].is_live;
-  const Millis limit = kStallFactor * (task.task.deadline + Millis(1e3 / (task.task.rate_hz * task.rate_share)));
+  const Millis limit = kStallFactor * (task.task.deadline + Millis(1e3 / (task.task.rate_hz * task.present_rate_share())));
   if (task.traffic->silence() < limit) return false;
   const FrameCounts frames = task.cameras ? task.cameras->counts() : task.feed ? task.feed->counts() : FrameCounts();
-  if (task.place && sends_by_itself && !frames.is_away && !frames.ended) return true;
+  if (task.place && !task.is_planned_locally && sends_by_itself && !frames.is_away && !frames.ended) return true;
   task.traffic->resume();
   return false;
 }
@@ -187,15 +189,17 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool has_stalled = is_stalled(*task);
     if (has_stalled) stalled.push_back(task.get());
     // A deployment takes its time, and its segments fill the link.
-    const bool is_late = task->runner && task->place && !task->is_moving() && (has_stalled || task->traffic->is_late());
+    const bool is_settled = task->is_planned_locally ? !task->deployment : !task->is_moving();
+    const bool is_late = task->runner && task->place && is_settled && (has_stalled || task->traffic->is_late());
     // Hedges bridge a short fault. After that the task needs a plan with reservations.
     const std::optional<Millis> on_standby = task->place ? task->traffic->time_on_standby() : std::nullopt;
     for (const TaskRoute& route : on_standby ? task->plan.routes : TaskPlacement())
       nodes_sampled_[route.gateway] = std::max(nodes_sampled_[route.gateway], seen.now - task->traffic->silence());
     const bool is_hedged = on_standby >= std::max(setup_.switch_interval, kStandbyTimeMin);
-    for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
+    for (const TaskRoute& route : is_late || on_standby ? task->present_routes() : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
-        const bool is_cause = is_late && (has_stalled || task->traffic->may_be_late_by(resource));
+        const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
+        const bool is_cause = is_late && !only_forwards && (has_stalled || task->traffic->may_be_late_by(resource));
         if (!is_cause && !is_hedged && !is_out(seen.seen, resource)) continue;
         if (is_cause) seen.late.insert(resource);
         if (is_hedged && resource.to == route.server) seen.suspect.insert(resource);

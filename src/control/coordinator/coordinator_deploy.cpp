@@ -73,6 +73,7 @@ void Coordinator::advance(Task& task) {
     cancel_deployment(task);
   if (task.deployment) return;
   if (!task.place) {
+    task.again = {};
     drop_upload(task);
     let_go(std::move(task.runner));
     let_go(std::move(task.predecessor), true);
@@ -86,9 +87,24 @@ void Coordinator::advance(Task& task) {
     if (kind != FrameOrigin::Kind::kModel && kind != FrameOrigin::Kind::kListen && !is_kept) task.feed.reset();
     return;
   }
-  if (task.runner && !task.is_lost && task.runner->ways() == task.place->ways) {
+  follow_upload(task);
+  // mend() makes the interim plan for that.
+  if (task.needs_local() != task.is_planned_locally) return;
+  if (task.is_planned_locally && !task.interim) {
+    let_go(std::move(task.runner), true);
+    let_go(std::move(task.predecessor), true);
+    rest(task);
+    task.state = TaskState::kDown;
+    task.why = "its gateway has no capacity for it while its model is uploaded";
+    return;
+  }
+  if (task.runs_at(task.interim ? *task.interim : *task.place)) {
     task.failing_since.reset();
-    if (task.awaits_upload()) drop_upload(task);
+    task.again = {};
+    if (std::exchange(task.runs_locally, task.is_planned_locally) && !task.runs_locally) {
+      task.computing_nodes = task.plan.nodes;
+      expect_traffic(task);
+    }
     return;
   }
   if (setup_.clock->now() < task.again || is_held_back(task)) return;
@@ -97,8 +113,7 @@ void Coordinator::advance(Task& task) {
     if (task.state != TaskState::kDown || task.why.empty()) task.why = "starting";
     task.state = TaskState::kDown;
   }
-  follow_upload(task);
-  if (!task.awaits_upload() || needs_local_route(task)) begin(task);
+  if (!task.awaits_upload() || task.is_planned_locally) begin(task);
 }
 
 void Coordinator::begin(Task& task) {
@@ -114,12 +129,13 @@ void Coordinator::begin(Task& task) {
     }
   }
   task.rests = false;
+  task.again = {};
   task.traffic->expect({});
   const auto deployment = std::make_shared<Deployment>();
   const bool is_local = task.awaits_upload();
   const bool uploads_slowly = !is_local && has_slow_upload(task);
   deployment->is_local = is_local;
-  deployment->place = is_local ? task.upload->local : *task.place;
+  deployment->place = task.interim.value_or(*task.place);
   deployment->computing_nodes = task.plan.nodes;
   deployment->runner = task.runner;
   deployment->predecessor = std::move(task.predecessor);
@@ -186,6 +202,8 @@ void Coordinator::begin(Task& task) {
 bool Coordinator::take_results() {
   const SteadyTime now = setup_.clock->now();
   bool has_ended = false;
+  // Its interim shares become free when its server has loaded the model.
+  const auto leaves_gateway = [](const auto& task) { return task->runner && task->runs_locally && !task->awaits_upload(); };
   for (const auto& task : tasks_) {
     if (!task->deployment) continue;
     {
@@ -205,10 +223,14 @@ bool Coordinator::take_results() {
       task->installed = now;
       task->runs_locally = deployment->is_local;
       task->computing_nodes = deployment->computing_nodes;
-      if (!setup_.trial && !task->runs_locally) expect_traffic(*task);
+      if (!setup_.trial && task->runs_locally == task->is_planned_locally) expect_traffic(*task);
       task->state = TaskState::kRunning;
       task->why.clear();
       task->failing_since.reset();
+    } else if (deployment->is_local && lacks_room) {
+      task->failing_since = task->failing_since.value_or(now);
+      task->again = now + (now - *task->failing_since < kRoomPatience ? kRoomRetry : kRedeployDelayMin);
+      if (!task->runner) let_go(std::move(deployment->runner));
     } else if (deployment->is_local) {
       task->again = now + kRedeployDelayMin;
       if (task->upload && !std::exchange(task->upload->has_failed_locally, true))
@@ -217,12 +239,15 @@ bool Coordinator::take_results() {
     } else if (task->runner && task->runs_locally && is_offline(done.error())) {
       task->failing_since = now;
       task->again = now + kRedeployDelayMin;
+    } else if (task->runner && lacks_room && !task->runs_locally && std::ranges::any_of(tasks_, leaves_gateway)) {
+      task->failing_since = now;
+      task->again = now + kRoomRetry;
     } else if (task->runner && now - task->failing_since.value_or(now) < kRoomPatience) {
       // Its requests wait meanwhile. Shares may become free, or a probe finds the node dead and the task moves.
       task->failing_since = task->failing_since.value_or(now);
       task->again = deployment->cancel.cancelled() ? now : now + kRoomRetry;
     } else if (task->runner && done.error().code == ErrorCode::kDisconnected &&
-               task->traffic->silence() < task->task.deadline + Millis(1e3 / (task->task.rate_hz * task->rate_share))) {
+               task->traffic->silence() < task->task.deadline + Millis(1e3 / (task->task.rate_hz * task->present_rate_share()))) {
       // The previous plan or its standby still gives results. Not after a timeout: those results would hide a stuck node.
       task->again = now + kRedeployDelayMin;
     } else {
@@ -283,8 +308,13 @@ void Coordinator::mend() {
     if (uploads_again) drop_upload(*task);
     if (uploads_again && task->deployment) cancel_deployment(*task);
     // Also those that wait for room.
-    if (task->is_lost || task->failing_since || task->awaits_upload() || uploads_again) advance(*task);
+    if (task->is_lost || task->failing_since || task->again != SteadyTime() || task->awaits_upload() || uploads_again)
+      advance(*task);
   }
+  if (std::ranges::all_of(tasks_, [](const auto& task) { return task->needs_local() == task->is_planned_locally; })) return;
+  plan_interim();
+  for (const auto& task : tasks_)
+    if (task->place) advance(*task);
 }
 
 }  // namespace tideline::fleet

@@ -134,7 +134,9 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
                       std::back_inserter(view.notes));
   add_budget_view(task, view);
   if (task.state != TaskState::kRunning) return view;
-  view.rate_share = task.rate_share;
+  view.rate_share = task.present_rate_share();
+  if (view.rate_share < task.rate_share - 1e-9)
+    view.notes.push_back(fmt::format("its rate is {:.3g}/s until the uploads have ended", view.rate_share * task.task.rate_hz));
   if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);
   view.cut = task.plan.cut;
   view.variant = task.plan.first_variant();
@@ -164,7 +166,6 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   if (task.runs_locally) {
     view.notes.push_back(fmt::format("it runs on its gateway until the model has reached {}", fmt::join(view.nodes, ", ")));
     view.nodes = view.gateways;
-    if (task.upload) view.rate_share = task.upload->local.ways.front().rate_share;
     view.bound.reset();
   } else if (task.awaits_upload()) {
     view.notes.push_back(fmt::format("it keeps its previous plan until the model has reached {}", fmt::join(view.nodes, ", ")));

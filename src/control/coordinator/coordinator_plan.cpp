@@ -25,16 +25,6 @@ bool needs_more_servers(const Fleet& site, const FleetProfiles& profiles, FleetT
   return replicas_conflict(task).empty() && check_any_model(site, profiles, task).has_value();
 }
 
-// Whether frames can be left out: not those that a sender waits for, nor those of standard input, of video or of a group.
-bool can_lower_rate(const FleetTask& task, const Fleet& fleet) {
-  if (task.frames.kind == FrameOrigin::Kind::kReadings && task.drop == "none") return false;
-  if (reads_whole_video(task)) return false;
-  // A node sends every window.
-  if (task.frames.is_on_node() && (task.frames.has_readings() || task.window_hz > 0)) return false;
-  return !task.frames.is_submitted() && !fleet.models[task.model].is_live && task.devices.empty() &&
-         task.frames.video_bytes_per_s == 0 && task.frames.key_frame_bytes == 0;
-}
-
 // Of a node and its link, all shares together: what a task that changes takes of others, or gives back.
 double sum_of(const std::vector<TaskRunner::SourcePlan>& ways) {
   double total = 0;
@@ -56,6 +46,15 @@ FleetPlanOptions Coordinator::quick_search() const {
   options.time_limit = kReadmitSearch;
   options.search_steps = 0;
   return options;
+}
+
+bool Coordinator::can_lower_rate(const FleetTask& task, const Fleet& fleet) {
+  if (task.frames.kind == FrameOrigin::Kind::kReadings && task.drop == "none") return false;
+  if (reads_whole_video(task)) return false;
+  // A node sends every window.
+  if (task.frames.is_on_node() && (task.frames.has_readings() || task.window_hz > 0)) return false;
+  return !task.frames.is_submitted() && !fleet.models[task.model].is_live && task.devices.empty() &&
+         task.frames.video_bytes_per_s == 0 && task.frames.key_frame_bytes == 0;
 }
 
 bool Coordinator::look() {
@@ -185,7 +184,11 @@ void Coordinator::adopt_plan(Reachable& now, Replanned next) {
 Coordinator::Place Coordinator::routed_place(const Reachable& now, const FleetPlan& plan, std::size_t task,
                                              std::shared_ptr<const Cluster> cluster) {
   const FleetTask& asked = now.fleet.tasks[task];
-  Place place{.ways = {}, .nodes = {}, .cluster = std::move(cluster)};
+  Place place{.ways = {},
+              .nodes = {},
+              .cluster = std::move(cluster),
+              .routes = plan.tasks[task].routes,
+              .variant = plan.tasks[task].variant};
   for (const TaskRoute& route : plan.tasks[task].routes) {
     const std::size_t source = asked.sources[route.source].node;
     const auto replica = static_cast<std::size_t>(std::ranges::count(place.ways, route.source, &TaskRunner::SourcePlan::source));
@@ -259,7 +262,9 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
     if (!task.runner || task.nodes != place.nodes) task.failing_since.reset();
     task.nodes = place.nodes;
     task.place = std::move(place);
+    follow_upload(task);
   }
+  plan_interim();
   // Those that give some back go first.
   std::stable_sort(steps.begin(), steps.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   for (const auto& [more, task] : steps) {

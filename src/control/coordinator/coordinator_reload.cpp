@@ -275,7 +275,8 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
     if (present == nullptr || task.removed) continue;
     task.was_admitted = present->was_admitted && task.task.rate_hz <= present->task.rate_hz;
     task.predecessor = std::move(present->runner ? present->runner : present->predecessor);
-    task.runs_locally = present->runs_locally || present->awaits_upload();
+    task.runs_locally = present->runs_locally || present->needs_local();
+    task.computing_nodes = present->computing_nodes;
     // Its streams go on, or are drained before their successors.
     streams_->release(task.task.name);
     present->cameras.reset();
@@ -356,6 +357,8 @@ void Coordinator::replan_after_edit(bool has_new_cluster, bool has_new_policy) {
     const auto is_possible = [&](const FleetTask& asked, const TaskPlacement& routes) {
       return !has_new_policy && is_valid(setup_.fleet, setup_.profiles, asked, routes);
     };
+    task->interim.reset();
+    task->is_planned_locally = false;
     if (task->home && !is_possible(task->task, *task->home)) task->home.reset();
     if (task->plan.tiled ? !has_new_cluster && !has_new_policy : is_possible(as_planned(*task), task->plan.routes)) continue;
     // Its runner goes on until the new plan says where to.

@@ -1,10 +1,9 @@
 // Over a narrow link, a plan's segments are uploaded before it is deployed. Meanwhile the task keeps its routes while they work,
-// and otherwise runs on its gateway, without reservations.
+// and otherwise runs on its gateway, by the interim plan.
 #include <algorithm>
 #include <utility>
 
 #include "control/coordinator/coordinator.h"
-#include "control/coordinator/fallback_plan.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "models/load/variants.h"
@@ -12,6 +11,7 @@
 #include "net/client/uploads.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
+#include "planning/fleet/interim_plan.h"
 #include "planning/fleet/site.h"
 
 namespace tideline::fleet {
@@ -19,8 +19,6 @@ namespace {
 
 // Servers that have the segments usually say so within this time.
 constexpr std::chrono::milliseconds kUploadCheckTime{400};
-// Of the gateway, by tasks with `max_loss` that run there meanwhile.
-constexpr double kLocalLoadMax = 0.8;
 
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const std::vector<TaskRunner::SourcePlan>& ways,
                      Cluster cluster, Transport& transport, const CancelToken& cancel) {
@@ -54,48 +52,44 @@ bool Coordinator::has_slow_upload(const Task& task) const {
   });
 }
 
-std::optional<Coordinator::Place> Coordinator::local_place(const Task& task) const {
-  if (task.plan.tiled || !task.task.devices.empty()) return std::nullopt;
-  FleetTask asked = task.task;
-  if (task.cameras && !task.cameras->can_run_variants()) asked.min_accuracy.reset();
-  Place local{.ways = {}, .nodes = {}, .cluster = task.place->cluster};
-  for (std::size_t i = 0; i < task.place->ways.size(); ++i) {
-    const TaskRunner::SourcePlan& way = task.place->ways[i];
-    const TaskRoute& route = task.plan.routes[i];
-    // Of a source's routes, a local one is taken as it is.
-    const auto is_local = [&](const TaskRoute& one) { return one.source == route.source && one.server == one.gateway; };
-    const auto first_local = std::ranges::find_if(task.plan.routes, is_local);
-    if (first_local != task.plan.routes.end() ? &*first_local != &route : way.replica > 0) continue;
-    const std::size_t source = asked.sources[way.source].node;
-    local.nodes.insert(local.nodes.end(), {source, route.gateway});
-    if (route.server == route.gateway) {
-      local.ways.push_back(way);
-      continue;
-    }
-    Cluster seen = *local.cluster;
-    seen.source = static_cast<NodeId>(source);
-    const auto fallback = fallback_plan(way.plan, setup_.fleet, asked, seen, setup_.profiles);
-    if (!fallback || !has_spare_memory(setup_.fleet, setup_.profiles, route.gateway)) return std::nullopt;
-    local.ways.push_back({.plan = fallback->plan, .shares = {}, .source = way.source});
-    local.ways.back().rate_share = way.rate_share;
+FleetTask Coordinator::as_placed(const Task& task) const {
+  FleetTask placed = as_planned(task);
+  placed.rate_hz *= task.rate_share;
+  placed.tiled = task.plan.tiled;
+  if (task.cameras && !task.cameras->can_run_variants()) placed.min_accuracy.reset();
+  return placed;
+}
+
+void Coordinator::plan_interim() {
+  for (const auto& task : tasks_) {
+    task->interim.reset();
+    if (std::exchange(task->is_planned_locally, task->needs_local()) != task->needs_local()) task->failing_since.reset();
   }
-  if (asked.max_loss) local.ways.front().shares.clear();
-  for (TaskRunner::SourcePlan& way : local.ways) way.is_interim = way.shares.empty();
-  if (!asked.max_loss) return local;
-  // Such a task may be planned for far more frames than its gateway runs.
-  const Fleet site = without(*site_, controller_->basis());
-  const std::size_t gateway = task.plan.routes.front().gateway;
-  double cores = 0;
-  for (const auto& other : tasks_) {
-    if (other->removed || !other->place || other->plan.routes.empty() || other->plan.routes.front().gateway != gateway) continue;
-    if (const Profile* const profile = setup_.profiles.of_task(other->task)[gateway])
-      cores += other->task.rate_hz *
-               run_ms(site, setup_.profiles, other->task, gateway, 0, static_cast<std::uint32_t>(profile->blocks.size())) / 1e3;
+  if (std::ranges::none_of(tasks_, &Task::is_planned_locally)) return;
+  Reachable now{.fleet = without(setup_.fleet, controller_->basis()), .tasks = {}};
+  std::vector<InterimTask> asked;
+  for (std::size_t t = 0; t < tasks_.size(); ++t) {
+    const Task& task = *tasks_[t];
+    if (!task.place || !(task.plan.tiled || is_valid(now.fleet, setup_.profiles, as_placed(task), task.plan.routes))) continue;
+    now.tasks.push_back(t);
+    now.fleet.tasks.push_back(as_placed(task));
+    // A task that keeps its previous routes is taken to need what its new ones do.
+    asked.push_back({.routes = task.plan.tiled ? std::nullopt : std::optional(task.plan.routes),
+                     .is_local = task.is_planned_locally,
+                     .is_new = task.is_planned_locally && task.upload->is_new,
+                     .may_lower_rate = !task.awaits_upload() && can_lower_rate(task.task, setup_.fleet)});
   }
-  TaskRunner::SourcePlan& way = local.ways.front();
-  if (cores > 0)
-    way.rate_share = std::min(way.rate_share, kLocalLoadMax * workers_of(setup_.fleet, setup_.profiles, gateway) / cores);
-  return local;
+  std::optional<Replanned> interim = interim_plan(now.fleet, setup_.profiles, asked, quick_search());
+  if (!interim) return;
+  now.fleet = std::move(interim->fleet);
+  for (std::size_t e = 0; e < now.tasks.size(); ++e) {
+    Task& task = *tasks_[now.tasks[e]];
+    if (!asked[e].routes || !interim->plan.tasks[e].admitted) continue;
+    task.interim = routed_place(now, interim->plan, e, task.place->cluster);
+    // Otherwise only a part of its requests has a reservation.
+    if (can_lower_rate(task.task, setup_.fleet))
+      for (TaskRunner::SourcePlan& way : task.interim->ways) way.rate_share = now.fleet.tasks[e].rate_hz / task.task.rate_hz;
+  }
 }
 
 void Coordinator::drop_upload(Task& task) {
@@ -104,22 +98,31 @@ void Coordinator::drop_upload(Task& task) {
     upload->cancel.cancel();
 }
 
+void Coordinator::begin_upload(Task& task, std::vector<Plan> plans) {
+  const bool is_first = !task.predecessor && task.installed == SteadyTime();
+  const bool is_new = task.awaits_upload() ? task.upload->is_new : is_first && has_started_;
+  drop_upload(task);
+  if (!has_slow_upload(task) ||
+      !can_run_locally(without(*site_, controller_->basis()), setup_.profiles, as_placed(task), task.plan.routes))
+    return;
+  task.upload = std::make_unique<Upload>();
+  task.upload->plans = std::move(plans);
+  task.upload->local_at = setup_.clock->now() + (is_first ? Nanos(0) : kUploadCheckTime);
+  task.upload->needs_local = task.runs_locally || task.is_planned_locally;
+  task.upload->is_new = is_new;
+}
+
 void Coordinator::follow_upload(Task& task) {
-  const SteadyTime now = setup_.clock->now();
-  const std::vector<TaskRunner::SourcePlan>& ways = task.place->ways;
-  if (!task.upload || task.upload->ways != ways) {
-    std::optional<Place> local = has_slow_upload(task) ? local_place(task) : std::nullopt;
-    constexpr auto kPlan = &TaskRunner::SourcePlan::plan;
-    if (task.upload && (!local || !std::ranges::equal(task.upload->ways, ways, {}, kPlan, kPlan))) drop_upload(task);
-    if (!local) return;
-    if (!task.upload) {
-      task.upload = std::make_unique<Upload>();
-      const bool is_first = !task.predecessor && task.installed == SteadyTime();
-      task.upload->local_at = is_first ? now : now + kUploadCheckTime;
-    }
-    task.upload->ways = ways;
-    task.upload->local = std::move(*local);
+  if (!task.place || (task.deployment && !task.upload)) return;
+  if (task.runs_at(*task.place)) {
+    if (task.awaits_upload()) drop_upload(task);
+    return;
   }
+  std::vector<Plan> plans;
+  std::ranges::transform(task.place->ways, std::back_inserter(plans), &TaskRunner::SourcePlan::plan);
+  if (!task.upload || task.upload->plans != plans) begin_upload(task, std::move(plans));
+  if (!task.upload) return;
+  const SteadyTime now = setup_.clock->now();
   Upload& upload = *task.upload;
   if (upload.attempt.valid() && upload.attempt.wait_for(Nanos(0)) == std::future_status::ready) {
     const Status done = upload.attempt.get();
@@ -127,6 +130,8 @@ void Coordinator::follow_upload(Task& task) {
     upload.is_done = done || !is_offline(done.error());
     upload.retry_at = now + kRedeployDelayMin;
   }
+  if (!upload.is_done && !upload.needs_local && !task.deployment && now >= upload.local_at)
+    upload.needs_local = !keeps_routes_during_upload(task);
   if (upload.is_done || upload.attempt.valid() || now < upload.retry_at) return;
   const auto outcome = std::make_shared<std::promise<Status>>();
   upload.attempt = outcome->get_future();
@@ -143,19 +148,15 @@ void Coordinator::follow_upload(Task& task) {
   if (upload.is_done) upload.attempt = {};
 }
 
-bool Coordinator::needs_local_route(Task& task) const {
-  Upload& upload = *task.upload;
-  if (setup_.clock->now() < upload.local_at) return false;
-  const auto keeps_routes = [&] {
-    if (task.runner)
-      return !task.runs_locally && !task.is_lost && !is_route_down(task) && !(is_route_slow(task) && task.traffic->is_late());
-    // That of a task with a budget may run a withdrawn option, and a local one is no better than the edited task.
-    if (task.predecessor) return !task.task.max_loss && !task.runs_locally && !task.predecessor->take_lost();
-    // A node that reads the camera may still be running the plan of an earlier coordinator.
-    return task.cameras && !task.rests && task.tally->counters().requests > 0;
-  };
-  upload.needs_local = upload.needs_local || !keeps_routes();
-  return upload.needs_local && (!task.runner || task.is_lost || task.runner->ways() != upload.local.ways);
+bool Coordinator::keeps_routes_during_upload(const Task& task) const {
+  const auto is_gateway = [&](std::size_t node) { return std::ranges::count(task.plan.routes, node, &TaskRoute::gateway) > 0; };
+  // The interim plan has to count what runs on a gateway.
+  if (task.runs_locally || (!task.computing_nodes.empty() && std::ranges::all_of(task.computing_nodes, is_gateway))) return false;
+  if (task.runner) return !task.is_lost && !is_route_down(task) && !(is_route_slow(task) && task.traffic->is_late());
+  // That of a task with a budget may run a withdrawn option.
+  if (task.predecessor) return !task.task.max_loss && !task.predecessor->take_lost();
+  // A node that reads the camera may still be running the plan of an earlier coordinator.
+  return task.cameras && !task.rests && task.tally->counters().requests > 0;
 }
 
 void Coordinator::reclaim_shares(const std::vector<std::size_t>& nodes) {

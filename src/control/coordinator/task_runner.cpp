@@ -33,7 +33,7 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
                                  const CancelToken& cancel) {
   std::vector<PlanRoute> plans;
   for (const SourcePlan& way : ways)
-    plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby, way.turns, way.is_interim});
+    plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby, way.turns});
   if (setup_.cameras) {
     setup_.cameras->set_rate_share(ways.front().rate_share);
     return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);

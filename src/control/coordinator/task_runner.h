@@ -26,7 +26,6 @@ class TaskRunner {
     double rate_share = 1;    // of the task's rate; the other frames are dropped
     std::optional<Standby> standby = {};
     std::uint32_t turns = 1;  // as in TaskRoute
-    bool is_interim = false;  // as in PlanRoute
     bool operator==(const SourcePlan&) const = default;
   };
   struct Setup {

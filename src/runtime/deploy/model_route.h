@@ -36,8 +36,6 @@ struct PlanRoute {
   NodeShares shares = {};
   std::optional<Standby> standby = {};
   std::uint32_t turns = 1;  // among replicas
-  // It bridges an upload without shares. Routes with shares would starve its warm-up and its last requests.
-  bool is_interim = false;
 };
 
 // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another plan.

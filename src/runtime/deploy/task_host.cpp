@@ -17,11 +17,6 @@ bool is_on_same_nodes(const ModelRoute& present, const ModelRoute& next) {
   return was != nullptr && now != nullptr && was->plan.route == now->plan.route && was->plan.tiling == now->plan.tiling;
 }
 
-bool is_interim(const ModelRoute& route) {
-  const auto* const planned = std::get_if<PlanRoute>(&route);
-  return planned != nullptr && planned->is_interim;
-}
-
 bool lacks_room(const Result<DeployReport>& report) { return !report && report.error().code == ErrorCode::kOverloaded; }
 
 // Goes on after a replica that lacks room, so that the others upload their segments and return their shares.
@@ -59,9 +54,8 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   Result<DeployReport> report = deploy_all(replicas, routes, control);
   // A later replica may have returned the share that an earlier one needs.
   if (lacks_room(report) && !is_new && routes.size() > 1) report = deploy_all(replicas, routes, control);
-  const bool was_interim = std::ranges::any_of(routes_, is_interim);
   // The present routes hold the shares. They give way only now, so that the next attempt has nothing left to upload.
-  if (lacks_room(report) && (is_new || routes.size() > 1) && !was_interim && retire()) has_given_way_ = true;
+  if (lacks_room(report) && (is_new || routes.size() > 1) && retire()) has_given_way_ = true;
   if (!report) return report;
   if (!std::exchange(has_given_way_, false))
     for (std::size_t i = 0; i < routes.size(); ++i) TIDELINE_CHECK_OK(warm_up(*replicas[i], routes[i], control.cancel));
@@ -81,7 +75,6 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   routes_ = routes;
   // The standbys have no share, so the new routes could starve the requests that they have left.
   if (std::exchange(is_on_standby_, false) && replaced && switching_->traffic().in_flight > 1) replaced->abort.cancel();
-  if (was_interim && is_new && replaced) replaced->abort.cancel();
   // Otherwise their last request would wait for that.
   for (const auto& both : previous) both->end_trials();
   return report;
@@ -96,7 +89,7 @@ Status TaskHost::warm_up(ModelExecutor& replica, const ModelRoute& route, const 
     return (was->plan == next->plan && was->shares != next->shares) ||
            (was->standby && was->standby->plan.route == next->plan.route);
   };
-  if (!options_.warm_up || is_interim(route) || std::ranges::any_of(routes_, is_warm)) return {};
+  if (!options_.warm_up || std::ranges::any_of(routes_, is_warm)) return {};
   InferRequest request = *options_.warm_up;
   request.cancel = cancel;
   for (int n = 0; n < (installations_ == 0 ? kWarmUps : 1); ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
