@@ -86,6 +86,8 @@ RECIPES = [
     Recipe({"exit": "early"}, "exits", computed_by="exit", effect=lambda seen: all(map(is_early, seen.events))),
     Recipe({"exit": "late"}, "exits", error="exits of model.yaml are: early", at=(WATCH, FLEET)),
     Recipe({"exit": "early", "tiles": "2x2"}, "exits", "tiled", computed_by="exit", effect=lambda seen: seen.sent, at=(FLEET,)),
+    Recipe(THEN | {"tiles": "2x2"}, cluster="tiled", effect=lambda seen: second_results(seen) == ["beside"] * 4,
+           at=(WATCH, FLEET)),
     Recipe({"result-to": "server"}, effect=has_stored_results),
     Recipe({"result-to": "server", "tiles": "2x2"}, cluster="tiled", effect=has_stored_results),
     Recipe({"tiles": "2x2"}, cluster="storing", effect=has_stored_results, at=(WATCH, FLEET)),

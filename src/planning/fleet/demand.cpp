@@ -157,11 +157,12 @@ Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
     capacity_w_.push_back(has_power_budget(fleet, node) ? watts_for_tasks(fleet, node) : std::numeric_limits<double>::infinity());
   }
   if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
-  std::map<std::tuple<TaskKind, bool, std::uint32_t>, std::uint32_t> kinds;
+  std::map<std::tuple<TaskKind, bool, bool, std::uint32_t>, std::uint32_t> kinds;
   for (const FleetTask& task : fleet.tasks) {
     const bool has_no_cuts = task.tiled || !task.may_cut() || (reserved_ && reserved_->conflict(task, {}));
-    const auto [entry, is_new] =
-        kinds.try_emplace({kind_of(task), has_no_cuts, feed(kind_of_.size())}, static_cast<std::uint32_t>(cuts_.size()));
+    const bool follows_tiles = reserved_ && reserved_->tiled_first_of(task) != nullptr;
+    const auto [entry, is_new] = kinds.try_emplace({kind_of(task), has_no_cuts, follows_tiles, feed(kind_of_.size())},
+                                                   static_cast<std::uint32_t>(cuts_.size()));
     kind_of_.push_back(entry->second);
     if (is_new) cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
   }

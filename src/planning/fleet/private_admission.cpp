@@ -1,13 +1,13 @@
 #include "planning/fleet/private_admission.h"
 
 #include <algorithm>
-#include <cmath>
 #include <set>
 
 #include <fmt/format.h>
 
 #include "core/platform/memory_ceiling.h"
 #include "planning/fleet/power_budget.h"
+#include "planning/fleet/second_task.h"
 #include "planning/fleet/tile_admission.h"
 
 namespace tideline::fleet {
@@ -24,16 +24,11 @@ double private_rate_hz(const Fleet& fleet, const FleetTask& task) {
   return first == fleet.tasks.end() ? task.rate_hz : first->rate_hz;
 }
 
-double runs_per_request(const Fleet& fleet, const FleetTask& task) {
-  constexpr double kRatioRounding = 1e-9;
-  return std::ceil(task.rate_hz / private_rate_hz(fleet, task) * (1 - kRatioRounding));
-}
-
 Millis longest_private_request(const Fleet& fleet, const std::vector<FleetTask>& tasks, const FleetTask& task) {
   Millis sum{0};
   for (const FleetTask& other : tasks)
     if (std::ranges::any_of(task.tiled->resources, [&](const SiteResource& own) { return holds_privately(other, own); }))
-      sum += runs_per_request(fleet, other) * other.tiled->predicted;
+      sum += crops_per_frame(other.rate_hz, private_rate_hz(fleet, other)) * other.tiled->predicted;
   return fleet.profile_margin * sum;
 }
 

@@ -105,7 +105,18 @@ class Readmitting {
 
 Result<Readmission> readmit(const Fleet& fleet, const FleetProfiles& profiles, const Placement& placement, std::size_t task,
                             const ReadmitLimits& limits, const FleetPlanOptions& options) {
-  return Readmitting(fleet, profiles, placement, task, options).run(limits);
+  TIDELINE_TRY(Readmission in, Readmitting(fleet, profiles, placement, task, options).run(limits));
+  const FleetTask* const first =
+      in.admitted && has_tiled_tasks(fleet) ? SiteUse(fleet).tiled_first_of(fleet.tasks[task]) : nullptr;
+  if (first == nullptr || !first->tiled) return in;
+  Fleet trial = fleet;
+  FleetTask& host = trial.tasks[static_cast<std::size_t>(first - fleet.tasks.data())];
+  host.tiled->resources.clear();
+  if (find_tiles(trial, profiles, host, SiteUse(trial, in.placement), first->tiled->tiling.nodes)) return in;
+  // Its crops would make the tiles late, so it must stay off their source like any other task.
+  host = *first;
+  host.then.reset();
+  return Readmitting(trial, profiles, placement, task, options).run(limits);
 }
 
 }  // namespace tideline::fleet

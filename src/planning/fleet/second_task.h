@@ -14,6 +14,9 @@ namespace tideline::fleet {
 // "door" -> "door.then".
 std::string second_task_name(std::string_view first);
 
+// Rounded up.
+double crops_per_frame(double crop_rate_hz, double frame_rate_hz);
+
 // Refuses a first task whose crops would leave its source unasked. `yaml`, `map`: its `then`.
 Status check_first_task(const YamlNode& yaml, YamlMap& map, const FleetTask& first);
 

@@ -1,5 +1,5 @@
 // SiteUse: which task uses each engine and link of a site. A task in tiles shares none of its own with another task,
-// unless both have `work_stealing`.
+// unless both have `work_stealing`. Tiles also share their source with their own second task.
 #pragma once
 
 #include <map>
@@ -28,14 +28,24 @@ class SiteUse {
   std::string user_of(const SiteResource& resource) const;
   // The first resource in use that the task needs on these routes, which may be none, or to read its cameras.
   std::optional<SiteResource> conflict(const FleetTask& task, const TaskPlacement& routes) const;
+  // The task in tiles, or with forced ones, whose crops this one gets; null for any other.
+  const FleetTask* tiled_first_of(const FleetTask& second) const;
+  // What the crops of one frame take of the source of such a task.
+  Millis crop_time(const FleetProfiles& profiles, const FleetTask& first) const;
 
  private:
-  static std::vector<SiteResource> resources_of(const FleetTask& task, const TaskPlacement& routes);
+  std::vector<SiteResource> resources_of(const FleetTask& task, const TaskPlacement& routes) const;
 
   const Fleet& fleet_;
   std::map<SiteResource, std::string> users_;  // the first of each
   std::set<SiteResource> shared_;
   std::vector<const FleetTask*> stealing_tasks_;
+  struct Cascade {
+    const FleetTask* first = nullptr;
+    const FleetTask* second = nullptr;
+    std::uint32_t blocks = 0;  // of the second, on the source
+  };
+  std::map<std::string, Cascade> cascades_;  // by the first task
 };
 
 // Whether any task runs in tiles.

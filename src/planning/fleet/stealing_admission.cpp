@@ -151,12 +151,14 @@ struct StealingGroup {
   std::vector<const FleetTask*> tasks;
   std::vector<TileLoad> loads;
   HeldParts held;
+  Millis crop_time{0};  // of one frame of each
 
-  void add(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  void add(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use) {
     if (!task.stealing || !task.tiled) return;
     auto load = StealingSite(fleet, profiles, task).load_of(task.tiled->tiling, held);
     if (!load) return;
     tasks.push_back(&task);
+    crop_time += use.crop_time(profiles, task);
     loads.push_back(std::move(*load));
   }
   // worst_frame_times() assumes one scheduler, which has one tile in flight for each worker. Nodes schedule independently, so
@@ -174,6 +176,7 @@ struct StealingGroup {
     }
     std::vector<Millis> times = worst_frame_times(all);
     times.resize(tasks.size());
+    for (Millis& time : times) time += crop_time;
     return times;
   }
   std::vector<Millis> bounds(const Fleet& fleet) const {
@@ -189,7 +192,8 @@ class StealingSearch {
   StealingSearch(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use)
       : fleet_(fleet), task_(task), use_(use), site_(fleet, profiles, task) {
     for (const FleetTask* other : use.stealing_tasks())
-      if (other->name != task.name) others_.add(fleet, profiles, *other);
+      if (other->name != task.name) others_.add(fleet, profiles, *other, use);
+    others_.crop_time += use.crop_time(profiles, task);
   }
 
   // The last block that gives the lowest latency alone, of those with which all tasks are in time.
@@ -302,10 +306,13 @@ std::optional<TileLoad> tile_load_of(const Fleet& fleet, const FleetProfiles& pr
   return StealingSite(fleet, profiles, task).load_of(tiling, held);
 }
 
-std::vector<std::optional<Millis>> shared_tile_bounds(const Fleet& fleet, const FleetProfiles& profiles) {
-  StealingGroup group;
-  for (const FleetTask& task : fleet.tasks) group.add(fleet, profiles, task);
+std::vector<std::optional<Millis>> shared_tile_bounds(const Fleet& fleet, const FleetProfiles& profiles,
+                                                      const Placement& placement) {
   std::vector<std::optional<Millis>> bounds(fleet.tasks.size());
+  if (!has_tiled_tasks(fleet)) return bounds;
+  const SiteUse use(fleet, placement);
+  StealingGroup group;
+  for (const FleetTask& task : fleet.tasks) group.add(fleet, profiles, task, use);
   const std::vector<Millis> of_members = group.bounds(fleet);
   for (std::size_t member = 0; member < group.tasks.size(); ++member)
     bounds[static_cast<std::size_t>(group.tasks[member] - fleet.tasks.data())] = of_members[member];

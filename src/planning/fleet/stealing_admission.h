@@ -23,6 +23,7 @@ std::optional<TileLoad> tile_load_of(const Fleet& fleet, const FleetProfiles& pr
                                      const PlanTiling& tiling);
 
 // By task: the latency bound of each task that shares tiles, beside all others that do. It changes as they come and go.
-std::vector<std::optional<Millis>> shared_tile_bounds(const Fleet& fleet, const FleetProfiles& profiles);
+std::vector<std::optional<Millis>> shared_tile_bounds(const Fleet& fleet, const FleetProfiles& profiles,
+                                                      const Placement& placement);
 
 }  // namespace tideline::fleet

@@ -13,6 +13,8 @@
 #include "planning/cluster/routes.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/private_admission.h"
+#include "planning/fleet/readmit.h"
+#include "planning/fleet/second_task.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/stealing_admission.h"
@@ -49,13 +51,15 @@ bool has_dense_layer(const Profile* profile) {
 
 class TileSearch {
  public:
-  TileSearch(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, TileConstraints how, TileDelivery delivery)
+  TileSearch(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, TileConstraints how, TileDelivery delivery,
+             Millis crop_time)
       : fleet_(fleet),
         profiles_(profiles),
         task_(task),
         source_(task.sources.front().node),
         how_(std::move(how)),
-        delivery_(std::move(delivery)) {}
+        delivery_(std::move(delivery)),
+        crop_time_(crop_time) {}
 
   Result<TiledPlacement> run(const SiteUse& use, const std::vector<std::string>& workers) const {
     if (std::string conflict = conflict_with(fleet_, task_, Feature::kTiles); !conflict.empty())
@@ -102,7 +106,7 @@ class TileSearch {
  private:
   static Error refusal(std::string why) { return {ErrorCode::kInfeasible, std::move(why)}; }
   const std::string& name_of(std::size_t node) const { return fleet_.cluster.nodes[node].name; }
-  Millis bound_of(Millis latency) const { return queueing_bound(latency, task_.rate_hz, fleet_.periodic); }
+  Millis bound_of(Millis latency) const { return queueing_bound(latency + crop_time_, task_.rate_hz, fleet_.periodic); }
   bool is_in_time(Millis latency) const { return bound_of(latency) <= task_.time_left(); }
 
   std::string why_late(const TiledPlacement& tiled) const {
@@ -214,6 +218,7 @@ class TileSearch {
   const std::size_t source_;
   const TileConstraints how_;
   const TileDelivery delivery_;
+  const Millis crop_time_;
 };
 
 // Enters the whole capacity of an engine or a link as reserved, and returns it.
@@ -264,6 +269,22 @@ FleetTaskPlan tiled_task_plan(const Fleet& fleet, const FleetProfiles& profiles,
     if (!resource.is_link() && resource.from != source) own.nodes.push_back(resource.from);
   }
   return own;
+}
+
+// A second task is useless without its first.
+void tile_before_second(Fleet& fleet, const FleetProfiles& profiles, FleetTask& first, Placement& placement) {
+  const auto second = static_cast<std::size_t>(std::ranges::find(fleet.tasks, second_task_name(first.name), &FleetTask::name) -
+                                               fleet.tasks.begin());
+  if (second == placement.size() || !placement[second]) return;
+  Placement without = placement;
+  without[second].reset();
+  auto tiled = find_tiles(fleet, profiles, first, SiteUse(fleet, without));
+  if (!tiled) return;
+  first.tiled = std::move(*tiled);
+  FleetPlanOptions options;
+  options.explains_refusals = false;
+  const auto in = readmit(fleet, profiles, without, second, {}, options);
+  placement = in ? in->placement : without;
 }
 
 }  // namespace
@@ -343,11 +364,12 @@ Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profi
                                   const std::vector<std::string>& workers) {
   if (task.parties) return place_private(fleet, profiles, task, use);
   TIDELINE_TRY(const TileDelivery delivery, tile_delivery(fleet, profiles, task));
+  const Millis crop_time = use.crop_time(profiles, task);
   if (task.forced_tiling)
-    return TileSearch(fleet, profiles, task, constraints_of(*task.forced_tiling), delivery).run(use, workers);
-  auto tiled = TileSearch(fleet, profiles, task, {}, delivery).run(use, workers);
+    return TileSearch(fleet, profiles, task, constraints_of(*task.forced_tiling), delivery, crop_time).run(use, workers);
+  auto tiled = TileSearch(fleet, profiles, task, {}, delivery, crop_time).run(use, workers);
   if (tiled) return tiled;
-  auto by_neurons = TileSearch(fleet, profiles, task, {.neurons = PlanNeurons{}}, delivery).run(use, workers);
+  auto by_neurons = TileSearch(fleet, profiles, task, {.neurons = PlanNeurons{}}, delivery, crop_time).run(use, workers);
   return by_neurons ? std::move(by_neurons) : std::move(tiled);
 }
 
@@ -357,7 +379,7 @@ Result<TiledPlacement> find_tiles_alone(const Fleet& fleet, const FleetProfiles&
   return find_tiles(fleet, profiles, task, SiteUse(empty));
 }
 
-void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& placement) {
+void tile_others(Fleet& fleet, const FleetProfiles& profiles, Placement& placement) {
   std::vector<FleetTask*> others;
   for (std::size_t j = 0; j < placement.size(); ++j)
     if (!placement[j] && !fleet.tasks[j].tiled && may_tile(fleet, profiles, fleet.tasks[j])) others.push_back(&fleet.tasks[j]);
@@ -372,13 +394,15 @@ void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& p
     use.add(*task, tiled->resources);
     task->tiled = std::move(*tiled);
   }
+  for (FleetTask* task : others)
+    if (!task->tiled && task->then) tile_before_second(fleet, profiles, *task, placement);
 }
 
 void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::vector<bool>& has_cut, FleetPlan& plan) {
   const Placement placement = placement_of(plan);
   std::optional<SiteUse> reserved, use;
   if (has_tiled_tasks(fleet)) reserved.emplace(fleet);
-  const std::vector<std::optional<Millis>> shared_bounds = shared_tile_bounds(fleet, profiles);
+  const std::vector<std::optional<Millis>> shared_bounds = shared_tile_bounds(fleet, profiles, placement);
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
     const FleetTask& task = fleet.tasks[j];
     if (task.tiled) plan.tasks[j] = tiled_task_plan(fleet, profiles, task, plan);
@@ -390,6 +414,9 @@ void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::
     for (const std::uint32_t blocks : {task.keep_on_source, std::numeric_limits<std::uint32_t>::max()})
       if (reserved && !taken && task.may_cut()) taken = reserved->conflict(task, first_routes(fleet, profiles, task, blocks));
     if (taken) why = fmt::format("{} for its tiles{}", reserved->user_of(*taken), has_cut[j] ? "; otherwise " + why : "");
+    if (const FleetTask* const first = reserved ? reserved->tiled_first_of(task) : nullptr; first != nullptr && first->tiled)
+      why =
+          fmt::format("it does not fit beside the tiles of task '{}': lower its `rate`, or give it another `node`", first->name);
     if (has_cut[j] || taken || !may_tile(fleet, profiles, task)) continue;
     // Neurons are a last resort, and why they fail says less than why the cuts do.
     if (task.may_cut() && !has_reach(profiles.of_task(task)[task.sources.front().node])) continue;

@@ -48,7 +48,8 @@ Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profi
 Result<TiledPlacement> find_tiles_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
 
 // Sets FleetTask::tiled of the tasks without a placement for which there are tiles, by falling priority and then by name.
-void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& placement);
+// A second task that is in the way of its own first task is placed anew, or not at all.
+void tile_others(Fleet& fleet, const FleetProfiles& profiles, Placement& placement);
 
 // Enters the tasks in tiles and their resources into a plan of the cuts, and completes the reasons of refused tasks.
 // `has_cut`: by task, whether a cut was considered.

@@ -214,6 +214,38 @@ TEST(TileAdmission, MoreBandwidthOrAnotherNodeNeverRefusesTheTask) {
 
 constexpr const char* kStealing = ", tiles: 3x3, work_stealing: {nodes: [b1, b2, b3]}";
 
+// Only tiles meet the first task's deadline. The second model is a hundred times as fast.
+TEST(TiledCascade, ASecondTaskDoesNotPreventAutomaticTiles) {
+  Fleet fleet = BoardSite().with(task_line("a", "gw1", 400, ", then: {model: net, rate: 1, node: gw1}")).value();
+  fleet.models.push_back(fleet.models.front());
+  fleet.tasks[1].model = 1;
+  FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+  const Profile fast = scaled(convolutions_profile(), 0.01);
+  std::ranges::fill(profiles.of[1], &fast);
+  const FleetPlan plan = plan_fleet(fleet, profiles, {}).value();
+  EXPECT_TRUE(plan.tasks[0].tiled) << plan.tasks[0].why;
+  EXPECT_TRUE(plan.tasks[1].admitted) << plan.tasks[1].why;
+  fleet.tasks[0].tiled = plan.tasks[0].tiled;
+  const std::vector<TaskHistory> history{{}, {.current = plan.tasks[1].routes, .home = plan.tasks[1].routes}};
+  EXPECT_EQ(replan(fleet, profiles, history, {}, {}).value().plan.admitted(), 2U);
+}
+
+// A crop takes 804 ms of the source, which fits into the longer deadline only.
+TEST(TiledCascade, TheSecondTaskSharesTheSourceIfTheTilesStayInTime) {
+  for (const std::string tiles : {", tiles: 2x2", ", tiles: strips", kStealing})
+    for (const int deadline_ms : {900, 3000}) {
+      SCOPED_TRACE(fmt::format("{} {}", deadline_ms, tiles));
+      const std::string then = ", then: {model: net, rate: 0.1, deadline: 9s, node: gw1}";
+      const FleetPlan plan = BoardSite().plan(task_line("a", "gw1", deadline_ms, tiles + then, 0.1)).value();
+      ASSERT_TRUE(plan.tasks[0].tiled) << plan.tasks[0].why;
+      EXPECT_EQ(plan.tasks[1].admitted, deadline_ms == 3000);
+      if (plan.tasks[1].admitted)
+        EXPECT_GT(*plan.tasks[0].bound, *plan.tasks[0].predicted + Millis(800));
+      else
+        EXPECT_THAT(plan.tasks[1].why, HasSubstr("beside the tiles of task 'a'"));
+    }
+}
+
 TEST(StealingAdmission, TasksShareWorkersAndBoundsRiseWithEach) {
   const FleetPlan alone = BoardSite().plan(task_line("a", "gw1", 900, kStealing)).value();
   const FleetPlan both = BoardSite().plan(task_line("a", "gw1", 900, kStealing) + task_line("b", "gw2", 900, kStealing)).value();
