@@ -295,17 +295,17 @@ std::string fleet_yaml(const Site& site) {
   if (!site.sinks.empty()) text += "events:\n";
   for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
   text += "tasks:\n";
-  for (const Source& source : site.sources) text += task_yaml(site, source);
+  for (const Source& source : site.sources) text += task_yaml(site, source, site.sources.size() > 1);
   return text;
 }
 
-std::string task_yaml(const Site& site, const Source& source) {
+std::string task_yaml(const Site& site, const Source& source, bool shares_node) {
   std::string text = fmt::format("  - name: {}\n    model: model\n    source: {}\n{}\n    frames: {}\n", yaml_text(source.task),
                                  site.node, fmt::join(pace_lines(site.pace), "\n"), frames_yaml(site.task, source));
   if (!site.task.then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
   text += options_yaml(site.task);
   // Without it, the first task would reserve the node at which all sources enter.
-  if (site.sources.size() > 1 && parse_tile_grid(site.task.choice.tiles)) text += "    work_stealing: {}\n";
+  if (shares_node && parse_tile_grid(site.task.choice.tiles)) text += kStealingLine;
   if (site.tolerance > 0) text += fmt::format("    tolerance: {}\n", site.tolerance);
   if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
   return text;

@@ -71,7 +71,8 @@ std::string cluster_yaml(const Site& site, const std::string& address);
 // For a folder with site::kClusterFile, kSampleFile and, unless the site names its own, kConfigFile.
 std::string fleet_yaml(const Site& site);
 // Its entry of `tasks`, and that of `events` without the dash.
-std::string task_yaml(const Site& site, const Source& source);
+std::string task_yaml(const Site& site, const Source& source, bool shares_node);
+inline constexpr std::string_view kStealingLine = "    work_stealing: {}\n";
 std::string sink_yaml(const answers::AnswerSink& sink);
 // Such a fleet file with another pace. Nothing unless its tasks still have the pace `from`.
 std::optional<std::string> with_pace(const std::string& yaml, const Pace& from, const Pace& to);

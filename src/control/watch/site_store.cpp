@@ -23,7 +23,9 @@
 #include "models/load/config_lookup.h"
 #include "models/model/data_files.h"
 #include "models/private_model/private_files.h"
+#include "planning/choose/tiled_choice.h"
 #include "planning/fleet/fleet_loader.h"
+#include "planning/plan/tiling.h"
 
 namespace tideline::watch {
 namespace {
@@ -91,6 +93,22 @@ void find_file_names(const YamlNode& node, std::set<std::string>& names) {
   }
 }
 
+// Only where `from` is a whole value, not a part of a longer path. Returns whether there was one.
+bool replace_scalar(std::string& yaml, const std::string& from, const std::string& to) {
+  bool is_found = false;
+  for (auto at = yaml.find(from, 1); at != std::string::npos; at = yaml.find(from, at + 1)) {
+    const char before = yaml[at - 1];
+    const std::size_t end = at + from.size();
+    const bool is_quoted = (before == '"' || before == '\'') && yaml[end] == before;
+    const bool is_plain =
+        (before == ' ' || before == '\t') && yaml.find_first_not_of(" \t", end) == yaml.find_first_of(",}#\r\n", end);
+    if (!is_quoted && !is_plain) continue;
+    yaml.replace(at, from.size(), to);
+    is_found = true;
+  }
+  return is_found;
+}
+
 // Turns the absolute paths of a Site into those of its folder, and collects what has to be copied for that.
 struct Import {
   std::string folder;
@@ -142,8 +160,10 @@ struct Import {
       std::string relative = fs::path(written).lexically_normal().string();
       if (relative.starts_with('/') || relative.starts_with("../")) {
         relative = fmt::format("{}/{}", fingerprint(written), original.filename().string());
-        for (auto at = text.find(written); at != std::string::npos; at = text.find(written, at + relative.size()))
-          text.replace(at, written.size(), relative);
+        if (!replace_scalar(text, written, relative) && !written.starts_with('/'))
+          return Error{ErrorCode::kInvalidArgument,
+                       fmt::format("{}: write '{}' on one line and without escapes, so that the site can copy it",
+                                   printable(file.string(), 400), printable(written, 400))};
       }
       const fs::path copy = name.parent_path() / relative;
       if (original.extension() == ".onnx") {
@@ -222,7 +242,8 @@ site::Texts origins_of(Site site, const Import& imported) {
   site.pace = {};
   site::Texts origins;
   if (!site.model.empty()) origins["model"] = site.model_name;
-  for (const Source& source : site.sources) origins["task " + source.task] = fingerprint(task_yaml(site, source));
+  for (const Source& source : site.sources)
+    origins["task " + source.task] = fingerprint(task_yaml(site, source, site.sources.size() > 1));
   for (const answers::AnswerSink& sink : site.sinks) origins["sink " + fingerprint(sink_yaml(sink))] = "added";
   // A hash of a password could be guessed from.
   for (const auto& [name, original] : imported.copies)
@@ -306,6 +327,54 @@ Status update_files(const std::string& folder, Import& imported, const site::Tex
   return {};
 }
 
+// A model uses some files beside it without naming them, so their copies must go when the originals have.
+Status retire_companions(const std::string& folder, const fleet::Fleet& fleet, Import& imported, site::Texts& origins) {
+  for (const auto& [model, original] : imported.copies) {
+    if (!model.ends_with(".onnx")) continue;
+    for (const char* extension : {".yaml", ".leakage.json"}) {
+      const std::string name = fs::path(model).replace_extension(extension).string(), path = path_in(folder, name);
+      std::error_code error;
+      const auto names_it = [&](const fleet::FleetModel& each) { return fs::equivalent(each.config, path, error); };
+      if (imported.copies.contains(name) || imported.files.contains(name) || std::ranges::any_of(fleet.models, names_it))
+        continue;
+      if (origins.erase(name) == 0 || !site::has(folder, name)) continue;
+      fs::rename(path, path + ".previous", error);
+      if (error)
+        return Error{ErrorCode::kInvalidArgument, fmt::format("cannot rename {}: {}", printable(path, 400), error.message())};
+      imported.notes.push_back(printable(path, 400) + " has lost its original, and now ends in .previous");
+    }
+  }
+  return {};
+}
+
+// Whether it was first given alone or with other sources.
+bool is_same_task(Site site, const Source& source, const std::string& origin) {
+  site.pace = {};
+  return origin == fingerprint(task_yaml(site, source, false)) || origin == fingerprint(task_yaml(site, source, true));
+}
+
+// Forced tiles reserve the node at which all sources enter, so new sources fit only if all tasks there steal work.
+Status share_source_node(const std::string& folder, const Site& site, const fleet::Fleet& fleet, std::string& fleet_text) {
+  const std::size_t node = node_index(fleet.cluster, site.node);
+  const bool is_grid = parse_tile_grid(site.task.choice.tiles).has_value();
+  const bool is_forced = is_grid || tiling_named(site.task.choice.tiles);
+  for (const fleet::FleetTask& task : fleet.tasks) {
+    if (task.sources.front().node != node || task.node.value_or(node) != node ||
+        task.frames.kind == fleet::FrameOrigin::Kind::kCrops)
+      continue;
+    if ((!is_forced && !task.forced_tiling) || (is_grid && task.stealing)) continue;
+    const std::string head = fmt::format("\n  - name: {}\n", site::yaml_string(task.name));
+    const std::size_t at = fleet_text.find(head);
+    if (!is_grid || !task.forced_tiling || !parse_tile_grid(fleet::tiles_word(*task.forced_tiling)) || at == std::string::npos)
+      return differs(
+          folder,
+          fmt::format("the task '{}', and tiles share a node only if all its tasks have a grid and `work_stealing`", task.name),
+          "give every source a grid, such as --tiles 2x2");
+    fleet_text.insert(at + head.size(), kStealingLine);
+  }
+  return {};
+}
+
 }  // namespace
 
 Status check_unused(const std::string& folder, const Site& site) {
@@ -369,13 +438,14 @@ Result<std::vector<std::string>> extend_site(const std::string& folder, Site sit
   for (const Source& source : site.sources) {
     const std::string key = "task " + source.task;
     if (std::ranges::count(fleet.tasks, source.task, &fleet::FleetTask::name) == 0) {
-      TIDELINE_TRY(text, site::append_entry(text, "tasks", task_yaml(site, source)));
+      TIDELINE_TRY(text, site::append_entry(text, "tasks", task_yaml(site, source, true)));
       imported.notes.push_back(fmt::format("added task {}, which reads {}", source.task, source.shown));
-    } else if (!before.origins.contains(key) || before.origins.at(key) != settings.origins.at(key)) {
+    } else if (!before.origins.contains(key) || !is_same_task(site, source, before.origins.at(key))) {
       return differs(folder, fmt::format("a task '{}' with another source or other options", source.task),
                      "write a new source as NAME=SOURCE");
     }
   }
+  if (text != original) TIDELINE_CHECK_OK(share_source_node(folder, site, fleet, text));
   for (answers::AnswerSink sink : site.sinks) {
     const std::string entry = sink_yaml(sink);
     answers::resolve_paths(sink, fleet.folder);
@@ -396,6 +466,7 @@ Result<std::vector<std::string>> extend_site(const std::string& folder, Site sit
     if (!stored || *stored != secrets) TIDELINE_CHECK_OK(put_file(folder, site::kSecretsFile, secrets));
   }
   settings.origins.insert(before.origins.begin(), before.origins.end());
+  TIDELINE_CHECK_OK(retire_companions(folder, fleet, imported, settings.origins));
   if (settings != before) TIDELINE_CHECK_OK(put_file(folder, site::kSettingsFile, site::settings_yaml(settings)));
   if (text != original) TIDELINE_CHECK_OK(put_file(folder, site::kFleetFile, text));
   return imported.notes;

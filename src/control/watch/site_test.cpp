@@ -109,7 +109,7 @@ TEST(WatchSite, SettingsOfVersion1StillOpen) {
   EXPECT_EQ(settings->dashboard.at("history-days"), "30");
   // With another text for the same task, a repeated command would be refused after an upgrade.
   const Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
-  EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0])));
+  EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0], site.sources.size() > 1)));
 }
 
 TEST(WatchSite, AStoredDeadlineStaysFixed) {
@@ -132,6 +132,51 @@ TEST(WatchSite, AFilterMovesWithItsOwnConfig) {
   const auto created = create_site(folder.path() + "/home", site);
   ASSERT_TRUE(created) << created.error().message;
   EXPECT_EQ(read_file(folder.path() + "/home/models/small.yaml", 100).value(), own);
+}
+
+class StoredSite : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(make_folders(path("main")));
+    for (const char* model : {"main/net.onnx", "f.onnx"}) write(model, {0x08, 0x08, 0x3a, 0x00});
+    for (const char* config : {"main/net.yaml", "f.yaml", "f.onnx.yaml"}) write(config, kInput);
+  }
+  std::string path(const std::string& name) const { return folder_.path() + "/" + name; }
+  void write(const std::string& name, const std::string& text) const { ASSERT_TRUE(write_file_atomic(path(name), text)); }
+  // Returns the error.
+  std::string watch(const std::string& task, const std::string& tiles = "off") const {
+    Site site = site_of({task + "=rtsp://192.0.2.31/stream"}, {}).value();
+    site.model = path("main/net.onnx");
+    site.config = path("main/net.yaml");
+    EXPECT_TRUE(set_option(site.task, *find_option("--tiles", kAtWatch), tiles));
+    const std::string home = path("home");
+    const auto notes = std::filesystem::exists(home) ? extend_site(home, site, [] { return Status(); }) : create_site(home, site);
+    return notes ? "" : notes.error().message;
+  }
+
+  static constexpr const char* kInput = "input: {size: [8, 8]}\n";
+  const TempFolder folder_ = TempFolder::make("tideline-test").value();
+};
+
+TEST_F(StoredSite, RewritesWholePathsAndRetiresADeletedConfig) {
+  write("main/net.yaml", kInput + std::string("gates: [{filter: ../f.onnx, config: '../f.onnx.yaml', no: 0.1}]"));
+  ASSERT_EQ(watch("door"), "");
+  EXPECT_THAT(read_file(path("home/models/net.yaml"), 1000).value(),
+              HasSubstr(fingerprint("../f.onnx") + "/f.onnx, config: '" + fingerprint("../f.onnx.yaml") + "/f.onnx.yaml'"));
+  const std::string copy = path("home/models/" + fingerprint("../f.onnx") + "/f.yaml");
+  ASSERT_EQ(watch("door"), "");
+  EXPECT_TRUE(std::filesystem::exists(copy));
+  std::filesystem::remove(path("f.yaml"));
+  ASSERT_EQ(watch("door"), "");
+  EXPECT_FALSE(std::filesystem::exists(copy));
+}
+
+TEST_F(StoredSite, SourcesAddedToTilesStealWorkOrAreRefused) {
+  for (const char* task : {"door", "yard", "gate", "door", "yard"}) ASSERT_EQ(watch(task, "2x2"), "");
+  for (const char* tiles : {"off", "strips"}) EXPECT_THAT(watch("other", tiles), HasSubstr("give every source a grid"));
+  const fleet::Fleet stored = fleet::load_fleet(path("home/fleet.yaml")).value();
+  EXPECT_EQ(stored.tasks.size(), 3U);
+  for (const fleet::FleetTask& task : stored.tasks) EXPECT_TRUE(task.stealing) << task.name;
 }
 
 TEST(WatchSite, ALeakageFileMovesWithTheSite) {
