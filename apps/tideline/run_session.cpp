@@ -111,7 +111,7 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
       ->type_name("FILE");
 }
 
-Status checked_run(const CLI::App& command, const RunArguments& arguments, const std::function<Status()>& body) {
+Status checked_run(const CLI::App& command, RunArguments& arguments, const std::function<Status()>& body) {
   constexpr std::array kNeedNodes{"--trust", "--corrected-plan", "--links", "--reach",
                                   "--store", "--logs",           "--trace", "--compare"};
   for (const std::string& flag : command.given_options())
@@ -124,6 +124,7 @@ Status checked_run(const CLI::App& command, const RunArguments& arguments, const
   TIDELINE_CHECK_OK(check_private_flags(command, arguments,
                                         {"--requests", "--warmup", "--duration", "--tolerance", "--verify", "--save-output",
                                          "--report", "--reader", "--characters", "--links", "--store", "--logs"}));
+  arguments.settings.delivers_warmup = !command.given_values("--warmup").empty();
   const Status status = body();
   return status ? status : respelled(status.error(), kAtRun);
 }

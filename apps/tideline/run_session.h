@@ -33,7 +33,7 @@ void add_measured_task_options(CLI::App& command, RunArguments& arguments);
 // Those, and the others of `run` that are not the model's.
 void add_run_options(CLI::App& command, RunArguments& arguments);
 // Checks the flags that only the command line has, runs `body`, and spells its error as `run` does.
-Status checked_run(const CLI::App& command, const RunArguments& arguments, const std::function<Status()>& body);
+Status checked_run(const CLI::App& command, RunArguments& arguments, const std::function<Status()>& body);
 
 class RunSession {
  public:

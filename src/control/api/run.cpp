@@ -483,7 +483,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
         "to save memory, --verify compared with all blocks of the model, run in this process a few at a time");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
   Run run(settings, task, *hosted, std::move(requests), std::move(events), report, control, unsplit, hosting);
-  TIDELINE_CHECK_OK(run.warm_up());
+  if (settings.delivers_warmup || !chosen.plan.result_to.is_node()) TIDELINE_CHECK_OK(run.warm_up());
   if (settings.on_start) settings.on_start();
   const SteadyTime began = std::chrono::steady_clock::now();
   report.ended = run.run(began);

@@ -27,8 +27,9 @@ class EventPublisher;
 struct PrivateReport;
 
 struct RunSettings {
-  std::uint32_t requests = 20;  // 0: until `duration` is over, or for ever with live input
-  std::uint32_t warmup = 3;     // before those, one after the other
+  std::uint32_t requests = 20;   // 0: until `duration` is over, or for ever with live input
+  std::uint32_t warmup = 3;      // before those, one after the other
+  bool delivers_warmup = false;  // otherwise a plan whose results stay on a node has none
   // Compare every output with the unsplit model's, run in this process. An answer that another node keeps is fetched for it, and
   // for `save_output`, after its request: no time is measured then.
   bool verify = false;

@@ -89,6 +89,8 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
 
 Status TaskHost::warm_up(ModelExecutor& replica, const ModelRoute& route, const CancelToken& cancel) const {
   const auto* const next = std::get_if<PlanRoute>(&route);
+  // A destination could not tell the sample's result from that of a frame.
+  if (next != nullptr && next->plan.result_to.is_node()) return {};
   // A warm-up would only delay the requests that the same engine is running, and use up their share.
   const auto is_warm = [&](const ModelRoute& present) {
     const auto* const was = std::get_if<PlanRoute>(&present);
