@@ -26,4 +26,11 @@ Result<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const EngineOptions& e
   return node;
 }
 
+Plan EmbeddedNode::plan_of(const Chain& chain) const {
+  Plan plan{.model_sha256 = chain.model_sha256, .chain_sha256 = chain.sha256};
+  plan.route = {cluster_.nodes.front().name};
+  plan.segments = {{.node = plan.route.front(), .last_block = chain.block_count() - 1}};
+  return plan;
+}
+
 }  // namespace tideline

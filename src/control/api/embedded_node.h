@@ -6,8 +6,10 @@
 
 #include "core/platform/temp_folder.h"
 #include "models/engine/engine.h"
+#include "models/model/blocks.h"
 #include "net/transport/transport.h"
 #include "planning/cluster/cluster.h"
+#include "planning/plan/plan.h"
 
 namespace tideline {
 
@@ -21,6 +23,8 @@ class EmbeddedNode {
   // With this node alone, at its address on transport().
   const Cluster& cluster() const { return cluster_; }
   Transport& transport() const { return *transport_; }
+  // Runs the whole chain here.
+  Plan plan_of(const Chain& chain) const;
 
  private:
   EmbeddedNode(TempFolder folder, std::unique_ptr<Engine> engine);

@@ -59,14 +59,8 @@ Result<DeployReport> HostedTask::deploy(const Task& task, const Hosting& hosting
   }
   TIDELINE_TRY(embedded_.emplace_back(), EmbeddedNode::start(engine_of(task.spec)));
   const EmbeddedNode& node = *embedded_.back();
-  const Chain& chain = task.loaded.chain;
-  Plan plan = task.chosen.plan;
-  plan.model_sha256 = chain.model_sha256;
-  plan.chain_sha256 = chain.sha256;
-  plan.route = {node.cluster().nodes.front().name};
-  plan.segments = {{.node = plan.route.front(), .last_block = chain.block_count() - 1}};
   host = std::make_unique<TaskHost>(task.loaded, node.transport(), options);
-  TIDELINE_CHECK_OK(host->apply({PlanRoute{plan}}, node.cluster(), {.cancel = control.cancel}));
+  TIDELINE_CHECK_OK(host->apply({PlanRoute{node.plan_of(task.loaded.chain)}}, node.cluster(), {.cancel = control.cancel}));
   return DeployReport();
 }
 

@@ -251,7 +251,10 @@ TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& lo
       feed_(std::move(feed)),
       crops_(std::move(crops)),
       transport_(transport),
-      host_(loaded, transport, host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check))),
+      embedded_(has_private_crops(task_) && features_of(loaded).has(Feature::kNodeGates) ? EmbeddedNode::start({})
+                                                                                         : std::unique_ptr<EmbeddedNode>()),
+      host_(loaded, embedded_ && *embedded_ ? (*embedded_)->transport() : transport,
+            host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check))),
       events_(inputs.publisher ? event_source_of(task_, "", signature_of(loaded)) : EventSource()) {}
 
 Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel) {
@@ -263,15 +266,17 @@ Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, 
       TIDELINE_TRY(replica.plan, deliver_to(replica.plan, *seen, {cluster.result_to}));
     }
   std::vector<ModelRoute> routes(plans.begin(), plans.end());
+  if (!embedded_) return embedded_.error();
+  const EmbeddedNode* const own = embedded_->get();
   if (has_private_crops(task_)) {
     // This process is the device, so not even the source's node sees a crop.
-    routes = {LocalRoute{}};
+    routes = {own != nullptr ? ModelRoute(PlanRoute{own->plan_of(inputs_.loaded->chain)}) : LocalRoute{}};
   } else if (task_.parties) {
     TIDELINE_TRY(const PrivateRoles roles, roles_of(cluster, task_));
     routes = {
         PrivateRoute{std::make_shared<PrivateRun>(PrivateRun{inputs_.private_parts->model, roles, &transport_, &transport_})}};
   }
-  TIDELINE_CHECK_OK(host_.apply(routes, *seen, {.cancel = cancel}));
+  TIDELINE_CHECK_OK(host_.apply(routes, own != nullptr ? own->cluster() : *seen, {.cancel = cancel}));
   const MutexLock lock(mutex_);
   cluster_ = std::move(seen);
   return {};

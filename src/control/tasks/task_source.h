@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "control/api/embedded_node.h"
 #include "control/tasks/fleet_events.h"
 #include "control/tasks/frame_pipe.h"
 #include "core/base/control.h"
@@ -125,6 +126,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   const std::shared_ptr<FrameFeed> feed_;
   const std::shared_ptr<CropFeed> crops_;
   Transport& transport_;
+  const Result<std::unique_ptr<EmbeddedNode>> embedded_;  // runs the exits and caches of private crops; null without them
   TaskHost host_;
   const std::shared_ptr<std::atomic<double>> rate_share_ = std::make_shared<std::atomic<double>>(1);
   EventSource events_;  // the first deploy() sets its source

@@ -70,10 +70,6 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     features = features | second_features(fleet.models[second->model].features, !stays);
   }
   TIDELINE_CHECK_OK(check_features(features));
-  if (has_private_crops(task) && !task.frames.is_on_node() && features.has(Feature::kNodeGates))
-    return Error{ErrorCode::kInvalidArgument,
-                 "exit gates and caches are not implemented for the second model of a private task whose frames the coordinator "
-                 "reads: remove them from model.yaml, or use a camera of the source's node"};
   if (model.is_private != runs_two_party(task) || model.exit != task.exit)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("all tasks of model '{}' need {}, or none: list the model a second time in the fleet file",
