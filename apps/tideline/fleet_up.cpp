@@ -208,9 +208,9 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   return {};
 }
 
-Result<UpJson> ask(const UpArguments& arguments, const fleet::ControlRequest& request) {
+Result<UpJson> ask(const Context& context, const UpArguments& arguments, const fleet::ControlRequest& request) {
   const auto answer = ask_local(socket_of(arguments), fleet::write_control(request), limits::kControlAnswerBytesMax,
-                                deadline_in(kControlTimeout));
+                                deadline_in(kControlTimeout), context.interrupted);
   if (!answer && answer.error().code == ErrorCode::kDisconnected)
     return Error{
         ErrorCode::kDisconnected,
@@ -221,7 +221,7 @@ Result<UpJson> ask(const UpArguments& arguments, const fleet::ControlRequest& re
 }
 
 Status status(Context& context, const UpArguments& arguments) {
-  TIDELINE_TRY(const UpJson json, ask(arguments, {.command = fleet::ControlCommand::kStatus}));
+  TIDELINE_TRY(const UpJson json, ask(context, arguments, {.command = fleet::ControlCommand::kStatus}));
   if (context.output == Output::kJson)
     fmt::print("{}\n", json.dump());
   else
@@ -230,7 +230,7 @@ Status status(Context& context, const UpArguments& arguments) {
 }
 
 Status report_of(Context& context, const UpArguments& arguments) {
-  TIDELINE_TRY(const UpJson json, ask(arguments, {.command = fleet::ControlCommand::kStatus}));
+  TIDELINE_TRY(const UpJson json, ask(context, arguments, {.command = fleet::ControlCommand::kStatus}));
   if (!arguments.svg.empty()) TIDELINE_CHECK_OK(write_file_atomic(arguments.svg, report_figure(json)));
   if (context.output == Output::kJson) {
     fmt::print("{}\n", json.dump());
@@ -303,10 +303,11 @@ Status submit(Context& context, const UpArguments& arguments) {
   if (arguments.count != 0) task["count"] = arguments.count;
   if (arguments.priority != 0) task["priority"] = arguments.priority;
   if (arguments.keep_on_source != 0) task["keep_on_source"] = arguments.keep_on_source;
-  TIDELINE_TRY(const UpJson json, ask(arguments, {.command = fleet::ControlCommand::kSubmit,
-                                                  .task = task.dump(-1, ' ', true, UpJson::error_handler_t::replace),
-                                                  .moves = arguments.of_submission.moves,
-                                                  .evictions = arguments.of_submission.evictions}));
+  TIDELINE_TRY(const UpJson json, ask(context, arguments,
+                                      {.command = fleet::ControlCommand::kSubmit,
+                                       .task = task.dump(-1, ' ', true, UpJson::error_handler_t::replace),
+                                       .moves = arguments.of_submission.moves,
+                                       .evictions = arguments.of_submission.evictions}));
   if (context.output == Output::kJson) fmt::print("{}\n", json.dump());
   for (const UpJson& each : json["tasks"]) {
     const bool admitted = each["admitted"];
@@ -327,7 +328,7 @@ Status submit(Context& context, const UpArguments& arguments) {
 Status reload(Context& context, const UpArguments& arguments) {
   std::error_code unknown;
   const std::string file = std::filesystem::absolute(arguments.file, unknown).string();
-  const auto reply = ask(arguments, {.command = fleet::ControlCommand::kReload, .file = file});
+  const auto reply = ask(context, arguments, {.command = fleet::ControlCommand::kReload, .file = file});
   if (!reply && reply.error().message.find("down, found 'reload'") != std::string::npos)
     return Error{
         ErrorCode::kUnsupported,
@@ -341,7 +342,7 @@ Status reload(Context& context, const UpArguments& arguments) {
 }
 
 Status simple(Context& context, const UpArguments& arguments, const fleet::ControlRequest& request, std::string_view said) {
-  TIDELINE_TRY(const UpJson json, ask(arguments, request));
+  TIDELINE_TRY(const UpJson json, ask(context, arguments, request));
   if (context.output == Output::kJson)
     fmt::print("{}\n", json.dump());
   else

@@ -2,6 +2,7 @@
 """Strips, neurons and private inference on a node's own camera, and tasks submitted for a spare model. NumPy judges them."""
 import json
 import signal
+import socket
 import subprocess
 import unittest
 from typing import Any
@@ -13,7 +14,7 @@ from node_tasks_test import BINARY, COORDINATOR, NODE, READINGS, Site, SiteTest,
 from PIL import Image
 
 # isort: split
-from processes import Service
+from processes import TIMEOUT_S, Failure, Service
 
 SIDE = 16
 RANDOM = np.random.default_rng(1)
@@ -57,6 +58,15 @@ def write_network(site: Site) -> None:
     whole = sum(block["time_ms"] for block in profile["blocks"])
     site.write("net.json", profile | {"whole_ms": whole, "whole_wall_ms": whole, "segment_overhead_ms": 0})
     site.models = [{"name": "net", "file": "net.onnx", "input": "frame.png", "profiles": "net.json"}]
+
+
+def add_branches(site: Site, **config: Any) -> None:
+    """A classifier whose exit is sure of `early`, and whose end says `late`."""
+    nodes = [("Flatten", ["x"], ["f"]), ("MatMul", ["f", "a"], ["early"]), ("Exp", ["f"], ["h"]), ("MatMul", ["h", "b"], ["y"])]
+    site.write_graph("branches", nodes, {"x": [1, 3, 8, 8]}, {"early": [1, 2], "y": [1, 2]}, a=[[1, 0]] * 192, b=[[0, 1]] * 192)
+    site.write("branches.yaml", {"input": {"size": [8, 8]}, **config,
+                                 "output": {"tensors": ["y"], "steps": [{"topk": {"k": 1}}], "labels": ["early", "late"]}})
+    site.add_model("branches", "--input", "frame.png")
 
 
 def add_dealer(site: Site) -> Service:
@@ -166,6 +176,62 @@ class Routes(SiteTest):
         site.coordinator.start()
         site.wait_for_task("door", lambda task: task["state"] == "running")
         expect_result(site, set(), COORDINATOR)
+
+    def test_submit_profiles_a_model_with_an_exit_and_reports_one_that_fails(self) -> None:
+        site = self.site
+        add_branches(site, accuracy=0.9, exits=[{"output": "early", "accuracy": 0.8}])
+        site.models = [site.models[-1], {"name": "gone", "file": "net.onnx"}]
+        del site.models[0]["profiles"]
+        site.write_tasks(door={"model": "branches", "exit": "early", "node": "gateway", "rate": 1, "frames": "door.avi",
+                               "events": []})
+        site.coordinator.command += ["--profile-time", "0.1"]
+        site.start()
+        submit = "fleet submit fleet.yaml --source gateway --rate 1 --deadline 30s".split()
+        self.assertIn("runs on server", site.run(*submit, *"far --model branches --exit early --node server --frames".split(),
+                                                 str(self.folder / "door.avi")))
+        (self.folder / "net.onnx").unlink()
+        with self.assertRaisesRegex(Failure, "model 'gone'.*net.onnx"):
+            site.run(*submit, "never", "--model", "gone")
+
+    def test_a_signal_ends_the_wait_for_a_coordinator(self) -> None:
+        with socket.create_server(str(self.folder / "mute.sock"), family=socket.AF_UNIX) as mute:
+            mute.settimeout(TIMEOUT_S)
+            with subprocess.Popen([BINARY, "fleet", "remove", "fleet.yaml", "door", "--socket", "mute.sock"], cwd=self.folder,
+                                  stderr=subprocess.PIPE, text=True) as client, mute.accept()[0]:
+                client.terminate()
+                self.assertIn("may still carry out", client.communicate(timeout=TIMEOUT_S)[1])
+
+    def test_private_crops_take_an_exit_in_the_coordinator(self) -> None:
+        site = self.site
+        add_dealer(site).start()
+        add_branches(site, gates=[{"exit": "early", "entropy": 0.1}, {"cache": "features", "at": "h"}])
+        site.write_graph("box", [("Flatten", ["x"], ["f"]), ("Gemm", ["f", "w", "b"], ["y"])], {"x": [1, 3, 8, 8]}, {"y": [1, 6]},
+                         w=np.zeros((192, 6)), b=[0, 0, 8, 8, 0.9, 0])
+        site.write("box.yaml", {"input": {"size": [8, 8]},
+                                "output": {"steps": [{"boxes": {"format": "detections", "score": 0.1}}]}})
+        site.models.append({"name": "box", "file": "box.onnx", "input": "frame.png"})
+        site.coordinator.command += ["--profile-time", "0.1"]
+        site.write_tasks(door=PRIVATE | {"model": "box", "frames": "door.avi", "then": {"model": "branches", "rate": 4},
+                                         "events": [site.sink(COORDINATOR)]})
+        site.start()
+        seconds = site.wait_for("no crop has a result", lambda: [
+            box["then"] for event in site.events(COORDINATOR, "door") for box in event["answer"]["boxes"]
+            if "classes" in box.get("then", {})])
+        self.assertEqual(seconds[0]["classes"][0]["label"], "early")
+        self.assertEqual(list(self.folder.glob("*/*.segment")), [])
+        self.assertIn("runs privately", site.run(
+            *"fleet submit fleet.yaml more --model box --source gateway --rate 1 --deadline 30s --private".split()))
+
+    def test_a_destination_gets_no_warm_up_unasked(self) -> None:
+        site = self.site
+        site.write("site.yaml", json.loads((self.folder / "site.yaml").read_text()) | {"result_to": "server"})
+        site.server.command += ["--results", "results"]
+        site.write_tasks(door={"model": "net", "rate": 1, "frames": {"listen": f"{site.host}:27422"}, "events": []})
+        site.start()
+        site.wait_for_task("door", lambda task: task["state"] == "running")
+        for options, total in (("", 2), ("--warmup 1", 5)):
+            site.run(*f"run net.onnx site.yaml --input frame.png --cuts 3 -n 2 {options}".split())
+            self.assertEqual(len(list(self.folder.glob("results/*/event.json"))), total)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "control/api/piece_profile.h"
 #include "control/coordinator/coordinator.h"
 #include "control/coordinator/node_cameras.h"
 #include "control/tasks/fleet_models.h"
@@ -90,7 +91,14 @@ std::optional<Result<std::string>> Coordinator::go_on_with(Asked& asked) {
     if (look()) (void)follow_site(false);
     // The others of a group are like the first, and like its second task.
     if (awaits_profile(asked.tasks.front()) || awaits_profile(asked.tasks.back())) {
-      if (setup_.clock->now() < asked.settled_by + kProfileWaitMax) return std::nullopt;
+      const bool may_wait = setup_.clock->now() < asked.settled_by + kProfileWaitMax;
+      for (const FleetTask* task : {&asked.tasks.front(), &asked.tasks.back()}) {
+        const std::optional<Error> failure = costs_->failure_for(*task);
+        // A node that is only busy may yet do it.
+        if (failure && (!may_wait || failure->code != ErrorCode::kOverloaded || is_out_of_memory(*failure)))
+          return Result<std::string>(*failure);
+      }
+      if (may_wait) return std::nullopt;
       return Result<std::string>(
           Error{ErrorCode::kDeadlineExceeded,
                 "[fleet] the nodes have not yet profiled the task's model: see the coordinator's log, and submit it again"});
@@ -188,7 +196,7 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
         now.fleet.tasks.back().tiled = in->plan->tasks.back().tiled;
         if (const auto& tiled = now.fleet.tasks.back().tiled) {
           added.back()->tile_nodes = tiled->tiling.nodes;
-          said["tiles"] = tiles_word(tiled->tiling);
+          if (!tiled->is_private) said["tiles"] = tiles_word(*tiled);
         }
         for (const auto& [kind, which] : {std::pair{"moved", &in->moved}, {"evicted", &in->evicted}})
           for (const std::size_t e : *which) said[kind].push_back(now.fleet.tasks[e].name);

@@ -42,8 +42,7 @@ std::set<std::size_t> PlanCosts::measure_for(const FleetTask& task) {
   std::set<std::size_t> awaited;
   for (const PendingProfiles& known : at_start_) {
     const std::size_t model = known.model;
-    // Models are profiled whole, and one that ends at an exit may no longer be.
-    if (!may_run_model(fleet_, task, model) || (!fleet_.models[model].exit.empty() && !known.whole)) continue;
+    if (!may_run_model(fleet_, task, model)) continue;
     const auto is_lacking = [&](std::size_t node) {
       return last_.profiles.of[model][node] == nullptr && std::ranges::count(known.missing_nodes, node) == 0;
     };
@@ -71,6 +70,17 @@ std::set<std::size_t> PlanCosts::measure_for(const FleetTask& task) {
     (void)add_refiner({std::move(pending)}).start();
   }
   return awaited;
+}
+
+std::optional<Error> PlanCosts::failure_for(const FleetTask& task) {
+  const std::set<std::size_t> awaited = measure_for(task);
+  for (const auto& [model, node] : requested_) {
+    if (!awaited.contains(node) || !may_run_model(fleet_, task, model)) continue;
+    for (const ProfileRefiner& refiner : refiners_)
+      if (auto failure = refiner.failure_of(model, node))
+        return with_context(std::move(*failure), fmt::format("[fleet] model '{}'", fleet_.models[model].name));
+  }
+  return std::nullopt;
 }
 
 void PlanCosts::observe(const FleetTask& task, const camera::CameraLoad& load) {

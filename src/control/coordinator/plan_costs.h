@@ -41,6 +41,8 @@ class PlanCosts {
   // For a task that the fleet file does not have: lets the nodes measure whose profiles it lacks. Returns those that have not
   // finished in the last update.
   std::set<std::size_t> measure_for(const FleetTask& task);
+  // Why one of those nodes has failed to.
+  std::optional<Error> failure_for(const FleetTask& task);
   void observe(const FleetTask& task, const camera::CameraLoad& load);
   // Never waits.
   std::optional<Update> take_update();

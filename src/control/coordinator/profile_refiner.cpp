@@ -26,7 +26,9 @@ constexpr std::chrono::minutes kBusyNodeRetry{10};
 
 // The node is offline, or has restarted and lost the measurement.
 bool is_worth_retrying(const Error& error) {
-  return is_offline(error) || error.code == ErrorCode::kNotFound || error.code == ErrorCode::kCancelled;
+  // A file that is missing here has the same code.
+  const bool is_lost = error.code == ErrorCode::kNotFound && error.message.find("[node]") != std::string::npos;
+  return is_offline(error) || is_lost || error.code == ErrorCode::kCancelled;
 }
 
 Result<Profile> profile_in(const SiteProfile& found) {
@@ -81,6 +83,31 @@ void ProfileRefiner::work(Stage stage) {
   } while (has_work(stage) && !stop_.wait_for(backoff.next()));
 }
 
+std::optional<Error> ProfileRefiner::failure_of(std::size_t model, std::size_t node) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = failures_.find({model, node});
+  return found == failures_.end() ? std::nullopt : std::optional(found->second);
+}
+
+Result<std::vector<SiteProfile>> ProfileRefiner::ask(PendingProfiles& pending, const std::vector<std::size_t>& nodes,
+                                                     Stage stage) {
+  const FleetModel& model = fleet_.models[pending.model];
+  std::unique_lock lock(mutex_);
+  std::shared_ptr<const LoadedModel> whole = pending.whole;
+  lock.unlock();
+  // Models are profiled whole.
+  if (!whole && !model.exit.empty()) {
+    TIDELINE_TRY(LoadedModel loaded, load_model_of(fleet_, pending.model, {.cancel = stop_}));
+    whole = std::make_shared<LoadedModel>(std::move(loaded));
+    const std::lock_guard keeping(mutex_);
+    pending.whole = whole;
+  }
+  SiteProfileOptions options = pending.options;
+  options.may_be_short = options.may_be_short && stage == Stage::kMissing;
+  return site_profiles(fleet_.cluster, nodes, arguments_of(model), whole ? *whole : models_[pending.model], transport_, options,
+                       {.cancel = stop_});
+}
+
 void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& pauses) {
   std::vector<std::size_t>& waiting = stage == Stage::kMissing ? pending.missing_nodes : pending.short_nodes;
   std::unique_lock lock(mutex_);
@@ -88,17 +115,18 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& paus
   lock.unlock();
   std::erase_if(nodes, [&](std::size_t node) { return std::chrono::steady_clock::now() < pauses[{pending.model, node}].until; });
   if (nodes.empty()) return;
-  SiteProfileOptions options = pending.options;
-  options.may_be_short = options.may_be_short && stage == Stage::kMissing;
   const FleetModel& model = fleet_.models[pending.model];
-  const auto found =
-      site_profiles(fleet_.cluster, nodes, arguments_of(model), pending.whole ? *pending.whole : models_[pending.model],
-                    transport_, options, {.cancel = stop_});
-  for (std::size_t i = 0; found && i < nodes.size(); ++i) {
-    Result<Profile> profile = profile_in((*found)[i]);
-    if (profile && pending.whole) profile = at_exit(*profile, model.exit);
+  const auto found = ask(pending, nodes, stage);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    Result<Profile> profile = found ? profile_in((*found)[i]) : found.error();
+    if (profile && !model.exit.empty()) profile = at_exit(*profile, model.exit);
+    lock.lock();
+    failures_.erase({pending.model, nodes[i]});
+    if (stage == Stage::kMissing && !profile && !is_worth_retrying(profile.error()))
+      failures_.emplace(std::pair(pending.model, nodes[i]), profile.error());
+    lock.unlock();
     Pause& pause = pauses[{pending.model, nodes[i]}];
-    if (stage == Stage::kShort && (*found)[i].is_distorted) {
+    if (stage == Stage::kShort && found && (*found)[i].is_distorted) {
       log(LogLevel::kInfo, fmt::format("{}; measuring again in {} minutes", (*found)[i].note, kBusyNodeRetry.count()));
       pause.until = std::chrono::steady_clock::now() + kBusyNodeRetry;
     }

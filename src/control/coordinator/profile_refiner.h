@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -29,7 +30,7 @@ struct PendingProfiles {
   std::vector<std::size_t> missing_nodes = {};
   std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that a task cannot be planned without
   bool has_deferred_upload = false;                    // one of missing_nodes works, and has yet to get the model
-  std::shared_ptr<const LoadedModel> whole = nullptr;  // of a model that ends at an exit
+  std::shared_ptr<const LoadedModel> whole = nullptr;  // of a model that ends at an exit; null: loaded when needed
 };
 
 // The nodes whose profiles tasks are planned with.
@@ -55,6 +56,8 @@ class ProfileRefiner {
 
   // Returns at once. False if the system gives no thread; it can then be called again.
   bool start();
+  // Why the last attempt at a missing profile failed, unless the node was offline.
+  std::optional<Error> failure_of(std::size_t model, std::size_t node) const;
 
  private:
   enum class Stage : std::uint8_t { kMissing, kShort };
@@ -67,6 +70,7 @@ class ProfileRefiner {
   // Each stage has a thread, so that a node that returns does not wait for the full measurements of others.
   void work(Stage stage);
   void measure(PendingProfiles& pending, Stage stage, Pauses& pauses);
+  Result<std::vector<SiteProfile>> ask(PendingProfiles& pending, const std::vector<std::size_t>& nodes, Stage stage);
   bool has_work(Stage stage) const;
 
   const Fleet& fleet_;
@@ -76,8 +80,9 @@ class ProfileRefiner {
   CancelToken stop_;
   std::size_t threads_ = 0;  // of the caller of start()
   mutable std::mutex mutex_;
-  std::vector<PendingProfiles> pending_;  // its lists are guarded by mutex_
-  ThreadPool pool_;                       // last, so that it ends first
+  std::vector<PendingProfiles> pending_;                           // its lists and `whole` are guarded by mutex_
+  std::map<std::pair<std::size_t, std::size_t>, Error> failures_;  // by model and node; guarded by mutex_
+  ThreadPool pool_;                                                // last, so that it ends first
 };
 
 }  // namespace tideline::fleet

@@ -49,7 +49,7 @@ bool connects(const Descriptor& socket, const sockaddr_un& address) {
 
 int local_poll_ms(SteadyTime deadline) {
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
-  return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 3'600'000));
+  return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, kLookForAnswer.count()));
 }
 
 }  // namespace
@@ -198,7 +198,8 @@ void LocalListener::serve(std::chrono::milliseconds at_most, const Answering& an
   callers_.remove_if([&](Caller& caller) { return !go_on(caller, answer) || now > caller.until; });
 }
 
-Result<std::string> ask_local(const std::string& path, std::string_view line, std::size_t answer_bytes_max, SteadyTime deadline) {
+Result<std::string> ask_local(const std::string& path, std::string_view line, std::size_t answer_bytes_max, SteadyTime deadline,
+                              const CancelToken& cancel) {
   TIDELINE_TRY(const sockaddr_un address, local_address(path));
   const Descriptor socket = local_socket(0);
   const Error nobody{ErrorCode::kDisconnected, fmt::format("[control] no coordinator is listening at {}", printable(path))};
@@ -216,6 +217,9 @@ Result<std::string> ask_local(const std::string& path, std::string_view line, st
     pollfd watched{.fd = socket.get(), .events = POLLIN, .revents = 0};
     const int ready = ::poll(&watched, 1, local_poll_ms(deadline));
     if (ready < 0 && errno == EINTR) continue;
+    if (ready == 0 && cancel.cancelled())
+      return Error{ErrorCode::kCancelled, "[control] interrupted; the coordinator may still carry out the request"};
+    if (ready == 0 && std::chrono::steady_clock::now() < deadline) continue;
     if (ready == 0)
       return Error{ErrorCode::kDeadlineExceeded,
                    fmt::format("[control] timed out waiting for a response at {}", printable(path))};

@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "core/platform/descriptor.h"
@@ -82,7 +83,8 @@ class LocalListener {
 };
 
 // One line there, one back, without their ends. kDisconnected when nobody listens; kDeadlineExceeded; kCorrupt when the answer is
-// longer than that or has no end.
-Result<std::string> ask_local(const std::string& path, std::string_view line, std::size_t answer_bytes_max, SteadyTime deadline);
+// longer than that or has no end; kCancelled.
+Result<std::string> ask_local(const std::string& path, std::string_view line, std::size_t answer_bytes_max, SteadyTime deadline,
+                              const CancelToken& cancel = CancelToken::none());
 
 }  // namespace tideline

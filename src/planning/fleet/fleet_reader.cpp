@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <filesystem>
 #include <numeric>
 #include <set>
 
@@ -538,6 +539,13 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
   return {};
 }
 
+// However the submitted path is spelled.
+bool is_same_video(const Fleet& fleet, const FrameOrigin& known, const FrameOrigin& submitted) {
+  const std::filesystem::path folder = fleet.folder;
+  std::error_code ignored;
+  return known.kind == FrameOrigin::Kind::kAddress && std::filesystem::equivalent(known.text, folder / submitted.text, ignored);
+}
+
 Status read_power_budget(const YamlNode& yaml, Fleet& fleet) {
   auto map = yaml.map();
   if (!map) return yaml.error("expected watts by node, such as {gateway: 5W}");
@@ -657,7 +665,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   for (const FleetTask& task : tasks)
     for (const answers::AnswerSink& sink : task.answers)
       if (std::find(places.begin(), places.end(), sink) == places.end())
-        return root.error("a submitted task uses the sinks of the fleet file: remove `answers` or `events`");
+        return root.error("a submitted task uses the sinks of the fleet file: remove `events`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
     if (!task.leakage_file.empty())
@@ -676,7 +684,8 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
     if (task.frames.kind == FrameOrigin::Kind::kReadings)
       return root.error("add a task with sensor readings to the fleet file, and run `tideline fleet reload`");
     const auto known = std::find_if(fleet.tasks.begin(), fleet.tasks.end(), [&](const FleetTask& other) {
-      return other.frames.kind == task.frames.kind &&
+      if (other.frames.kind != task.frames.kind) return false;
+      return is_same_video(fleet, other.frames, task.frames) ||
              (task.frames.kind == FrameOrigin::Kind::kAddress ? camera::without_credentials(other.frames.text)
                                                               : other.frames.text) == task.frames.text;
     });
