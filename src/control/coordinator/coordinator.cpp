@@ -459,6 +459,7 @@ void Coordinator::go_on() {
   } else {
     has_news = follow_site(have_costs_changed) || has_news;
     mend();
+    throttle_uploads();
     has_news = review() || has_news;
   }
   has_news = has_news || have_nodes_changed || have_costs_changed;

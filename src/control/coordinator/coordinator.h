@@ -385,6 +385,8 @@ class Coordinator {
   bool has_slow_upload(const Task& task) const;
   // With the rate and the tiles of its plan, and only the variants that its host runs.
   FleetTask as_placed(const Task& task) const;
+  // Of links on which tasks are starting or late.
+  void throttle_uploads() const;
   // Sets Task::interim of all tasks.
   void plan_interim();
   // `drains`: its requests in flight are completed first.

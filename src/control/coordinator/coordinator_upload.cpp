@@ -19,6 +19,9 @@ namespace {
 
 // Servers that have the segments usually say so within this time.
 constexpr std::chrono::milliseconds kUploadCheckTime{400};
+// A connection has measured its link after a few requests.
+constexpr std::chrono::seconds kLinkLearningTime{2};
+constexpr std::chrono::seconds kThrottleTime{1};
 
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const std::vector<TaskRunner::SourcePlan>& ways,
                      Cluster cluster, Transport& transport, const CancelToken& cancel) {
@@ -157,6 +160,19 @@ bool Coordinator::keeps_routes_during_upload(const Task& task) const {
   if (task.predecessor) return !task.task.max_loss && !task.predecessor->take_lost();
   // A node that reads the camera may still be running the plan of an earlier coordinator.
   return task.cameras && !task.rests && task.tally->counters().requests > 0;
+}
+
+void Coordinator::throttle_uploads() const {
+  for (const auto& task : tasks_) {
+    // The others have a fast link, or would delay their own upload.
+    if (!task->place || !task->upload || task->awaits_upload()) continue;
+    const bool is_starting =
+        task->deployment ? task->runner_nodes != task->nodes : setup_.clock->now() - task->installed < kLinkLearningTime;
+    for (const TaskRoute& route : task->plan.routes)
+      if (route.server != route.gateway && (is_starting || (!task->deployment && task->traffic->is_late() &&
+                                                            task->traffic->may_be_late_by({route.gateway, route.server}))))
+        transport_.shared<Uploads>().throttle(setup_.fleet.cluster.nodes[route.server].name, deadline_in(kThrottleTime));
+  }
 }
 
 void Coordinator::reclaim_shares(const std::vector<std::size_t>& nodes) {

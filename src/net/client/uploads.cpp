@@ -17,6 +17,7 @@ constexpr double kSlowUploadSeconds = 2;
 constexpr Millis kPieceQueueMin{50}, kPieceQueueMax{200};
 // An upload whose connection hangs holds the others up for no longer.
 constexpr std::chrono::seconds kTurnWaitMax{2};
+constexpr std::chrono::milliseconds kThrottledPause{500};
 constexpr std::chrono::seconds kFirstProgressLine{2}, kProgressLinePeriod{15};
 // An entry has some hundred bytes, and a forgotten one costs one extraction.
 constexpr std::size_t kExtractedMax = 4096;
@@ -63,6 +64,11 @@ std::shared_ptr<void> Uploads::claim_or_wait(const std::string& key, const Cance
           }};
 }
 
+void Uploads::throttle(const std::string& node, SteadyTime until) {
+  const std::lock_guard lock(mutex_);
+  throttled_until_[node] = until;
+}
+
 std::vector<std::string> Uploads::progress(const std::string& node) const {
   std::vector<std::string> lines;
   const std::lock_guard lock(mutex_);
@@ -93,6 +99,9 @@ Bytes Uploads::Transfer::begin_piece(const CancelToken& cancel) {
   };
   uploads_.released_.wait_for(lock, cancel.source().get_token(), kTurnWaitMax,
                               [&] { return std::ranges::none_of(uploads_.transfers_, is_ahead); });
+  const bool is_throttled = std::chrono::steady_clock::now() < uploads_.throttled_until_[node_];
+  lock.unlock();
+  if (is_throttled) (void)cancel.wait_for(kThrottledPause);
   began_ = std::chrono::steady_clock::now();
   return sizer_.bytes();
 }

@@ -56,6 +56,9 @@ class Uploads {
 
   // From now on requests run beside the uploads, which yield to them and log their progress.
   void run_in_background() { is_background_ = true; }
+  // Background uploads to that node leave the link idle most of the time until then. Short queues are not enough for a sender
+  // that paces by its measured rate, as BBR does: beside an upload, a new connection never learns the link's bandwidth.
+  void throttle(const std::string& node, SteadyTime until);
   // One line for each upload to that node.
   std::vector<std::string> progress(const std::string& node) const;
 
@@ -93,6 +96,7 @@ class Uploads {
   // Guarded by mutex_:
   std::map<std::string, Extracted> extracted_;
   std::set<std::string> claimed_;
+  std::map<std::string, SteadyTime> throttled_until_;
   std::set<const Transfer*> transfers_;
 };
 
