@@ -206,6 +206,7 @@ FleetObservation Coordinator::observe(SteadyTime now) {
         if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};
       }
   }
+  seen.has_stalled_tasks = !stalled.empty();
   if (!stalled.empty()) add_stuck_nodes(stalled, seen);
   if (takes_samples) probe_links(seen);
   hold_unmeasured_links(probed.links, seen);

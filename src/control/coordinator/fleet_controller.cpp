@@ -166,7 +166,9 @@ void FleetController::update_penalties(const FleetObservation& seen) {
     for (auto& [resource, penalty] : penalties_)
       if (!seen.late.contains(resource)) penalty = std::max(1.0, penalty / kPenaltyStep);
   }
-  if (seen.late.empty() && in_vain_since_) in_vain_since_ = seen.now;
+  if (seen.late.empty() && in_vain_since_) in_vain_since_ = std::max(*in_vain_since_, seen.now);
+  // A silent link and its backlog say nothing about the plan.
+  if (seen.has_stalled_tasks && in_vain_since_) in_vain_since_ = seen.now + state_.settings.switch_interval;
   if (!in_vain_since_ || seen.now - *in_vain_since_ < kPenaltyDelay * state_.settings.switch_interval) return;
   // Only the slowest: the others may just be noisy.
   std::optional<SiteResource> slowest;

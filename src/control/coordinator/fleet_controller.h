@@ -27,6 +27,7 @@ struct FleetObservation {
   std::set<std::size_t> uploading = {};  // the nodes that are receiving a model
   // Some task has no route. An unreliable node is then better than none, and returns without a delay.
   bool has_stopped_tasks = false;
+  bool has_stalled_tasks = false;
   std::optional<Millis> trial_took = {};  // the trial that was asked for has ended
 };
 

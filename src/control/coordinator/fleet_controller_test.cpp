@@ -154,6 +154,17 @@ TEST_F(FleetControl, ASlightlySlowNodeIsNotBlamedMuchOrForLong) {
   EXPECT_LT(controller_.basis().slow.at(kGateway).factor, 1.8);
 }
 
+TEST_F(FleetControl, AStallDoesNotMakeASlowNodeCountAsSlower) {
+  measure(adapt::Sample::Kind::kSlowdown, 2);
+  seen_.late = {kGateway, kUplink};
+  run_for(Millis(1000));
+  controller_.forget_switch();
+  for (const bool is_stalled : {true, false}) {
+    seen_.has_stalled_tasks = is_stalled;
+    EXPECT_TRUE(run_for(Millis(5000)).empty());
+  }
+}
+
 TEST_F(FleetControl, ADeadNodeCountsAtOnceAndAFlappingOneStaysOut) {
   seen_.seen.nodes = {1};
   const auto decisions = run_for(Millis(100));

@@ -17,6 +17,9 @@ constexpr double kProbeBytesMin = 500;
 constexpr double kProbeBytesFirst = 16'000;
 constexpr double kProbeBytesMax = 1'000'000;
 constexpr double kProbeGrowth = 4;
+// A link counts as this much faster than expected only by an echo of this size.
+constexpr double kRecoveryFactor = 3;
+constexpr double kRecoveryBytesMin = 6000;
 
 }  // namespace
 
@@ -82,6 +85,8 @@ void LinkProber::measure_bandwidth(const LinkProbe& asked, Millis near_empty, Mi
       bytes = std::max(kProbeBytesMin, bytes / kProbeGrowth);
       return;
     }
+    // A small echo passes within a shaper's burst, and a busy host then makes it look measured.
+    if (bytes < kRecoveryBytesMin && at_least > kRecoveryFactor * asked.expected_bytes_per_s) continue;
     if (own >= kTransferClear || bytes >= kProbeBytesMax) {
       if (own >= kTransferClear || at_least > asked.expected_bytes_per_s) reading.bytes_per_s = at_least;
       return;
