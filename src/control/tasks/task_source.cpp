@@ -34,6 +34,7 @@ namespace {
 constexpr double kDeadlinesInFlight = 2;
 // How long a result waits for earlier frames at a lowered rate. Above 1, so that a route that loses frames makes its task late.
 constexpr double kHeldDeadlines = 1.5;
+constexpr std::chrono::seconds kHeldAtFullRate{2};
 // Multiples of it, modulo one, are spread evenly: the phases of the sources.
 constexpr double kGoldenRatio = 0.6180339887498949;
 // How much more rarely than they say sources that drift send at most: in a run of half a minute everyone then meets everyone.
@@ -393,9 +394,9 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
     if (draining && !done.request.frame.is_video && is_late_by_queueing(done, own->task_.deadline)) draining->skip_next();
     own->report(done, sink);
   };
-  // A lowered rate leaves no capacity for a request that has fallen behind.
+  // A lowered rate leaves no capacity for a request that has fallen behind, and a full node very little.
   const auto held_latency_max = [share, limit = std::chrono::duration_cast<Nanos>(kHeldDeadlines * task_.deadline)] {
-    return *share < 1 ? std::optional(limit) : std::nullopt;
+    return std::optional<Nanos>(*share < 1 ? limit : limit + kHeldAtFullRate);
   };
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,

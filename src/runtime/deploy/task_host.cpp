@@ -73,6 +73,7 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   const auto replaced = std::exchange(installed_, std::move(next));
   if (switching_) switching_->set_routes({installed_});
   routes_ = routes;
+  if (is_new && replaced) abort_draining_ = replaced->abort;
   // The standbys have no share, so the new routes could starve the requests that they have left.
   if (std::exchange(is_on_standby_, false) && replaced && switching_->traffic().in_flight > 1) replaced->abort.cancel();
   // Otherwise their last request would wait for that.
@@ -109,6 +110,9 @@ std::shared_ptr<const adapt::Route> TaskHost::retire() {
   if (switching_) switching_->set_routes({});
   routes_.clear();
   adopt({});
+  if (installed_) abort_draining_ = installed_->abort;
+  // The standbys have no share, so their requests might hold the routes' shares for long.
+  if (is_on_standby_) abort_draining_.cancel();
   return std::exchange(installed_, nullptr);
 }
 
@@ -125,6 +129,7 @@ bool TaskHost::has_lost_route() const {
 }
 
 void TaskHost::abort() {
+  abort_draining_.cancel();
   const auto standbys = hedged();
   for (const auto& both : standbys) both->abort(0);
   is_on_standby_ = !standbys.empty() && standbys.size() == routes_.size() &&

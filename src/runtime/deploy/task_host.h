@@ -78,6 +78,7 @@ class TaskHost {
   std::vector<ModelRoute> routes_;
   bool is_on_standby_ = false;
   bool has_given_way_ = false;  // requests are waiting for the next routes, which therefore get no warm-up
+  CancelToken abort_draining_;  // of the previous routes, which may still have requests
   adapt::InstallId installations_ = 0;
   mutable Mutex mutex_;
   Replicas replicas_ TIDELINE_GUARDED_BY(mutex_);
