@@ -25,6 +25,7 @@
 #include "net/transport/channel.h"
 #include "net/transport/tls.h"
 #include "net/trust/authority_fixture.h"
+#include "polling_reader.h"
 #include "raw_tls.h"
 
 namespace tideline {
@@ -62,7 +63,7 @@ double median(std::vector<double> values) {
   return values[values.size() / 2];
 }
 
-// The plainest program: blocking sockets, Nagle off at both ends, buffers made once.
+// The plainest program that polls before it sleeps: Nagle off at both ends, buffers made once.
 class RawEcho {
  public:
   RawEcho(std::size_t bytes, trust::Credentials* credentials) : bytes_(bytes), sent_(bytes), reply_(kReplyBytes) {
@@ -74,7 +75,6 @@ class RawEcho {
     socklen_t size = sizeof(address);
     if (::bind(listener, reinterpret_cast<sockaddr*>(&address), size) != 0 || ::listen(listener, 1) != 0) fail("cannot listen");
     ::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size);
-    socket_ = ::socket(AF_INET, SOCK_STREAM, 0);
     if (::connect(socket_, reinterpret_cast<sockaddr*>(&address), size) != 0) fail("cannot connect");
     const int accepted = ::accept(listener, nullptr, nullptr);
     ::close(listener);
@@ -85,10 +85,11 @@ class RawEcho {
     server_ = std::thread([accepted, bytes, credentials] {
       Buffer buffer(bytes), reply(kReplyBytes);
       std::memset(reply.data(), 1, reply.size());
+      PollingReader reader(accepted);
       std::optional<RawTls> tls;
       if (credentials != nullptr) tls.emplace(*credentials, trust::Side::kServer, accepted);
       while (tls ? tls->receive(buffer.data(), bytes) && tls->send(reply.data(), reply.size())
-                 : receive(accepted, buffer.data(), bytes) && send(accepted, reply.data(), reply.size())) {
+                 : reader.receive(buffer.data(), bytes) && send(accepted, reply.data(), reply.size())) {
       }
       ::close(accepted);
     });
@@ -100,7 +101,7 @@ class RawEcho {
   double round_trip() {
     const auto start = Clock::now();
     const bool is_echoed = tls_ ? tls_->send(sent_.data(), bytes_) && tls_->receive(reply_.data(), kReplyBytes)
-                                : send(socket_, sent_.data(), bytes_) && receive(socket_, reply_.data(), kReplyBytes);
+                                : send(socket_, sent_.data(), bytes_) && reader_.receive(reply_.data(), kReplyBytes);
     if (!is_echoed) fail("the raw echo broke");
     return microseconds(start);
   }
@@ -115,19 +116,11 @@ class RawEcho {
     }
     return true;
   }
-  static bool receive(int socket, std::byte* at, std::size_t left) {
-    while (left > 0) {
-      const ssize_t count = ::recv(socket, at, left, MSG_WAITALL);
-      if (count <= 0) return false;
-      at += count;
-      left -= static_cast<std::size_t>(count);
-    }
-    return true;
-  }
 
   const std::size_t bytes_;
   Buffer sent_, reply_;
-  int socket_ = -1;
+  int socket_ = ::socket(AF_INET, SOCK_STREAM, 0);
+  PollingReader reader_{socket_};
   std::optional<RawTls> tls_;
   std::thread server_;
 };
@@ -219,11 +212,10 @@ Row measure(const Size& size, double share, const Credentials& credentials) {
   }
   const auto before = hop.counters();
   std::vector<double> raw_us, hop_us;
-  for (int i = 0; i < rounds; ++i) {
-    // In turn first, so that neither always finds the other's caches.
-    if (i % 2 == 0) raw_us.push_back(raw.round_trip());
-    hop_us.push_back(hop.round_trip());
-    if (i % 2 != 0) raw_us.push_back(raw.round_trip());
+  for (int done = 0; done < rounds; done += kEchoTurn) {
+    const int turn = std::min(kEchoTurn, rounds - done);
+    for (int i = 0; i < turn; ++i) raw_us.push_back(raw.round_trip());
+    for (int i = 0; i < turn; ++i) hop_us.push_back(hop.round_trip());
   }
   const auto after = hop.counters();
   const double calls =

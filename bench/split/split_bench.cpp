@@ -9,6 +9,7 @@
 #include <cstring>
 #include <functional>
 #include <random>
+#include <stdexcept>
 #include <thread>
 
 #include <arpa/inet.h>
@@ -17,6 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "../hop/polling_reader.h"
 #include "control/local/local_cluster.h"
 #include "core/base/statistics.h"
 #include "net/client/client.h"
@@ -88,16 +90,11 @@ Plan cut_at(const Prepared& prepared, const std::vector<std::string>& nodes, con
 
 // hop ------------------------------------------------------------------------------------------------------------------
 
-void exactly(bool receive, int fd, char* data, std::size_t size) {
-  while (size > 0) {
-    const ssize_t moved = receive ? ::recv(fd, data, size, MSG_WAITALL) : ::send(fd, data, size, MSG_NOSIGNAL);
-    if (moved <= 0) ::_exit(0);
-    data += moved;
-    size -= static_cast<std::size_t>(moved);
-  }
+bool send_all(int fd, const char* data, std::size_t size) {
+  return ::send(fd, data, size, MSG_NOSIGNAL) == static_cast<ssize_t>(size);
 }
 
-// The floor: a process that reads `up` bytes and answers `down`, over blocking sockets without Nagle.
+// The floor: a process that reads `up` bytes and answers `down`, without Nagle, and polls before it sleeps.
 int start_raw_echo(std::size_t up, std::size_t down) {
   const int listener = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in address{};
@@ -111,10 +108,10 @@ int start_raw_echo(std::size_t up, std::size_t down) {
     const int connection = ::accept(listener, nullptr, nullptr);
     ::setsockopt(connection, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     std::vector<char> buffer(std::max(up, down));
-    while (true) {
-      exactly(true, connection, buffer.data(), up);
-      exactly(false, connection, buffer.data(), down);
+    PollingReader reader(connection);
+    while (reader.receive(buffer.data(), up) && send_all(connection, buffer.data(), down)) {
     }
+    ::_exit(0);
   }
   const int connection = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (::connect(connection, reinterpret_cast<sockaddr*>(&address), size) != 0) std::abort();
@@ -127,9 +124,8 @@ void bench_hop() {
   fmt::print(
       "### One hop through the daemon\n\nA request to a node whose segment is a slice (it returns the first 1,000 floats), over "
       "a raw TCP echo of\n"
-      "the same sizes: the whole price of framing, checks, buffers, and entering the engine. Median of 2,000, alternating. The "
-      "raw echo\n"
-      "sleeps until its bytes are all there; our reader looks for 50 us before it sleeps, so a ratio below 1 is no miracle.\n\n"
+      "the same sizes: the whole price of framing, checks, buffers, and entering the engine. Medians. Both sides poll\n"
+      "for 50 us before they sleep.\n\n"
       "| up | back | raw TCP | Tideline | of it in the engine | ratio | without the engine |\n|---|---|---|---|---|---|---|\n");
   for (const std::size_t floats : {1'024u, 37'632u, 150'528u, 802'816u}) {
     const Prepared prepared = prepare_slice(floats, std::min<std::size_t>(floats, 1'000));
@@ -143,17 +139,22 @@ void bench_hop() {
     std::vector<double> ours_ms;
     std::vector<double> engine_ms;
     const int repetitions = up > 1'000'000 ? 500 : 2'000;
-    for (int i = 0; i < repetitions + 50; ++i) {
-      const auto begin = Clock::now();
-      exactly(false, raw, buffer.data(), up);
-      exactly(true, raw, buffer.data(), down);
-      const auto middle = Clock::now();
-      const RunAnswer answer = need(running.client->run(prepared.sample_views(), {}));
-      const auto end = Clock::now();
-      if (i < 50) continue;
-      raw_ms.push_back(milliseconds(middle - begin));
-      ours_ms.push_back(milliseconds(end - middle));
-      engine_ms.push_back(answer.stages[0].compute.count());
+    PollingReader reader(raw);
+    // The first two turns warm up.
+    for (int done = -2 * kEchoTurn; done < repetitions; done += kEchoTurn) {
+      for (int i = 0; i < kEchoTurn; ++i) {
+        const auto begin = Clock::now();
+        if (!send_all(raw, buffer.data(), up) || !reader.receive(buffer.data(), down))
+          throw std::runtime_error("the raw echo broke");
+        if (done >= 0) raw_ms.push_back(milliseconds(Clock::now() - begin));
+      }
+      for (int i = 0; i < kEchoTurn; ++i) {
+        const auto begin = Clock::now();
+        const RunAnswer answer = need(running.client->run(prepared.sample_views(), {}));
+        if (done < 0) continue;
+        ours_ms.push_back(milliseconds(Clock::now() - begin));
+        engine_ms.push_back(answer.stages[0].compute.count());
+      }
     }
     ::close(raw);
     const double floor = median(raw_ms);
