@@ -1,6 +1,7 @@
 """An HTTP load generator for loopback. It sends one prepared request again and again, so that it takes little processor time."""
 import collections
 import dataclasses
+import itertools
 import re
 import selectors
 import socket
@@ -46,9 +47,10 @@ def post(path: str, body: bytes, *headers: str) -> bytes:
     return "\r\n".join(lines).encode() + body
 
 
-def run(port: int, request: bytes, seconds: float, connections: int = CONNECTIONS_MAX, rate: float = 0) -> Outcome:
+def run(ports: tuple[int, ...], request: bytes, seconds: float, connections: int = CONNECTIONS_MAX, rate: float = 0) -> Outcome:
     """Keeps `connections` busy. With a `rate`, requests start by the clock instead, whether earlier ones are answered or not."""
     outcome, started = Outcome(), 0
+    addresses = itertools.cycle(("127.0.0.1", port) for port in ports)
     idle: list[socket.socket] = []
     with selectors.DefaultSelector() as selector:
         began = time.perf_counter()
@@ -56,7 +58,7 @@ def run(port: int, request: bytes, seconds: float, connections: int = CONNECTION
             if elapsed > seconds + GRACE_S:
                 raise TimeoutError(f"{len(selector.get_map())} requests got no response")
             while elapsed < seconds and len(selector.get_map()) < connections and (not rate or started < elapsed * rate):
-                connection = idle.pop() if idle else socket.create_connection(("127.0.0.1", port))
+                connection = idle.pop() if idle else socket.create_connection(next(addresses))
                 connection.setblocking(False)
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 selector.register(connection, selectors.EVENT_WRITE, Call(time.perf_counter(), memoryview(request)))
