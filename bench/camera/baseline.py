@@ -1,6 +1,6 @@
-"""The script that one would write by hand: ffmpeg scales a camera's frames into a pipe, and ONNX Runtime runs a YOLOv8 on them.
+"""The script that one would write by hand: ffmpeg scales a camera's frames into a pipe, and ONNX Runtime runs a detector on them.
 
-    baseline.py MODEL SIDE WIDTH HEIGHT RATE URL > events.jsonl
+    baseline.py MODEL SIDE WIDTH HEIGHT RATE URL yolov8|yolox > events.jsonl
 
 Both use one thread. It has no queue, retries, reconnection or motion filter.
 """
@@ -31,25 +31,36 @@ def detections(output: NDArray[numpy.float32]) -> list[tuple[int, float, NDArray
     return found
 
 
+def decode_yolox(output: NDArray[numpy.float32], cells: NDArray[numpy.float32]) -> NDArray[numpy.float32]:
+    """To the form of YOLOv8. `cells`: x, y and stride of each candidate."""
+    likely = output[:, 4] > SCORE
+    rows, places, strides = output[likely], cells[likely, :2], cells[likely, 2:]
+    return numpy.hstack([(rows[:, :2] + places) * strides, numpy.exp(rows[:, 2:4]) * strides, rows[:, 4:5] * rows[:, 5:]]).T
+
+
 def main() -> None:
     model, rate, url = sys.argv[1], sys.argv[5], sys.argv[6]
     side, width, height = map(int, sys.argv[2:5])
+    is_yolox = sys.argv[7] == "yolox"
+    order, divisor = ("bgr24", 1) if is_yolox else ("rgb24", 255)
+    cells = numpy.array([(x, y, step) for step in (8, 16, 32) for y, x in numpy.ndindex(side // step, side // step)], "f")
     scale = side / max(width, height)
     columns, rows = round(width * scale), round(height * scale)
     left, top = (side - columns) // 2, (side - rows) // 2
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = 1
     session = onnxruntime.InferenceSession(model, options, providers=["CPUExecutionProvider"])
-    tensor = numpy.full((1, 3, side, side), PAD / 255, numpy.float32)
+    tensor = numpy.full((1, 3, side, side), PAD / divisor, numpy.float32)
     feed = {session.get_inputs()[0].name: tensor}
     command = ["ffmpeg", "-nostdin", "-v", "error", "-filter_threads", "1", "-threads", "1", "-rtsp_transport", "tcp", "-i", url,
-               "-vf", f"fps={rate},scale={columns}:{rows}", "-pix_fmt", "rgb24", "-threads", "1", "-f", "rawvideo", "pipe:"]
+               "-vf", f"fps={rate},scale={columns}:{rows}", "-pix_fmt", order, "-threads", "1", "-f", "rawvideo", "pipe:"]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as ffmpeg:
         while ffmpeg.stdout and len(frame := ffmpeg.stdout.read(rows * columns * 3)) == rows * columns * 3:
             pixels = numpy.frombuffer(frame, numpy.uint8).reshape(rows, columns, 3).transpose(2, 0, 1)
-            numpy.divide(pixels, numpy.float32(255), out=tensor[0, :, top:top + rows, left:left + columns])
+            numpy.divide(pixels, numpy.float32(divisor), out=tensor[0, :, top:top + rows, left:left + columns])
+            output = session.run(None, feed)[0][0]
             boxes = [{"class": index, "score": score, "box": ((corners - (left, top)) / scale).ravel().tolist()}
-                     for index, score, corners in detections(session.run(None, feed)[0][0])]
+                     for index, score, corners in detections(decode_yolox(output, cells) if is_yolox else output)]
             print(json.dumps({"boxes": boxes}), flush=True)
 
 

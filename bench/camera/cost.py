@@ -25,10 +25,13 @@ from onnx import TensorProto, helper, numpy_helper
 
 HERE = pathlib.Path(__file__).resolve().parent
 TIDELINE = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline"))
-HEADER = ("| Camera | Model | Tideline, ms a frame | Baseline | Ratio (range) | PSS, MiB | Baseline | Ratio |\n"
+HEADER = ("| Camera | Model | Tideline, ms a frame | Baseline | Ratio (range) | PSS, MiB | Baseline's PSS | PSS ratio |\n"
           "|---|---|---|---|---|---|---|---|")
 CLIP_S, KEY_FRAME_S, WARM_UP_S, START_LIMIT_S = 4, 2, 4, 120
 EVENTS = pathlib.Path("events.jsonl")
+# Further keys of `input` and `boxes` in model.yaml.
+FORMATS: dict[str, tuple[dict[str, object], dict[str, object]]] = {
+    "yolov8": ({}, {}), "yolox": ({"channels": "bgr", "mean": 0, "std": 1 / 255}, {"strides": [8, 16, 32]})}
 
 
 @dataclass
@@ -144,22 +147,23 @@ def running_fleet(options: argparse.Namespace, url: str,
             "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
             "nodes": [{"name": name, "tier": tiers[name], "address": last_word(node)}
                       for name, node in zip(tiers, nodes, strict=True)]})
+        pixels, boxes = FORMATS[options.format]
         write_yaml(f"{state}/model.yaml", {
-            "version": 1, "input": {"size": options.input or [options.side] * 2, "resize": "letterbox"},
-            "output": {"steps": [{"boxes": {"format": "yolov8", "score": 0.25}}, {"nms": {"iou": 0.45}}]}})
+            "version": 1, "input": {"size": options.input or [options.side] * 2, "resize": "letterbox", **pixels},
+            "output": {"steps": [{"boxes": {"format": options.format, "score": 0.25, **boxes}}, {"nms": {"iou": 0.45}}]}})
         write_yaml(f"{state}/fleet.yaml", {
             "version": 1, "cluster": "site.yaml", "models": [{"name": "model", "file": options.model, "config": "model.yaml"}],
             "tasks": [{"name": "task", "model": "model", "source": "gateway", "rate": f"{options.rate}/s", "deadline": "5s",
                        "frames": {"camera": "camera"} if options.node_reads else camera}],
-            "answers": [{"file": str(EVENTS.resolve())}]})
-        fleet = stack.enter_context(running(TIDELINE, "-q", "fleet", "up", f"{state}/fleet.yaml", "--page", "127.0.0.1:0",
+            "events": [{"file": str(EVENTS.resolve())}]})
+        fleet = stack.enter_context(running(TIDELINE, "-q", "fleet", "up", f"{state}/fleet.yaml", "--dashboard", "127.0.0.1:0",
                                             *flags, output=subprocess.DEVNULL))
         yield nodes, fleet, f"{state}/fleet.yaml"
 
 
 @contextlib.contextmanager
 def running_baseline(options: argparse.Namespace, url: str) -> Iterator[subprocess.Popen[str]]:
-    arguments = map(str, (options.model, options.side, *options.size, options.rate, url))
+    arguments = map(str, (options.model, options.side, *options.size, options.rate, url, options.format))
     with EVENTS.open("wb") as events, running(sys.executable, str(HERE / "baseline.py"), *arguments,
                                               output=events.fileno()) as script:
         yield script
@@ -188,7 +192,8 @@ def parse_size(text: str) -> list[int]:
 
 def parse_options(description: str | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--model", type=os.path.abspath, help="a YOLOv8 as ONNX; default: a trivial model of that form")
+    parser.add_argument("--model", type=os.path.abspath, help="a detector as ONNX; default: a trivial model")
+    parser.add_argument("--format", choices=FORMATS, default="yolov8", help="of --model")
     parser.add_argument("--side", type=int, default=320, help="of the model's square input")
     parser.add_argument("--input", type=parse_size, help="another input size for Tideline alone, such as 320x192")
     parser.add_argument("--size", type=parse_size, default=[1920, 1080], help="of the camera")

@@ -21,7 +21,8 @@ from typing import Any
 
 import cost
 
-HEADER = ("| Camera | Model | First event, s | Baseline | Ratio | PSS, MiB | Baseline | Ratio | Used over planned (range) |\n"
+HEADER = ("| Camera | Model | First event, s | Baseline | Ratio | PSS, MiB | Baseline's PSS | PSS ratio "
+          "| Used over planned (range) |\n"
           "|---|---|---|---|---|---|---|---|---|")
 
 
