@@ -1,5 +1,6 @@
 // How fast each codec encodes and decodes, over memcpy of the same array in the same rounds. Two arrays as networks have them:
 // one that stays in the cache and one that does not. Goal of int8 and fp16 without packing: at least a quarter of memcpy.
+// With --small: only the first array, and no goal.
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
@@ -85,9 +86,10 @@ bool measure(const char* what, const Tensor& tensor) {
 }  // namespace
 }  // namespace tideline
 
-int main() {
+int main(int argc, char** argv) {
   const bool small =
       tideline::measure("early layer of a classifier, float32[1,64,112,112]", tideline::activations({1, 64, 112, 112}));
+  if (argc > 1 && std::strcmp(argv[1], "--small") == 0) return 0;
   const bool large =
       tideline::measure("more than the cache holds, float32[8,64,224,224]", tideline::activations({8, 64, 224, 224}));
   fmt::print("goal, int8 and fp16 at least a quarter of memcpy: {}\n", small && large ? "reached" : "MISSED");

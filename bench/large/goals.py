@@ -4,6 +4,7 @@
 """
 import argparse
 import json
+import os
 import shutil
 import statistics
 import sys
@@ -31,7 +32,7 @@ def split(name: str, model: Path, shape: tuple[int, ...], nodes: int, megabytes:
     with rig.cluster(folder, nodes, f"{megabytes}MB") as running:
         caller = rig.run(model, x, folder, "--verify")
         caller.json()
-    yield f"{name}: peak MB of a node", max(node.wait().megabytes for node in running), megabytes
+    yield f"{name}: peak MB of a node, limited to {megabytes}", max(node.wait().megabytes for node in running), megabytes
     yield f"{name}: peak MB of the caller, with `--verify`", caller.megabytes, 500
     yield f"{name}: relative error against onnxruntime", rig.error_of_run(model, x, folder), 1e-4
 
@@ -120,7 +121,9 @@ def main() -> int:
     parts = {part.__name__: part for part in (generated, segment, trained, tight, loading, lengths)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", nargs="+", choices=parts, default=list(parts))
-    parser.add_argument("--cache", type=Path, default=Path("build/third_party/large"), help="folder for the downloads")
+    parser.add_argument("--cache", type=Path, default=os.environ.get("LARGE_CACHE", "build/third_party/large"),
+                        help="folder for the downloads (or $LARGE_CACHE)")
+    parser.add_argument("--exit-zero", action="store_true", help="also if a goal is missed")
     arguments = parser.parse_args()
     print("| measure | result | goal |\n|---|---|---|")
     missed = False
@@ -129,7 +132,7 @@ def main() -> int:
             for what, value, goal in parts[name](Path(folder), arguments.cache):
                 print(f"| {what} | {value:.4g}{'' if value <= goal else ' MISSED'} | {goal:g} |", flush=True)
                 missed |= not value <= goal
-    return int(missed)
+    return int(missed and not arguments.exit_zero)
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ import argparse
 import itertools
 import json
 import pathlib
+import subprocess
 
 import grid
 import live
@@ -62,7 +63,8 @@ def main() -> None:
         rounded = json.loads(json.dumps(rows), parse_float=lambda text: round(float(text), 4))
         report.RESULTS.write_text("".join(json.dumps(row) + "\n" for row in rounded))
     if "report" in arguments.stages:
-        print(report.write())
+        subprocess.run([report.ROOT / "bench/record"], check=True)
+        print(report.render()[0])
 
 
 if __name__ == "__main__":

@@ -3,12 +3,14 @@ import json
 import pathlib
 import statistics
 from collections.abc import Iterable
+from typing import Any
 
-from scene import NETWORKS, Json
+# Not from scene.py: tools/tidy runs this file without numpy.
+Json = dict[str, Any]
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "bench/results/site.jsonl"
-BEGIN, END = "<!-- bench/run site writes these tables. -->\n", "<!-- End of the generated tables. -->\n"
+TITLES = {"yolox_nano": "YOLOX-nano", "ssdlite": "SSDLite", "resnet18": "ResNet-18"}
 LOSING, SLOWER = 0.95, 1.05
 CHARTED = (("yolox_nano", 3), ("ssdlite", 10))
 SERIES = (("usual_hz", "best of local, int8 and JPEG", "#a8adb4"),
@@ -30,7 +32,7 @@ def geometric_mean(values: list[float]) -> float:
 
 
 def title(row: Json) -> str:
-    return f"{NETWORKS[row['model']].title}, {100 - row['loss']} %"
+    return f"{TITLES[row['model']]}, {100 - row['loss']} %"
 
 
 def percent(share: float | None) -> str:
@@ -136,20 +138,16 @@ def chart(cells: list[Json]) -> str:
                       '<rect width="770" height="432" fill="#fff"/>', *parts, "</svg>\n"])
 
 
-def write() -> str:
-    """Returns the tables of docs/performance.md."""
+def render() -> tuple[str, dict[pathlib.Path, str]]:
+    """The tables of docs/performance.md, and the other files. bench/record writes them."""
     rows = read_rows()
     cases, cells = ([row for row in rows if key in row] for key in ("rivals", "mix_hz"))
     tables = (table(summary(case, select(cells, case)) for case in cases)
               + table(real_line(row, cells) for row in rows if row["stage"] == "real")
               + table(recovery_line(row) for row in rows if row["stage"] == "recovery")
               + table(replay_lines([row for row in rows if row["stage"] == "replay"])))
-    page = ROOT / "docs/performance.md"
-    before, rest = page.read_text().split(BEGIN)
-    page.write_text(f"{before}{BEGIN}\n{tables}{END}{rest.split(END)[1]}")
-    (ROOT / "docs/site.svg").write_text(chart(cells))
-    RESULTS.with_suffix(".md").write_text(
+    listing = (
         "# A site with and without Tideline\n\nWritten by `bench/run site`; see the [method](../../docs/performance.md).\n\n"
         f"## Frames a second\n\n{table(map(cell_line, cells))}## Routes\n\nTimes are on the server's processor.\n\n"
         + table(line for case in cases for line in route_lines(case))[:-1])
-    return tables
+    return tables, {ROOT / "docs/site.svg": chart(cells), RESULTS.with_suffix(".md"): listing}

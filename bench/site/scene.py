@@ -92,7 +92,6 @@ def top_class(outputs: Json) -> list[Box]:
 
 @dataclasses.dataclass(frozen=True)
 class Network:
-    title: str
     width: int
     height: int
     prepare: Callable[[Array], Array]
@@ -106,9 +105,9 @@ class Network:
         return lambda frame: self.decode(dict(zip(names, session.run(names, {source: self.prepare(frame)}), strict=True)))
 
 
-NETWORKS = {"yolox_nano": Network("YOLOX-nano", 416, 312, yolox_input, yolox_boxes),
-            "ssdlite": Network("SSDLite", 300, 300, lambda frame: frame[None], ssd_boxes),
-            "resnet18": Network("ResNet-18", 224, 224, imagenet_input, top_class)}
+NETWORKS = {"yolox_nano": Network(416, 312, yolox_input, yolox_boxes),
+            "ssdlite": Network(300, 300, lambda frame: frame[None], ssd_boxes),
+            "resnet18": Network(224, 224, imagenet_input, top_class)}
 
 
 class Scene:
