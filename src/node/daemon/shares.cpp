@@ -162,11 +162,13 @@ Result<std::shared_ptr<LinkShare>> ShareBook::link(const wire::SessionId& sessio
   std::erase_if(links_, [](const auto& entry) { return entry.second.load.expired(); });
   LinkEntry& entry = links_[next];
   const double others = held(entry.held, &session);
-  if (others + rate > kTotalMost * total)
+  LinkShare made{.rate = entry.held[session].lock(), .load = entry.load.lock()};
+  // On a link that has narrowed, each session would otherwise wait for the others to shrink first.
+  const bool grows = !made.rate || rate > made.rate->per_second();
+  if (grows && others + rate > kTotalMost * total)
     return Error{ErrorCode::kOverloaded, fmt::format("[node] cannot reserve {:.3f} of {:.3f} Mbit/s to '{}': {:.3f} is already "
                                                      "reserved; request less, or stop other tasks",
                                                      8e-6 * rate, 8e-6 * total, next, 8e-6 * others)};
-  LinkShare made{.rate = entry.held[session].lock(), .load = entry.load.lock()};
   if (made.rate)
     made.rate->change(rate, burst_of(share));
   else

@@ -169,6 +169,17 @@ TEST(Shares, TheEngineIsGivenAwayOnce) {
   EXPECT_EQ(book.rest_of_engine(), nullptr);
 }
 
+TEST(Shares, SharesShrinkOneByOneOnALinkThatHasNarrowed) {
+  ShareBook book;
+  const wire::Share wide{.link_bytes_per_s = 500, .link_total_bytes_per_s = 1000};
+  const wire::Share narrow{.link_bytes_per_s = 200, .link_total_bytes_per_s = 400};
+  const auto first = book.link(session(1), "cloud", wide), second = book.link(session(2), "cloud", wide);
+  EXPECT_TRUE(book.link(session(1), "cloud", narrow));
+  EXPECT_TRUE(book.link(session(2), "cloud", narrow));
+  EXPECT_FALSE(book.link(session(3), "cloud", narrow));
+  EXPECT_FALSE(book.link(session(1), "cloud", {.link_bytes_per_s = 300, .link_total_bytes_per_s = 400}));
+}
+
 TEST(Shares, AMessageWithinItsShareLeavesAtOnceAndTheRestWhenTheLinkIsFree) {
   ShareBook book;
   const wire::Share half{.burst_ms = 0, .link_bytes_per_s = 500'000, .link_total_bytes_per_s = 1'000'000};
