@@ -215,8 +215,8 @@ bool Coordinator::take_results() {
     const Status& done = *deployment->done;
     const bool lacks_room = !done && done.error().code == ErrorCode::kOverloaded;
     if (lacks_room && now - task->failing_since.value_or(now) > kOwnSharesTime) reclaim_shares(deployment->place.nodes);
-    // The node may have lost its segments.
-    if (!done && !lacks_room && !task->awaits_upload()) drop_upload(*task);
+    // The node may have lost its segments. After a refusal, another upload would only postpone the next plan.
+    if (!done && is_offline(done.error()) && !task->awaits_upload()) drop_upload(*task);
     if (done) {
       task->runner = deployment->runner;
       task->runner_nodes = deployment->place.nodes;
