@@ -96,6 +96,7 @@ install(FILES cmake/tidelineConfig.cmake "${PROJECT_BINARY_DIR}/tidelineConfigVe
 # The pages that help and errors name, and those that these lead to, in folders as here.
 install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md DESTINATION share/doc/tideline COMPONENT manual)
 install(DIRECTORY docs examples DESTINATION share/doc/tideline COMPONENT manual)
+install(DIRECTORY bench/results DESTINATION share/doc/tideline/bench COMPONENT manual)
 foreach(shell IN ITEMS bash zsh fish)
   set(folder_bash share/bash-completion/completions/tideline)
   set(folder_zsh share/zsh/site-functions/_tideline)
