@@ -74,7 +74,7 @@ std::string missing_features(std::uint64_t capabilities) {
   return fmt::format("{}", fmt::join(missing, "; "));
 }
 
-// All releases before 0.8.0 call themselves 0.1.0, so their capabilities tell them apart.
+// All releases before 1.0.0 call themselves 0.1.0, so their capabilities tell them apart.
 void check_version(Examination& examination, const Node& node, const NodeReply& reply) {
   const std::string versions = fmt::format("runs version {}, and this program is {}", printable(reply.status.version), version());
   if (const std::string missing = missing_features(reply.capabilities.value_or(~std::uint64_t{0})); !missing.empty())
