@@ -90,7 +90,7 @@ Status trust_revoke(const TrustArguments& options, const Context& context) {
   }
   if (!options.name.empty())
     text +=
-        "Certificates of this name that the ledger lacks, as after a restore, are revoked too; nodes of earlier releases need "
+        "Certificates of this name that the ledger lacks, as after a restore, are revoked too; nodes before 1.0.0 need "
         "--serial for those.\n";
   else
     text += "After a restore from a backup, revoke the name too: the ledger may lack renewals.\n";

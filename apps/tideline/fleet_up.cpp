@@ -330,9 +330,8 @@ Status reload(Context& context, const UpArguments& arguments) {
   const std::string file = std::filesystem::absolute(arguments.file, unknown).string();
   const auto reply = ask(context, arguments, {.command = fleet::ControlCommand::kReload, .file = file});
   if (!reply && reply.error().message.find("down, found 'reload'") != std::string::npos)
-    return Error{
-        ErrorCode::kUnsupported,
-        "the running coordinator is of an earlier release and cannot reload: restart `tideline fleet up` to apply the edit"};
+    return Error{ErrorCode::kUnsupported,
+                 "the running coordinator is older than 0.3.0 and cannot reload: restart `tideline fleet up` to apply the edit"};
   if (!reply) return reply.error();
   if (context.output == Output::kJson)
     fmt::print("{}\n", reply->dump());

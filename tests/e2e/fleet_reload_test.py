@@ -267,7 +267,7 @@ class FleetReload(unittest.TestCase):
         threading.Thread(target=refuse, daemon=True).start()
         done = subprocess.run([BINARY, "fleet", "reload", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True)
         self.assertEqual(done.returncode, 3)
-        self.assertIn("earlier release", done.stderr)
+        self.assertIn("older than 0.3.0", done.stderr)
 
 
 if __name__ == "__main__":

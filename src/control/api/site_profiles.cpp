@@ -398,7 +398,7 @@ class Asking {
         std::filesystem::path(arguments_.model).filename().string(), node(i).name, node(i).name);
     if (is_old)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("node '{}' runs an earlier release that cannot profile models remotely: update it, or {}",
+                   fmt::format("node '{}' runs a release before 0.1.0, which cannot profile models remotely: update it, or {}",
                                node(i).name, by_hand)};
     return Error{why.code, fmt::format("there is no profile of {} for node '{}', which is unreachable: start it, or {} ({})",
                                        loaded_.model.graph().name, node(i).name, by_hand, why.message)};

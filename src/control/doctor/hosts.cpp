@@ -101,7 +101,7 @@ void add_earlier_release(Examination& examination, std::size_t index) {
   const std::uint64_t capabilities = survey.nodes[index].reply->capabilities.value_or(~std::uint64_t{wire::kCapHealth});
   examination.add(
       Severity::kWarning, Check::kVersion, name,
-      fmt::format("runs an earlier release, without {}. Its clock and disk are not checked", missing_features(capabilities)),
+      fmt::format("runs a release before 0.4.0, without {}. Its clock and disk are not checked", missing_features(capabilities)),
       "upgrade it (docs/operate/upgrade.md)");
 }
 

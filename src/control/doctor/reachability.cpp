@@ -32,7 +32,7 @@ void add_plain_node(Examination& examination, const Node& node, const NodeReply&
       "restart it with --trust FOLDER",
       node.name);
   if (reply.status.clock_unix_ms == 0)
-    examination.add(Severity::kDenied, Check::kVersion, node.name, "runs an earlier release, which has no TLS",
+    examination.add(Severity::kDenied, Check::kVersion, node.name, "runs a release before 0.4.0, which has no TLS",
                     "upgrade it, " + restart);
   else
     examination.add(Severity::kDenied, Check::kCertificate, node.name, "runs without TLS: anyone who reaches its port can use it",

@@ -120,9 +120,7 @@ Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, c
                              task.name)};
   if (!inputs.references.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] the pictures of task '{}' come by HTTP, and cannot be run a second time to verify their "
-                             "answers: leave --verify out",
-                             task.name)};
+                 fmt::format("[fleet] task '{}' receives images over HTTP, which --verify cannot replay: omit it", task.name)};
   const auto listening = listen(task, "the recorder endpoint");
   if (!listening) return with_context(listening.error(), fmt::format("[fleet] task '{}'", task.name));
   Place& place = **listening;

@@ -589,7 +589,7 @@ void StreamStore::make_room() {
     return sum > limit ? largest : nullptr;
   };
   while (Shelf* const shelf = over(bytes_max_, [](const Shelf& one) { return one.record.stored.bytes; }))
-    if (!drop_oldest(*shelf, "the stored results exceed --answers-bytes")) return;
+    if (!drop_oldest(*shelf, "the stored results exceed --results-bytes")) return;
   while (Shelf* const shelf = retry_at_ ? over(kFreshBytesMax, [](const Shelf& one) { return one.in_memory.bytes; }) : nullptr) {
     shelf->pop_oldest();
     note_dropped(*shelf, 1, "the disk is not writable and the memory buffer is full");

@@ -68,7 +68,7 @@ class TileSearch {
     if (how_.neurons && !has_dense_layer(profiles_.of_task(task_)[source_]))
       return refusal(
           fmt::format("model '{}' has no profile for '{}' with fully connected layers that can be divided; if that "
-                      "profile is of an earlier release, delete it and profile again",
+                      "profile was made before 0.7.0, delete it and profile again",
                       fleet_.models[task_.model].name, name_of(source_)));
     if ((how_.is_strips || !how_.neurons) && !has_reach(profiles_.of_task(task_)[source_]))
       return refusal(fmt::format("model '{}' has no profile for '{}' with blocks that can be tiled",

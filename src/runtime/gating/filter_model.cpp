@@ -135,7 +135,7 @@ Result<ClassScores> FilterModel::scores_of(std::span<const std::byte> picture, c
   TIDELINE_TRY(const Floats floats, Floats::of(view(made.at(0))));
   ClassScores scores = *form_of(*small_);
   if (floats.values().size() != scores.numbers.size())
-    return Error{ErrorCode::kInvalidArgument, "a filter's model answers with another number of classes than before"};
+    return Error{ErrorCode::kInvalidArgument, "the filter model's number of classes changed"};
   scores.numbers.assign(floats.values().begin(), floats.values().end());
   return scores;
 }

@@ -23,7 +23,7 @@ constexpr std::size_t kSessionDigits = 15;
 
 // The connection's messages are worded for sinks.
 std::string without_area(std::string_view message) {
-  constexpr std::string_view kArea = "[answers] ";
+  constexpr std::string_view kArea = "[events] ";
   return std::string(message.substr(message.starts_with(kArea) ? kArea.size() : 0));
 }
 

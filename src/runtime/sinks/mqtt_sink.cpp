@@ -31,7 +31,7 @@ constexpr std::chrono::seconds kBetweenAccounts{10};
 
 Error status_topic_clash(const std::string& task, const std::string& topic) {
   return {ErrorCode::kInvalidArgument,
-          fmt::format("[answers] events of the task '{}' would go to '{}', which carries the site's status: rename the task or "
+          fmt::format("[events] events of the task '{}' would go to '{}', which carries the site's status: rename the task or "
                       "change `topic`",
                       task, printable(topic))};
 }
@@ -188,9 +188,9 @@ class MqttSink : public Sink {
     is_watching_status_ = false;
     if (!connection_->features().retain)
       health_.warn(
-          fmt::format("[answers] the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
+          fmt::format("[events] the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
     if (connection_->features().qos == 0)
-      health_.warn(fmt::format("[answers] the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
+      health_.warn(fmt::format("[events] the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
     const std::lock_guard lock(mutex_);
     for (const auto& [topic, message] : retained_) mark_pending(topic);
     return {};
@@ -245,7 +245,7 @@ class MqttSink : public Sink {
 
   Reply too_large() const {
     return Reply::rejected(fmt::format(
-        "[answers] the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
+        "[events] the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
   }
 
   // The connection ended while `message` was the first of `unacknowledged`.
@@ -328,7 +328,7 @@ class MqttSink : public Sink {
     if (retained_[topic].picture) {
       picture_limit_.set(bytes / 2);
       health_.warn(fmt::format(
-          "[answers] the MQTT broker {} closes the connection over large images, so they are scaled down: raise its packet limit",
+          "[events] the MQTT broker {} closes the connection over large images, so they are scaled down: raise its packet limit",
           health_.name()));
       return;
     }

@@ -79,7 +79,7 @@ class DeliveryOutlet final : public Outlet {
         lane.delivery = std::make_unique<Delivery>(std::move(opened[i]), has_spool ? lane.path : "", settings, lane.health);
       }
     } catch (const std::system_error& failure) {
-      return Error{ErrorCode::kOverloaded, fmt::format("[answers] cannot start a delivery thread: {}", failure.what())};
+      return Error{ErrorCode::kOverloaded, fmt::format("[events] cannot start a delivery thread: {}", failure.what())};
     }
     if (options.owed_leaves) send_inherited(*options.owed_leaves, options.routes);
     adopt(backlog, replacements, options.routes);

@@ -98,14 +98,14 @@ class PostSink : public Sink {
       const Reply::Kind kind = classify_status(http);
       if (kind == Reply::Kind::kAccepted) return Reply::accepted();
       return {.kind = kind,
-              .reason = fmt::format("[answers] {} replied with HTTP status {}{}", name_, http, status_hint(http)),
+              .reason = fmt::format("[events] {} replied with HTTP status {}{}", name_, http, status_hint(http)),
               .retry_after = client_.retry_after()};
     }
     const http_client::Failure failure = client_.failure();
     if (failure == http_client::Failure::kTimeout && client_.was_sent()) timeout_ = std::min(2 * timeout_, kLongestTimeout);
     // A handler that crashes on one event closes the connection.
     return {.kind = failure == http_client::Failure::kClosed ? Reply::Kind::kSuspect : Reply::Kind::kRetry,
-            .reason = fmt::format("[answers] cannot post to {}: {}", name_, client_.reason())};
+            .reason = fmt::format("[events] cannot post to {}: {}", name_, client_.reason())};
   }
 
   const AnswerSink config_;

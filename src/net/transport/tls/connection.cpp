@@ -28,7 +28,7 @@ Status TlsConnection::handshake(SteadyTime deadline) {
     const bool is_first = inner_->counters().received_bytes == 0;
     auto got = inner_->receive_some(session_.input_space(), deadline);
     if (!got && is_first && side_ == trust::Side::kClient && got.error().code == ErrorCode::kDisconnected)
-      got = Error{ErrorCode::kDisconnected, got.error().message + " before the TLS handshake; an earlier release has no TLS"};
+      got = Error{ErrorCode::kDisconnected, got.error().message + " before the TLS handshake; releases before 0.4.0 have no TLS"};
     if (!got) return std::move(got).error();
     if (is_first) TIDELINE_CHECK_OK(check_first_byte(session_.input_space().front(), deadline));
     session_.add_input(*got);
