@@ -147,8 +147,7 @@ Status RunLine::dispatch(const Frame& frame) {
   const SteadyTime sent = call->sent == SteadyTime{} ? arrived : std::min(call->sent, arrived);
   call->timing = {sent - call->began, arrived - sent, now - arrived, now - call->began};
   call->result = std::move(received);
-  call->receiving = false;
-  changed_.notify_all();
+  call->receiving = false;  // serve() wakes the waiting calls
   return connection;
 }
 

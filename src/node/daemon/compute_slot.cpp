@@ -44,7 +44,7 @@ std::vector<CancelToken> ComputeSlot::choose_preempted(Shared& shared) {
         last = &run;
     }
     if (last == nullptr) return chosen;
-    for (const QueuePosition& position : shared.waiting)
+    for (const auto& [position, condition] : shared.waiting)
       if (!position.beyond_share || position.spare_order < last->spare_order) lacking += position.workers;
     // Without memory for the list the run goes on, and the request waits for its end.
     if (lacking <= 0 || !guarded("preempting a run", [&] { chosen.push_back(last->wanted); })) return chosen;
@@ -57,6 +57,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   QueuePosition place{.beyond_share = beyond.has_value(), .deadline = deadline, .workers = is_exclusive ? shared_->workers : 1};
   if (beyond && !beyond->share) place.spare_order = (1U << 16U) - beyond->spare_rank;
   std::vector<CancelToken> preempted;
+  std::condition_variable changed;
   {
     const std::lock_guard lock(shared_->mutex);
     if (shared_->free >= place.workers && shared_->waiting.empty()) return give(shared_, place);
@@ -68,43 +69,42 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
       return Error{ErrorCode::kOverloaded,
                    fmt::format("[node] the queue is full ({} requests); send fewer at once", waiting_max)};
     place.ticket = shared_->next_ticket++;
-    shared_->waiting.insert(place);
+    shared_->waiting.emplace(place, &changed);
     preempted = choose_preempted(*shared_);
   }
   // Without the mutex: what waits for the word may be anybody's.
   for (const CancelToken& run : preempted) run.cancel();
-  const auto watch = cancel.watch([shared = shared_] {
-    const std::lock_guard guard(shared->mutex);
-    shared->changed.notify_all();
+  const auto watch = cancel.watch([this, &changed] {
+    const std::lock_guard guard(shared_->mutex);
+    changed.notify_one();
   });
   // After the watch, so that it is given back before the watch waits for a callback that wants it.
   std::unique_lock lock(shared_->mutex);
   const auto is_over = [&] {
-    return cancel.cancelled() || (shared_->free >= place.workers && *shared_->waiting.begin() == place);
+    return cancel.cancelled() || (shared_->free >= place.workers && shared_->waiting.begin()->first == place);
   };
   bool in_time = false;
   SteadyTime retry_at;
   while (place.beyond_share) {
     const SteadyTime due = beyond->share ? std::max(retry_at, beyond->share->due()) : deadline;
-    in_time = shared_->changed.wait_until(lock, std::min(deadline, due), is_over);
+    in_time = changed.wait_until(lock, std::min(deadline, due), is_over);
     if (in_time || due >= deadline) break;
     const SteadyTime now = std::chrono::steady_clock::now();
     retry_at = now + kShareRetry;
     if (!beyond->share->take(now, beyond->amount, beyond->precedence)) continue;  // another of the session's has it
     shared_->waiting.erase(place);
     place.beyond_share = false;
-    shared_->waiting.insert(place);
+    shared_->waiting.emplace(place, &changed);
     preempted = choose_preempted(*shared_);
-    shared_->changed.notify_all();
     lock.unlock();
     for (const CancelToken& run : preempted) run.cancel();
     lock.lock();
   }
-  if (!place.beyond_share) in_time = shared_->changed.wait_until(lock, deadline, is_over);
+  if (!place.beyond_share) in_time = changed.wait_until(lock, deadline, is_over);
   const bool ours = in_time && !cancel.cancelled();
   shared_->waiting.erase(place);
   // The next in the queue may find a free worker too, or the one that was ours.
-  if (!ours || shared_->free > place.workers) shared_->changed.notify_all();
+  if (!ours || shared_->free > place.workers) shared_->wake_first();
   if (ours) return give(shared_, place);
   if (beyond && !place.beyond_share) beyond->share->correct(std::chrono::steady_clock::now(), -beyond->amount);
   if (cancel.cancelled())
@@ -137,7 +137,7 @@ void ComputeSlot::Turn::end(SteadyTime now) {
   shared->free += workers_;
   shared->load.set(now, 1 - static_cast<double>(shared->free) / shared->workers);
   shared->preemptible.erase(number_);
-  shared->changed.notify_all();
+  shared->wake_first();
 }
 
 }  // namespace tideline

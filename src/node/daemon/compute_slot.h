@@ -13,7 +13,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "core/base/cancel.h"
@@ -94,13 +93,18 @@ class ComputeSlot {
     explicit Shared(int count) : workers(count), free(count) {}
     const int workers;
     std::mutex mutex;
-    std::condition_variable changed;
     // Guarded by mutex:
     int free;
     LoadMeter load;
     std::map<std::uint64_t, Preemptible> preemptible;  // the turns beyond their share, by number
     std::uint64_t next_ticket = 0;
-    std::set<QueuePosition> waiting;
+    // Each request has its own condition: waking all would make every turn cost more as the queue grows.
+    std::map<QueuePosition, std::condition_variable*> waiting;
+
+    // With the mutex.
+    void wake_first() const {
+      if (!waiting.empty() && free >= waiting.begin()->first.workers) waiting.begin()->second->notify_one();
+    }
   };
   // Shared with cancellation callbacks, which may fire after the slot is gone.
   const std::shared_ptr<Shared> shared_;

@@ -5,6 +5,9 @@
 #include <future>
 #include <mutex>
 #include <set>
+#include <thread>
+
+#include <sys/resource.h>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -41,6 +44,29 @@ TEST(WorkerSlots, OnlyAsManyRunsArePreemptedAsRequestsLackAWorker) {
   newer.reset();
   EXPECT_TRUE(urgent.get());
   EXPECT_FALSE(older->wanted()->cancelled());
+}
+
+TEST(WorkerSlots, ATurnWakesOnlyTheNextRequest) {
+  constexpr std::size_t kRequests = 100;
+  ComputeSlot slot(1);
+  std::optional running = slot.acquire(kNoDeadline, CancelToken(), kRequests);
+  std::vector<std::future<long>> sleeps;
+  while (sleeps.size() < kRequests) {
+    sleeps.push_back(std::async(std::launch::async, [&] {
+      const auto turn = slot.acquire(kNoDeadline, CancelToken(), kRequests);
+      EXPECT_TRUE(turn);
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+      rusage usage{};
+      EXPECT_EQ(getrusage(RUSAGE_THREAD, &usage), 0);
+      return usage.ru_nvcsw;
+    }));
+    while (slot.waiting() < sleeps.size()) std::this_thread::yield();
+  }
+  running.reset();
+  long total = 0;
+  for (auto& count : sleeps) total += count.get();
+  // Waking all of them would take about 50 for each.
+  EXPECT_LT(total, 15 * std::ssize(sleeps));
 }
 
 TEST(WorkerSlots, APreemptedRequestGetsItsShareBeforeLaterOnes) {

@@ -17,8 +17,10 @@ using SwitchClock = std::chrono::steady_clock;
 
 // A shorter suspension, as after a lost packet, is not reported.
 constexpr Millis kSuspensionNotable{2000};
-// An overdue request that finds no open route checks again after this time.
-constexpr std::chrono::milliseconds kHedgeRecheck{25};
+// An overdue request that finds no open route checks again after a quarter of its age, within these limits. At a fixed
+// interval, the checks of a backlog would take the processor time that is needed to clear it.
+constexpr Nanos kHedgeRecheckMin = std::chrono::milliseconds(25);
+constexpr Nanos kHedgeRecheckMax = std::chrono::milliseconds(500);
 // Of the deadline.
 constexpr double kCaughtUpWait = 0.25;
 
@@ -227,7 +229,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
       }
       if (next == kNoDeadline) {
         if (policy().duplicates && !hedge(tried)) return nullptr;
-        next = now + kHedgeRecheck;
+        next = now + std::clamp<Nanos>((now - round_began_) / 4, kHedgeRecheckMin, kHedgeRecheckMax);
       }
       has_outcome_.wait_until(lock, request_.cancel.source().get_token(), next, [&] { return decisive() != nullptr; });
     }
