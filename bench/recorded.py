@@ -4,27 +4,33 @@ import itertools
 import json
 from collections.abc import Callable
 
-from report import table
+from report import render, table
 
 Row = dict[str, str]
 SHOWN_CODECS = ("raw", "raw+lz4", "raw+zstd", "fp16", "int8", "int8+zstd")
 
 
 def printed_rows(lines: list[str]) -> list[Row]:
-    """Of all Markdown tables, without the column of goals."""
+    """Of all Markdown tables, without the columns about goals."""
     cells = [[cell.strip(" *") for cell in line[1:-1].split("|")] for line in lines if line.startswith("|")]
     rows = []
     for row, following in itertools.pairwise([*cells, [""]]):
         if following[0] == "---":
             head = row
         elif row[0] != "---":
-            rows.append({name: cell.removesuffix(" MISSED") for name, cell in zip(head, row, strict=True) if name != "goal"})
+            rows.append({name: cell.removesuffix(" MISSED") for name, cell in zip(head, row, strict=True)
+                         if name not in ("goal", "met")})
     return rows
 
 
 def printed_tables(lines: list[str]) -> str:
     """Successive tables with the same columns are joined."""
     return "".join(table(rows) for _, rows in itertools.groupby(printed_rows(lines), list))
+
+
+def summaries(lines: list[str]) -> str:
+    """The sentences that follow tables and lists."""
+    return "".join(f"- {line}\n" for line in lines if line.endswith(".") and line[0] not in "|-") + "\n"
 
 
 def tls_table(lines: list[str]) -> str:
@@ -37,8 +43,8 @@ def tls_table(lines: list[str]) -> str:
 
 def split_table(lines: list[str]) -> str:
     rows = printed_rows(lines)
-    return table({"Model": tensor["model"], "Unsplit, from a tensor": tensor["unsplit"],
-                  "Split, 602 kB tensor": tensor["over unsplit"], "Split, 196 kB photo": photo["over unsplit"]}
+    return table({"Model": tensor["model"], "Unsplit, 602 kB tensor": tensor["unsplit"], "Split, tensor": tensor["over unsplit"],
+                  "Unsplit, 196 kB photo": photo["unsplit"], "Split, photo": photo["over unsplit"]}
                  for tensor, photo in zip(rows, rows[len(rows) // 2:]))
 
 
@@ -63,6 +69,16 @@ STARTUP = '"$PYTHON" bench/camera/startup.py --header --rounds 2 --seconds 6'
 LARGE = '"$PYTHON" bench/large/goals.py --exit-zero --only'
 DETECTOR = '--model "$YOLOX_NANO" --format yolox --side 416'
 BENCHMARKS = {
+    "site": Benchmark(['"$PYTHON" bench/site/goals.py "$SITE_DATA" grid real'],
+                      "The raw rows are in `bench/results/site.jsonl`.", lambda _: render()[0]),
+    "fifty": Benchmark(["MINUTES=2 bench/fleet/cameras"],
+                       "Memory and descriptors at the start, middle and end of one run. The gateway's row leaves out its 50 "
+                       "camera processes; `cameras` is the test server.",
+                       lambda lines: printed_tables(lines) + summaries(lines)),
+    "admitted": Benchmark([f'"$BIN/bench_admission" {part}' for part in ("quality 30 10", "lateness 200", "relations 100")],
+                          "Simulated random sites: 30 against a longer search, 200 for lateness, and 100 with more resources.",
+                          summaries),
+    "adapt": Benchmark(["bench/adapt/goals"], "One run."),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
                         for some in ("none narrow silent one-way", "flapping fading delay loss")],
                        "Mean latency in ms (late requests of 130); one run, four faults at a time. The ratio is the mean of both "
@@ -85,7 +101,8 @@ BENCHMARKS = {
     "idle": Benchmark(["bench/adapt/costs --only idle"], "One run of 200 s."),
     "tasks": Benchmark(["bench/adapt/costs --only start --only memory --only windows"], "One run."),
     "startup": Benchmark([f"{STARTUP} {DETECTOR} --rate 2", f"{STARTUP} --node-reads"],
-                         "Two rounds; YOLOX-nano at 2 frames a second, and the trivial model at 5."),
+                         "Two rounds; YOLOX-nano at 2 frames a second, and the trivial model at 5. The baseline's first event "
+                         "includes ffmpeg's default probing of the stream, which can be shortened."),
     "admission": Benchmark(['"$BIN/bench_admission" scaling']),
     "delivery": Benchmark(["bench/fleet/delivery"], "Rates are medians of three rounds; writes are from `/proc/PID/io`."),
     "shaped": Benchmark(['"$BIN/split_bench" shaped'], "Medians of 10 requests."),

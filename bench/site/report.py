@@ -16,6 +16,23 @@ CHARTED = (("yolox_nano", 3), ("ssdlite", 10))
 SERIES = (("usual_hz", "best of local, int8 and JPEG", "#a8adb4"),
           ("expert_hz", "best single route, with tuned H.264", "#e69f00"),
           ("rate_hz", "Tideline", "#0072b2"))
+REAL_CAPTION = """\
+Real runs of `fleet up` for 30 s, on emulated nodes with half the cores and half the uplink. Their rates are doubled:
+
+"""
+REPLAY_CAPTION = """\
+How soon the checks notice a change (the stage `replay`, which takes no times). It feeds them the boxes of seven options of both
+detectors. The view stays, gets a twentieth of the light, turns to `Megamind.avi`, is mirrored, or gets half the light and noise;
+its 200 frames repeat up to 5,000. The option gets all frames or a quarter. The checks were not tuned on SSDLite or that video:
+
+"""
+RECOVERY_CAPTION = """\
+## A change of scene
+
+A running camera gets a twentieth of the light, or turns to `Megamind.avi`. These single runs, on a loaded host, vary widely.
+One with few lossy results says little about the checks.
+
+"""
 
 
 def read_rows() -> list[Json]:
@@ -54,11 +71,15 @@ def table(rows: Iterable[Json]) -> str:
 def summary(case: Json, cells: list[Json]) -> Json:
     def ratios(key: str, among: Iterable[Json]) -> list[float]:
         return [cell["rate_hz"] / cell[key] for cell in among if cell[key]]
+
+    def narrow(key: str) -> str:
+        values = ratios(key, filter(is_narrow, cells))
+        return f"{geometric_mean(values):.2f} ({min(values):.2f} to {max(values):.2f})"
     expert, mix = ratios("expert_hz", cells), ratios("mix_hz", cells)
     latency = [cell["latency_ms"] / cell["rival_latency_ms"] for cell in cells if cell["latency_ms"]]
     return {"Model, agreement": title(case),
-            "Over usual": f"{geometric_mean(ratios('usual_hz', filter(is_narrow, cells))):.2f}",
-            "Over expert": f"{geometric_mean(ratios('expert_hz', filter(is_narrow, cells))):.2f}",
+            "Over usual": narrow("usual_hz"),
+            "Over expert": narrow("expert_hz"),
             f"Cells below {LOSING} (worst)": f"{sum(ratio < LOSING for ratio in expert)} of {len(cells)} ({min(expert):.2f})",
             "Over best mix (worst)": f"{geometric_mean(mix):.2f} ({min(mix):.2f})",
             "Latency (worst)": f"{geometric_mean(latency):.2f} ({max(latency):.2f})",
@@ -143,11 +164,11 @@ def render() -> tuple[str, dict[pathlib.Path, str]]:
     rows = read_rows()
     cases, cells = ([row for row in rows if key in row] for key in ("rivals", "mix_hz"))
     tables = (table(summary(case, select(cells, case)) for case in cases)
-              + table(real_line(row, cells) for row in rows if row["stage"] == "real")
-              + table(recovery_line(row) for row in rows if row["stage"] == "recovery")
-              + table(replay_lines([row for row in rows if row["stage"] == "replay"])))
+              + REAL_CAPTION + table(real_line(row, cells) for row in rows if row["stage"] == "real")
+              + REPLAY_CAPTION + table(replay_lines([row for row in rows if row["stage"] == "replay"])))
     listing = (
         "# A site with and without Tideline\n\nWritten by `bench/run site`; see the [method](../../docs/performance.md).\n\n"
         f"## Frames a second\n\n{table(map(cell_line, cells))}## Routes\n\nTimes are on the server's processor.\n\n"
-        + table(line for case in cases for line in route_lines(case))[:-1])
+        + table(line for case in cases for line in route_lines(case))
+        + RECOVERY_CAPTION + table(recovery_line(row) for row in rows if row["stage"] == "recovery")[:-1])
     return tables, {ROOT / "docs/site.svg": chart(cells), RESULTS.with_suffix(".md"): listing}
