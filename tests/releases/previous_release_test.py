@@ -39,8 +39,10 @@ MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) >
 DENIED = 6
 # Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
 EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
+GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL = 56, 57, 60, 61
 FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
-            TASK_PROGRAMS: "second models on its own sources"}
+            TASK_PROGRAMS: "second models on its own sources", GATEWAY_MERGE: "merging tiles", GROUP_SINKS: "sinks of groups",
+            HEDGES: "hedging", SHARED_CONTROL: "shared heartbeats"}
 NODE_SINK = "http-a"
 FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
                                                Task("hall", 2, "coordinator", ("file", "http-b"))))
@@ -93,6 +95,24 @@ class Site(Deployment):
     def start_nodes(self):
         for name in NODES:
             self.services[name].start()
+
+    def add_devices(self, *names):
+        """Starts them behind the gateway, with the previous release."""
+        cluster = json.loads((self.folder / "site.yaml").read_text())
+        for port, name in enumerate(names, max(PORTS.values()) + 1):
+            address = f"{self.host}:{port}"
+            command = [PROGRAMS["old"], "node", "--name", name, "--listen", address, "--store", name, "--cameras", "cameras.yaml"]
+            self.enter_context(contextlib.closing(Service(name, command, " is ready", self.log, self.folder))).start()
+            cluster["nodes"].append({"name": name, "tier": "device", "address": address})
+            cluster["links"].append(cluster["links"][0] | {"to": name})
+        write_json(self.folder / "site.yaml", cluster)
+
+    def write_task(self, model, **keys):
+        """A fleet of one task, `door`, on a camera of its nodes."""
+        task = {"name": "door", "model": "net", "source": "gateway", "frames": {"camera": "camera-0"}, "rate": "4/s",
+                "deadline": "10s", "events": [self.sink("file")]}
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "tasks": [task | keys],
+                                                "models": [{"name": "net"} | model]})
 
     def sink(self, destination):
         return {"node_sink": "hook"} if destination == NODE_SINK else super().sink(destination)
@@ -222,6 +242,25 @@ class PreviousRelease(unittest.TestCase):
                 for version in PROGRAMS:
                     door = site.json("fleet status fleet.yaml", version)["tasks"][0]
                     self.assertEqual((door["name"], door["nodes"]), ("door", ["server"]))
+
+    def test_a_fleet_leaves_a_silent_server_and_returns(self):
+        for mix in MIXES:
+            with self.site(*mix) as site:
+                self.start_fleet(site)
+                for change, node in ((signal.SIGSTOP, "gateway"), (signal.SIGCONT, "server")):
+                    site.services["server"].signal(change)
+                    wait_for(f"no results from the {node}", lambda node=node: all(
+                        site.events("file", task.name)[-1].event["nodes"][-1] == node for task in FLEET.tasks))
+                for task in FLEET.tasks:
+                    numbers = [each.event["number"] for each in site.events("file", task.name)]
+                    self.assertEqual(numbers, sorted(set(numbers)))
+
+    def test_a_run_continues_after_idle_heartbeats(self):
+        for mix in (("new", "old", "new"), ("old", "new", "old")):
+            with self.site(*mix) as site:
+                site.start_nodes()
+                site.run("zoo", "lenet5")
+                self.assert_split(site, "--rate 0.1")
 
     def test_a_running_site_is_upgraded_and_rolled_back(self):
         for order in (("server", "gateway", "coordinator"), ("coordinator", "gateway", "server")):
@@ -372,6 +411,42 @@ class PreviousRelease(unittest.TestCase):
                     reason = f"node 'gateway' is too old to host this task ({needs}): update it"
                     wait_for(reason, lambda name=name, reason=reason: reason in (site.task(name)["why"] or ""))
                     self.assertEqual(site.events("file", name), [])
+
+    def test_the_source_merges_tiles_for_a_node_that_cannot(self):
+        with self.site("new", "new", "old") as site:
+            site.services["server"].command += ["--cameras", "cameras.yaml"]
+            site.add_devices("board")
+            site.write_model(swapped=False)
+            site.write_task({"file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg",
+                             "profiles": site.profiles("")["gateway"]},
+                            tiles="2x3", work_stealing={"nodes": ["gateway", "board"], "gateway": "server"})
+            site.start_nodes()
+            site.services["coordinator"].start()
+            wait_for(lambda: site.task("door"), lambda: len(site.events("file", "door")) >= 3)
+            for each in site.events("file", "door"):
+                boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
+                         for box in each.event["answer"]["boxes"]]
+                self.assertEqual((boxes, each.event["nodes"][-1]), (frames.expected_boxes(0, each.frame), "server"))
+            self.assertEqual("'server' is too old" in str(site.task("door")["notes"]),
+                             GATEWAY_MERGE not in site.capabilities("server"))
+
+    def test_a_sink_of_a_group_works_or_names_the_node(self):
+        for version in PROGRAMS:
+            with self.site("new", version, "old") as site:
+                devices = [f"camera-{number}" for number in range(1, 7)]
+                site.add_devices(*devices)
+                site.run("zoo", "ddnn", "-o", "ddnn.onnx")
+                write_json(site.folder / "ddnn.yaml", {"input": {"size": [16, 16], "channels": "grey"}})
+                write_json(site.folder / "sinks.yaml", {"hook": {"command": "cat >> group.jsonl"}})
+                (published := site.folder / "group.jsonl").touch()
+                site.write_task({"file": "ddnn.onnx", "config": "ddnn.yaml"}, devices=devices, events=[site.sink(NODE_SINK)])
+                site.start_nodes()
+                site.services["coordinator"].start("--profile-time", "0.1")
+                if GROUP_SINKS in site.capabilities("gateway"):
+                    wait_for(lambda: site.task("door"), lambda published=published: '"classes"' in published.read_text())
+                else:
+                    wait_for(lambda: site.task("door"), lambda: "'gateway' is too old for `devices`" in str(site.task("door")["why"]))
+                    self.assertEqual((site.task("door")["state"], published.read_text()), ("down", ""))
 
     def test_plans_avoid_a_server_that_lacks_a_feature(self):
         # With profiles the server is far faster and refuses its segment; without them it is asked to measure the model.
