@@ -157,7 +157,7 @@ TEST(Classes, WorkersOfAnOlderVersionGoOn) {
   ASSERT_TRUE(report) << report.error().message;
   EXPECT_EQ(report->rounds.size(), 2U);
   EXPECT_FALSE(is_called);
-  EXPECT_THAT(news, ElementsAre(HasSubstr("worker 0 is of an older version")));
+  EXPECT_THAT(news, ElementsAre(HasSubstr("worker 0 is of a version before 0.1.0")));
   // What such a worker is sent has no key that it does not know.
   EXPECT_EQ(write_job_of_members(picture_job(1, ", classes: [a]")), write_job(picture_job(1)));
 }

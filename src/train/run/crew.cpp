@@ -118,9 +118,10 @@ Result<std::vector<std::string>> Crew::ask_for_classes() {
     all.insert(answer.classes->begin(), answer.classes->end());
   }
   if (!older.empty())
-    tell(fmt::format("{} {} of an older version, which numbers the class folders that it has: there it needs one for every class",
-                     older.size() == 1 ? fmt::format("worker {}", older.front()) : fmt::format("{} workers", older.size()),
-                     older.size() == 1 ? "is" : "are"));
+    tell(fmt::format(
+        "{} {} of a version before 0.1.0, which numbers the class folders that it has: there it needs one for every class",
+        older.size() == 1 ? fmt::format("worker {}", older.front()) : fmt::format("{} workers", older.size()),
+        older.size() == 1 ? "is" : "are"));
   if (older.size() == asked) return std::vector<std::string>();
   return std::vector<std::string>(all.begin(), all.end());
 }
