@@ -11,6 +11,7 @@
 #include "control/tasks/posted_frames.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/log.h"
 #include "models/load/compare.h"
 #include "models/load/inputs.h"
 #include "models/load/variants.h"
@@ -442,6 +443,9 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   if (done.response && has_event && !guarded("publishing an event", publish))
     done.response = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
   if (!done.response) {
+    // The count of lost windows outlives a restart, and `last_failure` does not.
+    if (done.ticket && sink.retried && !has_logged_loss_.exchange(true))
+      log(LogLevel::kWarning, fmt::format("task '{}' has lost a window: {}", task_.name, done.response.error().message));
     if (!done.request.cancel.cancelled() || done.response.error().code != ErrorCode::kCancelled)
       sink.failed(done.response.error());
     // Unlike a camera's frame, a window that was in flight when its task stopped is not replaced by the next one.
