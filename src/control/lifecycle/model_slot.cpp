@@ -48,7 +48,7 @@ std::string ModelSlotBase::stamp_of(WatchedFiles files) const {
   return files.stamp();
 }
 
-bool is_outage(const Error& error) {
+bool is_unreachable(const Error& error) {
   return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
 }
 
@@ -123,7 +123,7 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::functio
   }
   const Error& error = opened.error();
   const SteadyTime now = clock_.now();
-  retry_at_ = now + std::max<Nanos>(backoff_.next(), (now - began) * (is_outage(error) ? 0 : kRestPerAttempt));
+  retry_at_ = now + std::max<Nanos>(backoff_.next(), (now - began) * (is_unreachable(error) ? 0 : kRestPerAttempt));
   if (model_ && error.code != ErrorCode::kCancelled && (!failure_ || failure_->message != error.message))
     log(LogLevel::kWarning, fmt::format("{}: the loaded version stays in use: {}", title_, printable(error.message, 1000)));
   failure_ = error;

@@ -31,7 +31,7 @@ struct WatchedFiles {
 };
 
 // Whether loading has failed because of a node, and not of the model or its settings.
-bool is_outage(const Error& error);
+bool is_unreachable(const Error& error);
 
 // The part of ModelSlot that does not depend on the model's type.
 class ModelSlotBase {

@@ -150,7 +150,7 @@ Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const
       task ? open_entrance(*task, entry.model, "", has_tensor_sample ? entry.sample : "", control) : task.error();
   if (plain)
     loaded->tensors = std::move(*plain);
-  else if (plain.error().code == ErrorCode::kCancelled || is_outage(plain.error()))
+  else if (plain.error().code == ErrorCode::kCancelled || is_unreachable(plain.error()))
     return plain.error();
   else
     log(LogLevel::kWarning, fmt::format("model '{}' takes only {}: {}", printable(name()),
