@@ -45,7 +45,8 @@ class Accelerators(DeviceTest):
 
     def test_an_accelerator_that_computes_nothing_does_not_widen_the_tolerance(self):
         self.describe({"address": self.start()}, {"address": self.start("--device", "webgpu", name="n1")})
-        run = self.json("run", "--cluster", "site.yaml", *MODEL, *RUN)
+        run = self.json("run", "--cluster", "site.yaml", *MODEL, "--cuts", "63", *RUN)
+        self.assertEqual([stage["node"] for stage in run["stages"]], ["n0"])
         self.assertEqual((run["verified"], run["tolerance"], run["other_engines"]), (True, 1e-4, []))
 
     def test_plans_follow_the_profile_of_each_device(self):
