@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -46,10 +47,6 @@ std::string ModelSlotBase::stamp_of(WatchedFiles files) const {
   files.others.insert(files.others.end(), weights_.begin(), weights_.end());
   lock.unlock();
   return files.stamp();
-}
-
-bool is_unreachable(const Error& error) {
-  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
 }
 
 bool ModelSlotBase::is_current(const WatchedFiles& files) const {

@@ -30,9 +30,6 @@ struct WatchedFiles {
   std::vector<std::string> weights() const;
 };
 
-// Whether loading has failed because of a node, and not of the model or its settings.
-bool is_unreachable(const Error& error);
-
 // The part of ModelSlot that does not depend on the model's type.
 class ModelSlotBase {
  public:

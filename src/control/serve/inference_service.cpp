@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/serve/embedded.h"
+#include "core/base/error_kinds.h"
 #include "core/base/text.h"
 
 namespace tideline::serve {

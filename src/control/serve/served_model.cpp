@@ -8,6 +8,7 @@
 
 #include "control/api/missing_profiles.h"
 #include "control/lifecycle/reach_nodes.h"
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/image/image.h"

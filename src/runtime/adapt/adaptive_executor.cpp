@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/uploads.h"
@@ -24,10 +25,6 @@ constexpr std::size_t kSamplesMax = 1024;
 Nanos nanos_of(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 
 Error no_thread() { return {ErrorCode::kOverloaded, "[adapt] out of memory or threads"}; }
-
-bool is_unreachable(const Error& error) {
-  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
-}
 
 std::string log_prefix(const AdaptiveOptions& options) { return options.name.empty() ? "" : options.name + ": "; }
 
