@@ -93,6 +93,12 @@ def expected_boxes(camera, number):
     return [best, *(box for bit, box in enumerate(OPTIONAL_BOXES) if number >> bit & 1)]
 
 
+def boxes_of(event):
+    """In the form of expected_boxes()."""
+    return [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), LABELS.index(box["label"]))
+            for box in event["answer"]["boxes"]]
+
+
 def frame_of(event):
     """The frame's number, or None if the event has no box to read it from."""
     try:

@@ -78,8 +78,7 @@ class FleetRoutes(unittest.TestCase):
         numbers = [frames.frame_of(event) for event in events]
         self.assertEqual(numbers, sorted(numbers))
         for number, event in zip(numbers, events):
-            boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
-                     for box in event["answer"]["boxes"]]
+            boxes = frames.boxes_of(event)
             self.assertEqual(boxes, frames.expected_boxes(CAMERA, number))
 
     def test_one_machine_runs_its_camera_beside_an_impossible_task(self):

@@ -93,8 +93,7 @@ class FleetTiles(unittest.TestCase):
         self.assertEqual(numbers, sorted(numbers))
         self.assertLessEqual(numbers[-1], self.site.clock.frame())
         for number, event in zip(numbers, self.events()):
-            boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
-                     for box in event["answer"]["boxes"]]
+            boxes = frames.boxes_of(event)
             self.assertEqual(boxes, frames.expected_boxes(CAMERA, number))
 
     def test_local_fleet_runs_tiles_and_does_not_simulate_them(self):

@@ -424,8 +424,7 @@ class PreviousRelease(unittest.TestCase):
             site.services["coordinator"].start()
             wait_for(lambda: site.task("door"), lambda: len(site.events("file", "door")) >= 3)
             for each in site.events("file", "door"):
-                boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
-                         for box in each.event["answer"]["boxes"]]
+                boxes = frames.boxes_of(each.event)
                 self.assertEqual((boxes, each.event["nodes"][-1]), (frames.expected_boxes(0, each.frame), "server"))
             self.assertEqual("'server' is too old" in str(site.task("door")["notes"]),
                              GATEWAY_MERGE not in site.capabilities("server"))

@@ -76,8 +76,7 @@ class NodeTiles(SiteTest):
             self.assertEqual(numbers, sorted(numbers))
             self.assertLessEqual(numbers[-1], self.site.clock.frame())
             for number, event in zip(numbers, events):
-                boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
-                         for box in event["answer"]["boxes"]]
+                boxes = frames.boxes_of(event)
                 self.assertEqual(boxes, frames.expected_boxes(CAMERAS[task], number))
                 self.assertEqual((event["nodes"][0], event["nodes"][-1]), (task, "hub"))
 
