@@ -261,6 +261,8 @@ class PreviousRelease(unittest.TestCase):
                 site.start_nodes()
                 site.run("zoo", "lenet5")
                 self.assert_split(site, "--rate 0.1")
+                # The run would succeed by reconnecting too.
+                self.assertEqual([line for line in site.lines if "stopped sending heartbeats" in line], [])
 
     def test_a_running_site_is_upgraded_and_rolled_back(self):
         for order in (("server", "gateway", "coordinator"), ("coordinator", "gateway", "server")):
