@@ -30,6 +30,7 @@
 #include "models/model/own_label.h"
 #include "models/model/quantised_groups.h"
 #include "models/model/streamed.h"
+#include "models/output/labels.h"
 #include "models/signal/signal_steps.h"
 
 namespace tideline {

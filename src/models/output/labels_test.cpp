@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/limits.h"
+#include "models/output/labels.h"
 #include "models/output/output_section.h"
 
 namespace tideline {

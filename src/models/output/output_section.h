@@ -103,7 +103,4 @@ Result<OutputSection> read_output_section(const YamlNode& node);
 std::string write_output_steps(const std::vector<OutputStep>& steps);
 Result<std::vector<OutputStep>> parse_output_steps(std::string_view json);
 
-// One label on each line; an empty last line does not count. kInvalidArgument for too many, too long or no UTF-8.
-Result<std::vector<std::string>> parse_labels(std::string_view text, std::string_view name);
-
 }  // namespace tideline
