@@ -444,8 +444,9 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
     done.response = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
   if (!done.response) {
     // The count of lost windows outlives a restart, and `last_failure` does not.
-    if (done.ticket && sink.retried && !has_logged_loss_.exchange(true))
-      log(LogLevel::kWarning, fmt::format("task '{}' has lost a window: {}", task_.name, done.response.error().message));
+    if (done.ticket && sink.retried)
+      loss_log_.log(LogLevel::kWarning,
+                    fmt::format("task '{}' has lost a window: {}", task_.name, done.response.error().message));
     if (!done.request.cancel.cancelled() || done.response.error().code != ErrorCode::kCancelled)
       sink.failed(done.response.error());
     // Unlike a camera's frame, a window that was in flight when its task stopped is not replaced by the next one.

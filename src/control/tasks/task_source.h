@@ -16,6 +16,7 @@
 #include "control/tasks/fleet_events.h"
 #include "control/tasks/frame_pipe.h"
 #include "core/base/control.h"
+#include "core/base/log.h"
 #include "core/base/result.h"
 #include "models/load/load.h"
 #include "net/client/client.h"
@@ -134,7 +135,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   std::shared_ptr<const Cluster> cluster_ TIDELINE_GUARDED_BY(mutex_);  // as this source sees it
   std::weak_ptr<Pipeline> pipeline_ TIDELINE_GUARDED_BY(mutex_);
   mutable StealCounts tile_counts_ TIDELINE_GUARDED_BY(mutex_);
-  mutable std::atomic<bool> has_logged_loss_ = false;
+  mutable LogLimit loss_log_;
 };
 
 // What answers took of links and nodes, in bytes and milliseconds, is told to `add` by the index of link or node.
