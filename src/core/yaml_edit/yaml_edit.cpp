@@ -73,8 +73,21 @@ Entry scan_entry(const std::string& text, std::size_t begin, bool is_flow) {
   return entry;
 }
 
+// What parse_yaml() makes of text without quotes, such as one with a no-break space at its end.
+std::optional<std::string> read_plain(const std::string& plain) {
+  const auto node = parse_yaml(plain, "");
+  if (!node) return std::nullopt;
+  const auto text = node->text();
+  return text ? std::optional(*text) : std::nullopt;
+}
+
+std::string key_of(const YAML::Node& key) {
+  const bool is_quoted = key.Tag() == "!";
+  return is_quoted ? key.Scalar() : read_plain(key.Scalar()).value_or(key.Scalar());
+}
+
 void add_entry(std::string& text, const Entry& last, bool is_flow, const std::string& key, const std::string& value) {
-  const bool is_plain = text.at(last.begin) != '"' && YAML::Load(key).IsScalar();
+  const bool is_plain = text.at(last.begin) != '"' && read_plain(key) == key;
   const std::string entry = (is_plain ? key : '"' + key + '"') + ": " + value;
   if (is_flow)
     text.insert(last.end, ", " + entry);
@@ -103,7 +116,7 @@ void edit_map(std::string& text, const YAML::Node& map, const std::string& key, 
   std::optional<Entry> previous;
   for (const auto& each : map) {
     const Entry entry = scan_entry(text, static_cast<std::size_t>(each.first.Mark().pos), is_flow);
-    if (each.first.Scalar() != key) {
+    if (key_of(each.first) != key) {
       previous = entry;
       continue;
     }
@@ -119,16 +132,40 @@ void edit_map(std::string& text, const YAML::Node& map, const std::string& key, 
   text.insert(text.find('{', static_cast<std::size_t>(map.Mark().pos)) + 1, fmt::format("\"{}\": {}", key, *value));
 }
 
-// Every node by its path, with aliases expanded.
-using Nodes = std::map<Path, YAML::Node>;
-void collect(const YAML::Node& node, Path path, Nodes& nodes) {
-  nodes.emplace(path, node);
-  path.emplace_back();
+// Undefined if there is none.
+YAML::Node child_of(const YAML::Node& node, const std::string& key) {
   std::size_t position = 0;
-  for (const auto& child : node) {
-    path.back() = node.IsMap() ? child.first.Scalar() : std::to_string(position++);
-    collect(node.IsMap() ? child.second : static_cast<const YAML::Node&>(child), path, nodes);
+  for (const auto& child : node)
+    if (key == (node.IsMap() ? key_of(child.first) : std::to_string(position++)))
+      return node.IsMap() ? child.second : static_cast<const YAML::Node&>(child);
+  return YAML::Node(YAML::NodeType::Undefined);
+}
+
+// The kind and text of every node by its path, with aliases and merges expanded.
+using Nodes = std::map<Path, std::string>;
+void collect(const YamlNode& node, const Path& path, Nodes& nodes) {
+  const auto visit = [&](const std::string& key, const YamlNode& child) {
+    Path longer = path;
+    longer.push_back(key);
+    collect(child, longer, nodes);
+  };
+  if (const auto text = node.text()) {
+    nodes[path] = "text " + *text;
+  } else if (const auto list = node.list()) {
+    nodes[path] = "list";
+    for (std::size_t i = 0; i < list->size(); ++i) visit(std::to_string(i), (*list)[i]);
+  } else if (const auto map = node.map()) {
+    nodes[path] = "map";
+    for (const auto& [key, child] : map->entries()) visit(key, child);
+  } else {
+    nodes[path] = "null";
   }
+}
+
+bool read_nodes(const std::string& text, const Path& path, Nodes& nodes) {
+  const auto root = parse_yaml(text, "");
+  if (root) collect(*root, path, nodes);
+  return static_cast<bool>(root);
 }
 
 // parse_yaml() takes it for the end of a line, and yaml-cpp does not.
@@ -138,20 +175,17 @@ bool has_lone_return(const std::string& text) {
   return false;
 }
 
-// Throws if the text, before or after the edit, is not what the scanner took it for.
+// yaml-cpp has the offsets, but only parse_yaml() tells what a file means. Throws if the scanner misreads the text.
 bool edit_and_compare(std::string& text, const Path& path, const std::optional<std::string>& value) {
   Nodes expected, found;
-  collect(YAML::Load(text), {}, expected);
-  const auto map = expected.find(Path(path.begin(), path.end() - 1));
-  if (map == expected.end() || !map->second.IsMap()) return false;
-  edit_map(text, map->second, path.back(), value);
+  if (!read_nodes(text, {}, expected)) return false;
   std::erase_if(expected, [&](const auto& each) { return std::ranges::mismatch(path, each.first).in1 == path.end(); });
-  if (!parse_yaml(text, "") || (value && !parse_yaml(*value, ""))) return false;
-  if (value) collect(YAML::Load(*value), path, expected);
-  collect(YAML::Load(text), {}, found);
-  return std::ranges::equal(expected, found, [](const auto& a, const auto& b) {
-    return a.first == b.first && a.second.Type() == b.second.Type() && a.second.Scalar() == b.second.Scalar();
-  });
+  if (value && !read_nodes(*value, path, expected)) return false;
+  YAML::Node map = YAML::Load(text);
+  for (std::size_t i = 0; i + 1 < path.size(); ++i) map.reset(child_of(map, path[i]));
+  if (!map.IsMap()) return false;
+  edit_map(text, map, path.back(), value);
+  return read_nodes(text, {}, found) && found == expected;
 }
 
 }  // namespace

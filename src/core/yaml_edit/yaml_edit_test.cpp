@@ -34,6 +34,20 @@ TEST(YamlEdit, Removes) {
   EXPECT_EQ(edited("{a: 1, b: 2}", "b"), "{a: 1}");
 }
 
+TEST(YamlEdit, ReadsKeysWithNoBreakSpacesAsTheReaderDoes) {
+  EXPECT_EQ(edited("x\u00a0: 1\ny: 2\n", "x"), "y: 2\n");
+  EXPECT_EQ(edited("x\u00a0: {y\u00a0: 1}\n", "x.y", "2"), "x\u00a0: {y\u00a0: 2}\n");
+  EXPECT_EQ(edited("x: 1\n", "\u00a0y", "2"), "x: 1\n\"\u00a0y\": 2\n");
+  EXPECT_EQ(edited("\"x\u00a0\": 1\nx: 2\n", "x"), "\"x\u00a0\": 1\n");
+}
+
+TEST(YamlEdit, OverridesAMergedKeyButCannotRemoveIt) {
+  const std::string shared = "a: &s {x: 1}\n";
+  EXPECT_EQ(edited(shared + "b: {<<: *s}", "b.x", "2"), shared + "b: {<<: *s, x: 2}");
+  EXPECT_EQ(edited(shared + "b: {<<: *s}", "b.x"), "refused");
+  EXPECT_EQ(edited(shared + "b: {<<: *s, x: 2}", "b.x"), "refused");
+}
+
 TEST(YamlEdit, RefusesToChangeAnythingElse) {
   for (const char* path : {"a.x", "b.x", "a", "c.x"}) EXPECT_EQ(edited("a: &s {x: 1}\nb: *s\n", path, "2"), "refused") << path;
   EXPECT_EQ(edited("{a: 1}", "a", "2, b: 3"), "refused");
