@@ -309,6 +309,26 @@ class Sensors(unittest.TestCase):
         wait_for("the file has not ended", lambda: self.task("file")["state"] == "ended")
         wait_for("silence counts as health", lambda: "the command writes no reading" in (self.task("silent")["why"] or ""))
 
+    def test_a_window_that_the_model_fails_on_is_counted_and_logged(self):
+        # The weighted sum is an index into a table, which ends before the sums of the last two windows.
+        rows = [[1, 1]] * 6 + [[99, 99]] * 4
+        model = onnx.load(self.folder / "sum.onnx")
+        model.graph.node.extend([helper.make_node("Cast", ["y"], ["index"], to=onnx.TensorProto.INT64),
+                                 helper.make_node("Gather", ["table", "index"], ["entry"])])
+        model.graph.initializer.append(numpy_helper.from_array(np.arange(1000, dtype=np.float32), "table"))
+        model.graph.output[0].name = "entry"
+        onnx.save(model, self.folder / "table.onnx")
+        (self.folder / "rows.csv").write_text("a,b\n" + "".join(f"{a},{b}\n" for a, b in rows))
+        self.write_fleet(file={"frames": "rows.csv"})
+        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        write_json(self.folder / "fleet.yaml", fleet | {"models": [{"name": "sum", "file": "table.onnx", "config": "sum.yaml"}]})
+        self.fleet_up()
+        account = {"received": 4, "answered": 2, "filtered": 0, "queued": 0, "lost": 2}
+        wait_for(lambda: f"wrong account: {self.task('file')}", lambda: self.task("file")["account"] == account)
+        self.assertEqual(results(self.wait_for_events(2, "file")), expected(rows)[:2])
+        wait_for(lambda: f"no cause in {self.lines}",
+                 lambda: any("task 'file' has lost a window" in line and "out of data bounds" in line for line in self.lines))
+
     def test_a_sensor_skips_the_pictures_of_the_fleet(self):
         (self.folder / "rows.csv").write_text("a,b\n" + "".join(f"{a},{b}\n" for a, b in rows_from(0, 12)))
         self.write_fleet(file={"frames": "rows.csv"})
