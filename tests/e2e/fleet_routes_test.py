@@ -18,6 +18,8 @@ from processes import Service, wait_for
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 NODE_PORTS = PORTS | {"spare": 27416}
 CAMERA = 5
+# The coordinator multiplies the times of these blocks by a ratio that it measures, and which varies on a busy machine.
+RESCALED = ("decode", "resize")
 POWER = {"compute": "11W", "transmit": "2W", "receive": "2W", "idle": "1W"}
 
 
@@ -51,12 +53,13 @@ class FleetRoutes(unittest.TestCase):
         for name in (*tiers, "coordinator"):
             self.site.services[name].start()
 
-    def set_time(self, node, whole_ms):
+    def set_time(self, node, total_ms, unchanged=()):
         path = self.folder / f"{node}.profile.json"
         profile = json.loads(path.read_text())
-        for block in profile["blocks"]:
-            block["time_ms"] = whole_ms / len(profile["blocks"])
-        write_json(path, profile | {"whole_ms": whole_ms})
+        blocks = [block for block in profile["blocks"] if block["name"] not in unchanged]
+        for block in blocks:
+            block["time_ms"] = total_ms / len(blocks)
+        write_json(path, profile | {"whole_ms": sum(block["time_ms"] for block in profile["blocks"])})
 
     def wait_for(self, what, condition):
         return wait_for(lambda: "\n".join([what, *self.site.lines[-40:]]), condition)
@@ -119,8 +122,7 @@ class FleetRoutes(unittest.TestCase):
     def test_a_power_budget_binds_a_running_fleet(self):
         """The whole task takes over 10/s * 40 ms * 1.05 * 10 W = 4.2 W of the gateway, which has 2.2 W above idle."""
         profile = json.loads((self.folder / "gateway.profile.json").read_text())
-        # The coordinator rescales these two by what it measures.
-        next(block for block in profile["blocks"] if block["name"] not in ("decode", "resize"))["time_ms"] += 40
+        next(block for block in profile["blocks"] if block["name"] not in RESCALED)["time_ms"] += 40
         write_json(self.folder / "gateway.profile.json", profile | {"whole_ms": profile["whole_ms"] + 40})
         self.door["frames"] = {"camera": f"camera-{CAMERA}"}
         self.fleet["power_budget"] = {"gateway": "3.2W"}
@@ -153,7 +155,7 @@ class FleetRoutes(unittest.TestCase):
     def use_heavy_model(self):
         """One server carries two thirds of the rate."""
         self.set_time("gateway", 200_000)
-        self.set_time("server", 1500 / frames.FPS)
+        self.set_time("server", 1500 / frames.FPS, unchanged=RESCALED)
         return {"gateway": "edge", "server": "cloud", "spare": "edge"}
 
     def test_replicas_share_the_frames_and_keep_their_order(self):
