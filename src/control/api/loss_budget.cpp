@@ -12,6 +12,7 @@
 #include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "models/hub/client.h"
+#include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
 #include "planning/plan/image_cuts.h"
 
