@@ -176,9 +176,9 @@ bool has_lone_return(const std::string& text) {
 }
 
 // yaml-cpp has the offsets, but only parse_yaml() tells what a file means. Throws if the scanner misreads the text.
-bool edit_and_compare(std::string& text, const Path& path, const std::optional<std::string>& value) {
+bool edit_and_compare(std::string& text, const YamlNode& original, const Path& path, const std::optional<std::string>& value) {
   Nodes expected, found;
-  if (!read_nodes(text, {}, expected)) return false;
+  collect(original, {}, expected);
   std::erase_if(expected, [&](const auto& each) { return std::ranges::mismatch(path, each.first).in1 == path.end(); });
   if (value && !read_nodes(*value, path, expected)) return false;
   YAML::Node map = YAML::Load(text);
@@ -193,8 +193,8 @@ bool edit_and_compare(std::string& text, const Path& path, const std::optional<s
 Result<std::string> edit_yaml(const std::string& text, std::string_view name, const std::vector<std::string>& path,
                               const std::optional<std::string>& value) {
   TIDELINE_CHECK(!path.empty());
-  // For its limits on size, depth and aliases.
-  if (const auto parsed = parse_yaml(text, name); !parsed) return parsed.error();
+  // Before yaml-cpp reads it, for the limits on size, depth and aliases.
+  TIDELINE_TRY(const YamlNode original, parse_yaml(text, name));
   const Error refusal{ErrorCode::kUnsupported,
                       fmt::format("{}: cannot change {} alone, because of an alias or the file's layout: edit the file by hand",
                                   name, printable(fmt::format("{}", fmt::join(path, "."))))};
@@ -202,7 +202,7 @@ Result<std::string> edit_yaml(const std::string& text, std::string_view name, co
   const std::size_t mark = text.starts_with("\xef\xbb\xbf") ? 3 : 0;
   std::string edited = text.substr(mark);
   try {
-    if (has_lone_return(text) || !edit_and_compare(edited, path, value) || has_lone_return(edited)) return refusal;
+    if (has_lone_return(text) || !edit_and_compare(edited, original, path, value) || has_lone_return(edited)) return refusal;
   } catch (const std::exception&) {
     return refusal;
   }
