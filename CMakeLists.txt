@@ -29,12 +29,7 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 
-find_program(CCACHE ccache)
-if(CCACHE)
-  # Without these two, ccache passes by whatever includes a precompiled header; the headers in ours use no time macros.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_SLOPPINESS=pch_defines,time_macros" "${CCACHE}")
-endif()
-
+include(cmake/ccache.cmake)
 include(cmake/flags.cmake)
 include(cmake/dependencies.cmake)
 include(cmake/modules.cmake)

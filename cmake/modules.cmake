@@ -7,6 +7,7 @@ function(tideline_precompiled name)
   target_link_libraries(${name} PRIVATE tideline_flags fmt::fmt ${ARG_DEPENDS})
   target_compile_options(${name} PRIVATE ${ARG_OPTIONS})
   target_precompile_headers(${name} PRIVATE ${ARG_HEADERS})
+  tideline_share_precompiled(${name})
 endfunction()
 # Code that runs once per command, and a test's own source, is compiled more often than it runs. clang compiles it twice as fast at
 # -O0; GCC gains nothing below -Og, where it warns of variables in the standard library that it would see to be set had it inlined more.
@@ -67,7 +68,8 @@ endfunction()
 # For a target that includes libtorch's headers. clang cannot compile those of version 1 as C++20, so GCC does.
 function(tideline_includes_torch target)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/with_gcc" DISABLE_PRECOMPILE_HEADERS ON)
+    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON
+                          CXX_COMPILER_LAUNCHER "${tideline_ccache_environment};${PROJECT_SOURCE_DIR}/cmake/with_gcc")
   endif()
 endfunction()
 
