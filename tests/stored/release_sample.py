@@ -62,16 +62,17 @@ def write_network(path, seed, shape=(1, 1, 16, 16), is_image=True):
 class Site(Deployment):
     """A site with TLS. `now` is the time of day at which its programs start."""
 
-    def __init__(self, folder, now):
-        super().__init__(BINARY, folder, HOST, has_tls=True)
+    def __init__(self, folder, now, host=HOST):
+        super().__init__(BINARY, folder, host, has_tls=True)
         self.push(lambda failure, *_: print(*self.lines, sep="\n") if failure else None)
         self.environment = certificates.shifted_clock(now - time.time())
         del self.services["broker"]
         self.services["gateway"].command += ["--sinks", "sinks.yaml"]
         up = self.services["coordinator"].command
         up[up.index("off")] = DASHBOARD
+        self.clock_prefix = ["env", *(f"{name}={value}" for name, value in self.environment.items() - os.environ.items())]
         for service in self.services.values():
-            service.command[:0] = ["env", *(f"{name}={value}" for name, value in self.environment.items() - os.environ.items())]
+            service.command[:0] = self.clock_prefix
 
     def run(self, *arguments):
         return super().run(*arguments, environment=self.environment)

@@ -22,13 +22,17 @@ NUMBER_BITS = 40  # of a stored result's key; the stream's place is above them
 
 
 @contextlib.contextmanager
-def copy_of(part):
+def private_copy(sample):
     """With private modes, which git does not keep."""
     with tempfile.TemporaryDirectory(prefix="tideline-stored-") as work:
-        folder = shutil.copytree(SAMPLE / part, pathlib.Path(work, part))
+        folder = shutil.copytree(sample, pathlib.Path(work, sample.name))
         for path in folder, *folder.rglob("*"):
             path.chmod(0o700 if path.is_dir() else 0o600)
         yield folder
+
+
+def copy_of(part):
+    return private_copy(SAMPLE / part)
 
 
 @contextlib.contextmanager

@@ -1,0 +1,15 @@
+{
+ "input": {
+  "window": {
+   "length": 2
+  },
+  "fields": [
+   "v"
+  ]
+ },
+ "values": [
+  {
+   "name": "level"
+  }
+ ]
+}
