@@ -4,7 +4,10 @@ A fact is a line such as "exit 0", "key tasks[].name", "column 2 engine" or "opt
 fixed times, so that plans, and with them the keys, do not depend on this machine's load.
 """
 import csv
+import io
 import json
+import math
+import os
 import pathlib
 import random
 import re
@@ -16,20 +19,29 @@ import sys
 import urllib.error
 import urllib.request
 
-import onnx
+import onnx.parser
 import zmq
 from onnx import TensorProto, helper
+from PIL import Image
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests/chaos"))
 
+import frames  # noqa: E402
 from deployment import Deployment, Fleet, Task, own_loopback_address, write_json  # noqa: E402
 from processes import TIMEOUT_S, Service, wait_for  # noqa: E402
 
 DETECTOR = "detector.onnx --config model.yaml --input sample.jpg"
 PROFILES = "--profile gateway=gateway.profile.json --profile server=server.profile.json"
 JSON, BOTH = ("json",), ("json", "csv")
-PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423, "frigate": 27424, "detector": 27425}
+PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423, "frigate": 27424, "detector": 27425,
+         "editor": 27426, "site": 27427, "readings": 27428, "reception": 27429, "invited": 27430}
+TRANSPORT_HEADERS = {"connection", "content-length", "date", "transfer-encoding"}
+WHOLE_FRAME = [[0, 0], [1, 0], [1, 1], [0, 1]]
+TASK = {"model": "detector", "source": "gateway", "rate": "4/s", "deadline": "30s"}
+# Only compressed frames are fast enough here, by a wide margin: the gateway is slow, and so is its uplink.
+BUDGET = ("detector.onnx --config model.yaml --input scene --cluster narrow.yaml --max-loss 10% "
+          "--profile gateway=slow.profile.json --profile server=server.profile.json")
 
 WITHOUT_NODES = [
     ("zoo lenet5 -o lenet5.onnx", ()),
@@ -47,6 +59,10 @@ WITHOUT_NODES = [
     ("plan --table examples/tables/alexnet.json", BOTH),
     ("plan --table examples/tables/site.json --objective energy", BOTH),
     ("plan --no-such-option", ()),
+    ("plan --profile server.profile.json --bandwidth 1Mbit/s --slowdown 8", BOTH),
+    (f"plan {BUDGET}", JSON),
+    ("plan dense.onnx --private --cluster examples/clusters/private.yaml", JSON),
+    ("local run examples/clusters/private.yaml dense.onnx --private --links none -n 1 --verify", JSON),
     ("sweep --table examples/tables/alexnet.json --points 3", BOTH),
     (f"sweep --cluster site.yaml {PROFILES} --vary load:server=0..0.9 --points 3", BOTH),
     *((f"config validate {name}", JSON) for name in ("site.yaml", "model.yaml", "fleet.yaml", "cameras.yaml", "job.yaml",
@@ -55,6 +71,9 @@ WITHOUT_NODES = [
     ("fleet instance fleet.yaml", JSON),
     ("evaluate lenet5.onnx --data idx:digits", BOTH),
     ("compress lenet5.onnx --method int8 --data idx:digits --out small.onnx", BOTH),
+    ("evaluate detector.onnx --config model.yaml --data boxes:labelled", BOTH),
+    ("evaluate pump.onnx --data csv:long.csv --anomaly --label fault", JSON),
+    ("compress detector.onnx --config model.yaml --method int8 --input scene --out small-detector.onnx", JSON),
     ("tiles lenet5.onnx --grid 2x2", BOTH),
     ("multiview ddnn.onnx --config examples/models/ddnn.yaml --data npy:views", BOTH),
     ("place examples/placement/app.yaml examples/placement/city.yaml", BOTH),
@@ -75,7 +94,6 @@ WITHOUT_NODES = [
     ("trust show gateway-trust", JSON),
     ("trust revoke ca gateway", JSON),
     ("trust show ca", JSON),
-    (f"local run site.yaml {DETECTOR} {PROFILES} --links none -n 2 --verify", BOTH),
     ("status site.yaml", JSON),
     ("completion bash", ()),
 ]
@@ -83,13 +101,24 @@ WITH_TRAINING = [
     ("train job.yaml --out trained", BOTH),
     ("local train job.yaml --out trained-here", BOTH),
     ("privacy lenet5.onnx --data idx:digits --cuts 2 --samples 40 --steps 0", BOTH),
+    ("train --anomaly long.csv --fields x --window 8 --out anomaly", JSON),
+    ("train --forecast x long.csv --fields x --window 8 --horizon 2 --out forecast", JSON),
 ]
 WITH_NODES = [
     ("status site.yaml", BOTH),
     ("status site.yaml --links", BOTH),
     ("doctor site.yaml --no-links", JSON),
-    (f"run {DETECTOR} --cluster site.yaml {PROFILES} --cuts 2 -n 2 --verify --events run.jsonl", BOTH),
     ("tiles lenet5.onnx --cluster site.yaml --grid 2x1 -n 2 --verify", BOTH),
+    (f"run {BUDGET} -n 2 --events budget.jsonl", JSON),
+    (f"run {DETECTOR} --cluster site.yaml {PROFILES} --adapt -n 2", JSON),
+    (f"run {DETECTOR} --cluster site.yaml {PROFILES} --cuts 2 -n 1 --then detector.onnx --then-config model.yaml --then-cuts 0 "
+     "--events crops.jsonl", JSON),
+    (f"run detector.onnx --config model.yaml --input clip.mjpeg --drop none --cluster site.yaml {PROFILES} --cuts 2 "
+     "--events video.jsonl", JSON),
+]
+WITH_WRONG_PROFILES = [
+    (f"local run site.yaml {DETECTOR} {PROFILES} --links none -n 2 --verify", BOTH),
+    (f"run {DETECTOR} --cluster site.yaml {PROFILES} --cuts 2 -n 2 --verify --events run.jsonl", BOTH),
 ]
 WITH_FLEET = [
     ("fleet status fleet.yaml", JSON),
@@ -98,6 +127,15 @@ WITH_FLEET = [
     ("fleet remove fleet.yaml gate", JSON),
     ("fleet reload fleet.yaml", JSON),
 ]
+
+
+def command_lines(table):
+    """Each command line of a table, with the format of its output."""
+    return {f"{command} -o {kind}" if kind else command: kind for command, formats in table for kind in formats or [""]}
+
+
+def needs_training(observation):
+    return observation in command_lines(WITH_TRAINING)
 
 
 def keys_of(value, path=""):
@@ -132,27 +170,56 @@ class Observer:
         return f"{self.host}:{PORTS[name]}"
 
     def call(self, command):
-        return subprocess.run([self.binary, *shlex.split(command)], cwd=self.folder, capture_output=True, text=True, timeout=300)
+        return subprocess.run([self.binary, *shlex.split(command)], cwd=self.folder, capture_output=True, text=True, timeout=300,
+                              env=os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")})
+
+    def read(self, name):
+        return json.loads((self.folder / name).read_text())
+
+    def tasks(self, fleet):
+        return json.loads(self.call(f"fleet status {fleet} -o json").stdout)["tasks"]
 
     def commands(self, table):
-        for command, formats in table:
-            for kind in formats or [""]:
-                line = f"{command} -o {kind}" if kind else command
-                done = self.call(line)
-                name = line.replace(self.host, "HOST")
-                self.seen[name + " (nodes up)" * (name in self.seen)] = {f"exit {done.returncode}"} | facts_of(done.stdout, kind)
+        for line, kind in command_lines(table).items():
+            done = self.call(line)
+            name = line.replace(self.host, "HOST")
+            self.seen[name + " (nodes up)" * (name in self.seen)] = {f"exit {done.returncode}"} | facts_of(done.stdout, kind)
 
-    def route(self, server, path, body=None, content_type="application/json"):
+    def route(self, server, path, body=None, content_type="application/json", case=""):
+        """Returns the facts. `case` tells several requests of one route apart."""
         request = urllib.request.Request(f"http://{self.address(server)}{path}", body, {"Content-Type": content_type})
         try:
             reply = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=90)
         except urllib.error.HTTPError as error:
             reply = error
         with reply:
-            text = reply.read().decode(errors="replace").replace(self.host, "HOST")
-        facts = facts_of(text, "metrics" if path == "/metrics" else "json")
-        self.seen[f"{server}: {request.get_method()} {path}"] = facts | {f"status {reply.status}"}
-        return reply.status
+            if path == "/events":
+                facts = {next(line for line in reply if line.startswith(b"event:")).decode().strip()}
+            else:
+                text = reply.read().decode(errors="replace").replace(self.host, "HOST")
+                facts = facts_of(text, "metrics" if path == "/metrics" else "json")
+        facts |= {f"header {name}" for name in set(map(str.lower, reply.headers)) - TRANSPORT_HEADERS}
+        facts |= {f"status {reply.status}", f"type {reply.headers.get_content_type()}"}
+        self.seen[f"{server}: {request.get_method()} {path} {case}".strip()] = facts
+        return facts
+
+    def wait_for_route(self, fact, server, path, *request):
+        def has_fact():
+            try:
+                return fact in self.route(server, path, *request)
+            except urllib.error.URLError:  # the port is not open yet
+                return False
+
+        wait_for(f"{path} of {server} lacks '{fact}'", has_fact)
+
+    def topics(self, site, *awaited):
+        """All topics so far, once each of the awaited ones is the end of one."""
+        for end in awaited:
+            wait_for(f"no topic {end}", lambda end=end: any(topic.endswith(end) for topic in list(site.broker.other_topics)))
+        # Which task and class have had their turn depends on timing.
+        for topic, payload in dict(site.broker.other_topics).items():
+            name = re.sub(r"(?<=frame_)(cat|dog|car|person)", "CLASS", re.sub("door|hall|posted|gate(?!way)", "TASK", topic))
+            self.seen.setdefault(f"topic {name}", {"published"}).update(facts_of(payload, "json"))
 
     def start(self, site, command, ready):
         service = Service(command.split()[0], [self.binary, *shlex.split(command)], ready, site.log, self.folder)
@@ -179,11 +246,38 @@ class Observer:
         site.write_site()
         site.write_model(swapped=False)
         site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", 0, "gateway"), Task("hall", 2, "coordinator"))))
-        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        fleet = self.read("fleet.yaml")
         fleet["answers"] += [site.sink("mqtt-a") | {"home_assistant": True}, site.sink("http-a")]
         fleet["tasks"].append(fleet["tasks"][1] | {"name": "posted", "frames": {"listen": self.address("detection")}})
         write_json(self.folder / "fleet.yaml", fleet)
         (self.folder / "examples").symlink_to(ROOT / "examples")
+        onnx.save(onnx.parser.parse_model('<ir_version: 7, opset_import: ["": 13]> dense (float[1, 2] x) => (float[1, 2] y) '
+                                          "<float[2, 2] w = {1.0, 2.0, 3.0, 4.0}> { y = MatMul(x, w) }"),
+                  self.folder / "dense.onnx")
+        self.write_data_sets()
+        self.write_sensor()
+        self.write_scene()
+
+    def write_scene(self):
+        """Images and a video for the detector, and the cluster and the profile of BUDGET."""
+        for name in "scene", "labelled":
+            (self.folder / name).mkdir()
+        images = [frames.jpeg(0, number // 8) for number in range(64)]
+        for number, image in enumerate(images):
+            Image.open(io.BytesIO(image)).save(self.folder / f"scene/{number:02}.png", compress_level=0)
+        (self.folder / "clip.mjpeg").write_bytes(b"".join(images[:3]))
+        (self.folder / "labelled/0.jpg").write_bytes(images[0])
+        (self.folder / "labelled/0.txt").write_text("0 0.25 0.25 0.5 0.5\n")
+        cluster = self.read("site.yaml")
+        cluster["links"][0] |= {"bandwidth": "16kbit/s", "bandwidth_back": "1Gbit/s"}
+        cluster["nodes"][0] |= {"workers": 1, "power": {"compute": "7W", "transmit": "4W", "receive": "3W", "idle": "2W"}}
+        write_json(self.folder / "narrow.yaml", cluster)
+        profile = self.read("server.profile.json")
+        profile["blocks"][3]["time_ms"] = profile["whole_ms"] = 1000
+        write_json(self.folder / "slow.profile.json", profile)
+
+    def write_data_sets(self):
+        (self.folder / "long.csv").write_text("x,fault\n" + "".join(f"{math.sin(n):.3f},{int(n > 150)}\n" for n in range(160)))
         count = 40
         pixels = random.Random(1).randbytes(count * 32 * 32)
         (self.folder / "digits-images-idx3-ubyte").write_bytes(struct.pack(">4I", 0x803, count, 32, 32) + pixels)
@@ -197,21 +291,38 @@ class Observer:
                                               "strategy": {"name": "sync-sgd", "batch": 4},
                                               "optimiser": {"name": "sgd", "rate": 0.01}})
 
+    def wrong_profiles(self, site):
+        """Any machine is far faster than these profiles, so the reports always have `hosts` and `corrected_plan`."""
+        originals = {name: self.read(name) for name in site.profiles("").values()}
+        for name, profile in originals.items():
+            blocks = [block | {"time_ms": 2000 * block["time_ms"]} for block in profile["blocks"]]
+            write_json(self.folder / name, profile | {"blocks": blocks, "whole_ms": 2000 * profile["whole_ms"]})
+        self.commands(WITH_WRONG_PROFILES)
+        for name, profile in originals.items():
+            write_json(self.folder / name, profile)
+
     def serve(self, site):
         (self.folder / "models/detector/1").mkdir(parents=True)
         (self.folder / "models/detector/1/model.onnx").symlink_to(self.folder / "detector.onnx")
         (self.folder / "models/detector/model.yaml").symlink_to(self.folder / "model.yaml")
+        (self.folder / "models/dense/1").mkdir(parents=True)
+        (self.folder / "models/dense/1/model.onnx").symlink_to(self.folder / "dense.onnx")
         server = self.start(site, f"serve --models models --listen {self.address('serve')}", "http://")
-        wait_for("serve is not ready", lambda: self.route("serve", "/v2/health/ready") == 200)
+        self.wait_for_route("status 200", "serve", "/v2/health/ready")
         self.route("serve", "/v2/models/detector/infer", (self.folder / "sample.jpg").read_bytes(), "image/jpeg")
         self.route("serve", "/v2/models/detector/versions/1/infer", b"{")
         self.route("serve", "/v2/repository/index", b"{}")
+        tensor = {"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [None, 1]}
+        for case, parameters in ("with NaN", {}), ("with binary outputs", {"binary_data_output": True}):
+            body = json.dumps({"id": "1", "inputs": [tensor], "parameters": parameters}).encode()
+            self.route("serve", "/v2/models/dense/infer", body, case=case)
         for path in ("/v2", "/v2/health/live", "/v2/models/detector", "/v2/models/detector/config", "/v2/models/detector/ready",
-                     "/v2/models/missing", "/metrics"):
+                     "/v2/models/missing", "/metrics", "/v2/models", "/v2/models/stats", "/v2/models/detector/stats",
+                     "/v2/models/detector/infer"):
             self.route("serve", path)
         server.stop(signal.SIGTERM)
 
-    def sensors(self):
+    def write_sensor(self):
         graph = helper.make_graph([helper.make_node("ReduceMean", ["x"], ["mean"], axes=[1], keepdims=0)], "pump",
                                   [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 4, 1])],
                                   [helper.make_tensor_value_info("mean", TensorProto.FLOAT, [1, 1])])
@@ -219,6 +330,8 @@ class Observer:
         write_json(self.folder / "pump.yaml", {"input": {"window": {"length": 4, "hop": 2}, "fields": ["x"]},
                                                "values": [{"name": "wear", "above": 0.8}]})
         (self.folder / "pump.csv").write_text("time,x\n" + "".join(f"2026-01-05T10:00:0{n}Z,{n}\n" for n in range(10)))
+
+    def sensors(self):
         self.commands([("run pump.onnx --config pump.yaml --cluster site.yaml --cuts 0 --input pump.csv --events sensors.jsonl",
                         BOTH)])
         self.first_event("sensors")
@@ -252,11 +365,11 @@ class Observer:
         form = (b'--x\r\nContent-Disposition: form-data; name="image"; filename="a.jpg"\r\n\r\n'
                 + (self.folder / "sample.jpg").read_bytes() + b"\r\n--x--\r\n")
         kind = "multipart/form-data; boundary=x"
-        wait_for("no detection", lambda: self.route("detection", "/v1/vision/detection", form, kind) == 200)
+        self.wait_for_route("status 200", "detection", "/v1/vision/detection", form, kind)
         for path in ("/v1/vision/custom/list", "/v1/vision/custom/posted", "/v1/vision/custom/missing"):
             self.route("detection", path, form, kind)
-        wait_for("no state topics", lambda: all(f"mqtt-a/{task}/state" in site.broker.other_topics
-                                                for task in ("door", "hall", "posted")))
+        awaited = {"mqtt-a/door/account", *(f"mqtt-a/{task}/state" for task in ("door", "hall", "posted"))}
+        wait_for("no state topics", lambda: awaited <= site.broker.other_topics.keys())
         for path in ("/state", "/visits", "/metrics"):
             self.route("dashboard", path)
         self.route("dashboard", "/what-if", b'{"nodes": {"server": 2}}')
@@ -264,30 +377,101 @@ class Observer:
         self.commands([*WITH_FLEET, ("fleet down fleet.yaml", JSON)])
         for arrival in list(site.arrivals.all):
             self.seen.setdefault(f"events to {arrival.destination}", set()).update(keys_of(arrival.event))
-        # Which task and class have had their turn depends on timing.
-        for topic, payload in dict(site.broker.other_topics).items():
-            name = re.sub(r"(?<=frame_)(cat|dog|car|person)", "CLASS", re.sub("door|hall|posted|gate", "TASK", topic))
-            self.seen.setdefault(f"topic {name}", {"published"}).update(facts_of(payload, "json"))
+        self.topics(site)
+
+    def fleet_features(self, site):
+        """A fleet with visits, the zone editor, snapshots, a gate and work stealing."""
+        write_json(self.folder / "gated.yaml", self.read("model.yaml") | {"gates": [{"filter": "motion"}]})
+        (model,) = self.read("fleet.yaml")["models"]
+        sinks = [{"file": "visits.jsonl", "visits": True}, site.sink("mqtt-b") | {"picture": True}]
+        write_json(self.folder / "features.yaml", {
+            "version": 1, "cluster": "site.yaml", "models": [model, model | {"name": "gated", "config": "gated.yaml"}],
+            "tasks": [TASK | {"name": "door", "frames": site.cameras.url(0), "zones": {"all": WHOLE_FRAME}, "events": sinks},
+                      TASK | {"name": "still", "model": "gated"},
+                      TASK | {"name": "tiled", "tiles": "2x1", "work_stealing": {"nodes": ["server"]}}]})
+        coordinator = self.start(site, f"fleet up features.yaml --dashboard {self.address('editor')} --dashboard-edit",
+                                 "control at")
+        self.first_event("visits")
+        self.wait_for_route("key visits[].box", "editor", "/visits")
+        self.wait_for_route("status 200", "editor", "/visits/1/snapshot")
+        for key in "editable", "tasks.door.camera", "tasks.still.gates", "tasks.tiled.tiles":
+            self.wait_for_route(f"key {key}", "editor", "/state")
+        for path in "/", "/events", "/picture/999999", "/visits/999999/snapshot", "/zones":
+            self.route("editor", path)
+        self.topics(site, "mqtt-b/door/picture")
+        wait_for("a task has no result", lambda: all(task["account"]["answered"] for task in self.tasks("features.yaml")))
+        self.commands([("fleet status features.yaml", JSON), ("fleet plan features.yaml", JSON)])
+        edit = {"task": "door", "zone": "lawn", "before": [], "points": WHOLE_FRAME}
+        for case, keys in (("", {}), ("in conflict", {"points": WHOLE_FRAME[:3]}), ("of no task", {"task": "missing"}),
+                           ("with one point", {"zone": "dot", "points": [[0, 0]]})):
+            self.route("editor", "/zones", json.dumps(edit | keys).encode(), case=case)
+        coordinator.stop(signal.SIGTERM)
+
+    def lossy_fleet(self, site):
+        (model,) = self.read("fleet.yaml")["models"]
+        model |= {"input": "scene", "profiles": model["profiles"] | {"gateway": "slow.profile.json"}}
+        write_json(self.folder / "lossy.yaml", {"version": 1, "cluster": "narrow.yaml", "models": [model],
+                                                "power_budget": {"gateway": "100W"},
+                                                "tasks": [TASK | {"name": "door", "max_loss": "10%"}]})
+        coordinator = self.start(site, "fleet up lossy.yaml --dashboard off", "control at")
+        wait_for("no agreement", lambda: self.tasks("lossy.yaml")[0]["agreement"])
+        self.commands([("fleet status lossy.yaml", JSON), ("fleet plan lossy.yaml", JSON)])
+        coordinator.stop(signal.SIGTERM)
+
+    def sensor_site(self, site):
+        source = shlex.quote(f"pumps={{listen: '{self.address('readings')}', fields: [x]}}")
+        watch = self.start(site, f"watch pump.onnx {source} --site plant --rate 1 --deadline 30s --profile-time 0.1 "
+                           f"--events plant/events.jsonl --home-assistant {site.address('broker')} --dashboard {self.address('site')}",
+                           "dashboard")
+        self.wait_for_route("status 200", "readings", "/v1/readings/pumps/east", b"[1, 2, 3, 4]")
+        self.route("readings", "/v1/readings/pumps/east", b'{"x": "unknown"}', case="without a value")
+        self.route("readings", "/v1/readings/missing", b"1")
+        self.first_event("plant/events")
+        self.wait_for_route("key sensors[].alerts[].peak", "site", "/sensors")
+        for key in "nodes.gateway.certificate", "nodes.gateway.segments", "sensors.attention[].sensor":
+            self.wait_for_route(f"key {key}", "site", "/state")
+        self.route("site", "/metrics")
+        self.commands([("fleet status plant", JSON), ("doctor plant --no-links", JSON), ("fleet invite plant", JSON),
+                       (f"fleet invite plant --listen {self.address('reception')}", JSON), ("watch --site plant", ())])
+        self.topics(site, "pumps/account", "pumps/sensors/east/state", "pumps/sensors/east/status")
+        watch.process.send_signal(signal.SIGINT)
+        self.seen["watch --site"] = {f"exit {watch.process.wait(TIMEOUT_S)}",
+                                     *(f"file {path.name}" for path in (self.folder / "plant").iterdir())}
+        self.commands([(f"fleet invite plant far --address {self.address('invited')} --out far-trust", JSON)])
+
+
+def observe_training(binary, folder):
+    """The facts of the commands that need tideline-train."""
+    observer = Observer(binary, folder)
+    observer.write_data_sets()
+    observer.call("zoo lenet5 -o lenet5.onnx").check_returncode()
+    observer.commands(WITH_TRAINING)
+    return observer.seen
 
 
 def observe(binary, folder):
-    """The facts of each command, route and topic."""
+    """The facts of every other command, and of each route and topic."""
     observer = Observer(binary, folder)
     with Deployment(binary, folder, observer.host) as site:
         observer.write_inputs(site)
         observer.options()
-        observer.commands(WITHOUT_NODES + WITH_TRAINING)
+        observer.commands(WITHOUT_NODES)
         observer.start(site, f"trust serve ca --listen {site.address('issuer')}", "listening on")
         observer.commands([(f"trust join {site.address('issuer')} --token-file laptop.token --out laptop-trust", JSON)])
         site.broker.start()
         site.services["gateway"].start("--metrics", observer.address("metrics"))
         site.services["server"].start()
         observer.commands(WITH_NODES)
-        observer.first_event("run")
+        observer.wrong_profiles(site)
+        for name in "run", "budget", "crops", "video":
+            observer.first_event(name)
         observer.sensors()
         observer.watch(site)
         observer.detector(site)
         observer.serve(site)
         observer.fleet(site)
+        observer.fleet_features(site)
+        observer.lossy_fleet(site)
+        observer.sensor_site(site)
         observer.commands([("local fleet fleet.yaml --duration 2s --links none --dashboard off --cameras cameras.yaml", JSON)])
     return observer.seen

@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Today's program has every option, key, column position, exit code, route and topic of the released ones.
+"""Today's program has every option, key, column position, exit code, route, header and topic of the released ones.
 
     outputs_test.py                    compares $TIDELINE_BINARY with each outputs/COMMIT.json
     outputs_test.py --record COMMIT    writes that file from $TIDELINE_BINARY, the released program
 
-A fact that is lost on purpose needs a line in outputs/corrections.txt.
+A fact that is lost on purpose needs a line in outputs/corrections.txt. Those of outputs/unreliable.txt are not recorded.
 """
 import fnmatch
 import json
@@ -14,7 +14,7 @@ import sys
 import tempfile
 import unittest
 
-from observations import observe
+from observations import needs_training, observe, observe_training
 
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 OUTPUTS = pathlib.Path(__file__).resolve().parent / "outputs"
@@ -22,29 +22,60 @@ OUTPUTS = pathlib.Path(__file__).resolve().parent / "outputs"
 RECORDED_RUNS = 2
 
 
-def observe_once():
+def observe_once(observer):
     with tempfile.TemporaryDirectory() as folder:
-        return observe(BINARY, pathlib.Path(folder))
+        return observer(BINARY, pathlib.Path(folder))
 
 
 def record(commit):
-    runs = [observe_once() for _ in range(RECORDED_RUNS)]
-    facts = {name: sorted(set.intersection(*(run.get(name, set()) for run in runs))) for name in sorted(runs[0])}
+    runs = [observe_once(observe) | observe_once(observe_training) for _ in range(RECORDED_RUNS)]
+    common = {name: set.intersection(*(run.get(name, set()) for run in runs)) for name in sorted(runs[0])}
+    facts = {name: sorted(fact for fact in each if is_reliable(name, fact)) for name, each in common.items()}
     lines = (f"{json.dumps(name)}: {json.dumps(each)}" for name, each in facts.items() if each)
     (OUTPUTS / f"{commit}.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
+def is_reliable(name, fact):
+    return not any(matches("unreliable.txt", [f"{name}: {fact}"]).values())
+
+
+def matches(file, facts):
+    """The facts that each pattern of the file matches."""
+    lines = (OUTPUTS / file).read_text().splitlines()
+    return {line: fnmatch.filter(facts, line.replace("[]", "[[]]")) for line in lines if line and line[0] != "#"}
+
+
+def recorded_facts():
+    """The observation and the fact, by the text that a correction matches."""
+    return {f"{path.stem}: {name}: {fact}": (name, fact) for path in OUTPUTS.glob("*.json")
+            for name, facts in json.loads(path.read_text()).items() for fact in facts}
+
+
+def assert_nothing_is_lost(test, is_training):
+    today = observe_once(observe_training if is_training else observe)
+    recorded = {text: each for text, each in recorded_facts().items() if needs_training(each[0]) == is_training}
+    lost = {text for text, (name, fact) in recorded.items() if fact not in today.get(name, ())}
+    corrections = matches("corrections.txt", recorded)
+    test.maxDiff = None
+    test.assertTrue(recorded)
+    test.assertEqual(sorted(lost.difference(*corrections.values())), [], "lost, and not in outputs/corrections.txt")
+    test.assertEqual([line for line, facts in corrections.items() if facts and lost.isdisjoint(facts)], [],
+                     "corrections of facts that are not lost")
+
+
 class ReleasedOutputs(unittest.TestCase):
-    maxDiff = None
+    def test_nothing_is_lost(self):
+        assert_nothing_is_lost(self, is_training=False)
+
+    def test_each_correction_matches_a_recorded_fact(self):
+        self.assertEqual([line for line, facts in matches("corrections.txt", recorded_facts()).items() if not facts], [])
+
+
+class Training(unittest.TestCase):
+    """The facts that need tideline-train. ReleasedOutputs checks all others."""
 
     def test_nothing_is_lost(self):
-        today = observe_once()
-        lost = {f"{path.stem}: {name}: {fact}" for path in OUTPUTS.glob("*.json")
-                for name, facts in json.loads(path.read_text()).items() for fact in set(facts) - today.get(name, set())}
-        lines = (OUTPUTS / "corrections.txt").read_text().splitlines()
-        corrections = {line: fnmatch.filter(lost, line.replace("[]", "[[]]")) for line in lines if line and line[0] != "#"}
-        self.assertEqual(sorted(lost.difference(*corrections.values())), [], "lost, and not in outputs/corrections.txt")
-        self.assertEqual([line for line, matches in corrections.items() if not matches], [], "corrections that match nothing")
+        assert_nothing_is_lost(self, is_training=True)
 
 
 if __name__ == "__main__":
