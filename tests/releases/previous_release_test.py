@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Today's program ($TIDELINE_BINARY) and the previous release's ($TIDELINE_PREVIOUS) work together: docs/operate/upgrade.md.
 
-What the previous release lacks is read from its node's HELLO, so the two may also be the same program.
+What the previous release lacks is read from its node's HELLO, so the two may also be the same program. The previous release is
+1.0.0. With 0.7.0 (`tools/released-program 5817abc6`), the same tests check that each newer feature is refused or replaced.
 """
 import contextlib
 import functools
@@ -143,6 +144,18 @@ class Site(Deployment):
         return [each for each in list(self.arrivals.all) if each.destination == destination and each.event["task"] == task]
 
 
+@functools.cache
+def previous_capabilities():
+    with tempfile.TemporaryDirectory() as folder, Site(pathlib.Path(folder), "old", "old", "old") as site:
+        site.services["gateway"].start()
+        return site.capabilities("gateway")
+
+
+def mixes_for(capability, *mixes):
+    """These mixes, and the previous release as the client of today's nodes if it has the feature."""
+    return [*mixes, ("old", "new", "new")] if capability in previous_capabilities() else mixes
+
+
 class PreviousRelease(unittest.TestCase):
     maxDiff = None
 
@@ -231,6 +244,37 @@ class PreviousRelease(unittest.TestCase):
                 # Today's program also takes over the ledger of the previous release.
                 revoke("gateway", "new", [authority])
                 self.assertEqual([is_denied(authority, name) for name in NODES], [True, False])
+
+    def test_a_site_invites_a_node_of_the_other_version_and_is_upgraded(self):
+        # Site folders came in the same release as task programs.
+        if TASK_PROGRAMS not in previous_capabilities():
+            self.skipTest("the previous release has no site folders")
+        for first, other in itertools.permutations(PROGRAMS):
+            with self.site(first, first, other) as site:
+                site.write_model(swapped=False)
+                home = site.services["coordinator"]
+                home.ready = ""
+                home.command[1:] = ["watch", "--site", "home", "--dashboard", "off", "--profile-time", "0.1"]
+                home.start("detector.onnx", f"door={site.cameras.url(0)}", "--config", "model.yaml", "--rate", "2",
+                           "--deadline", "10s", "--events", "coordinator/events.jsonl")
+                wait_for("the site gives no result", lambda: site.events("file", "door"))
+                invited = site.json(f"fleet invite home --listen {site.address('issuer')} --address {site.address('server')}")
+                (site.folder / "token").write_text(invited["token"])
+                wait_for("no issuer", lambda: any("invited nodes join" in line for line in site.lines))
+                site.services["server"].start("--join", site.address("issuer"), "--token-file", "token")
+                wait_for("the node is not added", lambda: site.address("server") in (site.folder / "home/cluster.yaml").read_text())
+                fleet = site.folder / "home/fleet.yaml"
+                fleet.write_text(fleet.read_text().replace("    source:", "    node: server\n    source:"))
+                site.json("fleet reload home")
+                wait_for("no result of the node", lambda: "server" in site.events("file", "door")[-1].event["nodes"])
+                if first == "old":
+                    site.restart("coordinator", "new")
+                    now = site.clock.frame()
+                    wait_for("no result after the upgrade", lambda now=now: site.events("file", "door")[-1].frame > now)
+                last = site.events("file", "door")[-1]
+                self.assertEqual((frames.boxes_of(last.event), last.event["nodes"][-1]),
+                                 (frames.expected_boxes(0, last.frame), "server"))
+                home.stop(signal.SIGTERM)
 
     def test_a_fleet_with_a_camera_and_a_sink_on_a_node(self):
         for mix in MIXES:
@@ -328,7 +372,7 @@ class PreviousRelease(unittest.TestCase):
                     report = json.loads(site.call("doctor site.yaml --no-links -o json", client).stdout)
                     self.assertEqual([node["up"] for node in report["nodes"]], [True, True])
                     self.assertEqual([each for each in report["findings"]
-                                      if each["severity"] == "failed" and each["check"] != "disk"], [])
+                                      if each["severity"] == "error" and each["check"] != "disk"], [])
                 findings = json.loads(site.call("doctor site.yaml --no-links -o json").stdout)["findings"]
                 said = {name: " ".join(each["message"] for each in findings if (each["check"], each["subject"]) == ("version", name))
                         for name in NODES}
@@ -339,7 +383,7 @@ class PreviousRelease(unittest.TestCase):
                 self.assertEqual(said[new], "")
 
     def test_newer_features_of_run_work_or_name_the_node(self):
-        for mix in (mix for mix in MIXES if mix[0] == "new"):
+        for mix in mixes_for(STRINGS, *(mix for mix in MIXES if mix[0] == "new")):
             with self.site(*mix) as site:
                 site.start_nodes()
                 write_string_model(site.folder)
@@ -358,7 +402,7 @@ class PreviousRelease(unittest.TestCase):
 
     def test_newer_features_of_a_fleet_work_or_name_the_node(self):
         count = 2 * frames.FPS
-        for mix in (("new", "old", "new"), ("new", "new", "old")):
+        for mix in mixes_for(ZONE_STAYS, ("new", "old", "new"), ("new", "new", "old")):
             with self.site(*mix) as site:
                 (site.folder / "clip.mjpeg").write_bytes(b"".join(frames.jpeg(0, number) for number in range(count)))
                 write_json(site.folder / "cameras.yaml", {"camera-0": site.cameras.url(0), "clip": "clip.mjpeg"})
@@ -388,7 +432,7 @@ class PreviousRelease(unittest.TestCase):
                     wait_for("the video gives no result", lambda: site.events("file", "clip"))
 
     def test_only_the_source_node_must_know_task_programs(self):
-        for mix in (("new", "old", "new"), ("new", "new", "old")):
+        for mix in mixes_for(TASK_PROGRAMS, ("new", "old", "new"), ("new", "new", "old")):
             with self.site(*mix) as site:
                 write_sound_model(site.folder)
                 write_json(site.folder / "cameras.yaml", {"camera-0": site.cameras.url(0), "hall": "hall.wav"})
@@ -432,8 +476,8 @@ class PreviousRelease(unittest.TestCase):
                              GATEWAY_MERGE not in site.capabilities("server"))
 
     def test_a_sink_of_a_group_works_or_names_the_node(self):
-        for version in PROGRAMS:
-            with self.site("new", version, "old") as site:
+        for mix in mixes_for(GROUP_SINKS, ("new", "old", "old"), ("new", "new", "old")):
+            with self.site(*mix) as site:
                 devices = [f"camera-{number}" for number in range(1, 7)]
                 site.add_devices(*devices)
                 site.run("zoo", "ddnn", "-o", "ddnn.onnx")
