@@ -421,8 +421,8 @@ class Observer:
     def sensor_site(self, site):
         source = shlex.quote(f"pumps={{listen: '{self.address('readings')}', fields: [x]}}")
         watch = self.start(site, f"watch pump.onnx {source} --site plant --rate 1 --deadline 30s --profile-time 0.1 "
-                           f"--events plant/events.jsonl --home-assistant {site.address('broker')} --dashboard {self.address('site')}",
-                           "dashboard")
+                           f"--events plant/events.jsonl --home-assistant {site.address('broker')} "
+                           f"--dashboard {self.address('site')}", "dashboard")
         self.wait_for_route("status 200", "readings", "/v1/readings/pumps/east", b"[1, 2, 3, 4]")
         self.route("readings", "/v1/readings/pumps/east", b'{"x": "unknown"}', case="without a value")
         self.route("readings", "/v1/readings/missing", b"1")

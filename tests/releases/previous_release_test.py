@@ -262,7 +262,7 @@ class PreviousRelease(unittest.TestCase):
                 (site.folder / "token").write_text(invited["token"])
                 wait_for("no issuer", lambda: any("invited nodes join" in line for line in site.lines))
                 site.services["server"].start("--join", site.address("issuer"), "--token-file", "token")
-                wait_for("the node is not added", lambda: site.address("server") in (site.folder / "home/cluster.yaml").read_text())
+                wait_for("no node is added", lambda: site.address("server") in (site.folder / "home/cluster.yaml").read_text())
                 fleet = site.folder / "home/fleet.yaml"
                 fleet.write_text(fleet.read_text().replace("    source:", "    node: server\n    source:"))
                 site.json("fleet reload home")
