@@ -75,7 +75,7 @@ class Recorders : public CommandLine {
 TEST_F(Recorders, FindAFleetThatIsKeptUp) {
   const std::string python = packages_ + "/deepstack/bin/python";
   if (!std::filesystem::exists(python))
-    GTEST_SKIP() << "SKIPPED: DeepStack's clients are missing; `tools/setup test` fetches them";
+    GTEST_SKIP() << "SKIPPED: DeepStack's clients are missing; `tools/setup test-all` fetches them";
   ASSERT_NO_FATAL_FAILURE(measure("det"));
   ASSERT_NO_FATAL_FAILURE(measure("cls"));
   const auto first_line = [](Process& process) {

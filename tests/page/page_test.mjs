@@ -17,7 +17,7 @@ const browserPath =
   process.env.PATH.split(delimiter)
     .map((folder) => join(folder, 'chromium'))
     .find(existsSync);
-assert(browserPath, 'no chromium on the PATH: tools/setup test installs it, or name one in TIDELINE_CHROMIUM');
+assert(browserPath, 'no chromium on the PATH: tools/setup test-all installs it, or name one in TIDELINE_CHROMIUM');
 const kPatience = 60_000;
 const kNasty = '<img src=x onerror="document.title=1">';
 
