@@ -33,6 +33,7 @@ include(cmake/ccache.cmake)
 include(cmake/flags.cmake)
 include(cmake/dependencies.cmake)
 include(cmake/modules.cmake)
+include(cmake/tests.cmake)
 
 if(TIDELINE_TESTS)
   enable_testing()

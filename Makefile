@@ -1,7 +1,8 @@
 # The thin front door. Every target does its own set-up (tools/setup); a second run does nothing twice.
 #   make demo    a trained model on an emulated site whose uplink narrows and fails
-#   make test    builds and runs every test
-#   make test-full  the same, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes
+#   make test    the quick tier: unit, property, agreement and compatibility tests, and an end-to-end run of each main job
+#   make test-all   both tiers;  make test-rest  only the second, which needs libtorch and a browser
+#   make test-full  test-all, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes
 #   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
@@ -12,13 +13,14 @@
 #   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files and options
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
-# Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
+# Without training (and its libtorch): make test-all CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
 .PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
-.PHONY: no-unity test-previous check-release
+.PHONY: test-all test-rest no-unity test-previous check-release
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
+CTEST_ARGS ?=
 FUZZ_SECONDS ?= 60
 SOAK_ROUNDS ?= 300
 RELEASE_CHECKS ?= lint test-previous test-full dev tsan fuzz no-unity
@@ -27,7 +29,7 @@ JOBS ?= $(shell nproc)
 TEST_JOBS ?= $(shell expr $(JOBS) + 1)
 NATIVE = $(shell dpkg --print-architecture)
 ARCHITECTURES ?= $(sort $(NATIVE) arm64)
-WITHOUT_TRAINING = $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS))
+WITHOUT_TRAINING = $(if $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS)),-without-training)
 PACKAGE_OPTIONS = -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON
 ifneq ($(filter-out %=,$(filter -DONNXRUNTIME_ROOT=%,$(CMAKE_ARGS))),)
 export TIDELINE_ENGINE = own
@@ -51,15 +53,20 @@ demo:
 	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON,tideline-demo tideline-camera)
 	@tools/demo
 
-# Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
 test:
-	@echo "make test: builds everything and runs every test. On two cores the first run takes about 50 minutes, a later one about 25."
-	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
-	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON)
-	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error
-	@tools/skips build/release
+	@tools/setup test
+	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_CAMERAS=ON,quick_tests)
+	@tools/test-tier build/release quick -j $(TEST_JOBS) $(CTEST_ARGS)
 
-test-full: test
+test-rest:
+	@tools/setup test-all$(WITHOUT_TRAINING)
+	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON)
+	@tools/test-tier build/release rest -j $(TEST_JOBS) $(CTEST_ARGS)
+
+test-all: test
+	@$(MAKE) --no-print-directory test-rest
+
+test-full: test-all
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
 	@/usr/bin/python3 -B tests/hub/real_hub_test.py
@@ -68,14 +75,14 @@ test-full: test
 	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
 	@build/third_party/tritonclient/bin/python -B bench/large/goals.py --only segment trained tight
 	@tests/serve/run_kserve
-	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test$$"
+	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test[.]"
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run
 	@tests/kubernetes/run
 
 package:
 	$(if $(filter-out $(NATIVE) arm64,$(ARCHITECTURES)),$(error this machine can build packages for $(sort $(NATIVE) arm64) only))
-	@tools/setup $(if $(WITHOUT_TRAINING),package-without-training,package)
+	@tools/setup package$(WITHOUT_TRAINING)
 	@$(MAKE) --no-print-directory $(foreach one,$(ARCHITECTURES),$(if $(filter $(NATIVE),$(one)),package-native,package-cross))
 	@for one in $(ARCHITECTURES); do packaging/image/build build/packages/tideline_*_$$one.deb build/image-$$one || exit 1; done
 
@@ -89,7 +96,7 @@ package-cross:
 	@packaging/deb.py build/arm64 build/packages
 
 soak: build
-	@tools/setup test-without-training
+	@tools/setup test
 	@tests/chaos/chaos.py --rounds $(SOAK_ROUNDS) --longest 40 --log build/soak.log $(if $(SEED),--seed $(SEED))
 
 bench:
@@ -103,7 +110,7 @@ fuzz:
 	@fuzz/run $(FUZZ_SECONDS)
 
 dev tsan:
-	@tools/setup test-without-training
+	@tools/setup test
 	@tools/setup fuzz
 	$(call compile,$@,)
 	@tools/sanitize build/$@ -j $(JOBS)
@@ -113,7 +120,7 @@ no-unity:
 	$(call compile,no-unity,)
 
 test-previous: build
-	@tools/setup test-without-training
+	@tools/setup test
 	@previous=$$(JOBS=$(JOBS) tools/released-program) && TIDELINE_PREVIOUS=$$previous/tideline \
 	  TIDELINE_BINARY=$(CURDIR)/build/release/bin/tideline TIDELINE_SOURCE_DIR=$(CURDIR) \
 	  TIDELINE_THIRD_PARTY=$(CURDIR)/build/third_party /usr/bin/python3 -B -u tests/releases/previous_release_test.py
@@ -126,8 +133,7 @@ fmt:
 	@tools/tidy --unformatted | xargs -r build/format/bin/clang-format -i
 
 lint:
-	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
-	@tools/setup lint
+	@tools/setup lint$(WITHOUT_TRAINING)
 	@tools/tidy
 	@tools/lint_scripts $(LINT_ARGS)
 	@tools/lint $(LINT_ARGS)

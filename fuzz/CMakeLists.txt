@@ -19,7 +19,8 @@ function(tideline_fuzz name)
   endif()
   target_link_libraries(${name}_fuzz PRIVATE tideline_fuzz_replay)
   add_test(NAME ${name}_fuzz_seeds COMMAND ${name}_fuzz "${CMAKE_CURRENT_SOURCE_DIR}/seeds/${name}")
-  set_tests_properties(${name}_fuzz_seeds PROPERTIES LABELS unit TIMEOUT 120)
+  set_tests_properties(${name}_fuzz_seeds PROPERTIES LABELS "unit;quick" TIMEOUT ${tideline_test_timeout})
+  add_dependencies(quick_tests ${name}_fuzz)
 endfunction()
 
 # Everything that reads bytes from outside, one line each.

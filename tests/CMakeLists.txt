@@ -1,10 +1,16 @@
 # What crosses folders; unit tests live beside the code.
 add_test(NAME tidy COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy" --skip-format)
 add_test(NAME locks COMMAND "${PROJECT_SOURCE_DIR}/tools/locks")
-set_tests_properties(tidy locks PROPERTIES LABELS unit)
+set_tests_properties(tidy locks PROPERTIES LABELS lint)
 # It starts a compiler for each folder at once.
 set_tests_properties(locks PROPERTIES RUN_SERIAL TRUE)
-tideline_python_test(tools_test tools_test.py LABEL unit)
+tideline_python_test(tools_test tools_test.py LABEL unit REST_CLASSES Lint)
+tideline_python_test(setup_test setup_test.py LABEL unit)
+tideline_python_test(tiers_test tiers_test.py LABEL unit)
+add_dependencies(quick_tests tideline)
+if(TIDELINE_CAMERAS)
+  add_dependencies(quick_tests tideline-camera)
+endif()
 add_subdirectory(agree)
 add_subdirectory(authority)
 add_subdirectory(caching)

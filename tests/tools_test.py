@@ -105,7 +105,7 @@ class Skips(InFolder):
                        f"Ran {ran} tests in 1.0s\n\nOK (skipped={skipped})\n")
             return self.call(ROOT / "tools/skips", ".", CI="true").returncode
 
-        self.assertEqual([exit_code("nat_test", 9, 3), exit_code("nat_test", 0, 1), exit_code("nat_test", 9, 9),
+        self.assertEqual([exit_code("nat_test.Nat", 9, 3), exit_code("nat_test.Nat", 0, 1), exit_code("nat_test.Nat", 9, 9),
                           exit_code("not_listed", 9, 1)], [0, 1, 1, 1])
 
 

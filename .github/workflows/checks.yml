@@ -26,7 +26,7 @@ jobs:
         target: >-
           ${{ fromJSON((github.ref_type == 'tag' || github.event_name == 'workflow_dispatch')
           && '["lint", "test-previous", "test-full", "dev", "tsan", "fuzz", "no-unity"]'
-          || '["lint LINT_ARGS=--changed", "test"]') }}
+          || '["lint LINT_ARGS=--changed", "test-all"]') }}
     container:
       image: debian:12
       # Tests create network and mount namespaces, and leave orphans to be reaped.

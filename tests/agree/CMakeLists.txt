@@ -11,7 +11,7 @@ tideline_test(agree_models LABEL agree
   DEPENDS tideline_model tideline_api tideline_zoo onnx_proto "${ONNX_LIBRARY}" tideline_compress)
 
 # A model in pieces answers what the whole model answers.
-tideline_test(agree_split LABEL agree TIMEOUT 300
+tideline_test(agree_split LABEL agree
               SOURCES split_exits_test.cpp split_ocr_test.cpp split_output_test.cpp split_testdata_test.cpp split_zoo_test.cpp
                       split_support.cpp
               DEPENDS tideline_engine tideline_image tideline_input tideline_output tideline_platform tideline_api tideline_zoo
@@ -23,13 +23,13 @@ tideline_test(agree_pictures LABEL agree SOURCES split_pictures_test.cpp
 
 # Who is let in on a site, against a referee that knows nothing of the planner.
 # Variants of a model: plans against exhaustive search, the controller, admission, and the formats that name them.
-tideline_test(agree_fleets LABEL agree TIMEOUT 300
+tideline_test(agree_fleets LABEL agree
   SOURCES fleet_admission_test.cpp fleet_busy_sites_test.cpp fleet_relations_test.cpp fleet_referee.cpp fleet_site.cpp
           variant_fleets_test.cpp variant_formats_test.cpp variant_plans_test.cpp
   DEPENDS tideline_fleet tideline_adapt tideline_model tideline_planner tideline_wire)
 
 # The gradients of structured layers against differences.
 if(TIDELINE_TRAIN)
-  tideline_test(agree_structured LABEL agree SOURCES structured_gradients_test.cpp
+  tideline_test(agree_structured LABEL agree REST SOURCES structured_gradients_test.cpp
                 DEPENDS tideline_compress_structured tideline_train_engine tideline_zoo)
 endif()

@@ -1,10 +1,8 @@
-# With the Python of tools/setup that has onnx and onnxruntime. The classifier of stripes.py is trained by tideline-train.
-set(names compress_lookup_test compress_results_test)
+tideline_python_test(compress_lookup_test lookup_test.py ONNXRUNTIME)
+tideline_python_test(compress_results_test results_test.py ONNXRUNTIME)
+# The classifier of stripes.py is trained by tideline-train.
 if(TIDELINE_TRAIN)
-  list(APPEND names compress_methods_test compress_command_test compress_bottleneck_test)
+  tideline_python_test(compress_methods_test methods_test.py ONNXRUNTIME)
+  tideline_python_test(compress_command_test command_test.py ONNXRUNTIME)
+  tideline_python_test(compress_bottleneck_test bottleneck_test.py ONNXRUNTIME)
 endif()
-foreach(name IN LISTS names)
-  string(REPLACE "compress_" "" script "${name}.py")
-  add_test(NAME ${name} COMMAND "${TIDELINE_THIRD_PARTY}/tritonclient/bin/python" -B -u "${CMAKE_CURRENT_SOURCE_DIR}/${script}")
-  set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 900 ENVIRONMENT "${tideline_test_environment}")
-endforeach()

@@ -1,5 +1,5 @@
 # The real binary, as a person or a script starts it.
-tideline_test(e2e_command_test LABEL e2e TIMEOUT 300
+tideline_test(e2e_command_test LABEL e2e
               SOURCES answer_test.cpp arguments_test.cpp calibrate_cli_test.cpp cameras_test.cpp codec_cli_test.cpp
                       coordinator_test.cpp deadline_cli_test.cpp embed_test.cpp evaluate_test.cpp exits_cli_test.cpp fleet_answers_test.cpp
                       fleet_test.cpp gates_cli_test.cpp init_cli_test.cpp inspect_cli_test.cpp node_cameras_test.cpp plan_cli_test.cpp recorders_test.cpp
@@ -13,15 +13,15 @@ if(TIDELINE_CAMERAS)
 endif()
 set_target_properties(e2e_command_test PROPERTIES UNITY_BUILD_BATCH_SIZE 4)
 # Every output format from `init` to a fleet.
-tideline_test(e2e_formats_test LABEL e2e TIMEOUT 300 SOURCES formats_test.cpp
+tideline_test(e2e_formats_test LABEL e2e SOURCES formats_test.cpp
               DEPENDS tideline_model tideline_tensor onnx_proto nlohmann_json::nlohmann_json turbojpeg)
 add_dependencies(e2e_formats_test tideline)
 # Clusters of real nodes, used through the library.
-tideline_test(e2e_cluster_test LABEL e2e SOURCES cluster_test.cpp local_test.cpp telemetry_test.cpp
+tideline_test(e2e_cluster_test LABEL e2e QUICK SOURCES cluster_test.cpp local_test.cpp telemetry_test.cpp
               DEPENDS tideline_engine tideline_local tideline_node tideline_api tideline_transport tideline_zoo onnxruntime)
 add_dependencies(e2e_cluster_test tideline)
 if(TIDELINE_TRAIN)
-  tideline_test(e2e_train_test LABEL e2e TIMEOUT 300
+  tideline_test(e2e_train_test LABEL e2e
     SOURCES filter_model_test.cpp train_cli_test.cpp train_cluster_test.cpp train_images_test.cpp train_paced_test.cpp
             train_servers_test.cpp train_stages_test.cpp train_stored_test.cpp trained_exits_test.cpp
     DEPENDS tideline_model tideline_platform tideline_tensor tideline_wire onnx_proto nlohmann_json::nlohmann_json turbojpeg
@@ -29,7 +29,7 @@ if(TIDELINE_TRAIN)
   add_dependencies(e2e_train_test tideline tideline-train)
   tideline_python_test(train_trust_test train_trust_test.py)
   tideline_python_test(train_namespaces_test train_namespaces_test.py)
-  tideline_python_test(train_series_test train_series_test.py)
+  tideline_python_test(train_series_test train_series_test.py ONNXRUNTIME)
   tideline_python_test(train_dense_test train_dense_test.py)
   tideline_python_test(new_head_test new_head_test.py)
 endif()
@@ -46,8 +46,7 @@ if(TIDELINE_CAMERAS)
   tideline_python_test(fleet_costs_test fleet_costs_test.py)
   tideline_python_test(fleet_tiles_test fleet_tiles_test.py)
   tideline_python_test(fleet_adapt_test fleet_adapt_test.py)
-  tideline_python_test(fleet_reload_test fleet_reload_test.py)
-  set_property(TEST fleet_reload_test APPEND PROPERTY LABELS sanitize)
+  tideline_python_test(fleet_reload_test fleet_reload_test.py LABEL e2e sanitize)
   tideline_python_test(node_sinks_test node_sinks_test.py)
   tideline_python_test(scaled_frames_test scaled_frames_test.py)
   tideline_python_test(watch_test watch_test.py)

@@ -1,3 +1,3 @@
 # Readings from files, commands, a real MQTT broker and HTTP, through `run` and fleets.
-tideline_python_test(sensors_test sensors_test.py)
+tideline_python_test(sensors_test sensors_test.py QUICK)
 tideline_python_test(coap_test coap_test.py)

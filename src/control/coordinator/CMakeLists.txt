@@ -11,6 +11,6 @@ tideline_test(fleet_up_test
   SOURCES control_test.cpp fleet_controller_test.cpp latencies_test.cpp node_watch_test.cpp store_test.cpp task_tally_test.cpp
           coordinator_test.cpp site_streams_test.cpp task_traffic_test.cpp
   DEPENDS tideline_coordinator tideline_node tideline_platform tideline_zoo onnx_proto sqlite3 tideline_streams)
-tideline_test(recovery_test TIMEOUT 600
+tideline_test(recovery_test
   SOURCES recovery_test.cpp
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

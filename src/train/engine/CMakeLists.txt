@@ -13,7 +13,7 @@ tideline_library(train_engine
   PRIVATE fmt::fmt torch)
 tideline_includes_torch(tideline_train_engine)
 # As one test: each start loads libtorch for half a second.
-tideline_test(train_engine_test WHOLE SOURCES gradients_test.cpp net_test.cpp
+tideline_test(train_engine_test WHOLE REST SOURCES gradients_test.cpp net_test.cpp
               DEPENDS tideline_train_engine tideline_data tideline_engine tideline_model tideline_zoo onnx_proto torch)
 if(TIDELINE_TESTS)
   tideline_includes_torch(train_engine_test)

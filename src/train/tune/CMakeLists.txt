@@ -6,4 +6,4 @@ tideline_library(train_tune
   DEPENDS tideline_base tideline_compress tideline_data tideline_train_engine tideline_train_strategy
   PRIVATE fmt::fmt)
 # As one test: each start loads libtorch for half a second.
-tideline_test(train_tune_test WHOLE SOURCES tuner_test.cpp DEPENDS tideline_train_tune)
+tideline_test(train_tune_test WHOLE REST SOURCES tuner_test.cpp DEPENDS tideline_train_tune)

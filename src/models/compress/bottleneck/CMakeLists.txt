@@ -4,6 +4,6 @@ tideline_library(compress_bottleneck
   PRIVATE tideline_codec fmt::fmt)
 if(TIDELINE_TRAIN)
   # As one test: each start loads libtorch.
-  tideline_test(bottleneck_test WHOLE SOURCES bottleneck_test.cpp
+  tideline_test(bottleneck_test WHOLE REST SOURCES bottleneck_test.cpp
                 DEPENDS tideline_compress_bottleneck tideline_codec tideline_train_tune)
 endif()
