@@ -72,7 +72,18 @@ void expect_whole(const Result<TileCrew::Answer>& answer, std::int64_t side) {
 }
 
 TEST(TileCrew, FastWorkersTakeMore) {
-  TileCrew crew({after("slow", 60ms), after("fast", 2ms)});
+  std::atomic<int> fast_tiles{0};
+  const auto fast = [&](const std::vector<Tensor>& inputs, const CancelToken&) -> Result<std::vector<Tensor>> {
+    ++fast_tiles;
+    return same(inputs);
+  };
+  // One of its tiles takes as long as five of the other's, however the threads are scheduled.
+  const auto slow = [&](const std::vector<Tensor>& inputs, const CancelToken& cancel) -> Result<std::vector<Tensor>> {
+    for (const int end = fast_tiles + 5; fast_tiles < end;)
+      if (cancel.wait_for(1ms)) return Error{ErrorCode::kCancelled, "not wanted"};
+    return same(inputs);
+  };
+  TileCrew crew({{"slow", slow}, {"fast", fast}});
   for (int run = 0; run < 3; ++run) {
     const auto answer = crew.run(mirror(12), picture(12), SteadyTime::max(), {});
     expect_whole(answer, 12);
@@ -87,7 +98,8 @@ TEST(TileCrew, AWorkerThatWasSlowOnceGetsTilesAgain) {
                             return Result<std::vector<Tensor>>(same(inputs));
                           }};
   TileCrew crew({after("steady", 1ms), std::move(waking)});
-  for (int run = 0; run < 30; ++run) expect_whole(crew.run(mirror(8), picture(8), SteadyTime::max(), {}), 8);
+  // How soon it does is tested on the scheduler, in virtual time.
+  for (int run = 0; run < 3000 && *calls <= 3; ++run) expect_whole(crew.run(mirror(8), picture(8), SteadyTime::max(), {}), 8);
   EXPECT_GT(*calls, 3);
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <numeric>
 #include <random>
+#include <utility>
 
 #include <gtest/gtest.h>
 
@@ -120,6 +121,29 @@ TEST(TileScheduler, ASlowFirstTileDoesNotKeepAThiefAway) {
   scheduler.end_frame(source);
   scheduler.begin_frame(source, equal_tiles(2));
   EXPECT_EQ(assign_at(scheduler, std::chrono::milliseconds(100)).size(), 2U);
+}
+
+TEST(TileScheduler, AWorkerThatWasSlowOnceSoonHasItsShareAgain) {
+  TileScheduler scheduler;
+  const auto source = scheduler.add_source({"steady", "waking"}, std::nullopt);
+  std::multimap<std::chrono::milliseconds, Assignment> running;  // by their ends
+  std::chrono::milliseconds now{0};
+  bool has_woken = false;
+  std::array<int, 2> tiles{};
+  for (int frame = 0; frame < 30; ++frame) {
+    tiles = {};
+    scheduler.begin_frame(source, equal_tiles(16));
+    while (scheduler.tiles_left(source) > 0) {
+      for (const Assignment& started : assign_at(scheduler, now)) {
+        const bool is_slow = started.lane == 1 && !std::exchange(has_woken, true);
+        running.emplace(now + std::chrono::milliseconds(is_slow ? 300 : 1), started);
+        ++tiles.at(started.lane);
+      }
+      for (++now; running.contains(now);) scheduler.finish(running.extract(now).mapped(), Outcome::kDone, SteadyTime(now));
+    }
+    scheduler.end_frame(source);
+  }
+  EXPECT_EQ(tiles, (std::array{8, 8}));
 }
 
 TEST(TileScheduler, BusySourcesKeepTheirTilesAndIdleOnesHelp) {

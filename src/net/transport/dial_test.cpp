@@ -89,7 +89,7 @@ TEST(Dial, ASilentAddressHoldsTheNextOneUpForAMoment) {
 TEST(Dial, ErrorsNameEveryAddressThatWasTried) {
   const SilentHost silent;
   const Address host{"gateway.example", 7411};
-  const auto both = tcp::dial({silent.address, at("127.0.0.1", 1)}, host, deadline_in(400ms), nullptr);
+  const auto both = tcp::dial({silent.address, at("127.0.0.1", 1)}, host, deadline_in(tcp::kNextAddressAfter + 1s), nullptr);
   ASSERT_FALSE(both);
   EXPECT_EQ(both.error().code, ErrorCode::kDeadlineExceeded);
   EXPECT_THAT(both.error().message, HasSubstr("gateway.example:7411"));

@@ -111,7 +111,7 @@ TEST(Shaped, ConnectionsShareOneLink) {
 }
 
 TEST(Shaped, AHeartbeatOvertakesSomebodyElsesTensor) {
-  World world({.up_bytes_per_s = 1e6, .round_trip = 4ms});
+  World world({.up_bytes_per_s = 3e5, .round_trip = 4ms});
   ShapedEnds data = world.connect(), control = world.connect();
   auto sending = std::async(std::launch::async, [&] { send(*data.caller, 400'000); });
   auto receiving = std::async(std::launch::async, [&] { return receive(*data.node, 400'000); });

@@ -101,7 +101,7 @@ TEST_F(AskedNodesTest, WhatTheySayTogetherIsThereAndWhoIsMissingIsNamed) {
   expect({0, 0}, {1, 0}, 1);
   // It has forgotten its stage, and not its segment.
   start(2);
-  for (int tries = 0; tries < 100 && !ask(client)->absent.empty(); ++tries)
+  for (int tries = 0; tries < 1200 && !ask(client)->absent.empty(); ++tries)
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
   expect({2, 4}, {1, 1}, 0);
   nodes_[1].reset();

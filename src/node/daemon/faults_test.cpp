@@ -396,7 +396,7 @@ TEST_F(FaultsTest, AFullLinkIsNotTheEndOfAPeer) {
 
 class IdleTest : public FaultsTest {
  protected:
-  void change(NodeOptions& options) override { options.idle_timeout = 100ms; }
+  void change(NodeOptions& options) override { options.idle_timeout = 1s; }
 };
 
 TEST_F(IdleTest, IdleIsNotDead) {
@@ -405,7 +405,7 @@ TEST_F(IdleTest, IdleIsNotDead) {
   std::vector<std::thread> several;
   for (int i = 0; i < 3; ++i) several.emplace_back([&] { (void)client.run(views(), {}); });
   for (std::thread& thread : several) thread.join();
-  std::this_thread::sleep_for(500ms);
+  std::this_thread::sleep_for(2s);
   for (int i = 0; i < 6; ++i) {
     const auto answer = client.run(views(), {});
     EXPECT_TRUE(answer) << i << ": " << answer.error().message;

@@ -209,14 +209,12 @@ TEST_F(PipelineTest, ASlowLastNodeFillsNobodysMemory) {
   });
   // As many as the three grant together have left the caller; the next ones wait for room.
   EXPECT_TRUE(soon([&] { return submitted >= 3 * wire::kCreditRequests; }));
-  std::this_thread::sleep_for(100ms);
+  // The last one computes on the thread that reads, and leaves the rest in the connection.
+  for (std::size_t i = 0; i < 3; ++i)
+    EXPECT_TRUE(soon([&] { return nodes_[i]->buffer_figures().in_use_max >= (i < 2 ? wire::kCreditRequests / 2 : 1); })) << i;
+  for (std::size_t seen = 0; seen != submitted; std::this_thread::sleep_for(100ms)) seen = submitted;
   EXPECT_LT(submitted, limits::kStreamInFlightMax);
-  for (std::size_t i = 0; i < 3; ++i) {
-    const auto figures = nodes_[i]->buffer_figures();
-    // The last one computes on the thread that reads, and leaves the rest in the connection.
-    EXPECT_GE(figures.in_use_max, i < 2 ? wire::kCreditRequests / 2 : 1) << i;
-    EXPECT_LE(figures.in_use_max, wire::kCreditRequests + 6) << i;
-  }
+  for (std::size_t i = 0; i < 3; ++i) EXPECT_LE(nodes_[i]->buffer_figures().in_use_max, wire::kCreditRequests + 6) << i;
   standing_still_ = false;
   caller.join();
   while (stream.in_flight() > 0) EXPECT_TRUE(stream.next());

@@ -12,8 +12,8 @@ using std::chrono::milliseconds;
 
 TEST(MomentSourceTest, EachMomentIsAnotherAndInItsTime) {
   constexpr milliseconds kInterval{40};
-  MomentSource source("door", milliseconds(500), kInterval);
   const SteadyTime began = std::chrono::steady_clock::now();
+  MomentSource source("door", milliseconds(500), kInterval);
   std::uint64_t last = 0;
   for (int i = 0; i < 4; ++i) {
     const auto frame = source.wait(deadline_in(std::chrono::seconds(60)), {});
@@ -31,13 +31,16 @@ TEST(MomentSourceTest, EachMomentIsAnotherAndInItsTime) {
   EXPECT_EQ(source.state().frames, 4U);
   // Nobody has waited for some: the next one comes at once, and the one behind it an interval later.
   std::this_thread::sleep_for(5 * kInterval);
+  const SteadyTime resumed = std::chrono::steady_clock::now();
   EXPECT_TRUE(source.wait(deadline_in(milliseconds(0)), {}));
-  EXPECT_FALSE(source.wait(deadline_in(milliseconds(0)), {}));
+  EXPECT_TRUE(source.wait(deadline_in(std::chrono::seconds(60)), {}));
+  EXPECT_GE(std::chrono::steady_clock::now() - resumed, kInterval);
 }
 
 TEST(MomentSourceTest, WaitingEndsWithTheStream) {
   MomentSource source("door", milliseconds(500), std::chrono::hours(1));
   EXPECT_TRUE(source.wait(deadline_in(std::chrono::seconds(60)), {}));
+  EXPECT_FALSE(source.wait(deadline_in(milliseconds(0)), {}));
   const CancelToken cancel;
   cancel.cancel();
   EXPECT_FALSE(source.wait(deadline_in(std::chrono::seconds(60)), cancel));

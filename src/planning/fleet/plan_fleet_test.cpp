@@ -15,6 +15,7 @@ namespace {
 using testing::HasSubstr;
 
 FleetPlan planned(const Fleet& fleet, FleetPlanOptions options = {}) {
+  options.time_limit = std::chrono::minutes(1);
   options.search_steps = 200;
   options.threads = 1;
   const auto plan = plan_fleet(fleet, everywhere(fleet, made_up_profile()), options);

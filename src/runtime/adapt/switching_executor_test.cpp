@@ -119,8 +119,13 @@ class Hedging : public testing::Test {
       if (request.inputs) EXPECT_EQ(request.inputs->at(0).spec.name, "x");
       return InferResponse();
     };
+    // The hedge may be due before the first attempt's thread has run.
+    const auto hedge = [this, standby](const InferRequest& request) {
+      while (sent_ == 0 && !request.cancel.wait_for(std::chrono::milliseconds(1))) continue;
+      return standby(request);
+    };
     switching_ = std::make_unique<SwitchingExecutor>(SwitchingOptions{.hedging = policy});
-    switching_->set_routes({route(1, remote), route(2, standby)}, {{1, {{0}, Millis(1)}}, {2, {{}, Millis(200)}}});
+    switching_->set_routes({route(1, remote), route(2, hedge)}, {{1, {{0}, Millis(1)}}, {2, {{}, Millis(200)}}});
   }
   PlanId winner(const InferRequest& request = {}) { return switching_->run(request).value().plan; }
   void heal() { healed_.cancel(); }

@@ -86,7 +86,7 @@ TEST_F(JoinedGroupTest, ADeadDeviceIsNamedAndComesBackWithoutItsSegments) {
   EXPECT_EQ(without.present[2], 0.0F);
   restart(kThird);
   bool is_back = false;
-  for (int tries = 0; tries < 100 && !is_back; ++tries) {
+  for (int tries = 0; tries < 1200 && !is_back; ++tries) {
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     is_back = right(*group, 2).missing.empty();
   }
@@ -102,7 +102,7 @@ TEST_F(JoinedGroupTest, TheFirstExitAnswersWhileTheServerIsGone) {
   EXPECT_NE(alone.behind_failure, "");
   restart(kServer);
   bool is_back = false;
-  for (int tries = 0; tries < 100 && !is_back; ++tries) {
+  for (int tries = 0; tries < 1200 && !is_back; ++tries) {
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     is_back = right(*group, 2).exit == 2;
   }

@@ -26,6 +26,25 @@ using std::literals::chrono_literals::operator""ns;
 
 double loss_of(const Result<TrainReport>& report) { return report->rounds.back().test_loss.value_or(1e9); }
 
+// Something that one thread waits for and another one lets happen.
+class Signal {
+ public:
+  void give() {
+    const std::lock_guard lock(mutex_);
+    given_ = true;
+    changed_.notify_all();
+  }
+  void wait() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [&] { return given_; });
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool given_ = false;
+};
+
 TEST(Faults, AWorkerThatEndsIsNamedAndTheOthersGoOn) {
   TestRun run(test_job("{name: sync-sgd, batch: 10}", 3, 30));
   run.mischief[1].before = [&](std::uint64_t step) -> Status {
@@ -42,11 +61,15 @@ TEST(Faults, AWorkerThatEndsIsNamedAndTheOthersGoOn) {
 }
 
 TEST(Faults, ARoundWithoutAnUpdateIsRepeatedAndNotCounted) {
-  TestRun run(test_job("{name: fedavg, batch: 10}", 2, 12, "deadlines: {patience: 60ms}\n"));
+  TestRun run(test_job("{name: fedavg, batch: 10}", 2, 12, "deadlines: {patience: 1s}\n"));
+  Signal repeated;
+  run.on_news = [&](const std::string& news) {
+    if (news.find("is repeated") != std::string::npos) repeated.give();
+  };
   for (std::size_t k = 0; k < 2; ++k)
-    run.mischief[k].before = [](std::uint64_t step) -> Status {
+    run.mischief[k].before = [&](std::uint64_t step) -> Status {
       // Of a round of four steps: both are late.
-      if (step == 17) std::this_thread::sleep_for(std::chrono::milliseconds(400));
+      if (step == 17) repeated.wait();
       return {};
     };
   const auto report = run.run();
@@ -67,25 +90,6 @@ TEST(Faults, NobodyLeftIsAnErrorAndNotAHang) {
   ASSERT_FALSE(report);
   EXPECT_EQ(report.error().code, ErrorCode::kDisconnected);
 }
-
-// Something that one thread waits for and another one lets happen.
-class Signal {
- public:
-  void give() {
-    const std::lock_guard lock(mutex_);
-    given_ = true;
-    changed_.notify_all();
-  }
-  void wait() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [&] { return given_; });
-  }
-
- private:
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool given_ = false;
-};
 
 TEST(Faults, ASlowWorkerIsLateAtTheQuorum) {
   // A wide spread and a short patience: on a busy machine another one may be late too, and then there is no quorum without the
@@ -115,12 +119,10 @@ TEST(Faults, AFrozenWorkerIsNotWaitedForAgainUntilItAnswers) {
     if (step == 3) seen.wait();
     return {};
   };
-  run.mischief[1].before = [](std::uint64_t) -> Status {
-    std::this_thread::sleep_for(10ms);
-    return {};
-  };
   run.on_round = [&](const RoundRecord& round) {
     if (round.round == 6) seen.give();
+    // The rounds must not run out before it is back.
+    if (round.round >= 6 && round.workers < 3) std::this_thread::sleep_for(200ms);
   };
   const auto report = run.run();
   ASSERT_TRUE(report) << report.error().message;
@@ -254,7 +256,7 @@ TEST(Faults, AnUpdateThatIsSentAgainIsTheSame) {
 }
 
 TEST(Faults, AFrozenPeerIsLeftBehind) {
-  TestRun run(test_job("{name: gossip, batch: 10}", 4, 12, "deadlines: {patience: 500ms}\n"));
+  TestRun run(test_job("{name: gossip, batch: 10}", 4, 12, "deadlines: {patience: 1s}\n"));
   Signal seen;
   run.mischief[1].before = [&](std::uint64_t step) -> Status {
     if (step == 4) seen.wait();

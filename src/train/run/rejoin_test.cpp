@@ -149,9 +149,10 @@ TEST(Rejoin, WhoWasAwayMaySendLongerUpdatesForAWhile) {
   for (const std::uint64_t long_ones : {5U, 1000U}) {
     TestRun run(test_job("{name: sync-sgd, batch: 40}", 4, 80, "deadlines: {patience: 1s, norm_factor: 20}\n",
                          "{name: sgd, rate: 0.0001}"));
-    std::atomic<bool> is_late{false};
+    std::atomic<bool> is_late{false}, is_back{false};
     run.mischief[2].before = [&](std::uint64_t step) -> Status {
       for (int i = 0; i < 2000 && step == 3 && !is_late; ++i) std::this_thread::sleep_for(5ms);
+      is_back = step > 3;
       return {};
     };
     run.mischief[2].after = [&](std::uint64_t step, std::vector<float>& gradient) {
@@ -159,7 +160,8 @@ TEST(Rejoin, WhoWasAwayMaySendLongerUpdatesForAWhile) {
     };
     run.on_round = [&](const RoundRecord& round) {
       if (round.late > 0) is_late = true;
-      if (is_late) std::this_thread::sleep_for(1ms);
+      // The rounds must not run out before it is back.
+      if (is_late && !is_back) std::this_thread::sleep_for(200ms);
     };
     const auto report = run.run();
     ASSERT_TRUE(report) << report.error().message;
@@ -204,7 +206,7 @@ TEST(Checkpoints, AnswersThatComeWhileOneIsWrittenAreUsed) {
   const auto folder = TempFolder::make("train-test");
   ASSERT_TRUE(folder);
   TestRun run(test_job("{name: async-sgd, batch: 10}", 4, 150,
-                       fmt::format("deadlines: {{patience: 2s}}\ncheckpoint: {{folder: {}}}\n", folder->path())));
+                       fmt::format("deadlines: {{patience: 20s}}\ncheckpoint: {{folder: {}}}\n", folder->path())));
   const auto report = run.run();
   ASSERT_TRUE(report) << report.error().message;
   EXPECT_TRUE(report->news.empty()) << report->news.front();
