@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "completion.h"
+#include "core/base/frozen_costs.h"
 #include "core/platform/open_files.h"
 #include "core/version/version.h"
 #include "output.h"
@@ -52,7 +53,8 @@ int run(int argc, char** argv) {
   app.fallthrough();
   add_commands(app, context);
 
-  std::string_view refusal;
+  std::string refusal;
+  if (const Status valid = check_frozen_costs(); !valid) refusal = valid.error().message;
   if (reads_standard_input(argc, argv) > 1) refusal = "only one file can be - (standard input)";
   if (has_join_token({argv, argv + argc}))
     refusal = "other users can read a token on the command line; give --token-file the name of a file that holds it";

@@ -4,6 +4,7 @@
 #include "control/api/private_task.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
+#include "core/base/frozen_costs.h"
 #include "core/platform/byte_source.h"
 #include "models/engine/engine_rules.h"
 #include "models/hub/resolve.h"
@@ -105,6 +106,7 @@ void drop_unusable_budget(Task& task, const TaskCaller& caller) {
 }  // namespace
 
 Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller, Features known) {
+  TIDELINE_CHECK_OK(check_frozen_costs());
   TIDELINE_CHECK_OK(check_task(spec, known));
   if (spec.switch_interval) TIDELINE_CHECK_OK(adapt::check_switch_interval(*spec.switch_interval));
   TIDELINE_TRY(Cluster cluster, spec.cluster.empty() ? Result<Cluster>(Cluster()) : read_cluster(spec.cluster));

@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
@@ -43,7 +44,7 @@ std::string lossy_folder(const std::string& root, const std::string& key, std::c
   for (const auto& entry : std::filesystem::directory_iterator(root, ignored))
     if (entry.last_write_time(ignored) < std::filesystem::file_time_type::clock::now() - life)
       std::filesystem::remove_all(entry.path(), ignored);
-  return root + "/" + sha256(key).hex();
+  return root + "/" + sha256(key_of_costs(key)).hex();
 }
 
 Status make_lossy_folder(const std::string& folder) {

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "control/api/lossy_store.h"
+#include "core/base/frozen_costs.h"
 #include "core/codec/video.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
@@ -20,6 +21,7 @@
 #include "models/input/input_steps.h"
 #include "models/output/same_answer.h"
 #include "planning/measure/bench.h"
+#include "planning/measure/nominal_times.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/camera/scaled_video.h"
 
@@ -40,6 +42,8 @@ constexpr std::size_t kTrialFramesMin = 16;
 constexpr double kInt8TimeMax = 0.85;
 // If int8 on all layers fails the budget and leaves more, the search ends: the safer levels are slower still.
 constexpr double kFailedInt8TimeMax = 0.8;
+// Of the original's time, while costs are frozen.
+constexpr double kNominalInt8Time = 1;
 constexpr std::size_t kTimedFrames = 8;
 // Video is also measured on every so many frames.
 constexpr std::size_t kSparseStep = 4;
@@ -88,8 +92,9 @@ class LossyTrials {
       reference_.push_back(std::move(result));
       return true;
     }));
-    found_.host = host_name();
+    found_.host = host_of_costs(host_name());
     found_.whole_ms = Millis(thread_cpu_time() - before).count() / static_cast<double>(images_.size());
+    if (costs_are_frozen()) found_.whole_ms = nominal_time(loaded_.chain, 0, loaded_.chain.block_count() - 1).count();
     if (own.frames() >= kEvidenceFramesMin) return {};
     return Error{
         ErrorCode::kInvalidArgument,
@@ -118,7 +123,7 @@ class LossyTrials {
     Nanos mark = thread_cpu_time();
     const auto lap_ms = [&](Nanos of_child) {
       const Nanos start = std::exchange(mark, thread_cpu_time());
-      return weight * Millis(mark - start + of_child).count();
+      return weight * measured_or_frozen<Millis>(mark - start + of_child, nominal_coding_time(image.data.size())).count();
     };
     if (!is_scaled_video(codec)) {
       TIDELINE_TRY(const Buffer encoded, encode(codec, view(image)));
@@ -197,7 +202,7 @@ class LossyTrials {
       return has_run && ratios.size() < kTimedFrames;
     }));
     std::ranges::sort(ratios);
-    return ratios[ratios.size() / 2];
+    return measured_or_frozen(ratios[ratios.size() / 2], kNominalInt8Time);
   }
 
   // Takes the key frame out of a video's mean, since a stream has only one, and measures its growth.
@@ -297,7 +302,7 @@ class LossyTrials {
     if (outcome.cut) TIDELINE_CHECK_OK(check_kept_blocks(variant, option.cut));
     if (!record(option, levels.at(option.sha256))) return false;
     TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
-    if (outcome.cut || outcome.after.time > kInt8TimeMax * outcome.before.time) return true;
+    if (outcome.cut || measured_or_frozen(outcome.after.time / outcome.before.time, kNominalInt8Time) > kInt8TimeMax) return true;
     has_fast_int8_ = true;
     for (const Ladder ladder : {jpeg_, video_}) TIDELINE_CHECK_OK(try_ladder(variant, option, ladder));
     return true;

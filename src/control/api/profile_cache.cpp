@@ -12,6 +12,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/platform/descriptor.h"
@@ -172,6 +173,8 @@ std::optional<ProfileCache::Entry> ProfileCache::derive(const std::string& machi
 
 Result<ProfileCache::Entry> ProfileCache::store(const std::string& machine, const Profile& profile, bool must_persist) const {
   Profile marked = profile;
+  // It may be a measured profile that was scaled by frozen costs.
+  marked.host = host_of_costs(profile.host);
   // A node cannot know that the image which it was sent is synthetic.
   marked.made_up_inputs = loaded_.made_up_inputs;
   Entry entry{.file = file_of(machine, profile.is_short), .is_short = profile.is_short};

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/coordinator.h"
+#include "core/base/frozen_costs.h"
 #include "net/client/uploads.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_variants.h"
@@ -212,6 +213,7 @@ FleetObservation Coordinator::observe(SteadyTime now) {
   hold_unmeasured_links(probed.links, seen);
   for (const auto& [link, suspect] : suspect_links_)
     if (suspect.late_at != adapt::kNever) seen.suspect.insert(link);
+  if (costs_are_frozen()) seen.samples.clear();
   return seen;
 }
 

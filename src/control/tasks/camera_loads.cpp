@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/hash.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
@@ -24,6 +25,8 @@ constexpr double kCoresChangeMin = 0.002;
 // Sizes are rounded to this many steps for each doubling, so that similar cameras share their profiles.
 constexpr double kJpegBytesSteps = 4;
 constexpr Bytes kCameraFileBytesMax = 4096;
+// What every camera sends while costs are frozen.
+constexpr double kNominalFramesPerS = 25;
 
 // Rate and model are part of it, because the decoder scales each frame that is due.
 std::string load_file_of(const Fleet& fleet, const FleetTask& task) {
@@ -33,7 +36,7 @@ std::string load_file_of(const Fleet& fleet, const FleetTask& task) {
   // The name tells apart addresses that differ only in a query, and commands, which may hold passwords too.
   key += " " + (frames.kind == FrameOrigin::Kind::kCamera ? frames.text : task.name);
   for (const FleetSource& source : task.sources) key += " " + fleet.cluster.nodes[source.node].name;
-  return fmt::format("camera-{}.json", sha256(key).hex().substr(0, 16));
+  return fmt::format("camera-{}.json", sha256(key_of_costs(key)).hex().substr(0, 16));
 }
 
 bool differ_by(double a, double b, double ratio) { return std::max(a, b) > ratio * std::min(a, b); }
@@ -115,9 +118,10 @@ bool CameraLoads::observe(const Fleet& fleet, const FleetTask& task, const camer
   const bool have_bytes_changed =
       differ_by(static_cast<double>(load.format.jpeg_bytes), static_cast<double>(before.format.jpeg_bytes), kJpegBytesChange);
   known.format.jpeg_bytes = have_bytes_changed ? rounded_jpeg_bytes(load.format.jpeg_bytes) : before.format.jpeg_bytes;
-  const bool have_cores_changed =
-      differ_by(load.cores, known.cores, kCoresChange) && std::abs(load.cores - known.cores) > kCoresChangeMin;
-  if (load.cores > 0 && (known.cores == 0 || have_cores_changed)) known.cores = load.cores;
+  const Millis nominal = nominal_coding_time(Bytes{load.format.width} * load.format.height);
+  const double cores = measured_or_frozen(load.cores, kNominalFramesPerS * nominal.count() / 1e3);
+  const bool have_cores_changed = differ_by(cores, known.cores, kCoresChange) && std::abs(cores - known.cores) > kCoresChangeMin;
+  if (load.cores > 0 && (known.cores == 0 || have_cores_changed)) known.cores = cores;
   return known != before;
 }
 

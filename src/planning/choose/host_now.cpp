@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "core/base/device.h"
+#include "core/base/frozen_costs.h"
 #include "core/platform/host.h"
 #include "models/load/piecewise_session.h"
 #include "models/load/unsplit.h"
@@ -47,7 +48,7 @@ Result<std::vector<HostFactor>> hosts_now(const LoadedModel& loaded, const Clust
     stages.push_back({.node = cluster.nodes[node].name, .predicted = profile.whole});
   }
   const bool is_large = loaded.model.graph().parameter_bytes >= kLargeModelBytes || is_too_large_to_load(loaded.model);
-  if (stages.empty() || loaded.sample.empty() || is_large) return std::vector<HostFactor>();
+  if (stages.empty() || loaded.sample.empty() || is_large || costs_are_frozen()) return std::vector<HostFactor>();
   TIDELINE_TRY(const std::vector<double> times, times_now(loaded, control));
   for (StageTime& stage : stages) stage.measured_ms = times;
   return host_factors(stages);

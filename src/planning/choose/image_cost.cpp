@@ -4,6 +4,7 @@
 #include <cmath>
 #include <limits>
 
+#include "core/base/frozen_costs.h"
 #include "core/platform/host.h"
 #include "models/input/input_steps.h"
 #include "models/load/sample_picture.h"
@@ -35,6 +36,10 @@ Result<ImageCost> image_cost(const LoadedModel& loaded, std::span<const std::byt
   TIDELINE_TRY(const Tensor pixels, run_input_step(InputStep::kDecode, *loaded.chain.input, {&spec, file}));
   ImageCost cost{
       .time = Millis(std::numeric_limits<double>::infinity()), .file_bytes = file.size(), .pixel_bytes = pixels.data.size()};
+  if (costs_are_frozen()) {
+    cost.time = nominal_coding_time(cost.file_bytes + 2 * cost.pixel_bytes + loaded.chain.cuts[kImageBlocks].bytes);
+    return cost;
+  }
   // As one segment, which is how nodes run them.
   TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, loaded.chain, 0, kImageBlocks - 1));
   TIDELINE_TRY(const auto session, loaded.engine->load(segment.bytes, {}));

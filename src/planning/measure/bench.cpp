@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <set>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/text.h"
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
 #include "models/engine/load_streamed.h"
 #include "models/engine/piecewise_run.h"
 #include "models/model/streamed.h"
+#include "planning/measure/nominal_times.h"
 #include "planning/measure/samples.h"
 
 namespace tideline {
@@ -27,6 +29,13 @@ constexpr std::uint32_t kSlowKernelRuns = 4;
 // Otherwise every loaded segment holds its last results, also during its next run.
 void release(std::vector<RunOutput>& outputs) {
   for (RunOutput& output : outputs) output = {};
+}
+
+Result<std::vector<KernelTime>> kernels_of(Session& session) {
+  TIDELINE_TRY(std::vector<KernelTime> kernels, session.kernel_times());
+  if (costs_are_frozen())
+    for (KernelTime& kernel : kernels) kernel.time = nominal_time(kernel);
+  return kernels;
 }
 
 }  // namespace
@@ -76,6 +85,10 @@ Result<SegmentBench::Times> SegmentBench::run(Loaded& loaded) const {
   const auto start = Clock::now();
   TIDELINE_CHECK_OK(loaded.session->run(loaded.inputs, loaded.outputs, {.cancel = cancel_}));
   const Millis wall = Clock::now() - start;
+  if (costs_are_frozen()) {
+    const Millis nominal = nominal_time(chain_, loaded.range.first, loaded.range.last);
+    return Times{nominal, nominal};
+  }
   return Times{alone ? Millis(thread_cpu_time() - cpu_start) : wall, wall};
 }
 
@@ -107,7 +120,7 @@ Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
     for (const RunOutput& output : loaded.outputs) outputs.push_back({output.spec, Buffer::copy_of(output.bytes)});
   for (std::size_t i = 0; i < outputs.size(); ++i) values_[loaded.session->outputs()[i].name] = std::move(outputs[i]);
   if (has_kernels) {
-    TIDELINE_TRY(pass.kernels, is_accelerated() ? kernel_times(range, kWarmups + 1) : loaded.session->kernel_times());
+    TIDELINE_TRY(pass.kernels, is_accelerated() ? kernel_times(range, kWarmups + 1) : kernels_of(*loaded.session));
   }
   return pass;
 }
@@ -156,7 +169,7 @@ Result<SegmentBench::Reference> SegmentBench::load_reference() {
   const Bytes before = resident_bytes();
   const auto start = Clock::now();
   TIDELINE_TRY(Loaded loaded, load({0, chain_.block_count() - 1}, {}));
-  result.load = Clock::now() - start;
+  result.load = measured_or_frozen<Millis>(Clock::now() - start, Millis(0));
   reference_ = std::make_unique<Loaded>(std::move(loaded));
   for (std::uint32_t i = 0; i <= kWarmups; ++i) {
     TIDELINE_TRY(const Times times, run(*reference_));
@@ -251,7 +264,7 @@ Result<std::vector<KernelTime>> SegmentBench::kernel_times(SegmentRange range, s
     release(loaded.outputs);
     if (i + 1 >= kSlowKernelRuns && times.time > kSlowRun) break;
   }
-  return loaded.session->kernel_times();
+  return kernels_of(*loaded.session);
 }
 
 }  // namespace tideline

@@ -7,11 +7,13 @@
 #include <thread>
 #include <utility>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/limits.h"
 #include "core/platform/host.h"
 #include "models/engine/probe.h"
 #include "models/model/model.h"
 #include "planning/measure/memory_bench.h"
+#include "planning/measure/nominal_times.h"
 #include "planning/measure/operator_cases.h"
 #include "planning/measure/samples.h"
 
@@ -34,6 +36,8 @@ constexpr double kTurnError = 0.01;
 constexpr double kBatchPart = 0.02;
 constexpr int kShortRepeats = 4;
 constexpr std::uint64_t kInputSeed = 1;
+// What a round of all kinds counts as while costs are frozen.
+constexpr Millis kNominalRoundTime{2000};
 
 using Moment = std::chrono::steady_clock::time_point;
 
@@ -65,8 +69,9 @@ Status run_case(const Engine& engine, const CalibrateOptions& options, LoadedCas
   const Millis time = alone ? Millis(thread_cpu_time() - cpu_start) : wall;
   if (!loaded.outputs.empty()) loaded.output = loaded.outputs.front().spec.shape;
   if (!is_counted) return {};
-  loaded.times.push_back(time.count());
-  loaded.walls.push_back(wall.count());
+  const Millis nominal = nominal_compute_time(static_cast<double>(loaded.sample.flops), static_cast<double>(loaded.bytes));
+  loaded.times.push_back(measured_or_frozen(time, nominal).count());
+  loaded.walls.push_back(measured_or_frozen(wall, nominal).count());
   return {};
 }
 
@@ -83,6 +88,12 @@ Status read_kernels(LoadedCase& loaded) {
   TIDELINE_TRY(const std::vector<KernelTime> times, loaded.profiled->kernel_times());
   loaded.profiled.reset();
   for (const KernelTime& kernel : times) loaded.sample.kernels.push_back(sample_kernel(kernel));
+  if (!costs_are_frozen()) return {};
+  // Predictors discard a sample whose kernels do not add up to its time.
+  OperatorSample& sample = loaded.sample;
+  sample.time = kNominalRunOverhead;
+  for (std::size_t k = 0; k < times.size(); ++k) sample.time += sample.kernels[k].time = nominal_time(times[k]);
+  sample.wall = sample.time;
   return {};
 }
 
@@ -152,7 +163,7 @@ Status take_turns(const Engine& engine, const CalibrateOptions& options, const s
     for (LoadedCase* loaded : cases)
       for (int i = 0, end = repeats_of(*loaded); i < end; ++i)
         TIDELINE_CHECK_OK(run_both(engine, options, *loaded, turn + static_cast<std::size_t>(i), true));
-    if (turn < kTurnsMin) continue;
+    if (turn < kTurnsMin && !costs_are_frozen()) continue;
     if (std::chrono::steady_clock::now() - start > time_max) break;
     if (std::all_of(cases.begin(), cases.end(), [](const LoadedCase* l) { return relative_error(l->times) < kTurnError; })) break;
   }
@@ -187,7 +198,9 @@ class OperatorBench {
     const auto start = std::chrono::steady_clock::now();
     for (std::uint32_t round = 0; samples_ < limits::kCalibrationSamplesMax / 2; ++round) {
       for (const std::size_t kind : kinds_of_round(round)) {
-        if (round > 0 && std::chrono::steady_clock::now() >= end) return measure_waiting();
+        const bool is_over =
+            measured_or_frozen(std::chrono::steady_clock::now() >= end, round * kNominalRoundTime >= options_.time);
+        if (round > 0 && is_over) return measure_waiting();
         TIDELINE_CHECK_OK(add(kind));
         // On a busy host the time may be over before the first round.
         const double part = end > start ? Millis(std::chrono::steady_clock::now() - start) / Millis(end - start) : 1;
@@ -313,7 +326,8 @@ Result<Calibration> calibrate(Engine& engine, const CalibrateOptions& options) {
     if (options.progress) options.progress(done, what);
   };
   const auto end = std::chrono::steady_clock::now() + std::chrono::duration_cast<Nanos>(options.time);
-  Calibration calibration{.host = host_name(), .threads = engine.threads(), .engine = engine.version(), .date = utc_now()};
+  Calibration calibration{
+      .host = host_of_costs(host_name()), .threads = engine.threads(), .engine = engine.version(), .date = utc_now()};
   report(0, "memory");
   TIDELINE_TRY(calibration.memory, measure_memory({.bytes_max = options.memory_max,
                                                    .time = std::min(options.time * kMemoryShare, kMemoryTimeMax),

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/frozen_costs_fixture.h"
 #include "planning/measure/memory_bench.h"
 #include "planning/measure/operator_cases.h"
 #include "planning/measure/samples.h"
@@ -97,23 +98,32 @@ TEST(Calibrate, InterruptedEarlyThereIsNothing) {
 }
 
 TEST(Calibrate, InterruptedLateItKeepsWhatThereIs) {
+  const FrozenCosts frozen;
   const auto engine = std::move(make_engine({}).value());
-  Result<Calibration> calibration = Error{ErrorCode::kInternal, "never begun"};
-  // A slow machine is through with the first round only when a short time is over, and so never interrupted.
-  for (const double seconds : {3, 12, 48, 200}) {
-    const CancelToken cancel;
-    CalibrateOptions options{.time = Millis(1000 * seconds), .threads_max = 1, .memory_max = Bytes{8} << 10, .cancel = &cancel};
-    std::size_t operators = 0;
-    options.progress = [&](double, std::string_view what) {
-      if (what == "operators" && ++operators > operator_kinds().size() + 30) cancel.cancel();
-    };
-    calibration = calibrate(*engine, options);
-    if (cancel.cancelled()) break;
-  }
+  const CancelToken cancel;
+  CalibrateOptions options{.time = Millis(60'000), .threads_max = 1, .memory_max = Bytes{8} << 10, .cancel = &cancel};
+  std::size_t operators = 0;
+  options.progress = [&](double, std::string_view what) {
+    if (what == "operators" && ++operators > operator_kinds().size() + 30) cancel.cancel();
+  };
+  const auto calibration = calibrate(*engine, options);
   ASSERT_TRUE(calibration) << calibration.error().message;
   EXPECT_FALSE(calibration->complete);
   EXPECT_EQ(kinds_in(*calibration).size(), operator_kinds().size());
   EXPECT_GT(calibration->operators.size(), operator_kinds().size());
+}
+
+TEST(Calibrate, AFrozenCalibrationRepeatsAndServesOnlyWhileCostsAreFrozen) {
+  std::vector<std::string> files;
+  for (const Millis time : {Millis(1), Millis(1000)}) {
+    const FrozenCosts frozen;
+    Calibration calibration =
+        calibrate(*make_engine({}).value(), {.time = time, .threads_max = 1, .memory_max = Bytes{8} << 10}).value();
+    calibration.date = "2026-01-02T03:04:05Z";
+    EXPECT_TRUE(parse_calibration(files.emplace_back(write_calibration(calibration)), "c.json"));
+  }
+  EXPECT_EQ(files[0], files[1]);
+  EXPECT_TRUE(parse_calibration(files[0], "c.json").error().message.starts_with("c.json: its times are nominal"));
 }
 
 TEST(MemoryBench, WorkingSetsAscendAndEverythingIsMeasured) {

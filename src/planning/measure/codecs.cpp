@@ -9,6 +9,7 @@
 #include <numeric>
 #include <optional>
 
+#include "core/base/frozen_costs.h"
 #include "core/codec/codec.h"
 #include "core/platform/host.h"
 #include "core/tensor/half.h"
@@ -152,8 +153,8 @@ Result<Coded> code(const Codec& codec, const std::vector<const Tensor*>& tensors
                    return decode(head, form, decoded.data.span(), scratch.span());
                  }));
     coded.bytes += bytes;
-    coded.encode += encode_time;
-    coded.decode += decode_time;
+    coded.encode += measured_or_frozen(encode_time, nominal_coding_time(tensor->data.size()));
+    coded.decode += measured_or_frozen(decode_time, nominal_coding_time(tensor->data.size()));
     coded.tensors.push_back(std::move(decoded));
   }
   return coded;
@@ -236,7 +237,7 @@ class Measurement {
       TIDELINE_CHECK_OK(step(0.5 + 0.5 * static_cast<double>(done++) / static_cast<double>(chain_.cuts.size())));
       // The result itself costs no run.
       const bool is_result = cut + 1 == chain_.cuts.size();
-      if (options_.answers_time >= Millis(0) && Clock::now() >= end && !is_result) continue;
+      if (options_.answers_time >= Millis(0) && Clock::now() >= end && !is_result && !costs_are_frozen()) continue;
       TIDELINE_CHECK_OK(measure_answers_of(cut));
     }
     return {};

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/host.h"
@@ -238,7 +239,8 @@ Result<Timings> measure_batches(SegmentBench& bench, const Chooser& chooser, con
   Millis total(0);
   for (const SegmentRange& range : ranges) total += chooser.cost(range);
   Millis done(0);
-  for (const std::vector<SegmentRange>& batch : chooser.batches(ranges, options.time * kBatchShare, options.seed)) {
+  for (const std::vector<SegmentRange>& batch :
+       chooser.batches(ranges, measured_or_frozen<Millis>(options.time * kBatchShare, Millis(0)), options.seed)) {
     // What was chosen took longer than planned: the batches are in random order, so that the first ones speak for all.
     if (!timings.empty() && Clock::now() >= end && !chooser.is_single_step(batch.front())) break;
     report(options, progress_from + (1 - progress_from) * (done / std::max(total, Millis(1e-9))), "segments");
@@ -284,7 +286,7 @@ Profile to_profile(const Engine& engine, const Graph& graph, const Chain& chain,
   profile.structure_sha256 = chain.structure_sha256;
   profile.noise_cut = chain.noise_cut;
   if (chain.noise) profile.noise = write_noise_section(*chain.noise);
-  profile.host = host_name();
+  profile.host = host_of_costs(host_name());
   profile.threads = engine.threads();
   profile.engine = engine.version();
   profile.date = utc_now();
@@ -306,7 +308,8 @@ Profile to_profile(const Engine& engine, const Graph& graph, const Chain& chain,
   profile.whole_spread = timings.whole.spread;
   profile.whole_wall = timings.whole.wall;
   // The process had memory to spare when the model was loaded, so resident memory alone says too little.
-  profile.whole_memory_bytes = std::max(memory, segment_memory_bytes(profile, 0, chain.block_count() - 1));
+  profile.whole_memory_bytes =
+      std::max(measured_or_frozen<Bytes>(memory, 0), segment_memory_bytes(profile, 0, chain.block_count() - 1));
   raise_short_segments(profile);
   return profile;
 }
@@ -494,7 +497,9 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
   };
   TIDELINE_TRY(std::vector<CodecProfile> codecs, measure_codecs(bench, chain, coding));
   const Chooser chooser(chain, priors, reference);
-  const Millis left = std::max<Millis>(options.time * kTimeMin, options.time - Millis(Clock::now() - start));
+  // With frozen costs the time is always over, so that every host measures the same segments.
+  const Millis left =
+      measured_or_frozen(std::max<Millis>(options.time * kTimeMin, options.time - Millis(Clock::now() - start)), Millis(0));
   const auto end = Clock::now() + std::chrono::duration_cast<Clock::duration>(left);
   TIDELINE_TRY(const Timings timings, measure_batches(bench, chooser, chooser.choose(left, options.seed), blocks, options, end,
                                                       codecs.empty() ? kProgressKernels : kProgressCodecs));
@@ -505,7 +510,7 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
     // Steps fuse with nothing and have no kernels: alone is what they cost.
     if (first == last && chain.blocks[first].is_step()) priors[first] = timing.time;
   }
-  if (is_accelerated) deduct_steps(priors, chain, timings.whole.time);
+  if (is_accelerated || costs_are_frozen()) deduct_steps(priors, chain, timings.whole.time);
   priors = scaled_priors(std::move(priors), timings.whole.time);
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
   Profile profile = to_profile(engine, model.graph(), chain, timings, fit, std::move(shares.ops), reference.memory_bytes);
@@ -570,7 +575,7 @@ Result<Profile> predict_profile(Engine& engine, const Model& model, const Chain&
   const Chooser chooser(chain, priors, {.load = Clock::now() - asked, .time = timings.whole.time});
   const std::vector<SegmentRange> ranges = ranges_to_ask(chooser, blocks, options);
   for (std::size_t i = 0; i < ranges.size(); ++i) {
-    if (i >= kAskedMin && Clock::now() >= end) break;
+    if (i >= kAskedMin && (costs_are_frozen() || Clock::now() >= end)) break;
     report(options, kProgressKernels + (1 - kProgressKernels) * static_cast<double>(i) / static_cast<double>(ranges.size()),
            "segments");
     TIDELINE_TRY(const std::vector<KernelTime> own, oracle.kernels(ranges[i]));
@@ -582,7 +587,7 @@ Result<Profile> predict_profile(Engine& engine, const Model& model, const Chain&
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
   Profile profile = to_profile(engine, model.graph(), chain, timings, fit, std::move(shares.ops), 0);
   use_measured_result_sizes(bench, chain, profile);
-  profile.host = calibration.host;
+  profile.host = host_of_costs(calibration.host);
   profile.threads = calibration.threads;
   profile.engine = calibration.engine;
   profile.prediction = Prediction{.by = std::string(predictor.name()),

@@ -1,5 +1,5 @@
 // Goal: a measured profile is complete and fits its chain, kernels are attributed without loss, and measuring can be stopped.
-// Nothing here asserts a time: `tideline profile --check` and bench/profile do.
+// Nothing here asserts a measured time: `tideline profile --check` and bench/profile do.
 #include "planning/measure/measure.h"
 
 #include <cstdlib>
@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/frozen_costs_fixture.h"
 #include "models/engine/probe.h"
 #include "models/engine/test_models.h"
 #include "models/zoo/zoo.h"
@@ -107,6 +108,7 @@ TEST_F(MeasureTest, AChainOfOneBlockIsMeasured) {
 
 // Output steps are measured like other blocks, and the kernels' time is not laid at their door.
 TEST_F(MeasureTest, OutputStepsAreBlocksLikeOthers) {
+  const FrozenCosts frozen;
   auto steps = parse_output_steps(R"(["softmax", {"topk": {"k": 2}}])");
   ASSERT_TRUE(steps) << steps.error().message;
   auto chain = make_chain(model_->graph(), model_->sha256(), {.output_steps = std::move(*steps)});
@@ -191,6 +193,7 @@ TEST_F(MeasureTest, ProductsOverSequencesCountInTheirOwnBlocks) {
 }
 
 TEST_F(MeasureTest, KernelTimesAreAttributedWithoutLoss) {
+  const FrozenCosts frozen;
   SegmentBench bench(*engine_, *model_, chain_, nullptr);
   ASSERT_TRUE(bench.fill_cuts(sample_));
   const auto kernels = bench.kernel_times({0, chain_.block_count() - 1}, 3);
@@ -213,6 +216,15 @@ TEST_F(MeasureTest, KernelTimesAreAttributedWithoutLoss) {
   EXPECT_NEAR(block_sum / kernel_sum, 1, 1e-9);
   // Nearly every block finds its kernel: only reshapes that the optimiser removed have none.
   EXPECT_LT(without, blocks.size() / 10);
+}
+
+TEST_F(MeasureTest, AFrozenProfileDoesNotDependOnTheTimeForMeasuring) {
+  const FrozenCosts frozen;
+  const Profile brief = measure_profile(*engine_, *model_, chain_, sample_, {.time = Millis(20)}).value();
+  Profile thorough = measure_profile(*engine_, *model_, chain_, sample_, {.time = Millis(60'000)}).value();
+  thorough.date = brief.date;
+  EXPECT_EQ(write_profile(thorough), write_profile(brief));
+  EXPECT_NEAR(segment_time(brief, 0, chain_.block_count() - 1) / brief.whole, 1, 0.01);
 }
 
 TEST_F(MeasureTest, StopsWhenCancelled) {

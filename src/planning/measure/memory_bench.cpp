@@ -9,6 +9,7 @@
 #include <random>
 #include <span>
 
+#include "core/base/frozen_costs.h"
 #include "core/platform/host.h"
 
 namespace tideline {
@@ -81,6 +82,12 @@ void link_lines(std::span<std::uint64_t> words) {
 
 MemoryPoint measure_working_set(std::span<std::uint64_t> words, double seconds) {
   MemoryPoint point{.bytes = words.size_bytes()};
+  if (costs_are_frozen()) {
+    point.read_bytes_per_s = kNominalMemoryBytesPerS;
+    point.copy_bytes_per_s = kNominalMemoryBytesPerS / 2;
+    point.latency_ns = kNominalMemoryLatencyNs;
+    return point;
+  }
   const auto bytes = static_cast<double>(words.size_bytes());
   point.read_bytes_per_s = bytes / least_seconds(seconds / 3, [&] { keep(sum_words(words)); });
   const std::size_t half = words.size_bytes() / 2;

@@ -1,10 +1,11 @@
 // Goal: a predicted profile is complete, says that it is predicted, and holds what the predictor says of the engine's kernels;
-// wrong hosts scale it as they should. Method: a calibration with hardly any time, the OCR classifier, which no calibration
+// wrong hosts scale it as they should. Method: a calibration with frozen costs, the OCR classifier, which no calibration
 // knows; sums of kernels asked of the engine a second time. How near it is to measured times, bench/profile says.
 #include <cstdlib>
 
 #include <gtest/gtest.h>
 
+#include "core/base/frozen_costs_fixture.h"
 #include "models/engine/probe.h"
 #include "planning/measure/calibrate.h"
 #include "planning/measure/measure.h"
@@ -13,6 +14,7 @@ namespace tideline {
 namespace {
 
 TEST(Predict, AProfileFollowsFromKernelsAlone) {
+  const FrozenCosts frozen;
   const char* root = std::getenv("TIDELINE_THIRD_PARTY");
   const auto engine = std::move(make_engine({}).value());
   auto model = Model::load(std::string(root == nullptr ? "build/third_party" : root) +
@@ -73,8 +75,7 @@ TEST(Predict, AProfileFollowsFromKernelsAlone) {
   EXPECT_NEAR(segment_time(*profile, 0, last) / sum({0, last}), 1, 0.05);
   EXPECT_NEAR(segment_time(*profile, last / 2, last) / sum({last / 2, last}), 1, 0.15);
 
-  // A host that takes twice as long for everything is predicted to take about twice as long; how near depends on how much of this
-  // short calibration other work disturbed.
+  // A host that takes twice as long for everything is predicted to take twice as long.
   Calibration slow = *calibration;
   for (OperatorSample& operation : slow.operators) {
     operation.time *= 2;
@@ -82,7 +83,7 @@ TEST(Predict, AProfileFollowsFromKernelsAlone) {
   }
   const auto twice = predict(slow, "kernels");
   ASSERT_TRUE(twice);
-  EXPECT_NEAR(twice->whole / profile->whole, 2, 0.3);
+  EXPECT_NEAR(twice->whole / profile->whole, 2, 0.02);
   const auto baseline = predict(*calibration, "neurosurgeon");
   ASSERT_TRUE(baseline);
   EXPECT_EQ(baseline->prediction->by, "neurosurgeon");

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/text.h"
 #include "core/platform/host.h"
 #include "models/twoparty/party.h"
@@ -79,6 +80,14 @@ Result<PrivateRoles> private_roles(const Cluster& cluster, std::string server, s
 }
 
 Result<PrivateTimes> time_parties(const twoparty::Circuit& circuit) {
+  PrivateTimes times;
+  if (costs_are_frozen()) {
+    const twoparty::Cost cost = twoparty::cost_of(circuit);
+    times.device = times.server = times.dealer =
+        nominal_compute_time(2 * static_cast<double>(cost.multiplications), 0) +
+        nominal_coding_time(cost.device_material + cost.server_material + cost.request_bytes + cost.response_bytes);
+    return times;
+  }
   const twoparty::Weights weights = zero_weights(circuit);
   std::vector<std::vector<std::byte>> zeros;
   std::vector<TensorView> inputs;
@@ -86,7 +95,6 @@ Result<PrivateTimes> time_parties(const twoparty::Circuit& circuit) {
     TIDELINE_TRY(const Bytes bytes, byte_size(spec.dtype, spec.shape));
     inputs.push_back({&spec, zeros.emplace_back(bytes)});
   }
-  PrivateTimes times;
   Nanos last = thread_cpu_time();
   const auto charge = [&](Millis& party) {
     const Nanos now = thread_cpu_time();

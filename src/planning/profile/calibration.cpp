@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/frozen_costs.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "planning/profile/read_list.h"
@@ -238,6 +239,7 @@ Result<Calibration> parse_calibration(std::string_view text, std::string_view na
                                  kCalibrationVersion));
   Calibration calibration;
   TIDELINE_TRY(calibration.host, map.text("host"));
+  TIDELINE_CHECK_OK(check_host_of_costs(calibration.host, name));
   TIDELINE_TRY(const std::int64_t threads, map.integer("threads", 1, limits::kEngineThreadsMax));
   TIDELINE_TRY(calibration.engine, map.text("engine"));
   TIDELINE_TRY(calibration.date, map.text("date"));

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/check.h"
+#include "core/base/frozen_costs.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
@@ -550,7 +551,9 @@ std::string write_profile(const Profile& profile) {
 
 Result<Profile> parse_profile(std::string_view text, std::string_view name) {
   TIDELINE_TRY(const nlohmann::json document, parse_json(text, name));
-  return read_whole_profile(JsonMap(document, std::string(name), ""), false);
+  TIDELINE_TRY(Profile profile, read_whole_profile(JsonMap(document, std::string(name), ""), false));
+  TIDELINE_CHECK_OK(check_host_of_costs(profile.host, name));
+  return profile;
 }
 
 }  // namespace tideline

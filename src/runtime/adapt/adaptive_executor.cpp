@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/error_kinds.h"
+#include "core/base/frozen_costs.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/uploads.h"
@@ -122,6 +123,7 @@ void AdaptiveExecutor::control(ControlState state) {
     Observation seen = std::exchange(next_, {});
     lock.unlock();
     seen.now = AdaptClock::now() - began_;
+    if (costs_are_frozen()) seen.samples.clear();
     // On a copy: a step that runs out of memory must not end the adaptation.
     guarded("adapting the plan", [&] {
       Decision decision = step(state, seen, *options_.planner);
