@@ -5,11 +5,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "core/base/frozen_costs.h"
 #include "core/platform/descriptor.h"
 
 namespace tideline {
 
 void give_way() {
+  // A test waits for this work, which would starve on a busy host.
+  if (costs_are_frozen()) return;
   // Not the idle policy: on a host that is always busy nothing would ever be done.
   (void)::setpriority(PRIO_PROCESS, 0, 19);
   // ioprio_set(this process, idle class), for which the C library has no name.
@@ -20,6 +23,7 @@ void give_way() {
 }
 
 void lower_thread_priority() {
+  if (costs_are_frozen()) return;
   // About a tenth of a contended core.
   constexpr int kNiceness = 10;
   if (::getpriority(PRIO_PROCESS, 0) < kNiceness) (void)::setpriority(PRIO_PROCESS, 0, kNiceness);

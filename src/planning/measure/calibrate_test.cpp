@@ -113,17 +113,23 @@ TEST(Calibrate, InterruptedLateItKeepsWhatThereIs) {
   EXPECT_GT(calibration->operators.size(), operator_kinds().size());
 }
 
-TEST(Calibrate, AFrozenCalibrationRepeatsAndServesOnlyWhileCostsAreFrozen) {
-  std::vector<std::string> files;
-  for (const Millis time : {Millis(1), Millis(1000)}) {
+TEST(Calibrate, AFrozenCalibrationIsNominalAndServesOnlyWhileCostsAreFrozen) {
+  std::string file;
+  {
     const FrozenCosts frozen;
-    Calibration calibration =
-        calibrate(*make_engine({}).value(), {.time = time, .threads_max = 1, .memory_max = Bytes{8} << 10}).value();
-    calibration.date = "2026-01-02T03:04:05Z";
-    EXPECT_TRUE(parse_calibration(files.emplace_back(write_calibration(calibration)), "c.json"));
+    const Calibration calibration =
+        calibrate(*make_engine({}).value(), {.time = Millis(1), .threads_max = 1, .memory_max = Bytes{8} << 10}).value();
+    EXPECT_NEAR(calibration.reference.count(), 1.4821648, 1e-9);
+    EXPECT_EQ(calibration.memory.at(0).read_bytes_per_s, kNominalMemoryBytesPerS);
+    for (const OperatorSample& sample : calibration.operators) {
+      Millis sum = kNominalRunOverhead;
+      for (const SampleKernel& kernel : sample.kernels) sum += kernel.time;
+      EXPECT_NEAR(sample.time / sum, 1, 1e-9) << sample.kind;
+    }
+    file = write_calibration(calibration);
+    EXPECT_TRUE(parse_calibration(file, "c.json"));
   }
-  EXPECT_EQ(files[0], files[1]);
-  EXPECT_TRUE(parse_calibration(files[0], "c.json").error().message.starts_with("c.json: its times are nominal"));
+  EXPECT_TRUE(parse_calibration(file, "c.json").error().message.starts_with("c.json: its times are nominal"));
 }
 
 TEST(MemoryBench, WorkingSetsAscendAndEverythingIsMeasured) {

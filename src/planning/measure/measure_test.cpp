@@ -221,9 +221,11 @@ TEST_F(MeasureTest, KernelTimesAreAttributedWithoutLoss) {
 TEST_F(MeasureTest, AFrozenProfileDoesNotDependOnTheTimeForMeasuring) {
   const FrozenCosts frozen;
   const Profile brief = measure_profile(*engine_, *model_, chain_, sample_, {.time = Millis(20)}).value();
-  Profile thorough = measure_profile(*engine_, *model_, chain_, sample_, {.time = Millis(60'000)}).value();
-  thorough.date = brief.date;
-  EXPECT_EQ(write_profile(thorough), write_profile(brief));
+  const Profile thorough = measure_profile(*engine_, *model_, chain_, sample_, {.time = Millis(60'000)}).value();
+  EXPECT_EQ(thorough.whole, brief.whole);
+  // The engine's order of independent kernels varies, and with it the rounding of sums.
+  for (std::uint32_t k = 0; k < chain_.block_count(); ++k)
+    EXPECT_NEAR(segment_time(thorough, k, k).count(), segment_time(brief, k, k).count(), 1e-6) << k;
   EXPECT_NEAR(segment_time(brief, 0, chain_.block_count() - 1) / brief.whole, 1, 0.01);
 }
 

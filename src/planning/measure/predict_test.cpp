@@ -2,6 +2,7 @@
 // wrong hosts scale it as they should. Method: a calibration with frozen costs, the OCR classifier, which no calibration
 // knows; sums of kernels asked of the engine a second time. How near it is to measured times, bench/profile says.
 #include <cstdlib>
+#include <optional>
 
 #include <gtest/gtest.h>
 
@@ -14,7 +15,7 @@ namespace tideline {
 namespace {
 
 TEST(Predict, AProfileFollowsFromKernelsAlone) {
-  const FrozenCosts frozen;
+  std::optional<FrozenCosts> frozen(std::in_place);
   const char* root = std::getenv("TIDELINE_THIRD_PARTY");
   const auto engine = std::move(make_engine({}).value());
   auto model = Model::load(std::string(root == nullptr ? "build/third_party" : root) +
@@ -38,7 +39,7 @@ TEST(Predict, AProfileFollowsFromKernelsAlone) {
   };
   const auto profile = predict(*calibration, "kernels");
   ASSERT_TRUE(profile) << profile.error().message;
-  EXPECT_EQ(profile->host, "pi");
+  EXPECT_EQ(profile->host, kFrozenHost);
   EXPECT_EQ(profile->chain_sha256, chain->sha256);
   ASSERT_TRUE(profile->prediction);
   EXPECT_EQ(profile->prediction->by, "kernels");
@@ -84,8 +85,10 @@ TEST(Predict, AProfileFollowsFromKernelsAlone) {
   const auto twice = predict(slow, "kernels");
   ASSERT_TRUE(twice);
   EXPECT_NEAR(twice->whole / profile->whole, 2, 0.02);
+  frozen.reset();
   const auto baseline = predict(*calibration, "neurosurgeon");
   ASSERT_TRUE(baseline);
+  EXPECT_EQ(baseline->host, "pi");
   EXPECT_EQ(baseline->prediction->by, "neurosurgeon");
   EXPECT_GT(baseline->whole, Millis(0));
 }
