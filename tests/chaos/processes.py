@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from unittest import mock
 
 # For anything that must happen eventually. It covers the longest back-off (30 s) twice, and is no measure of speed.
 TIMEOUT_S = 90
@@ -24,6 +25,11 @@ def wait_for(what, condition, timeout_s=TIMEOUT_S):
             raise Failure(f"timeout after {timeout_s} s: {what() if callable(what) else what}")
         time.sleep(0.1)
     return value
+
+
+def frozen_costs():
+    """A context in which the programs that start plan with nominal costs (docs/internals/test-timing.md)."""
+    return mock.patch.dict(os.environ, TIDELINE_FROZEN_COSTS="1")
 
 
 class Service:

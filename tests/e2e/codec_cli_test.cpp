@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
+#include "core/base/frozen_costs_fixture.h"
 #include "core/tensor/npy.h"
 #include "models/zoo/zoo.h"
 
@@ -140,6 +141,7 @@ TEST_F(CodecCli, CodecsByHopAndThePredictionBesideThem) {
 // Links so slow that fewer bytes win, and only the server has room for the model: the plan takes a codec where it may, and the
 // run of its file answers within what was asked.
 TEST_F(CodecCli, APlanChoosesCodecsAndItsRunKeepsTheTolerance) {
+  const FrozenCosts frozen;
   write("slow.yaml", R"(nodes:
   - {name: camera, tier: device, address: "127.0.0.1:1", memory: 66kB}
   - {name: gateway, tier: edge, address: "127.0.0.1:2", memory: 66kB}

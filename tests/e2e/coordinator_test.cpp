@@ -10,6 +10,7 @@
 
 #include "command_line.h"
 #include "control/coordinator/store.h"
+#include "core/base/frozen_costs_fixture.h"
 #include "core/platform/descriptor.h"
 #include "core/platform/process.h"
 #include "core/tensor/npy.h"
@@ -20,6 +21,8 @@ namespace {
 using testing::HasSubstr;
 
 class CoordinatorTest : public CommandLine {
+  const FrozenCosts frozen_;
+
  protected:
   using json = nlohmann::json;
 

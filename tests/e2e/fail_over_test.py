@@ -13,13 +13,14 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 
 import frames
 from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import Service, wait_for
+from processes import Service, frozen_costs, wait_for
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 
 
 class FailOver(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.site = site = self.enterContext(Deployment(BINARY, self.folder, own_loopback_address()))
         site.write_site()

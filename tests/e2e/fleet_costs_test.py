@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 import numpy
 import onnx
@@ -17,7 +18,7 @@ from PIL import Image
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 from deployment import own_loopback_address
-from processes import wait_for
+from processes import frozen_costs, wait_for
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
@@ -40,6 +41,7 @@ def classifier(best_class):
 
 class FleetCosts(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.host = own_loopback_address()
         self.addresses = {"gateway": f"{self.host}:27431", "server": f"{self.host}:27432"}
@@ -85,9 +87,9 @@ class FleetCosts(unittest.TestCase):
     def start_fleet(self, *options):
         return self.spawn(BINARY, "fleet", "up", "fleet.yaml", "--page", "off", *options)[1]
 
-    def tideline(self, *words):
+    def tideline(self, *words, exit_code=0):
         done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
         return done
 
     def log(self):
@@ -132,7 +134,7 @@ class FleetCosts(unittest.TestCase):
         self.assertEqual([(task["camera"]["width"], task["camera"]["height"]) for task in (small, large)],
                          [(160, 120), (1920, 1080)])
         self.assertIsNone(late["camera"])
-        # A hundred times the pixels, in processor time.
+        # A hundred times the pixels.
         self.assertGreater(large["predicted_ms"], 2 * small["predicted_ms"])
         gateway = next(node for node in status["nodes"] if node["name"] == "gateway")
         self.assertGreater(gateway["reserved_cores"], small["camera"]["decode_cores"] + large["camera"]["decode_cores"])
@@ -238,6 +240,43 @@ class FleetCosts(unittest.TestCase):
         # The server is timed by processor time.
         self.assertEqual(set(self.profiles()), {"gateway.1920x1080.short", "server.1920x1080"})
 
+    def test_frozen_figures_are_marked_and_never_serve_a_measured_plan(self):
+        self.write_fleet({"door": {"frames": self.start_camera(160, 120)}})
+        nodes = [self.start_node(name) for name in self.addresses]
+        self.start_fleet("--profile-time", "0.1")
+        self.wait_for("the camera is not stored", lambda: list(self.folder.glob("site.yaml.profiles/camera-*.json")))
+        self.tideline("fleet", "down", "fleet.yaml")
+        self.assertIn("TIDELINE_FROZEN_COSTS is set", self.log())
+        gateway, server = self.profiles().values()
+        self.assertEqual((gateway["host"], gateway["blocks"]), ("frozen costs", server["blocks"]))
+        self.enterContext(mock.patch.dict(os.environ, TIDELINE_FROZEN_COSTS="0"))
+        self.write("frozen.json", gateway)
+        refused = self.tideline("plan", "--cluster", "site.yaml", "--profile", "frozen.json", exit_code=3)
+        self.assertIn("frozen.json: its times are nominal", refused.stderr)
+        for name, node in zip(self.addresses, nodes):
+            node.kill()
+            node.wait()
+            self.start_node(name)
+        notes = self.tideline("fleet", "plan", "fleet.yaml", "--profile-time", "0.1").stderr
+        self.assertIn("has not yet measured the camera", notes)
+        self.assertEqual({profile["host"] for profile in self.profiles().values()}, {socket.gethostname()})
+
+    def test_a_frozen_plan_does_not_follow_a_slow_node(self):
+        self.write_fleet({"door": {"node": "gateway", "deadline": "50ms", "rate": "10/s"}}, input=self.image(1920, 1080))
+        self.start_node("gateway", "--slowdown", "30")
+        self.start_node("server")
+        self.start_fleet("--profile-time", "0.1", "--switch-interval", "200ms")
+
+        def is_often_late():
+            status = self.fleet_json("status")
+            self.assertNotIn("slower", self.log())
+            return status["tasks"]["door"]["late"] + status["tasks"]["door"]["failed"] >= 8
+        self.wait_for("the task is not late", is_often_late)
+
+    def test_a_bad_value_of_the_switch_is_refused(self):
+        with mock.patch.dict(os.environ, TIDELINE_FROZEN_COSTS="yes"):
+            self.assertIn("TIDELINE_FROZEN_COSTS must be 0 or 1", self.tideline("profile", "m.onnx", exit_code=2).stderr)
+
 
 class ProfileOfInputSteps(unittest.TestCase):
     def test_decoding_is_counted_also_when_the_time_for_measuring_runs_out(self):
@@ -246,7 +285,8 @@ class ProfileOfInputSteps(unittest.TestCase):
         (folder / "model.yaml").write_text("input: {size: [224, 224], resize: stretch}")
         for words in ("zoo shufflenet -o model.onnx",
                       "profile model.onnx --config model.yaml --input frame.jpg --time 0.05s --codecs none --out profile.json"):
-            subprocess.run([BINARY, *words.split()], cwd=folder, capture_output=True, timeout=300, check=True)
+            with frozen_costs():
+                subprocess.run([BINARY, *words.split()], cwd=folder, capture_output=True, timeout=300, check=True)
         profile = json.loads((folder / "profile.json").read_text())
         # Two million pixels of noise take about as long as the network.
         self.assertGreater(profile["blocks"][0]["time_ms"], profile["whole_ms"] / 20)

@@ -20,7 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics
 
 import frames
 from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import wait_for
+from processes import frozen_costs, wait_for
 from scraping import fetch, samples
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
@@ -31,6 +31,7 @@ DASHBOARD_PORT, SPARE_PORT = 27418, 27417
 
 class FleetReload(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         has_tls = self.id().endswith("over_tls")
         self.site = site = self.enterContext(Deployment(BINARY, self.folder, own_loopback_address(), has_tls=has_tls))

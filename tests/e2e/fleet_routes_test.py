@@ -13,18 +13,19 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 
 import frames
 from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import Service, wait_for
+from processes import Service, frozen_costs, wait_for
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 NODE_PORTS = PORTS | {"spare": 27416}
 CAMERA = 5
-# The coordinator multiplies the times of these blocks by a ratio that it measures, and which varies on a busy machine.
+# The coordinator multiplies the times of these blocks by the cost of the camera's frames over that of the sample.
 RESCALED = ("decode", "resize")
 POWER = {"compute": "11W", "transmit": "2W", "receive": "2W", "idle": "1W"}
 
 
 class FleetRoutes(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.site = site = self.enterContext(Deployment(BINARY, folder, own_loopback_address()))
         site.write_site()
@@ -135,7 +136,7 @@ class FleetRoutes(unittest.TestCase):
         self.assertIn("over the power budget of gateway", refused.stdout + refused.stderr)
 
         def check_plan(budget_w):
-            """The camera's decoder adds what has been measured of it."""
+            """The camera's decoder adds its own load."""
             self.wait_for_events_on("gateway")
             status = self.site.status()
             (power,), (route,) = status["power"], status["tasks"][0]["routes"]

@@ -2,12 +2,15 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
+#include "core/base/frozen_costs_fixture.h"
 #include "core/tensor/npy.h"
 
 namespace tideline::e2e {
 namespace {
 
 class FleetCommand : public CommandLine {
+  const FrozenCosts frozen_;
+
  protected:
   void SetUp() override {
     CommandLine::SetUp();

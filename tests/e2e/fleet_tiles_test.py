@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 
 import frames
 from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import Service, wait_for
+from processes import Service, frozen_costs, wait_for
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 BOARD_PORTS = {"left": 27416, "right": 27417}
@@ -22,6 +22,7 @@ CAMERA = 5
 
 class FleetTiles(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.site = site = self.enterContext(Deployment(BINARY, folder, own_loopback_address()))
         site.write_site()

@@ -23,7 +23,7 @@ import onnx
 from deployment import write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
-from processes import wait_for
+from processes import frozen_costs, wait_for
 
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 SIDE = 32
@@ -47,6 +47,7 @@ def label(event):
 
 class LossBudget(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")}
         onnx.save(colour_model(), self.folder / "net.onnx")

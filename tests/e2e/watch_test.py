@@ -19,7 +19,7 @@ sys.path[:0] = [str(TESTS / name) for name in ("chaos", "guides", "hub")]
 
 import reader_files  # noqa: E402
 from mock_hub import MockHub  # noqa: E402
-from processes import wait_for  # noqa: E402
+from processes import frozen_costs, wait_for  # noqa: E402
 
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 TIMEOUT_S = 120
@@ -29,6 +29,7 @@ QUICK = ("--profile-time", "0.2")
 
 class Commands(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.temporary = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.log = pathlib.Path(self.enterContext(tempfile.NamedTemporaryFile()).name)

@@ -12,7 +12,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 from deployment import own_loopback_address, write_json
-from processes import Service, wait_for
+from processes import Service, frozen_costs, wait_for
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve()
 CAMERAS = ["cam1", "cam2", "cam3"]
@@ -23,6 +23,7 @@ FRAME_BYTES = 32 * 32 * 4
 
 class WorkStealing(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.lines = []
         host = own_loopback_address()

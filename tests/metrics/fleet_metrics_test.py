@@ -16,7 +16,7 @@ import urllib.error
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service, wait_for
+from processes import TIMEOUT_S, Service, frozen_costs, wait_for
 from scraping import check_with_promtool, fetch, samples
 
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
@@ -29,6 +29,7 @@ SINK_FILE = 'a "quoted" name.jsonl'
 
 class FleetMetrics(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tideline-metrics-")))
         self.host, self.counters = own_loopback_address(), {}
 

@@ -23,7 +23,7 @@ from onnx import helper, numpy_helper
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service, wait_for
+from processes import TIMEOUT_S, Service, frozen_costs, wait_for
 
 BINARY = os.environ["TIDELINE_BINARY"]
 HOST = own_loopback_address()
@@ -49,6 +49,7 @@ def results(events):
 class Sensors(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
+        cls.enterClassContext(frozen_costs())
         cls.folder = folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         graph = helper.make_graph(
             [helper.make_node("Flatten", ["x"], ["flat"]), helper.make_node("MatMul", ["flat", "w"], ["y"])], "sum",

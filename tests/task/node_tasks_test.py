@@ -26,7 +26,7 @@ import second_model_test as cascade
 import sensors_test as sensors
 from deployment import Deployment, own_loopback_address, write_json
 from node_sinks_test import without_tracks
-from processes import TIMEOUT_S, wait_for
+from processes import TIMEOUT_S, frozen_costs, wait_for
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
@@ -146,6 +146,7 @@ class SiteTest(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.site = self.enterContext(Site(self.folder, own_loopback_address()))
 

@@ -17,7 +17,7 @@ import frames
 import jsonschema
 from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
 from PIL import Image
-from processes import wait_for
+from processes import frozen_costs, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
@@ -31,6 +31,7 @@ PATHS = (("file", "hall"), ("file", "door"), ("http-a", "door"))
 
 class Visits(unittest.TestCase):
     def setUp(self):
+        self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.site = site = self.enterContext(Deployment(BINARY, self.folder, own_loopback_address()))
         site.write_site()
