@@ -1,10 +1,11 @@
-// Any text as the files of a model hub and as Python's notation of labels.
+// Any text as the files of a model hub, as RF-DETR's metadata and as Python's notation of labels.
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
 
 #include "models/autoconfig/hub_files.h"
 #include "models/autoconfig/python_text.h"
+#include "models/autoconfig/rfdetr_metadata.h"
 #include "models/input/normalisation.h"
 #include "models/output/labels.h"
 
@@ -17,5 +18,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (const std::string& token : parse_hub_files(R"({"architectures": ["ForCTC"]})", "", text).tokens)
     if (token.empty()) std::abort();
   (void)parse_labels(python_as_yaml(text), "names");
+  (void)parse_rfdetr_metadata(text, 0);
   return 0;
 }

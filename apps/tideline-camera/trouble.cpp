@@ -89,6 +89,8 @@ std::string ffmpeg_sentence(const Session& session, int error) {
   if (session.first_frame()) return kStreamEnded;
   const bool is_remote = session.kind() == AddressKind::kRtsp || session.kind() == AddressKind::kHttp;
   if (error == AVERROR(EIO) && is_remote && !is_known_host(session.settings().address)) return kNoSuchHost;
+  if (session.settings().address.find(".m3u8") != std::string::npos)
+    return "HLS playlists are not supported: use the camera's RTSP address, or restream it as RTSP or MPEG-TS";
   std::array<char, AV_ERROR_MAX_STRING_SIZE> said{};
   av_strerror(error, said.data(), said.size());
   return fmt::format("expected {}, found something else ({})", is_sound ? "sound" : "video or images from the camera",

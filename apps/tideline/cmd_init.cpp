@@ -45,6 +45,14 @@ struct InitArguments {
 // "yolov8n.yaml" beside the model, "street.found.jpg" here.
 std::string beside(const std::string& path, std::string_view ending) { return fs::path(path).replace_extension(ending).string(); }
 
+// A second model that is tried on the same photo gets "street.yolov8n.found.jpg".
+std::string default_picture(const InitArguments& arguments) {
+  const std::string photo = fs::path(arguments.input).filename().string();
+  std::error_code ignored;
+  const bool is_taken = !arguments.force && fs::exists(beside(photo, ".found.jpg"), ignored);
+  return beside(photo, is_taken ? fmt::format(".{}.found.jpg", fs::path(arguments.out).stem().string()) : ".found.jpg");
+}
+
 Status check_free(const InitArguments& arguments, const std::string& path, std::string_view option) {
   std::error_code ignored;
   if (arguments.force || !fs::is_regular_file(path, ignored)) return {};
@@ -146,8 +154,7 @@ Status run_init(const Context& context, InitArguments arguments) {
   const bool has_photo = !arguments.input.empty() && kind == SampleKind::kImage;
   if (kind != SampleKind::kImage && !(arguments.picture.empty() && arguments.data.empty() && arguments.aspect.empty()))
     return Error{ErrorCode::kInvalidArgument, "--picture, --data and --aspect are for images, but --input is none"};
-  if (arguments.picture.empty() && has_photo)
-    arguments.picture = beside(fs::path(arguments.input).filename().string(), ".found.jpg");
+  if (arguments.picture.empty() && has_photo) arguments.picture = default_picture(arguments);
   TIDELINE_CHECK_OK(check_free(arguments, arguments.out, "--out"));
   if (has_photo) TIDELINE_CHECK_OK(check_free(arguments, arguments.picture, "--picture"));
   TIDELINE_CHECK_OK(fetch_model(context, arguments.model));
@@ -179,8 +186,10 @@ Status run_init(const Context& context, InitArguments arguments) {
                               {"loss", trial.loss ? nlohmann::ordered_json(*trial.loss) : nlohmann::ordered_json()}});
   if (is_prose(context)) fmt::print("wrote {}\n", printable(arguments.out, 400));
   const bool has_steps = reading.config.output && !reading.config.output->steps.empty();
+  const bool can_run = reading.missing_inputs.empty();
+  if (!can_run && !arguments.input.empty()) print_note(context, "no result is shown, because an input has no value");
   if (has_photo && !has_steps) print_note(context, "raw outputs cannot be drawn, so no picture is written");
-  if (kind == SampleKind::kArray || kind == SampleKind::kSound || (has_photo && !has_steps)) {
+  if (can_run && (kind == SampleKind::kArray || kind == SampleKind::kSound || (has_photo && !has_steps))) {
     TIDELINE_TRY(const PhotoAnswer answer,
                  answer_sample(arguments.model, arguments.out, arguments.input, arguments.threads, StepBar(context).control()));
     for (const std::string& note : answer.notes) print_note(context, printable(note, 400));
@@ -189,7 +198,7 @@ Status run_init(const Context& context, InitArguments arguments) {
       fmt::print("for {}{}: {}\n", kind == SampleKind::kSound ? "the first window of " : "", printable(arguments.input, 400),
                  printable(answer.found.empty() ? json["answer"].dump() : fmt::format("{}", fmt::join(answer.found, ", ")), 400));
   }
-  if (has_photo && has_steps) {
+  if (can_run && has_photo && has_steps) {
     TIDELINE_TRY(const PhotoAnswer answer,
                  answer_photo(arguments.model, arguments.out, arguments.input, arguments.threads, StepBar(context).control()));
     for (const std::string& note : answer.notes) print_note(context, printable(note, 400));

@@ -106,11 +106,16 @@ Result<std::string> sample_frame(const Context& context, const watch::Site& site
   return Error{ErrorCode::kInvalidArgument, "no source given"};
 }
 
-Result<std::string> inferred_config(const Context& context, const std::string& model, const std::string& photo) {
-  const auto reading = read_a_model(model, {.photo = photo, .shapes = {}}, context.interrupted);
+Result<std::string> inferred_config(const Context& context, const watch::Site& site, const std::string& photo) {
+  auto reading = read_a_model(site.model, {.photo = photo, .shapes = {}}, context.interrupted);
   if (!reading) return with_context(reading.error(), "the model needs a model.yaml (--config), and none could be generated");
-  print_note(context, fmt::format("treating {} as {}; `tideline init` explains these settings", printable(reading->model, 200),
-                                  printable(summary(*reading), 400)));
+  if (site.has_default_detector)
+    watch::set_default_thresholds(*reading);
+  else
+    print_note(context, fmt::format("treating {} as {}; `tideline init` explains these settings", printable(reading->model, 200),
+                                    printable(summary(*reading), 400)));
+  if (!reading->config.output || reading->config.output->steps.empty())
+    for (const std::string& note : reading->notes) print_note(context, printable(note, 400));
   return write_model_yaml(*reading);
 }
 
@@ -246,7 +251,7 @@ Status set_first_model(const Context& context, const std::string& word, watch::S
                      fmt::format("{} has no images, so it needs a model: tideline watch MODEL SOURCE{}", source.shown,
                                  source.has_readings ? ". `tideline train --anomaly FILE.csv --out MODEL` makes one" : "")};
     print_note(context, watch::kDefaultDetectorNote);
-    if (site.config.empty()) site.files[watch::kConfigFile] = watch::default_detector_yaml();
+    site.has_default_detector = true;
   }
   TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(word, caller_of(context).control));
   site.model = model.file;
@@ -274,7 +279,7 @@ Status complete_draft(const Context& context, const WatchArguments& arguments, w
   const std::string config = site.config.empty() ? site::path_in(folder, watch::kConfigFile) : site.config;
   const auto supply_config = [&](const std::string& photo) -> Status {
     if (site.config.empty() && !site.files.contains(watch::kConfigFile)) {
-      TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site.model, photo));
+      TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site, photo));
     }
     return watch::write_draft(folder, site);
   };

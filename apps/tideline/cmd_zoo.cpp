@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/files.h"
+#include "models/autoconfig/reading.h"
 #include "models/hub/resolve_weights.h"
 #include "models/zoo/series.h"
 #include "models/zoo/zoo.h"
@@ -94,21 +95,8 @@ Result<std::string> write_imagenet_config(const std::string& model, std::int64_t
   std::error_code error;
   if (std::filesystem::exists(std::filesystem::symlink_status(file, error)) || !std::filesystem::is_regular_file(model, error))
     return std::string();
-  TIDELINE_CHECK_OK(write_file_atomic(file, fmt::format(R"(# The preprocessing of torchvision's and timm's ImageNet weights.
-version: 1
-input:
-  encoding: jpeg
-  size: [224, 224]
-  resize: crop
-  channels: rgb
-  mean: [0.485, 0.456, 0.406]
-  std: [0.229, 0.224, 0.225]
-  layout: nchw
-output:
-  steps:
-    - topk: {{k: {}}}
-)",
-                                                        std::min<std::int64_t>(classes, 5))));
+  const Reading reading = imagenet_classifier(std::filesystem::path(model).filename().string(), classes);
+  TIDELINE_CHECK_OK(write_file_atomic(file, write_model_yaml(reading)));
   return file;
 }
 

@@ -16,6 +16,7 @@
 #include "models/data/class_folders.h"
 #include "models/evaluate/evaluate.h"
 #include "models/input/picture_files.h"
+#include "models/load/real_inputs.h"
 #include "models/load/unsplit.h"
 #include "runtime/events/decode_result.h"
 
@@ -138,6 +139,7 @@ Status try_boxes(const Context& context, const std::string& model, Reading readi
   const Control control{.cancel = context.interrupted};
   TIDELINE_TRY(const LoadedModel loaded,
                load_model({.model = model, .config = config, .input = pictures.front().file, .threads = threads}, control));
+  TIDELINE_CHECK_OK(check_real_inputs(loaded));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(loaded, {.cancel = &context.interrupted}));
   const ModelSignature signature = signature_of(loaded);
   Progress progress(context, trial.name, pictures.size());

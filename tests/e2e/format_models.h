@@ -197,6 +197,12 @@ inline std::vector<Format> all_formats() {
       {"yolo26", {rows("output0", 300, finished)}, ultralytics("detect")},
       {"yolo26-seg", {rows("output0", 300, [=](O o) { return finished(o) + Row(32, -1.5F); }), masks}, ultralytics("segment")},
       {"rtdetr-l", {rows("output0", 300, [=](O o) { return relative(o) + o.scores(o.score); })}, ultralytics("detect")},
+      {"rtdetr-rows",
+       {rows("output0", 300,
+             [=](O o) {
+               return relative(o) + Row{o.score, o.label()};
+             })},
+       ultralytics("detect")},
       {"yolov5",
        {rows(
            "output0", 3 * kCells, [](O o) { return o.centre() + Row{o.score} + o.scores(1); }, 3)},

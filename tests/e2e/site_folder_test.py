@@ -104,6 +104,10 @@ class Sites(Commands):
         self.assertIn("Apache License", self.log.read_text())
         self.assert_person(self.events("home/events.jsonl"))
 
+        for old, new in (("bgr", "rgb"), ("rgb", "bgr")):
+            self.edit("home/model.yaml", f"channels: {old}", f"channels: {new}")
+            self.assertEqual("trained on BGR" in self.tideline("doctor", "home", "--no-links", "-o", "json"), new == "rgb")
+
         shutil.rmtree(self.folder / "cache")
         self.environment["HF_HUB_OFFLINE"] = "1"
         self.edit("home/fleet.yaml", "tasks:", "tasks:  # mine")

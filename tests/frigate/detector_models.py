@@ -52,9 +52,11 @@ def dfine_outputs() -> list[Output]:
 KINDS: dict[str, tuple[str, list[Output]]] = {
     "yolo": ("yologeneric", [transposed(rows("out", (1, CELLS, 7), [*CENTRE], 5))]),
     "yolo-rows": ("yologeneric", [rows("out", (1, CELLS, 7), [*CENTRE], 5)]),
+    "yolo26": ("yologeneric", [rows("out", (1, 4, 6), [*CORNERS, 0, 1], 4)]),
     "yolox": ("yolox", [yolox_output()]),
     "yolonas": ("yolonas", [rows("out", (3, 7), [0, *CORNERS, 0, 1], 5)]),
     "dfine": ("dfine", dfine_outputs()),
+    "dfine-reversed": ("dfine", dfine_outputs()[::-1]),
     "rfdetr": ("rfdetr", [rows("dets", (1, 8, 4), [0.5, 0.375, 0.5, 0.5]),
                           rows("labels", (1, 8, 3), [], 2, math.log(8) / SCORE)]),
     "ssd": ("ssd", [rows("out", (1, 1, 3, 7), [0, 1, 0, 0.25, 0.125, 0.75, 0.625], 2)]),
@@ -79,7 +81,7 @@ def model(outputs: list[Output], is_uint8_nhwc: bool = False, has_open_size: boo
              helper.make_node("ReduceMean", ["red"], ["mean"], keepdims=0),
              helper.make_node("Mul", ["mean", "scale"], ["score"])]
     declared = []
-    is_dfine = outputs[0][2] is None
+    is_dfine = any(scored is None for _, _, scored in outputs)
     for name, constant, scored in outputs:
         constants[f"{name}.constant"] = constant.astype(numpy.float32)
         constants[f"{name}.factor"] = numpy.zeros_like(constant, numpy.float32) if scored is None else scored

@@ -49,7 +49,7 @@ def write_detector(path):
 def publish_default_detector(hub):
     """Puts a stand-in with the layout of YOLOX-s on a mock hub, and returns the variables that select it. Red is a person."""
     weights = numpy.zeros((85, 3, 1, 1), numpy.float32)
-    weights[4, :, 0, 0] = 0.95 / 255, -0.95 / 255, 0
+    weights[4, :, 0, 0] = 0, -0.95 / 255, 0.95 / 255  # blue, green, red
     bias = numpy.zeros(85, numpy.float32)
     bias[[0, 1, 5]] = 0.5, 0.5, 1
     model = onnx.parser.parse_model("""<ir_version: 7, opset_import: ["": 13]>

@@ -78,7 +78,7 @@ class Arrays(Site):
         model.graph.input.append(helper.make_tensor_value_info("z", onnx.TensorProto.FLOAT, [1, 64]))
         onnx.save(model, self.folder / "m.onnx")
         options = f"m.onnx --cut-width 2 --input z=x.npy --cluster site.yaml {QUICK} --keep-on-source 1"
-        for command in (f"run {options} -n 1 --split", f"plan {options}"):
+        for command in (f"run {options} --input x=x.npy -n 1 --split", f"plan {options}"):
             done = self.tideline(command)
             self.assertIn("the input 'z' would cross cut 1 unchanged, so 3 blocks stay", done.stdout + done.stderr)
         self.tideline("profile m.onnx --cut-width 2 --time 0.1s --codecs none --out p.json")

@@ -2,6 +2,7 @@
 
 The graphs have the forms that skl2onnx exports.
 """
+import ast
 import json
 import pathlib
 import subprocess
@@ -18,6 +19,7 @@ from processes import TIMEOUT_S
 RANDOM = np.random.default_rng(3)
 ROWS = RANDOM.standard_normal((60, 4), np.float32)
 WORDS = ["worn", "idle", "broken"]
+METADATA = {"names": str({0: "cat's", 1: "T\u00fcr"}), "imgsz": "[320, 320]"}
 # As earlier releases wrote them.
 EARLIER = "version: 1\noutput: {tensors: [scores], steps: [%s{topk: {k: %d}}]%s}\nshapes: {X: [1, 4]}\n"
 
@@ -153,6 +155,9 @@ class Init(unittest.TestCase):
         beside = model([*HEADS, node("ArgMin", "colour", "label", axis=1, keepdims=0)],
                        {"label": label_of([0]), "kind": table(3), "colour": table(3)}, v=floats(4, 3), w=floats(4, 3))
         cls.add("beside", beside, config="output: {tensor: kind, steps: [argmax]}")
+        named = k_means()
+        helper.set_model_props(named, METADATA | {"description": "trained on /home/me/yard.yaml"})
+        onnx.save(named, cls.folder / "models/named.onnx")
         cls.server = Server(cls.folder, "--models", "models", "--threads", "1")
         cls.addClassCleanup(cls.server.close)
 
@@ -223,6 +228,11 @@ class Init(unittest.TestCase):
                 request = {"inputs": [{"name": "X", "datatype": name, "shape": [2, 4], "data": data}]}
                 rows = self.server.ask(f"/v2/models/{name}/infer", request).json()["result"]["rows"]
                 self.assertEqual([row[0]["label"] for row in rows], ["idle", "worn"])
+
+    def test_the_configuration_has_the_metadata_as_a_python_literal(self):
+        parameters = self.server.ask("/v2/models/named/config").json()["parameters"]
+        self.assertEqual(ast.literal_eval(parameters["metadata"]["string_value"]), METADATA)
+        self.assertNotIn("parameters", self.server.ask("/v2/models/svc/config").json())
 
     def test_decision_values_are_not_reported_as_scores(self):
         self.assertNotIn("score", self.classes("svc")[0][0])

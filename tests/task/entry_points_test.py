@@ -79,6 +79,49 @@ class SecondModel(Task):
         self.assertIn(["upright", "upside down", None, None], [outcomes(event) for event in self.events()])
 
 
+class FurtherInputs(Task):
+    """A real input never meets a synthetic one."""
+
+    def setUp(self):
+        super().setUp()
+        self.config = {"input": {"tensor": "x", "size": [8, 8]}, "output": {"steps": ["argmax"]}}
+        self.model("gain", """(float[1, 3, 8, 8] x, float[1, 3] gain, float[1] unused) => (float[1, 3] y) {
+            m = ReduceMean<axes = [2, 3], keepdims = 0>(x)  y = Mul(m, gain) }""", self.config)
+        numpy.save(self.folder / "gain.npy", numpy.float32([[0, 0, 1]]))
+
+    def test_real_data_is_refused_while_an_input_has_no_value(self):
+        self.gateway.start()
+        self.server.start()
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "site.yaml",
+            "models": [{"name": "m", "file": "gain.onnx", "config": "gain.yaml", "input": "both.png"}],
+            "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "1/s", "deadline": "60s"}]})
+        for command, name in (("run gain.onnx --input both.png", "gain"), ("run gain.onnx --input gain=gain.npy", "x"),
+                              ("run fixed.onnx --input both.png --then gain.onnx", "gain"),
+                              ("doctor fleet.yaml --no-links -o json", "gain"),
+                              ("fleet up fleet.yaml --profile-time 0.1 --dashboard off", "gain")):
+            with self.subTest(command):
+                done = subprocess.run([BINARY, *command.split()], cwd=self.folder, capture_output=True, text=True, timeout=120)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertIn(f"the model also takes '{name}', and synthetic", done.stdout + done.stderr)
+        self.assertIn("'gain' has no value", self.library({}, "gain").stderr)
+
+    def test_given_values_and_runs_without_data_are_accepted(self):
+        self.tideline("run", "gain.onnx", "-n", 1)
+        run = ("run", "gain.onnx", "--input", "both.png", "-n", 1, "--events", "events.jsonl")
+        self.tideline(*run, "--input", "gain=gain.npy")
+        self.assertEqual(self.events()[-1]["answer"]["classes"][0]["class"], 2)
+        write_json(self.folder / "gain.yaml", self.config | {"constants": {"gain": [0, 1, 0]}})
+        self.tideline(*run)
+        self.assertEqual(self.events()[-1]["answer"]["classes"][0]["class"], 1)
+
+    def test_init_draws_only_real_results_and_keeps_earlier_pictures(self):
+        self.model("plain", "(float[1, 3, 8, 8] x) => (float[1, 3] y) { y = ReduceMean<axes = [2, 3], keepdims = 0>(x) }")
+        for model, config in (("gain", "a"), ("plain", "b"), ("plain", "c")):
+            self.tideline("init", f"{model}.onnx", "--input", "both.png", "--out", f"{config}.yaml")
+        self.assertEqual({path.name for path in self.folder.glob("*.found.jpg")}, {"both.found.jpg", "both.c.found.jpg"})
+
+
 class Routes(Task):
     def test_serve_takes_cuts_tiles_and_private_inference(self):
         self.model("edge", """(float[1, 1, 8, 8] x) => (float[1, 1, 7, 7] y) <float[1, 1, 2, 2] w = {1.0, 0.0, 0.0, -1.0}> {

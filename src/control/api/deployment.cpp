@@ -18,8 +18,10 @@
 #include "core/tensor/lists.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
+#include "models/load/real_inputs.h"
 #include "models/load/unsplit.h"
 #include "models/load/variants.h"
+#include "models/model/file_facts.h"
 #include "net/transport/tls.h"
 #include "planning/profile/variant_profiles.h"
 #include "planning/task/options.h"
@@ -144,11 +146,23 @@ struct Deployment::State {
     return with_second_results(std::move(result), response.second.get());
   }
 
+  // Of the inputs that were read from one file, so that no synthetic value of the sample runs beside its data.
+  std::vector<Tensor> for_caller(std::vector<Tensor> read) const {
+    const std::vector<std::string> unsupplied = unsupplied_inputs(loaded);
+    for (Tensor& input : read)
+      if (std::ranges::count(unsupplied, input.spec.name) > 0) input.spec.dtype = DType::kUndefined;
+    return of_caller.select(std::move(read));
+  }
+
   Status check(const std::vector<Tensor>& given) const {
     if (given.size() != inputs.size())
       return Error{ErrorCode::kInvalidArgument, fmt::format("the model has {} inputs, not {}", inputs.size(), given.size())};
     for (std::size_t i = 0; i < given.size(); ++i) {
       const TensorSpec& spec = given[i].spec;
+      if (spec.dtype == DType::kUndefined)
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("input '{}' has no value: give one, or list it under `constants` in model.yaml",
+                                 printable(inputs[i].name))};
       const auto agrees = [](std::int64_t declared, std::int64_t dim) { return declared == kUnknownDim || declared == dim; };
       if (spec.dtype != inputs[i].dtype ||
           (has_rank(inputs[i].shape) && !std::ranges::equal(inputs[i].shape, spec.shape, agrees)))
@@ -279,16 +293,18 @@ const std::vector<Tensor>& Deployment::sample() const {
   return state_->of_caller.is_all() ? state_->loaded.sample : state_->sample;
 }
 
+std::map<std::string, std::string, std::less<>> Deployment::metadata() const { return file_facts(state_->loaded.model).metadata; }
+
 std::vector<Tensor> Deployment::copy_of_sample() const { return copies_of(sample()); }
 
 Result<std::vector<Tensor>> Deployment::read(const std::string& file) const {
   TIDELINE_TRY(std::vector<Tensor> inputs, read_input(state_->loaded, file));
-  return state_->of_caller.select(std::move(inputs));
+  return state_->for_caller(std::move(inputs));
 }
 
 Result<std::vector<Tensor>> Deployment::read_bytes(std::string_view bytes) const {
   TIDELINE_TRY(std::vector<Tensor> inputs, read_input_bytes(state_->loaded, bytes, "the input"));
-  return state_->of_caller.select(std::move(inputs));
+  return state_->for_caller(std::move(inputs));
 }
 
 Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, const CancelToken& cancel) const {

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -132,6 +133,8 @@ class Deployment {
   std::optional<std::size_t> image_input() const;
   // Likewise the WAV file of a model that takes sound.
   std::optional<std::size_t> sound_input() const;
+  // The metadata_props of the ONNX file.
+  std::map<std::string, std::string, std::less<>> metadata() const;
   // Internal; use Answer::result.
   const ModelSignature& signature() const;
 
@@ -149,7 +152,8 @@ class Deployment {
   // The input that was loaded: one tensor for each of the model's (or the image file's bytes).
   const std::vector<Tensor>& sample() const;
   std::vector<Tensor> copy_of_sample() const;  // a copy of it, for a frame of its own
-  // The input that a file holds, as `sample` above.
+  // The input that a file holds, as `sample` above. A further input that neither the file nor model.yaml gives a value has
+  // the type kUndefined, and run() refuses it until the caller replaces it.
   Result<std::vector<Tensor>> read(const std::string& file) const;
   // The same for the bytes of a file.
   Result<std::vector<Tensor>> read_bytes(std::string_view bytes) const;

@@ -91,6 +91,8 @@ Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArg
   TIDELINE_CHECK_OK(write_file_atomic(arguments.config, write_model_yaml(*reading)));
   caller.note(fmt::format("no model.yaml given: treating {} as {}; `tideline init` writes these settings to a file for review",
                           printable(reading->model, 200), printable(summary(*reading), 400)));
+  if (!reading->config.output || reading->config.output->steps.empty())
+    for (const std::string& note : reading->notes) caller.note(printable(note, 400));
   return found;
 }
 

@@ -10,6 +10,7 @@
 #include "models/hub/resolve.h"
 #include "models/load/config_lookup.h"
 #include "models/load/multi_view.h"
+#include "models/load/real_inputs.h"
 #include "models/model/weight_file.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/task/options.h"
@@ -124,6 +125,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_plain(spec, caller));
   if (spec.choice.max_loss && spec.entry == kAtServe) drop_unusable_budget(task, caller);
   TIDELINE_CHECK_OK(check_task(spec.choice.max_loss ? task.spec : spec, known | features_of(task.loaded)));
+  if (!spec.takes_requests())
+    TIDELINE_CHECK_OK(live ? check_real_inputs(task.loaded) : check_real_inputs(task.loaded, spec.inputs.model));
   // Only the warm-up has a synthetic window.
   if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
   // These extract segments again later, when the user may have overwritten the files. A local session has its own copy.

@@ -10,6 +10,7 @@
 #include "core/platform/source.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
+#include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "net/client/old_nodes.h"
 #include "planning/cluster/this_machine.h"
@@ -146,6 +147,7 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
   }
   TIDELINE_TRY(LoadedModel loaded, load_model(model, caller.control));
   TIDELINE_CHECK_OK(cascade::check_second_model(loaded));
+  TIDELINE_CHECK_OK(check_real_inputs(loaded));
   Task second{.spec = std::move(spec),
               .loaded = std::move(loaded),
               .cluster = first.cluster,

@@ -16,6 +16,7 @@
 #include "control/site/folder.h"
 #include "control/site/invitations.h"
 #include "control/tasks/fleet_models.h"
+#include "control/watch/model_choice.h"
 #include "core/base/limits.h"
 #include "core/platform/local_socket.h"
 #include "core/platform/thread_pool.h"
@@ -133,7 +134,13 @@ void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
       if (model.config.empty() || std::ranges::any_of(fleet.tasks, is_group)) {
         TIDELINE_CHECK_OK(Model::load(model.file));
       } else {
-        TIDELINE_CHECK_OK(fleet::load_model_of(fleet, m, control));
+        TIDELINE_TRY(const LoadedModel loaded, fleet::load_model_of(fleet, m, control));
+        if (watch::is_default_detector_with_rgb(loaded.model.sha256(), model.config))
+          report.findings.push_back({Severity::kWarning, Check::kModel, "model " + model.name,
+                                     "the default detector gets RGB but was trained on BGR, so it misses some objects",
+                                     fmt::format("set `channels: bgr` in {}, and restart the site", model.config)});
+        for (const fleet::FleetTask& task : fleet.tasks)
+          if (task.model == m) TIDELINE_CHECK_OK(fleet::check_task_inputs(fleet, task, loaded));
       }
       return {};
     };

@@ -11,6 +11,8 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/autoconfig/first_run.h"
+#include "models/autoconfig/known_inputs.h"
+#include "models/autoconfig/reading.h"
 #include "models/model/model_config.h"
 
 namespace tideline::frigate {
@@ -42,13 +44,15 @@ Result<ModelConfig> read_detector_config(const std::string& path) {
 }
 
 // Fixes the model's inputs to `wanted`, or to `otherwise` where both leave the size open.
-Result<ModelSetup> fix_inputs(Model& model, std::optional<FrameSize> wanted, FrameSize otherwise) {
+Result<ModelSetup> fix_inputs(Model& model, std::optional<FrameSize> wanted, FrameSize otherwise,
+                              const std::optional<ModelConfig>& config) {
   ModelSetup setup;
   std::map<std::string, std::vector<std::int64_t>> shapes;
   for (const TensorId id : model.graph().inputs) {
     const TensorSpec& spec = model.graph().tensor(id).spec;
-    if (is_size_input(spec)) {
-      shapes[spec.name] = {1, 2};
+    if (config && std::ranges::count(config->constants, spec.name, &ConstantSection::input) > 0) continue;
+    if (is_size_input(spec) || (!config && is_known_input(spec))) {
+      std::ranges::replace(shapes[spec.name] = spec.shape, kUnknownDim, 1);
       continue;
     }
     const auto layout = layout_of(spec.shape);
@@ -74,13 +78,27 @@ Result<ModelSetup> fix_inputs(Model& model, std::optional<FrameSize> wanted, Fra
 }
 
 Status add_decoding(const Model& model, std::optional<ModelType> type, ModelSetup& setup, const CancelToken& cancel) {
+  const auto [width, height] = *setup.variant.size;
+  Reading reading{.model = model.name(), .what = "a detector for Frigate"};
+  for (const TensorId id : model.graph().inputs) {
+    const TensorSpec& spec = model.graph().tensor(id).spec;
+    if (auto constant = known_constant(spec, width, height))
+      reading.config.constants.push_back(std::move(*constant));
+    else if (is_size_input(spec))
+      reading.config.constants.push_back({spec.name, {1.0 * width, 1.0 * height}});
+  }
   TIDELINE_TRY(const auto engine, make_engine({}));
-  TIDELINE_TRY(const std::vector<Tensor> outputs, run_once(*engine, model, {}, cancel));
-  std::vector<TensorSpec> specs;
-  for (const Tensor& output : outputs) specs.push_back(output.spec);
-  TIDELINE_TRY(TypedConfig config, config_for(type, specs, *setup.variant.size));
-  setup.variant.type = config.type;
-  setup.generated_config = std::move(config.text);
+  TIDELINE_TRY(const std::vector<Tensor> constants, constant_inputs(model, reading.config.constants));
+  TIDELINE_TRY(const std::vector<Tensor> outputs, run_once(*engine, model, constants, cancel));
+  Clues clues = gather_clues(model, model.name(), {});
+  // fix_inputs() has refused those without a value.
+  clues.unknown_inputs.clear();
+  // Frigate has its own label map, and a specific type fixes the columns.
+  if (type && type != ModelType::kYoloGeneric) clues.labels.clear();
+  TIDELINE_TRY(TypedOutput output, output_for(type, outputs, {numbers_of(outputs), clues, width, height}));
+  setup.variant.type = output.type;
+  reading.config.output = std::move(output.section);
+  setup.generated_config = write_model_yaml(reading);
   return {};
 }
 
@@ -91,11 +109,12 @@ bool is_size_input(const TensorSpec& spec) { return spec.dtype == DType::kInt64 
 Result<ModelSetup> set_up_model(const std::function<Result<Model>()>& load, const std::string& config, const Variant& wanted,
                                 const CancelToken& cancel) {
   std::optional<FrameSize> size = wanted.size;
+  std::optional<ModelConfig> parsed;
   if (!config.empty()) {
-    TIDELINE_TRY(const ModelConfig parsed, read_detector_config(config));
-    if (parsed.input) return ModelSetup{};
+    TIDELINE_TRY(parsed, read_detector_config(config));
+    if (parsed->input) return ModelSetup{};
     // Grids and relative coordinates are written for one size.
-    for (const OutputStep& step : parsed.output->steps) {
+    for (const OutputStep& step : parsed->output->steps) {
       if (step.size[0] == 0) continue;
       size = FrameSize{step.size[0], step.size[1]};
       if (wanted.size && wanted.size != size)
@@ -108,7 +127,7 @@ Result<ModelSetup> set_up_model(const std::function<Result<Model>()>& load, cons
   std::optional<FrameSize> tried;
   for (const FrameSize usual : kUsualSizes) {
     TIDELINE_TRY(Model model, load());
-    TIDELINE_TRY(ModelSetup setup, fix_inputs(model, size, usual));
+    TIDELINE_TRY(ModelSetup setup, fix_inputs(model, size, usual, parsed));
     if (!config.empty()) return setup;
     if (std::exchange(tried, setup.variant.size) == setup.variant.size) break;
     const Status added = add_decoding(model, wanted.type, setup, cancel);

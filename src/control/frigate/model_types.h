@@ -1,24 +1,24 @@
-// Frigate's model types as output sections of model.yaml, so that the usual blocks decode the boxes on whichever node the plan
-// chooses. docs/internals/frigate.md has the table. Pure.
+// Frigate's model types as rows of the table of export signatures, with Frigate's thresholds and class numbers.
+// docs/internals/frigate.md lists them. Pure.
 #pragma once
 
 #include <optional>
-#include <span>
-#include <string>
+#include <vector>
 
 #include "control/frigate/protocol.h"
 #include "core/base/result.h"
 #include "core/tensor/tensor.h"
+#include "models/autoconfig/trial_outputs.h"
+#include "models/output/output_section.h"
 
 namespace tideline::frigate {
 
-struct TypedConfig {
+struct TypedOutput {
   ModelType type = ModelType::kSsd;
-  std::string text;  // a model.yaml
+  OutputSection section;
 };
 
-// `outputs`: of one run at `size`, in the order of the file. Without `type`, the first one that fits them. kUnsupported says what
-// the type needs.
-Result<TypedConfig> config_for(std::optional<ModelType> type, std::span<const TensorSpec> outputs, FrameSize size);
+// `outputs` are the tensors of `trial`. Without `type`, the one that fits them. kUnsupported says what the type needs.
+Result<TypedOutput> output_for(std::optional<ModelType> type, const std::vector<Tensor>& outputs, const TrialOutputs& trial);
 
 }  // namespace tideline::frigate

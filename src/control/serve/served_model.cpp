@@ -73,6 +73,15 @@ std::string placement_text(const Deployment& deployment) {
   return parts.empty() ? "in this process" : fmt::format("on {}", fmt::join(parts, " | "));
 }
 
+// Ultralytics' client reads class names and the image size from it as a Python literal, which a JSON object of strings is.
+std::string client_metadata(const Deployment& deployment) {
+  auto metadata = deployment.metadata();
+  if (!metadata.contains("names")) return {};
+  // It has the path of the training data.
+  metadata.erase("description");
+  return nlohmann::json(metadata).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
 // The task of a model with an input section, for requests that bring tensors.
 Result<TaskSpec> tensor_task(TaskSpec task, const Configured& configured) {
   using enum Feature;
@@ -199,7 +208,11 @@ std::optional<std::string> ServedModel::why_not_ready() const {
 kserve::ModelDescription ServedModel::description() const {
   const std::shared_ptr<Loaded> loaded = *slot_.get();
   const Entrance& entrance = loaded->default_entrance();
-  return {.name = name(), .versions = {}, .inputs = entrance.inputs, .outputs = entrance.deployment.outputs()};
+  return {.name = name(),
+          .versions = {},
+          .inputs = entrance.inputs,
+          .outputs = entrance.deployment.outputs(),
+          .metadata = client_metadata(entrance.deployment)};
 }
 
 http::Response ServedModel::infer(const http::Request& request) {

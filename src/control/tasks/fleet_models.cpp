@@ -6,6 +6,7 @@
 
 #include "control/api/private_task.h"
 #include "core/base/text.h"
+#include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
 #include "planning/choose/leakage_limit.h"
@@ -92,6 +93,13 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
       if (variant.name == models[m].variant) variant.loaded = {std::shared_ptr<void>(), &models[m]};
   }
   return models;
+}
+
+Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
+  const FleetModel& model = fleet.models[task.model];
+  const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;
+  const Status checked = has_data && task.devices.empty() ? check_real_inputs(loaded) : Status();
+  return checked ? checked : with_context(checked.error(), fmt::format("[fleet] task '{}'", task.name));
 }
 
 SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {

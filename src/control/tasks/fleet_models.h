@@ -35,4 +35,7 @@ SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model);
 // kInvalidArgument, with the number to set, if an input of the model would cross the cut behind `keep_on_source` unchanged.
 Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
 
+// kInvalidArgument if the task's real data would be combined with synthetic values (models/load/real_inputs.h).
+Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
+
 }  // namespace tideline::fleet

@@ -4,15 +4,14 @@
 #include <filesystem>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "control/watch/site.h"
 #include "core/base/address_parts.h"
 #include "core/base/characters.h"
 #include "core/base/hash.h"
+#include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "models/autoconfig/known_labels.h"
 #include "models/hub/reference.h"
 #include "models/hub/resolve.h"
 
@@ -29,6 +28,12 @@ constexpr Bytes kDefaultDetectorBytesMax = 100'000'000;
 
 bool is_onnx_name(const std::string& name) { return lower_case(name).ends_with(".onnx"); }
 
+std::string default_detector_sha256() {
+  // For a mirror that serves its own export.
+  const char* const other = std::getenv("TIDELINE_DETECTOR_SHA256");
+  return other != nullptr && *other != '\0' ? other : kDefaultDetectorSha256;
+}
+
 Result<hub::ResolvedModel> fetch_default_detector(const Control& control) {
   auto model = hub::resolve_model(kDefaultDetector, control);
   if (!model && model.error().code == ErrorCode::kCancelled) return model;
@@ -37,9 +42,7 @@ Result<hub::ResolvedModel> fetch_default_detector(const Control& control) {
                  fmt::format("cannot get the default detector: {}. Without the hub, copy an ONNX detector to this "
                              "machine and name it first: tideline watch FILE.onnx SOURCE",
                              model.error().message)};
-  // For a mirror that serves its own export.
-  const char* const other = std::getenv("TIDELINE_DETECTOR_SHA256");
-  const std::string expected = other != nullptr && *other != '\0' ? other : kDefaultDetectorSha256;
+  const std::string expected = default_detector_sha256();
   TIDELINE_TRY(const std::string bytes, read_file(model->file, kDefaultDetectorBytesMax));
   if (const std::string found = sha256(bytes).hex(); found != expected)
     return Error{
@@ -90,19 +93,20 @@ Result<ChosenModel> choose_model(const std::string& word, const Control& control
                      .name = model.pinned.empty() ? local_name : model.pinned.substr(0, model.pinned.rfind('@'))};
 }
 
-// Colour order and thresholds are those of the example that OpenCV publishes with the file.
-std::string default_detector_yaml() {
-  constexpr int kCocoClasses = 80;
-  return fmt::format(
-      "# YOLOX-s of OpenCV's model collection, Apache License 2.0. docs/formats/model.md describes the keys.\n"
-      "version: 1\n"
-      "input: {{size: [640, 640], resize: letterbox, pad: 114, align: start, channels: rgb, mean: 0, std: 0.003921569}}\n"
-      "output:\n"
-      "  steps:\n"
-      "    - boxes: {{format: yolox, score: 0.5, strides: [8, 16, 32]}}\n"
-      "    - nms: {{iou: 0.5, boxes: 100}}\n"
-      "  labels: [{}]\n",
-      fmt::join(detector_labels(kCocoClasses).labels, ", "));
+void set_default_thresholds(Reading& reading) {
+  if (!reading.config.output) return;
+  for (OutputStep& step : reading.config.output->steps) {
+    if (step.kind == OutputKind::kBoxes) step.score = 0.5;
+    if (step.kind == OutputKind::kNms) step.iou = 0.5;
+  }
+}
+
+bool is_default_detector_with_rgb(const Sha256& model, const std::string& config) {
+  const auto text = read_file(config, limits::kYamlFileBytesMax);
+  // The first line that 1.0.0 wrote identifies a mirror's export too.
+  if (!text || (model.hex() != default_detector_sha256() && !text->starts_with("# YOLOX-s of OpenCV's"))) return false;
+  const auto parsed = parse_model_config(*text, config);
+  return parsed && parsed->input && parsed->input->channels == ChannelOrder::kRgb;
 }
 
 }  // namespace tideline::watch

@@ -4,7 +4,9 @@
 #include <string>
 
 #include "core/base/control.h"
+#include "core/base/hash.h"
 #include "core/base/result.h"
+#include "models/autoconfig/reading.h"
 
 namespace tideline::watch {
 
@@ -23,7 +25,9 @@ struct ChosenModel {
 bool names_model(const std::string& word, bool is_last);
 // An empty `word` is the default detector, which must have its pinned hash.
 Result<ChosenModel> choose_model(const std::string& word, const Control& control);
-// The model.yaml of the default detector.
-std::string default_detector_yaml();
+// The default detector runs unattended, so it reports only boxes of a higher score than `init` would choose.
+void set_default_thresholds(Reading& reading);
+// Whether this is the default detector with the RGB input that 1.0.0 configured. `config`: the path of its model.yaml.
+bool is_default_detector_with_rgb(const Sha256& model, const std::string& config);
 
 }  // namespace tideline::watch

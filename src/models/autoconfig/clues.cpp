@@ -8,7 +8,10 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/base/yaml.h"
+#include "models/autoconfig/known_inputs.h"
 #include "models/autoconfig/python_text.h"
+#include "models/autoconfig/rfdetr_metadata.h"
+#include "models/load/real_inputs.h"
 #include "models/output/labels.h"
 
 namespace tideline {
@@ -98,6 +101,32 @@ void find_outputs(const Graph& graph, Clues& clues) {
   }
 }
 
+void find_further_inputs(const Graph& graph, Clues& clues) {
+  for (const TensorId id : graph.inputs) {
+    const TensorSpec& spec = graph.tensor(id).spec;
+    if (is_known_input(spec))
+      clues.known_inputs.push_back(spec);
+    else if (clues.picture && spec.name != clues.picture->name && affects_outputs(graph, id))
+      clues.unknown_inputs.push_back(spec);
+  }
+}
+
+void read_rfdetr_metadata(Clues& clues) {
+  if (clues.metadata(kRfdetrKey).empty()) return;
+  const DeclaredOutput* const logits = clues.output("labels");
+  auto own = parse_rfdetr_metadata(clues.metadata(kRfdetrKey),
+                                   logits != nullptr && logits->spec.shape.size() == 3 ? logits->spec.shape[2] : 0);
+  if (!own) {
+    clues.notes.push_back(fmt::format("`{}` in the file is not used: {}", kRfdetrKey, own.error().message));
+    return;
+  }
+  if (!clues.hub.names().empty())
+    clues.notes.push_back(foreign_files_note(clues.hub, "the model's own metadata is that of RF-DETR"));
+  clues.hub = std::move(*own);
+  clues.labels = clues.hub.labels;
+  clues.labels_from = clues.hub.preparation->file;
+}
+
 void compare_sizes(const Graph& graph, Clues& clues) {
   const auto& hub = clues.hub.preparation;
   if (!hub || !clues.picture) return;
@@ -162,6 +191,17 @@ bool Clues::is_ultralytics() const {
   return metadata("author") == "Ultralytics" || (!metadata("names").empty() && !metadata("stride").empty());
 }
 
+bool Clues::declares_rtdetr() const {
+  // Older exporters write no `head`. The description is "Ultralytics NAME model trained on PATH".
+  const std::string_view head = metadata("head"), description = metadata("description");
+  const std::string name = small_letters(std::string(head.empty() ? description.substr(0, description.find(" model")) : head));
+  return is_ultralytics() && (name.find("rtdetr") != std::string::npos || name.find("rt-detr") != std::string::npos);
+}
+
+bool Clues::takes(std::string_view known_input) const {
+  return std::ranges::count(known_inputs, known_input, &TensorSpec::name) > 0;
+}
+
 Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
   const Graph& graph = model.graph();
   Clues clues{.file = path == "-" ? "model.onnx" : std::filesystem::path(path).filename().string(),
@@ -173,13 +213,18 @@ Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
     clues.hub = {};
   }
   find_outputs(graph, clues);
+  read_rfdetr_metadata(clues);
   clues.label = own_label(model);
   for (const TensorId id : graph.inputs)
     if (take_picture(graph.tensor(id).spec, clues.facts.producer, clues)) break;
+  find_further_inputs(graph, clues);
   if (clues.picture) clues.arithmetic = input_arithmetic(model, clues.picture->name);
   clues.words = fmt::format("{} {} {} {}", clues.file, clues.facts.module, clues.hub.type, clues.metadata("description"));
   if (clues.facts.producer == "tf2onnx" || clues.facts.producer == "keras")
     for (std::size_t i = 0; i < std::min(kOpsRead, graph.ops.size()); ++i) clues.words += " " + graph.ops[i].name;
+  // The backbone decides the normalisation of DEIMv2.
+  if (std::ranges::any_of(graph.ops, [](const Op& op) { return op.name.find("dinov3") != std::string::npos; }))
+    clues.words += " dinov3";
   clues.words = small_letters(std::move(clues.words));
   find_labels(clues);
   compare_sizes(graph, clues);

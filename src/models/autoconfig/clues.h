@@ -44,8 +44,11 @@ struct Clues {
   std::optional<FollowSize> follow;           // the makers' sizes follow the picture, and the model's can
   std::optional<InputArithmetic> arithmetic;  // that the model does with the picture first
   std::vector<std::string> labels;
-  std::string labels_from;      // "`names` in the file"
-  bool has_own_labels = false;  // they are in the model's file
+  std::string labels_from;                 // "`names` in the file"
+  bool has_own_labels = false;             // they are in the model's file
+  std::vector<TensorSpec> known_inputs;    // beside the picture: those with a known_constant()
+  std::vector<TensorSpec> unknown_inputs;  // the others that affect an output
+  bool takes_readings = false;             // a series or a table: its outputs are classes only on evidence
   std::vector<DeclaredOutput> outputs;
   std::optional<OwnLabel> label;
   bool suppresses = false;    // the graph has a NonMaxSuppression
@@ -54,6 +57,9 @@ struct Clues {
 
   bool says(std::string_view word) const { return words.find(word) != std::string::npos; }
   bool is_ultralytics() const;
+  // By Ultralytics' metadata.
+  bool declares_rtdetr() const;
+  bool takes(std::string_view known_input) const;
   // YOLOv5's own exporter, which writes `names` and `stride` alone.
   bool is_yolov5() const { return is_ultralytics() && metadata("author").empty() && metadata("task").empty(); }
   // Null where the model has no output of this name.

@@ -7,6 +7,7 @@
 #include "models/engine/load_streamed.h"
 #include "models/engine/probe.h"
 #include "models/input/input_steps.h"
+#include "models/load/fixed_inputs.h"
 #include "models/model/streamed.h"
 
 namespace tideline {
@@ -52,6 +53,14 @@ Result<Tensor> prepared_picture(const InputSection& section, const std::string& 
   for (std::uint32_t i = 0; i < section.batch; ++i) all.insert(all.end(), bytes.begin(), bytes.end());
   picture.spec.shape.front() = section.batch;
   return Tensor{std::move(picture.spec), Buffer::copy_of(all)};
+}
+
+Result<std::vector<Tensor>> constant_inputs(const Model& model, const std::vector<ConstantSection>& constants) {
+  GivenInputs given;
+  TIDELINE_CHECK_OK(add_fixed_inputs(model.graph(), {.constants = constants}, given));
+  std::vector<Tensor> values;
+  for (auto& [name, value] : given.values) values.push_back(std::move(value));
+  return values;
 }
 
 Result<std::vector<Tensor>> run_once(Engine& engine, const Model& model, const std::vector<Tensor>& given,

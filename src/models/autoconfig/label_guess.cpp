@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
-#include "models/autoconfig/box_guess.h"
+#include "models/autoconfig/trial_outputs.h"
 #include "models/output/floats.h"
 
 namespace tideline {

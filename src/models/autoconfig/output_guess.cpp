@@ -8,11 +8,9 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
-#include "models/autoconfig/box_fit.h"
-#include "models/autoconfig/box_guess.h"
 #include "models/autoconfig/known_labels.h"
+#include "models/autoconfig/signatures.h"
 #include "models/output/floats.h"
-#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {
@@ -26,13 +24,16 @@ constexpr std::int64_t kUnitVectorMin = 16;
 Error not_read(const Clues& clues, std::string_view what) {
   return Error{ErrorCode::kUnsupported,
                fmt::format("{} outputs {}; `tideline init` reads boxes, classes and text boxes. A model.yaml written by hand can "
-                           "still preprocess its images (docs/formats/model.md)",
+                           "still describe it (docs/reference/detectors.md#other-layouts)",
                            printable(clues.file), what)};
 }
 
 std::string shapes_of(const std::vector<Numbers>& outputs) {
   std::vector<std::string> shapes;
-  for (const Numbers& output : outputs) shapes.push_back(printable(describe(output.spec)));
+  constexpr std::size_t kShapesShown = 4;
+  for (const Numbers& output : outputs)
+    if (shapes.size() < kShapesShown) shapes.push_back(printable(describe(output.spec)));
+  if (outputs.size() > kShapesShown) shapes.push_back(fmt::format("{} more", outputs.size() - kShapesShown));
   return fmt::format("{}", fmt::join(shapes, " and "));
 }
 
@@ -52,69 +53,6 @@ OutputStep step_of(OutputKind kind) {
 }
 
 std::string counted(std::int64_t classes) { return fmt::format("{} class{}", classes, classes == 1 ? "" : "es"); }
-
-struct Judged {
-  BoxGuess guess;
-  BoxFit fit = BoxFit::kRefused;
-  std::int64_t classes = 0;  // 0: the numbers do not say
-};
-
-// The readings that the output steps and the labels accept, the likeliest first.
-std::vector<Judged> judge_boxes(const std::vector<Tensor>& outputs, const std::vector<Numbers>& numbers, const Clues& clues,
-                                std::uint32_t width, std::uint32_t height) {
-  std::vector<Judged> accepted;
-  for (BoxGuess& guess : likely_boxes(numbers, clues, width, height)) {
-    std::vector<TensorView> views;
-    std::vector<TensorSpec> specs;
-    for (const std::size_t i : guess.outputs) {
-      views.push_back(view(outputs[i]));
-      specs.push_back(outputs[i].spec);
-    }
-    if (!output_step_specs(guess.step, specs, OpenSizes::kLargest)) continue;
-    const auto found = class_count(guess.step, specs);
-    const std::int64_t classes = found && *found != kUnknownDim ? *found : 0;
-    if (!clues.labels.empty() && classes > 0 && std::cmp_not_equal(classes, clues.labels.size())) continue;
-    const BoxFit fit = fit_of_boxes(guess.step, views, width, height);
-    if (fit != BoxFit::kRefused) accepted.push_back({std::move(guess), fit, classes});
-  }
-  return accepted;
-}
-
-// What is declared, unless the numbers contradict it; else what explains them; else what the layout or the declaration alone
-// says.
-const Judged* best_of(const std::vector<Judged>& accepted) {
-  const auto rank = [](const Judged& each) {
-    const bool is_declared = each.guess.basis == BoxGuess::Basis::kDeclared;
-    if (each.fit == BoxFit::kImplausible) return is_declared ? 1 : 0;
-    if (is_declared) return each.fit == BoxFit::kExplains ? 5 : 4;
-    if (each.fit == BoxFit::kExplains) return 3;
-    return each.guess.basis == BoxGuess::Basis::kLayout ? 2 : 0;
-  };
-  const auto best =
-      std::max_element(accepted.begin(), accepted.end(), [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
-  return best == accepted.end() || rank(*best) == 0 ? nullptr : &*best;
-}
-
-OutputGuess boxes_of(const Judged& judged, const std::vector<Tensor>& outputs, const Clues& clues) {
-  const BoxGuess& guess = judged.guess;
-  const std::int64_t classes = judged.classes > 0 ? judged.classes : static_cast<std::int64_t>(clues.labels.size());
-  OutputGuess made{
-      .classes = judged.classes, .family = guess.family, .why = guess.why, .notes = guess.notes, .finds_boxes = true};
-  made.what = classes > 0 ? fmt::format("a detector of {}", counted(classes)) : "a detector";
-  if (outputs.size() > guess.outputs.size() || !std::is_sorted(guess.outputs.begin(), guess.outputs.end()))
-    for (const std::size_t i : guess.outputs) made.section.tensors.push_back(outputs[i].spec.name);
-  made.section.steps.push_back(guess.step);
-  if (guess.overlap) {
-    OutputStep nms = step_of(OutputKind::kNms);
-    nms.iou = 0.45;
-    made.section.steps.push_back(nms);
-  }
-  const bool is_declared = guess.basis == BoxGuess::Basis::kDeclared;
-  made.is_sure = is_declared && judged.fit != BoxFit::kImplausible;
-  if (judged.fit == BoxFit::kImplausible) made.why += "; but the boxes of the trial run lie outside the image or in its corner";
-  if (judged.fit == BoxFit::kNoEvidence && !is_declared) made.why += "; by the shapes alone, since the trial run found nothing";
-  return made;
-}
 
 Error needs_a_photo(const Clues& clues, const std::vector<Numbers>& outputs) {
   return Error{ErrorCode::kUnsupported,
@@ -172,6 +110,34 @@ bool has_characters(const Numbers& output, const Clues& clues) {
          ((has_probabilities && takes_a_line) || clues.says("ocr") || clues.says("crnn"));
 }
 
+// A forecast has the shape and the range of logits, so only the model's files or a normalisation can show classes.
+bool has_class_evidence(const Numbers& output, std::string_view maker, double sum, const Clues& clues) {
+  if (clues.hub.is_regression) return false;
+  if (clues.labels.size() == output.values.size() || clues.hub.is_multi_label || maker.ends_with("Softmax")) return true;
+  if (output.is_named({"forecast", "reconstr"})) return false;
+  if (maker == "Sigmoid" || output.is_named({"logit", "class", "probs", "proba"})) return true;
+  // A softmax that is written out, or quantised.
+  return (maker == "Div" || maker == "Normalizer" || maker == "DequantizeLinear") && std::ranges::min(output.values) >= 0 &&
+         std::abs(sum - 1) < 0.01;
+}
+
+// The scores of a detector's candidates are one long row too, but another output has several values for each of them.
+bool scores_candidates(const Numbers& scores, const std::vector<Numbers>& outputs, const Clues& clues) {
+  return clues.picture && std::ranges::any_of(outputs, [&](const Numbers& other) {
+           return other.rank() <= 3 && other.values.size() >= 4 * scores.values.size() && !has_features(other, clues) &&
+                  std::ranges::count(other.spec.shape, std::ssize(scores.values)) > 0;
+         });
+}
+
+OutputGuess unknown_layout(const std::vector<Numbers>& outputs, const Clues& clues) {
+  OutputGuess unknown =
+      raw_outputs(kNumericModel, fmt::format("no known format of boxes or classes accounts for {}", shapes_of(outputs)));
+  if (clues.picture)
+    unknown.notes.back() += ". For a detector, write the `output` section by hand (docs/reference/detectors.md#other-layouts)";
+  unknown.is_unknown = true;
+  return unknown;
+}
+
 OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std::int64_t classes, const Clues& clues) {
   const Numbers& output = outputs[at];
   // Such as the labels of a classifier with several targets.
@@ -196,8 +162,12 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   const bool has_probabilities = adds_up && (is_activated || (declared != nullptr && declared->is_named({"prob"})));
   if (maker.ends_with("Regressor") || (clues.facts.producer == "skl2onnx" && clues.labels.empty() && !has_probabilities))
     return raw_outputs(kNumericModel, "the model is no classifier: name their numbers under `values`");
+  if (clues.takes_readings && !has_class_evidence(output, maker, sum, clues))
+    return raw_outputs(kNumericModel,
+                       "nothing shows that they are classes: name their numbers under `values`, or for a classifier "
+                       "write `output: {steps: [softmax, {topk: {k: 1}}]}`");
   const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
-  // No training drives a logit so far.
+  // Of sound or tokens. No training drives a logit so far.
   constexpr float kLogitMax = 200;
   const bool is_named = has_labels || is_declared || (declared != nullptr && declared->is_named({"logit", "class", "score"}));
   if (!is_named && !clues.picture && std::ranges::any_of(output.values, [](float value) { return value > kLogitMax; }))
@@ -233,7 +203,7 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
 
 bool is_map(const Numbers& output) { return output.rank() == 4 && output.dim(0) > 4 && output.dim(1) > 4; }
 
-Result<OutputGuess> map_of(const Numbers& output, const Clues& clues) {
+Result<OutputGuess> map_of(const Numbers& output, const Clues& clues, std::uint32_t height) {
   const std::int64_t layers = output.spec.shape[1];
   const bool are_scores =
       std::all_of(output.values.begin(), output.values.end(), [](float value) { return value >= 0 && value <= 1; });
@@ -250,6 +220,10 @@ Result<OutputGuess> map_of(const Numbers& output, const Clues& clues) {
     made.section.steps.push_back(texts);
     return made;
   }
+  // A segmentation has at least an eighth of the image's resolution.
+  if (output.dim(1) * 8 < height)
+    return not_read(clues, fmt::format("{}, a coarse grid in no known layout, such as a detector's head before decoding",
+                                       describe(output.spec)));
   return not_read(clues, layers == 1 ? "an image with one number for each pixel (a mask, or depths)"
                                      : fmt::format("{} numbers for each pixel (a segmentation)", layers));
 }
@@ -298,7 +272,8 @@ Error reads_text(const Clues& clues) {
 Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues& clues, std::uint32_t width,
                                  std::uint32_t height) {
   if (auto refused = refused_by_name(clues)) return std::move(*refused);
-  const std::vector<Numbers> numbers = numbers_of(outputs);
+  const TrialOutputs trial{numbers_of(outputs), clues, width, height};
+  const std::vector<Numbers>& numbers = trial.outputs;
   // A classifier's answer has one long side; of several such outputs the one with as many classes as there are names.
   std::optional<std::size_t> best;
   bool has_boxes = clues.picture.has_value();
@@ -313,16 +288,20 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
     const DeclaredOutput* const declared = clues.output(numbers[i].spec.name);
     if (fits || (!best && (declared == nullptr || !declared->has_features()))) best = i;
   }
-  const std::vector<Judged> accepted = has_boxes ? judge_boxes(outputs, numbers, clues, width, height) : std::vector<Judged>();
-  if (const Judged* const boxes = best_of(accepted)) return boxes_of(*boxes, outputs, clues);
+  const Recognition boxes = has_boxes ? recognise_detector(outputs, trial) : Recognition();
+  if (boxes.detector) return *boxes.detector;
+  const auto is_of_candidates = [&](const Numbers& output) {
+    return classes_in(output) > 0 && scores_candidates(output, numbers, clues);
+  };
+  if (best && numbers[*best].values.size() != clues.labels.size() && std::ranges::any_of(numbers, is_of_candidates)) best.reset();
   if (!best && std::ranges::all_of(numbers, [&](const Numbers& output) { return has_features(output, clues); }))
     return embedding(shapes_of(numbers));
   if (!best && numbers.size() == 1 && has_characters(numbers.front(), clues)) return reads_text(clues);
   // Beside other outputs a row of numbers may be the scores of boxes.
   const bool may_be_boxes = !best || numbers.size() > 1;
-  if (may_be_boxes && !accepted.empty()) {
-    if (std::any_of(accepted.begin(), accepted.end(), [](const Judged& each) { return each.fit == BoxFit::kNoEvidence; }))
-      return needs_a_photo(clues, numbers);
+  if (may_be_boxes && boxes.best_fit != BoxFit::kRefused) {
+    if (!clues.unknown_inputs.empty()) return unknown_layout(numbers, clues);
+    if (boxes.best_fit == BoxFit::kNoEvidence) return needs_a_photo(clues, numbers);
     if (!best)
       return not_read(clues, fmt::format("{}, for which every known format gives boxes outside the image or in its corner",
                                          shapes_of(numbers)));
@@ -330,14 +309,11 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
   if (best) return classes_of(numbers, *best, classes_in(numbers[*best]), clues);
   if (std::count_if(numbers.begin(), numbers.end(), is_map) == 1)
     for (const Numbers& output : numbers)
-      if (is_map(output)) return map_of(output, clues);
+      if (is_map(output)) return map_of(output, clues, height);
   // Its preprocessing depends on the task.
   if (clues.is_ultralytics())
     return not_read(clues, fmt::format("{}, which matches no known format of boxes or classes", shapes_of(numbers)));
-  OutputGuess unknown =
-      raw_outputs(kNumericModel, fmt::format("no known format of boxes or classes matches {}", shapes_of(numbers)));
-  unknown.is_unknown = true;
-  return unknown;
+  return unknown_layout(numbers, clues);
 }
 
 }  // namespace tideline

@@ -1,6 +1,5 @@
-// What a model answers with, found in the numbers that it gave for one picture: every likely way to read them is tried with the
-// steps that will read them later (models/output/output_steps.h). What the files declare comes first, then what explains the
-// numbers (models/autoconfig/box_fit.h); an empty result decides nothing. Pure; thread-safe.
+// What a model's outputs are, by its files and a trial run: boxes in a layout of the table of export signatures (signatures.h),
+// classes, text boxes, or numbers that stay as they are. Pure; thread-safe.
 #pragma once
 
 #include <string>
@@ -14,7 +13,7 @@
 namespace tideline {
 
 // What made the answer, as far as the preparation of pictures follows from it.
-enum class Family { kOther, kUltralytics, kYolox, kDetr, kTorchvision, kTensorflow, kSsd, kPaddle };
+enum class Family { kOther, kUltralytics, kYolox, kDetr, kRtDetr, kTorchvision, kTensorflow, kSsd, kPaddle, kPaddleDetection };
 
 struct OutputGuess {
   std::string what;          // "a detector of 80 classes"

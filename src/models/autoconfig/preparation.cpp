@@ -114,6 +114,17 @@ Values usual_values(const Clues& clues, const OutputGuess* output) {
     return {.certainty = Certainty::kSure, .why = "Ultralytics' models take values from 0 to 1"};
   if (family == Family::kYolox)
     return {.std = kOfBytes, .order = ChannelOrder::kBgr, .why = "YOLOX takes bytes from 0 to 255 in the order bgr"};
+  if (family == Family::kPaddleDetection || (finds_boxes && clues.takes("scale_factor"))) {
+    if (says_any(clues, {"plus", "ppyoloe+", "rtdetr", "rt_detr", "rt-detr"}))
+      return {.why = "PP-YOLOE+ and RT-DETR take values from 0 to 1; compare NormalizeImage in infer_cfg.yml"};
+    return {
+        .mean = kImagenetMean,
+        .std = kImagenetStd,
+        .why = "most of PaddleDetection's models take ImageNet's mean and deviation; compare NormalizeImage in infer_cfg.yml"};
+  }
+  if (finds_boxes && clues.says("dinov3"))
+    return {.mean = kImagenetMean, .std = kImagenetStd, .why = "a DINOv3 backbone takes ImageNet's mean and deviation"};
+  if (family == Family::kRtDetr) return {.why = "RT-DETR, D-FINE and DEIM take values from 0 to 1"};
   if (family == Family::kPaddle || says_any(clues, {"ppocr", "pp-ocr", "paddle"})) {
     const bool is_half = output != nullptr && !output->finds_boxes;
     return {.mean = is_half ? kHalf : kImagenetMean,
@@ -192,17 +203,13 @@ ResizeGuess fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
   ResizeGuess yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole image in its own aspect ratio"};
   ResizeGuess rtdetr{
       .mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches images for RT-DETR"};
-  const auto names_rtdetr = [](const std::string& text) {
-    return text.find("rtdetr") != std::string::npos || text.find("rt-detr") != std::string::npos;
-  };
   const std::string head = lower_case(clues.metadata("head"));
-  if (names_rtdetr(head)) return rtdetr;
+  if (clues.declares_rtdetr()) return rtdetr;
   for (const std::string_view known : {"detect", "segment", "pose"})
     if (head.find(known) != std::string::npos) return yolo;
   // "Ultralytics NAME model trained on PATH"
   const std::string_view description = clues.metadata("description");
   const std::string name = lower_case(description.substr(0, description.find(" model")));
-  if (names_rtdetr(name)) return rtdetr;
   ResizeGuess unknown{.why =
                           "Ultralytics keeps the aspect ratio for YOLO and stretches for RT-DETR; the file does not say which"};
   // Before the trial run there are no steps.
@@ -239,8 +246,9 @@ ResizeGuess fit_of(const Clues& clues, const OutputGuess* output) {
     return {.mode = ResizeMode::kCrop, .why = "classifiers are mostly tested on a centre crop of the image"};
   }
   if (output->family == Family::kYolox) return {.align = Align::kStart, .why = "YOLOX aligns the image at the top left"};
-  if (output->family == Family::kSsd || output->family == Family::kTensorflow || output->family == Family::kDetr ||
-      output->family == Family::kPaddle)
+  if (clues.takes("orig_target_sizes") || clues.takes("scale_factor") || output->family == Family::kSsd ||
+      output->family == Family::kTensorflow || output->family == Family::kDetr || output->family == Family::kRtDetr ||
+      output->family == Family::kPaddle || output->family == Family::kPaddleDetection)
     return {.mode = ResizeMode::kStretch, .why = "detectors of this kind are trained on stretched images"};
   return {.why = "most detectors expect the image in its own aspect ratio"};
 }

@@ -10,6 +10,7 @@
 #include "models/autoconfig/aspect_ratio.h"
 #include "models/autoconfig/clues.h"
 #include "models/autoconfig/first_run.h"
+#include "models/autoconfig/known_inputs.h"
 #include "models/autoconfig/known_labels.h"
 #include "models/autoconfig/label_guess.h"
 #include "models/autoconfig/output_guess.h"
@@ -74,12 +75,10 @@ bool answers_one_row(const Clues& clues) {
   return has_rank(spec.shape) && spec.shape.size() == 2 && !(clues.selects_rows && clues.has_open_rows(spec.name));
 }
 
-// A forecast looks like logits.
-void note_possible_forecast(OutputGuess& guess) {
-  if (guess.classes > 0 && !guess.is_sure)
-    guess.notes.emplace_back(
-        "the outputs were taken for class scores: if they are a forecast or other numbers, replace the `output` section with "
-        "`values`");
+std::vector<ConstantSection> known_constants(const Clues& clues, const Size& size) {
+  std::vector<ConstantSection> constants;
+  for (const TensorSpec& input : clues.known_inputs) constants.push_back(*known_constant(input, size[0], size[1]));
+  return constants;
 }
 
 class Reader {
@@ -123,16 +122,23 @@ class Reader {
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("config.json declares {} a speech recogniser: give a recording, as in --input clip.wav",
                                printable(clues_.file))};
-    if (sample_kind(given_.photo) != SampleKind::kImage) return read_signal_model(model, options);
+    // An array may hold a greyscale image.
+    const SampleKind kind = sample_kind(given_.photo);
+    const bool takes_images = clues_.picture && (kind == SampleKind::kImage || kind == SampleKind::kArray);
+    clues_.takes_readings = !takes_images && kind != SampleKind::kSound && !takes_tokens(model.graph());
+    if (kind != SampleKind::kImage) return read_signal_model(model, options);
     return clues_.picture ? read_picture_model(model, options) : read_array_model(model, options);
   }
 
   Result<Reading> read_picture_model(const Model& first, ModelOptions options) {
+    // As for `constants`, open dimensions of further inputs are 1.
     for (const TensorId id : first.graph().inputs)
-      if (const std::string& name = first.graph().tensor(id).spec.name; name != clues_.picture->name)
-        reading_.notes.push_back(
-            fmt::format("besides the image the model takes '{}': give it as --input {}=FILE.npy, or it gets synthetic values",
-                        printable(name), printable(name)));
+      if (TensorSpec spec = first.graph().tensor(id).spec;
+          spec.name != clues_.picture->name && has_rank(spec.shape) && !spec.shape.empty()) {
+        std::replace(spec.shape.begin(), is_known_input(spec) ? spec.shape.end() : spec.shape.begin() + 1, kUnknownDim,
+                     std::int64_t{1});
+        options.shapes.try_emplace(spec.name, spec.shape);
+      }
     const bool is_classifier = answers_one_row(clues_) || std::ranges::all_of(clues_.outputs, &DeclaredOutput::has_features);
     // A detector has to see the whole photo to find what is on it.
     const OutputGuess detector{.finds_boxes = true};
@@ -201,10 +207,11 @@ class Reader {
     return {};
   }
 
-  // Inputs without a value get synthetic ones.
+  // Inputs without a value get synthetic ones: the outputs only show a layout, and are never reported.
   Result<std::vector<Tensor>> run(const ModelOptions& options, std::vector<Tensor> inputs = {}) {
     TIDELINE_TRY(const Model model, Model::load(path_, options));
     if (options.input) {
+      TIDELINE_TRY(inputs, constant_inputs(model, known_constants(clues_, {options.input->width, options.input->height})));
       TIDELINE_TRY(Tensor picture, prepared_picture(*options.input, given_.photo));
       picture.spec.name = options.input->tensor;
       inputs.push_back(std::move(picture));
@@ -272,7 +279,22 @@ class Reader {
     if (given_.shapes.contains(clues_.picture->name))
       for (Remark& remark : reading_.remarks)
         if (remark.setting == "size") remark.why = "given with --shape";
+    set_constants(size, guess);
     return take(std::move(guess));
+  }
+
+  void set_constants(const Size& size, const OutputGuess& guess) {
+    for (const TensorSpec& input : clues_.unknown_inputs) reading_.missing_inputs.push_back(input.name);
+    for (ConstantSection& constant : known_constants(clues_, size)) {
+      // In other models than detectors, a size or a scale may mean something else.
+      if (guess.finds_boxes || constant.input == "pixel_mask")
+        reading_.config.constants.push_back(std::move(constant));
+      else
+        reading_.missing_inputs.push_back(constant.input);
+    }
+    if (!reading_.config.constants.empty())
+      reading_.remarks.push_back({"constants", guess.is_sure ? Certainty::kSure : Certainty::kGuessed,
+                                  "these inputs describe the resized image; change them together with `size`", ""});
   }
 
   // Rows, as scikit-learn's models take them. The trial has one; the file leaves their number open.
@@ -290,7 +312,6 @@ class Reader {
                    fmt::format("{} has no image input: its inputs are {}", printable(clues_.file), inputs_of(first))};
     TIDELINE_TRY(const std::vector<Tensor> outputs, run(options));
     TIDELINE_TRY(OutputGuess guess, guess_result(outputs));
-    note_possible_forecast(guess);
     return take(std::move(guess));
   }
 
@@ -329,10 +350,7 @@ class Reader {
       return std::ranges::count(reading_.config.state, output.spec.name, &StateSection::output) > 0;
     });
     if (auto transcript = guess_transcript(outputs, clues_, reading_)) return take(std::move(*transcript));
-    if (auto guess = guess_result(outputs); guess && !guess->finds_boxes && !guess->is_unknown) {
-      if (sample_kind(given_.photo) != SampleKind::kSound) note_possible_forecast(*guess);
-      return take(std::move(*guess));
-    }
+    if (auto guess = guess_result(outputs); guess && !guess->finds_boxes && !guess->is_unknown) return take(std::move(*guess));
     return take({.what = "a model with numeric results",
                  .notes = {"results are the model's outputs as they are: name their numbers under `values`"}});
   }
@@ -375,6 +393,11 @@ class Reader {
 
   Result<Reading> take(OutputGuess guess) {
     add_given_shapes();
+    for (const std::string& name : reading_.missing_inputs)
+      reading_.notes.push_back(
+          fmt::format("the model also takes '{0}', and runs on real data only with a value for it: write "
+                      "`constants: {{{0}: VALUE}}`, or give `run` --input {0}=FILE.npy",
+                      printable(name)));
     reading_.what = std::move(guess.what);
     is_unknown_ = guess.is_unknown;
     if (guess.section.steps.empty()) return keep_outputs_raw(guess);
@@ -425,13 +448,17 @@ class Reader {
                                            clues_.labels_from, known, guess.classes));
     const bool is_of_coco = guess.classes == 0 && (guess.family == Family::kTorchvision || guess.family == Family::kTensorflow);
     KnownLabels labels = guess.finds_boxes ? detector_labels(is_of_coco ? 90 : guess.classes) : classifier_labels(guess.classes);
+    const bool is_named_coco = guess.classes == 0 && clues_.says("coco") &&
+                               (guess.family == Family::kRtDetr || guess.family == Family::kPaddleDetection);
+    if (is_named_coco) labels = detector_labels(80);
     if (labels.labels.empty()) {
       reading_.notes.emplace_back("the file has no class names: write them as `labels` in the output section");
       return;
     }
     guess.section.labels = std::move(labels.labels);
     reading_.remarks.push_back({"labels", Certainty::kGuessed,
-                                fmt::format("as many as {} has; the file has no names", labels.set),
+                                is_named_coco ? "the file has no names, but is named after COCO"
+                                              : fmt::format("as many as {} has; the file has no names", labels.set),
                                 "a model that you trained has classes of your own"});
   }
 
@@ -452,6 +479,17 @@ class Reader {
 
 Result<Reading> read_a_model(const std::string& path, const ReadingOptions& options, const CancelToken& cancel) {
   return Reader(path, options, cancel).read();
+}
+
+Reading imagenet_classifier(const std::string& file, std::int64_t classes) {
+  constexpr std::uint32_t kSide = 224;
+  const Clues clues{.picture = TensorSpec{"", DType::kFloat32, {1, 3, kSide, kSide}}, .width = kSide, .height = kSide};
+  Reading reading{.model = file, .what = fmt::format("a classifier of {} classes", classes)};
+  reading.config.input = guess_preparation(clues, kSide, kSide, nullptr).input;
+  reading.config.output =
+      OutputSection{.steps = {{.kind = OutputKind::kTopk, .k = static_cast<std::uint32_t>(std::min(classes, kClassesShown))}}};
+  reading.remarks.push_back({"mean", Certainty::kSure, "as for the ImageNet weights of torchvision and timm", ""});
+  return reading;
 }
 
 }  // namespace tideline

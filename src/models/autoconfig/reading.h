@@ -38,9 +38,10 @@ struct Reading {
   std::string model;  // the file's name
   std::string what;   // "a detector of 80 classes, as Ultralytics exports it"
   ModelConfig config;
-  std::vector<Remark> remarks;     // one for each setting that is written
-  std::vector<std::string> notes;  // what the model answers beside that, and is not read
-  std::vector<OtherWay> others;    // the likeliest first
+  std::vector<Remark> remarks;                   // one for each setting that is written
+  std::vector<std::string> notes;                // what the model answers beside that, and is not read
+  std::vector<OtherWay> others;                  // the likeliest first
+  std::vector<std::string> missing_inputs = {};  // need a value from the user before the model can run on real data
 };
 
 struct ReadingOptions {
@@ -56,6 +57,9 @@ struct ReadingOptions {
 // Loads the model and runs it once, or a few times where its sizes have to be found. Embeddings and unknown outputs get no steps.
 // kUnsupported names what the model is when it has a known kind of result that no step reads; errors of loading and running.
 Result<Reading> read_a_model(const std::string& path, const ReadingOptions& options, const CancelToken& cancel);
+
+// For a network that is known to have torchvision's or timm's ImageNet preprocessing, and to end in a softmax.
+Reading imagenet_classifier(const std::string& file, std::int64_t classes);
 
 // The model.yaml, with a comment beside each setting. parse_model_config() makes Reading::config of it.
 std::string write_model_yaml(const Reading& reading);

@@ -250,8 +250,7 @@ void guess_state(const std::vector<TensorSpec>& others, std::vector<Tensor>& out
       return is_real(input) && candidate.spec.dtype == input.dtype && candidate.spec.shape == input.shape;
     });
     if (output == outputs.end()) {
-      reading.notes.push_back(fmt::format(
-          "the model also takes '{}': give it a value under `constants`, or it gets synthetic ones", printable(input.name)));
+      reading.missing_inputs.push_back(input.name);
       continue;
     }
     reading.config.state.push_back({input.name, output->spec.name});

@@ -1,4 +1,4 @@
-// The values of `constants` and the initial `state` of model.yaml. Internal to load/.
+// The values of `constants` and the initial `state` of model.yaml.
 #pragma once
 
 #include "models/load/configured.h"

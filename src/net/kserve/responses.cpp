@@ -56,11 +56,13 @@ http::Response model_metadata(const ModelDescription& model) {
 
 http::Response model_config(const ModelDescription& model) {
   // A batch size of 0 says that the dimensions are complete.
-  return json_response({{"name", model.name},
-                        {"platform", "onnxruntime_onnx"},
-                        {"max_batch_size", 0},
-                        {"input", config_of(model.inputs)},
-                        {"output", config_of(model.outputs)}});
+  Json config{{"name", model.name},
+              {"platform", "onnxruntime_onnx"},
+              {"max_batch_size", 0},
+              {"input", config_of(model.inputs)},
+              {"output", config_of(model.outputs)}};
+  if (!model.metadata.empty()) config["parameters"]["metadata"]["string_value"] = model.metadata;
+  return json_response(config);
 }
 
 http::Response infer_response(const Json& head, const std::vector<Tensor>& outputs, const std::vector<SelectedOutput>& selected) {

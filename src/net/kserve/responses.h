@@ -23,6 +23,7 @@ struct ModelDescription {
   std::vector<std::string> versions;
   std::vector<TensorSpec> inputs;
   std::vector<TensorSpec> outputs;
+  std::string metadata = {};  // the parameter of that name in the configuration; empty: none
 };
 // A tensor of unknown rank has the shape [-1].
 http::Response model_metadata(const ModelDescription& model);

@@ -9,6 +9,7 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "models/load/configured.h"
+#include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "train/leakage/features.h"
 
@@ -142,6 +143,7 @@ void add_notes(const LoadedModel& loaded, const Images& images, std::vector<std:
 
 Result<Measurement> measure(const Request& request, const Control& control, const OnAttack& on_attack) {
   TIDELINE_TRY(const LoadedModel loaded, load_for_images(request, control));
+  TIDELINE_CHECK_OK(check_real_inputs(loaded));
   const Chain& chain = loaded.chain;
   TIDELINE_TRY(const std::set<std::uint32_t> chosen, chosen_cuts(request, loaded));
   TIDELINE_TRY(const Images images, read_images(request, loaded, control));

@@ -17,6 +17,7 @@
 #include "models/data/numbers.h"
 #include "models/input/input_steps.h"
 #include "models/input/normalisation.h"
+#include "models/load/real_inputs.h"
 
 namespace tideline::compression {
 namespace {
@@ -204,6 +205,7 @@ Status check_sources(const SampleSources& sources) {
 
 Result<SampleSet> read_samples(const LoadedModel& loaded, const SampleSources& sources, const Control& control) {
   TIDELINE_CHECK_OK(check_sources(sources));
+  TIDELINE_CHECK_OK(check_real_inputs(loaded));
   return SampleReader(loaded, sources, control).read();
 }
 

@@ -1,0 +1,155 @@
+// Goal: a detector is read only if a row of the table accounts for it, and its further inputs get the exporter's values.
+// Method: models with fixed outputs in known and unknown layouts. tests/e2e/formats_test.cpp checks the decoded boxes.
+#include "models/autoconfig/signatures.h"
+
+#include <cmath>
+#include <cstdlib>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/autoconfig/reading.h"
+#include "models/autoconfig/test_answers.h"
+
+namespace tideline {
+namespace {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+class SignaturesTest : public testing::Test {
+ protected:
+  Result<Reading> read(const onnx::ModelProto& proto, const ReadingOptions& options = {}) const {
+    TIDELINE_CHECK_OK(write_file_atomic(folder_.path() + "/net.onnx", proto.SerializeAsString()));
+    TIDELINE_TRY(Reading reading, read_a_model(folder_.path() + "/net.onnx", options, {}));
+    TIDELINE_TRY(reading.config, parse_model_config(write_model_yaml(reading), "written.yaml"));
+    return reading;
+  }
+
+  // Values that scatter between `low` and `high`.
+  static test::Fixed scattered(const std::string& name, const test::Dims& shape, float low, float high) {
+    std::size_t count = 1;
+    for (const std::int64_t dim : shape) count *= static_cast<std::size_t>(dim);
+    std::vector<float> values(count);
+    for (std::size_t i = 0; i < count; ++i)
+      values[i] = low + (high - low) * static_cast<float>(std::fmod(std::abs(std::sin(static_cast<double>(i))) * 1e4, 1));
+    return {name, shape, values};
+  }
+
+  TempFolder folder_ = TempFolder::make("tideline-signatures-test").value();
+};
+
+TEST_F(SignaturesTest, UnknownLayoutsGiveNeitherBoxesNorClasses) {
+  const std::vector<std::vector<test::Fixed>> layouts{
+      {scattered("scores for each scale", {128, 1}, 0, 1), scattered("b", {32, 1}, 0, 1), scattered("c", {128, 4}, 0, 4),
+       scattered("d", {32, 4}, 0, 4)},
+      {scattered("distributions", {1, 100, 32}, -4, 4), scattered("b", {1, 100, 80}, 0, 1)},
+      {{"decoded scales", {1, 64, 85}, test::rows(64, 81)}, {"b", {1, 16, 85}, test::rows(16, 81)}},
+      {scattered("separate objectness", {1, 84, 1}, 0, 1),
+       {"b", {1, 84, 4}, test::rows(84, 0)},
+       scattered("c", {1, 84, 3}, 0, 1)},
+      {scattered("offsets from priors", {1, 1200, 4}, -1, 1.9F), scattered("b", {1, 1200, 2}, 0, 1)},
+      {scattered("distances to the sides", {1, 84, 4}, 8, 20), scattered("b", {1, 84, 3}, 0, 1)},
+      {scattered("sigmoids of anchors", {1, 252, 8}, 0.3F, 0.7F)},
+      {scattered("key points", {1, 6, 56}, 0, 1)},
+      {scattered("anchor-free heads", {1, 144, 8, 8}, -3, 3), scattered("b", {1, 144, 4, 4}, -3, 3),
+       scattered("c", {1, 144, 2, 2}, -3, 3)},
+      {scattered("one coarse grid", {1, 85, 5, 5}, 0, 1)}};
+  for (const auto& outputs : layouts) {
+    SCOPED_TRACE(outputs[0].name);
+    const auto reading = read(test::answering(outputs));
+    EXPECT_FALSE(reading && reading->config.output);
+    EXPECT_THAT(reading ? reading->notes : std::vector{reading.error().message}, Contains(HasSubstr("#other-layouts")));
+  }
+}
+
+TEST_F(SignaturesTest, AuxiliaryHeadsAreNamedAndLeftOut) {
+  const std::vector<float> head = test::turned(test::rows(84, 2), 6);
+  const Reading reading =
+      read(test::answering({{"main", {1, 6, 84}, head}, {"aux", {1, 6, 84}, head}, scattered("raw", {1, 66, 8, 8}, -3, 3)}))
+          .value();
+  EXPECT_THAT(reading.config.output->tensors, ElementsAre("main"));
+  EXPECT_THAT(reading.notes, Contains(HasSubstr("'aux', 'raw'")));
+}
+
+TEST_F(SignaturesTest, SizesHaveTheOrderOfTheirExporter) {
+  onnx::ModelProto dfine = test::answering(
+      {scattered("scores", {1, 300}, 0, 0), scattered("labels", {1, 300}, 0, 0), scattered("boxes", {1, 300, 4}, 0, 0)},
+      {-1, 3, -1, -1});
+  test::add_input(dfine, "orig_target_sizes", {-1, 2}, onnx::TensorProto::INT64);
+  const Reading wide = read(dfine, {.aspect_ratio = 2}).value();
+  EXPECT_EQ(setting_text(wide, "constants"), "{orig_target_sizes: [640, 320]}");
+  EXPECT_THAT(wide.config.output->tensors, ElementsAre("boxes", "scores", "labels"));
+  EXPECT_EQ(wide.config.input->resize, ResizeMode::kStretch);
+
+  onnx::ModelProto paddle = test::answering({scattered("rows", {100, 6}, 0, 0), {"count", {1}, {0}}}, {1, 3, 32, 64});
+  for (const char* name : {"im_shape", "scale_factor"}) test::add_input(paddle, name, {-1, 2});
+  const Reading reading = read(paddle).value();
+  EXPECT_EQ(setting_text(reading, "constants"), "{im_shape: [32, 64], scale_factor: 1}");
+  EXPECT_EQ(reading.config.output->steps[0].columns.at(0), BoxColumn::kClass);
+  EXPECT_EQ(reading.config.input->channels, ChannelOrder::kRgb);
+}
+
+TEST_F(SignaturesTest, TwoClassesDoNotHideTheLayoutOfRtDetr) {
+  const auto format_of = [&](float last) {
+    onnx::ModelProto proto = test::answering({{"output0", {1, 2, 6}, {0.3F, 0.3F, 0.5F, 0.5F, 0.9F, last, 0, 0, 0, 0, 0, 0}}});
+    test::say_ultralytics(proto, "detect", "{0: 'cat', 1: 'dog'}");
+    test::say(proto, "head", "RTDETRDecoder");
+    return read(proto).value().config.output->steps[0];
+  };
+  EXPECT_EQ(format_of(1).columns.at(0), BoxColumn::kCx);
+  EXPECT_EQ(format_of(0.01F).format, BoxFormat::kRows);
+}
+
+TEST_F(SignaturesTest, RfDetrStatesItsClassesAndNormalisation) {
+  const auto with_metadata = [&](const std::string& text) {
+    onnx::ModelProto proto =
+        test::answering({{"dets", {1, 100, 4}, test::rows(100, 0, 1 / 64.0F)}, scattered("labels", {1, 100, 4}, -9, -1)});
+    test::say(proto, "rfdetr_inference", text);
+    return read(proto).value();
+  };
+  const Reading reading =
+      with_metadata(R"({"means": [0.1, 0.2, 0.3], "stds": [1, 1, 1], "class_id_to_name": {"1": "cat", "3": "dog"}})");
+  EXPECT_THAT(reading.config.output->labels, ElementsAre("0", "cat", "2", "dog"));
+  EXPECT_THAT(reading.config.input->mean, ElementsAre(0.1F, 0.2F, 0.3F));
+  EXPECT_EQ(reading.config.output->steps[0].scores, ScoreRule::kSigmoid);
+  for (const char* broken : {"[]", "{", R"({"means": [0, 0, 0], "stds": [0, 0, 0]})"})
+    EXPECT_THAT(with_metadata(broken).notes, Contains(HasSubstr("`rfdetr_inference` in the file is not used")));
+}
+
+TEST_F(SignaturesTest, ReadingsGiveClassesOnlyOnEvidence) {
+  const auto series = [](const std::string& name) { return test::answering({{name, {1, 3}, {0.2F, 0.3F, 0.5F}}}, {1, 16, 1}); };
+  for (const char* name : {"forecast", "output", "anomaly_scores"})
+    EXPECT_FALSE(read(series(name)).value().config.output) << name;
+  onnx::ModelProto labelled = series("output"), activated = series("output");
+  test::say(labelled, "classes", "[idle, worn, broken]");
+  test::add_node(activated, "Softmax", {"output"}, {"y"});
+  activated.mutable_graph()->mutable_output(0)->set_name("y");
+  for (const onnx::ModelProto& proto : {series("logits"), labelled, activated})
+    EXPECT_EQ(read(proto).value().what, "a classifier of 3 classes");
+}
+
+TEST_F(SignaturesTest, ImportedWeightsTakeAnyPhotoUpright) {
+  const InputSection input = *parse_model_config(write_model_yaml(imagenet_classifier("net.onnx", 3)), "net.yaml").value().input;
+  EXPECT_EQ(input, (InputSection{.orientation = Orientation::kExif,
+                                 .width = 224,
+                                 .height = 224,
+                                 .resize = ResizeMode::kCrop,
+                                 .mean = {0.485F, 0.456F, 0.406F},
+                                 .std = {0.229F, 0.224F, 0.225F}}));
+}
+
+TEST_F(SignaturesTest, TheManualListsEveryRow) {
+  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
+  ASSERT_NE(source, nullptr);
+  const std::string page = read_file(std::string(source) + "/docs/reference/detectors.md", limits::kYamlFileBytesMax).value();
+  for (const std::string_view exporter : known_exporters())
+    EXPECT_NE(page.find("| " + std::string(exporter) + " |"), std::string::npos) << exporter;
+}
+
+}  // namespace
+}  // namespace tideline
