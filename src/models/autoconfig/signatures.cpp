@@ -52,7 +52,6 @@ Evidence values(const Match& /*match*/) { return kValues; }
 Evidence layout(const Match& /*match*/) { return kLayout; }
 Evidence output_names(const Match& /*match*/) { return kDeclared; }
 Evidence ultralytics(const Match& match) { return declared_if(match.trial.clues.is_ultralytics(), kValues); }
-Evidence rtdetr_head(const Match& match) { return declared_if(match.trial.clues.declares_rtdetr(), kValues); }
 Evidence mask_task(const Match& match) {
   const std::string_view task = match.trial.clues.metadata("task");
   return declared_if(match.trial.clues.is_ultralytics() && (task == "segment" || task == "pose"));
@@ -116,7 +115,7 @@ const std::vector<ExportSignature>& export_signatures() {
       {"DETRs without metadata", kPair, kBesidePair, by::few_rows, candidates_and_scores, kDetr, "rfdetr"},
       {"YOLO-NAS, DAMO-YOLO, UltraFace", kPair, kBesidePair, by::values, candidates_and_scores},
 
-      {"Ultralytics RT-DETR", {kRowsOf6}, {kFeatures}, by::rtdetr_head, relative_centre_score_class, kRtDetr},
+      {"Ultralytics RT-DETR", {kRowsOf6}, {kFeatures}, by::ultralytics, relative_centre_score_class, kRtDetr},
       {"YOLOv10, YOLO26, YOLO with NMS, DeepStream", {kRowsOf6}, kBesideRows, by::ultralytics, corners_score_class},
       {"Ultralytics end-to-end segmentation and pose", {kRows}, kBesideRows, by::mask_task, corners_score_class_and_masks},
       {"PaddleDetection", {kRowsOf6}, kBesideRows, by::scale_factor, class_score_corners, kPaddleDetection},
