@@ -12,6 +12,9 @@ constexpr double kDetectorNoise = 0.05;
 constexpr std::array<double, 4> kFirstSpeed{1.5, 0.75, 0.2, 0.2};
 // For each axis, the change of speed within a second.
 constexpr std::array<double, 4> kSpeedChange{0.25, 0.15, 0.1, 0.1};
+// Of a fast object, as shares of its speed: the change within a second, mostly by perspective, and the error of one step, mostly
+// from the times of the frames.
+constexpr double kFastSpeedChange = 0.5, kFastStepError = 0.15;
 
 std::array<double, 4> axes_of(const Rect& box) { return {box.x, box.y, box.width, box.height}; }
 
@@ -33,10 +36,18 @@ BoxMotion::BoxMotion(const Rect& first) : size_(std::max(first.width, first.heig
         .value = values[i], .value_variance = squared(kDetectorNoise * size_), .speed_variance = squared(kFirstSpeed[i] * size_)};
 }
 
+BoxMotion::BoxMotion(const Rect& earlier, const Rect& last, double seconds) : BoxMotion(last) {
+  axes_[0].speed = (last.x - earlier.x) / seconds;
+  axes_[1].speed = (last.y - earlier.y) / seconds;
+  is_fast_ = true;
+}
+
 void BoxMotion::predict(double seconds) {
   for (std::size_t i = 0; i < axes_.size(); ++i) {
     Axis& axis = axes_[i];
-    const double noise = squared(kSpeedChange[i] * size_) * seconds;
+    const double fast_speed = is_fast_ && i < 2 ? axis.speed : 0;
+    const double noise = (squared(kSpeedChange[i] * size_) + squared(kFastSpeedChange * fast_speed)) * seconds;
+    axis.value_variance += squared(kFastStepError * fast_speed * seconds);
     // A box that shrinks while it is hidden must not vanish.
     if (i >= 2 && axis.value + axis.speed * seconds < axis.value / 2) axis.speed = 0;
     axis.value += axis.speed * seconds;

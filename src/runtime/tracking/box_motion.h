@@ -19,6 +19,8 @@ class BoxMotion {
  public:
   // REQUIRES of all boxes: finite, with a width and a height above 0.
   explicit BoxMotion(const Rect& first);
+  // For an object that is too fast for the speeds that a new filter expects. REQUIRES: seconds > 0.
+  BoxMotion(const Rect& earlier, const Rect& last, double seconds);
 
   void predict(double seconds);
   void correct(const Rect& seen);
@@ -34,6 +36,7 @@ class BoxMotion {
   };
   std::array<Axis, 4> axes_;  // as in Rect
   double size_;               // the longer side of the last box
+  bool is_fast_ = false;      // its noise also grows with its speed
 };
 
 }  // namespace tideline::tracking

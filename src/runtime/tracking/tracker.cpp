@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "runtime/tracking/assignment.h"
@@ -21,6 +22,10 @@ constexpr double kSurpriseMax = 9.21, kJumpMax = 3, kGrowthMax = 1.5;
 // An object may have turned while it was missed once, if its last box is no older than this.
 constexpr std::int64_t kTurnMsMax = 1'000;
 constexpr double kUntrackedOverlap = 0.1;
+// The pass along a line: the longest step in sizes of the box, and the error of the third box as a share of its step.
+constexpr double kLineStepMax = 12, kLineErrorMax = 0.35;
+// Among more single sightings than this, three lie on a line by chance.
+constexpr std::size_t kLineSightingsMax = 24;
 // Labels flicker, so another label only makes a match less attractive.
 constexpr double kOtherLabelFactor = 0.5;
 // A label replaces the present one when it has this many times its votes.
@@ -147,6 +152,56 @@ double gain_by_distance(const Track& track, const BoxMotion& motion, const Candi
   return (kSurpriseMax - motion.surprise(box.rect)) / growth;
 }
 
+// Above 0 if two single sightings and the box are one object at a steady velocity.
+double gain_along_line(const Track& first, const Track& second, const Candidate& box, std::int64_t now_ms) {
+  const auto is_alike = [&](const Track& track, const Rect& next) {
+    return is_same_label(track.label(), *box.prediction) &&
+           std::max(track.last.height / next.height, next.height / track.last.height) <= kGrowthMax;
+  };
+  if (first.last_ms >= second.last_ms || !is_alike(first, second.last) || !is_alike(second, box.rect)) return 0;
+  const double ratio = static_cast<double>(now_ms - second.last_ms) / static_cast<double>(second.last_ms - first.last_ms);
+  const double dx = (second.last.x - first.last.x) * ratio, dy = (second.last.y - first.last.y) * ratio;
+  const double step = std::hypot(dx, dy), size = std::max(second.last.width, second.last.height);
+  if (step == 0 || step > kLineStepMax * size) return 0;
+  // Perspective and uneven frame times move a box along its way, and much less across it.
+  const double error_x = box.rect.x - second.last.x - dx, error_y = box.rect.y - second.last.y - dy;
+  if (std::abs(error_x * dy - error_y * dx) / step > size / 2) return 0;
+  return kLineErrorMax - std::hypot(error_x, error_y) / step;
+}
+
+// A small, fast object starts a track in every frame, because two distant boxes prove nothing. Three on a line do.
+void match_along_lines(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, double start_score) {
+  std::vector<std::size_t> singles;
+  for (std::size_t i = 0; i < tracks.size(); ++i)
+    if (!tracks[i].box && tracks[i].first_ms == tracks[i].last_ms) singles.push_back(i);
+  if (singles.size() > kLineSightingsMax) return;
+  struct Line {
+    double gain = 0;
+    std::size_t first = 0, second = 0;
+    Candidate* box = nullptr;
+  };
+  std::vector<Line> lines;
+  for (Candidate& box : boxes) {
+    if (box.is_taken || box.is_untracked_object || box.score < start_score) continue;
+    for (const std::size_t first : singles)
+      for (const std::size_t second : singles)
+        if (const double gain = gain_along_line(tracks[first], tracks[second], box, now_ms); gain > 0)
+          lines.push_back({gain, first, second, &box});
+  }
+  std::ranges::stable_sort(lines, std::greater{}, &Line::gain);
+  std::set<std::uint64_t> used;
+  for (const Line& line : lines) {
+    const Track& first = tracks[line.first];
+    Track& track = tracks[line.second];
+    if (line.box->is_taken || used.contains(first.id) || used.contains(track.id)) continue;
+    used.insert({first.id, track.id});
+    track.motion = BoxMotion(track.last, line.box->rect, static_cast<double>(now_ms - track.last_ms) / 1e3);
+    track.first_ms = first.first_ms;
+    take_box(track, *line.box, now_ms);
+  }
+  std::erase_if(tracks, [&](const Track& track) { return !track.box && used.contains(track.id); });
+}
+
 // Whoever appears near that edge is more likely the next visitor than this one.
 bool has_left_image(const Track& track, const Rect& expected, const std::optional<Detections::Size>& size) {
   if (track.misses < 2 || !size || size->height == 0) return false;
@@ -249,6 +304,7 @@ void Tracker::update(const Frame& frame) {
     match_pass(tracks_, boxes, now, gain_after_turn, &Track::restart);
   }
   undo_departures(tracks_, boxes, now, last_id_);
+  match_along_lines(tracks_, boxes, now, frame.start_score);
 
   for (Track& track : tracks_) {
     if (track.box) continue;

@@ -184,6 +184,28 @@ TEST_F(SceneTest, AWalkThroughIsOneVisitAtAnyRate) {
   }
 }
 
+TEST_F(SceneTest, ASmallFastCarIsOneVisit) {
+  for (const int period : {40, 200, 1000})
+    for (const double first_step : {15, 40, 100})
+      for (const double growth : {1.0, 1.08}) {
+        SCOPED_TRACE(testing::Message() << period << " ms, " << first_step << " pixels, growth " << growth);
+        scene = {};
+        events.clear();
+        double x = 990, step = first_step;
+        for (int frame = 0; x > 0; ++frame, x -= step, step *= growth) {
+          period_ms = period + frame % 2 * period / 10;
+          show({{.prediction = {.score = 0.9, .label = "car"}, .x1 = x - 10, .y1 = x / 4, .x2 = x + 10, .y2 = x / 4 + 12}});
+        }
+        EXPECT_THAT(visits(), ElementsAre("enter car drive"));
+      }
+}
+
+TEST_F(SceneTest, ScatteredSmallBoxesAreNoVisit) {
+  for (const double x : {50, 130, 450, 250, 350})
+    show({{.prediction = {.score = 0.9, .label = "car"}, .x1 = x - 10, .y1 = 200, .x2 = x + 10, .y2 = 212}});
+  EXPECT_THAT(visits(), IsEmpty());
+}
+
 TEST_F(SceneTest, APersonWhoStartsStopsAndTurnsIsOneVisitor) {
   for (const std::int64_t period : {40, 200, 333, 500, 1'000}) {
     period_ms = period;
