@@ -32,8 +32,6 @@ bool contains_in_any_case(std::string_view text, std::string_view part) {
 }  // namespace
 
 void SensorCurve::add(std::int64_t time_ms, float value) {
-  // The sensor's clock was set back.
-  while (!points.empty() && points.back().time_ms / step_ms > time_ms / step_ms) points.pop_back();
   append_point(*this, {time_ms, value, value});
   while (points.size() > kCurvePointsMax && step_ms < kCurveStepMsMax) {
     step_ms *= 2;

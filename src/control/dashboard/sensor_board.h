@@ -26,7 +26,7 @@ struct SensorCurve {
     std::int64_t time_ms = 0;
     float low = 0, high = 0;
   };
-  std::vector<Point> points = {};
+  std::vector<Point> points = {};  // in the order of arrival, so times go back where a clock did
   std::int64_t step_ms = 1000;
   void add(std::int64_t time_ms, float value);
 };

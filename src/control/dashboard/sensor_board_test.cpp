@@ -65,6 +65,16 @@ TEST(SensorBoard, ARestoredRowKeepsItsHistoryAndItsInterval) {
   EXPECT_EQ(after.summary(at_second(37))["silent"], 1);
 }
 
+TEST(SensorBoard, AStepOfTheClockDeletesNoRowAndNoCurve) {
+  SensorBoard before, after;
+  for (int second = 100; second < 110; ++second) report_level(before, "a", 1, second);
+  const SensorBoard::Key key{"pumps", "", "a"};
+  ASSERT_TRUE(after.restore(key, before.record(key, at_second(110), 0), at_second(5), 1'800'000'000'000));
+  after.set_tasks({{"pumps", {}}}, at_second(5));
+  report_level(after, "a", 1, 6);
+  EXPECT_EQ(after.list("", 1, at_second(6))["sensors"][0]["values"][0]["curve"].size(), 11U);
+}
+
 TEST(SensorHistory, SavesAlertsAtOnceAndHealsAfterDamage) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string disk = folder.path() + "/disk", file = disk + "/sensors";

@@ -14,6 +14,7 @@ constexpr const char* kRecordName = "sensor record";
 constexpr std::int64_t kAnyTimeMs = std::numeric_limits<std::int64_t>::max();
 // Keeps the steady clock's nanoseconds from overflowing.
 constexpr std::int64_t kRecordAgeMsMax = std::chrono::milliseconds(std::chrono::years(10)).count();
+constexpr std::int64_t kRestoredSilenceMsMax = std::chrono::milliseconds(std::chrono::days(1)).count();
 constexpr double kNoNumber = std::numeric_limits<double>::quiet_NaN();
 
 // A missing list is empty.
@@ -88,8 +89,9 @@ Status SensorBoard::restore(const Key& key, std::string_view record, SteadyTime 
   Sensor sensor;
   TIDELINE_TRY(const std::int64_t heard_ms, map.integer("heard_ms", -kAnyTimeMs, kAnyTimeMs));
   TIDELINE_TRY(const std::int64_t patience_ms, map.integer("patience_ms", 0, kRecordAgeMsMax));
-  // A gateway without a battery may start with its clock in the past.
-  const SteadyTime heard = now - std::chrono::milliseconds(now_ms - std::clamp(heard_ms, now_ms - kRecordAgeMsMax, now_ms));
+  // The clock may have stepped in either direction, which must not make the board forget the sensor.
+  const SteadyTime heard =
+      now - std::chrono::milliseconds(now_ms - std::clamp(heard_ms, now_ms - patience_ms - kRestoredSilenceMsMax, now_ms));
   const std::chrono::milliseconds patience(patience_ms);
   sensor.liveness = {.patience = patience, .heard = heard, .first_heard = heard - patience, .is_heard = true};
   sensor.is_restored = true;

@@ -79,17 +79,20 @@ void VisitHistory::store(const answers::Event& event) {
   report(written, true);
 }
 
-Status VisitHistory::connect() {
-  if (store_ && store_->is_in_place()) return {};
-  store_.reset();
-  TIDELINE_TRY(store_, VisitStore::open(settings_.file));
-  return {};
+Result<std::int64_t> VisitHistory::connect() {
+  if (!store_ || !store_->is_in_place()) {
+    store_.reset();
+    TIDELINE_TRY(store_, VisitStore::open(settings_.file));
+  }
+  const std::int64_t now_ms = wall_ms();
+  TIDELINE_CHECK_OK(store_->follow_clock(settings_.retention, now_ms, std::chrono::steady_clock::now()));
+  return now_ms;
 }
 
 Status VisitHistory::write(const VisitRecord& visit, const std::string& jpeg) {
-  TIDELINE_CHECK_OK(connect());
-  TIDELINE_CHECK_OK(store_->put(visit, jpeg, wall_ms()));
-  if (const auto deleted = store_->prune(settings_.retention, wall_ms()); !deleted) return deleted.error();
+  TIDELINE_TRY(const std::int64_t now_ms, connect());
+  TIDELINE_CHECK_OK(store_->put(visit, jpeg, now_ms));
+  if (const auto deleted = store_->prune(settings_.retention, now_ms); !deleted) return deleted.error();
   return {};
 }
 
@@ -99,8 +102,9 @@ void VisitHistory::expire() {
   std::error_code ignored;
   if (!store_ && !std::filesystem::exists(settings_.file, ignored)) return;
   const bool was_open = store_.has_value();
-  if (const Status connected = connect(); !connected) return report(connected, false);
-  const auto deleted = store_->prune(settings_.retention, wall_ms());
+  const auto now_ms = connect();
+  if (!now_ms) return report(now_ms.error(), false);
+  const auto deleted = store_->prune(settings_.retention, *now_ms);
   report(deleted ? Status() : Status(deleted.error()), !was_open || (deleted && *deleted > 0));
 }
 

@@ -48,7 +48,7 @@ class VisitHistory {
   void store(const answers::Event& event);
   void expire();
   // These require store_mutex_.
-  Status connect();
+  Result<std::int64_t> connect();  // returns the time to give to the store
   Status write(const VisitRecord& visit, const std::string& jpeg);
   void report(const Status& status, bool has_changed);
 

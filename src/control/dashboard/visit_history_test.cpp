@@ -80,6 +80,33 @@ TEST(VisitStore, TheFileStaysWithinItsQuotaAndAge) {
   EXPECT_EQ(store.snapshot(visits.back().number - 1).value(), "");
 }
 
+TEST(VisitStore, AStepOfTheClockNeitherDeletesAVisitNorProlongsIt) {
+  const VisitRetention retention{.age = std::chrono::days(10)};
+  for (const std::int64_t step_days : {20'000, -20'000})
+    for (const bool restarts : {false, true}) {
+      SCOPED_TRACE(fmt::format("{} days, restart: {}", step_days, restarts));
+      const TempFolder folder = TempFolder::make("visits").value();
+      std::optional<VisitStore> store = VisitStore::open(folder.path() + "/visits").value();
+      std::int64_t start_days = 20'000;
+      const auto deleted_on = [&](int day) {
+        const std::int64_t now_ms = (start_days + day) * kDayMs;
+        EXPECT_TRUE(store->follow_clock(retention, now_ms, std::chrono::steady_clock::time_point(std::chrono::days(day))));
+        return store->prune(retention, now_ms).value();
+      };
+      deleted_on(0);
+      ASSERT_TRUE(store->put({.id = "a"}, "", start_days * kDayMs));
+      EXPECT_EQ(deleted_on(5), 0U);
+      if (restarts) {
+        store.reset();
+        store = VisitStore::open(folder.path() + "/visits").value();
+      }
+      start_days += step_days;
+      EXPECT_EQ(deleted_on(5), 0U);
+      EXPECT_EQ(deleted_on(9), 0U);
+      EXPECT_EQ(deleted_on(11), 1U);
+    }
+}
+
 TEST(VisitHistory, ListsByPageDayAndTextAfterARestart) {
   const TempFolder folder = TempFolder::make("visits").value();
   const HistorySettings settings{.file = folder.path() + "/visits"};

@@ -22,12 +22,16 @@ constexpr sqlite::Format kVisitFormat{
         "CREATE INDEX IF NOT EXISTS visits_by_age ON visits (stored_ms);"
         "CREATE TABLE IF NOT EXISTS snapshots (number INTEGER PRIMARY KEY, jpeg BLOB);"
         "CREATE TABLE IF NOT EXISTS boxes (number INTEGER PRIMARY KEY, x1 REAL, y1 REAL, x2 REAL, y2 REAL);"
+        "CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, time_ms INTEGER);"
         "CREATE TRIGGER IF NOT EXISTS delete_box AFTER DELETE ON visits BEGIN DELETE FROM boxes WHERE number = old.number; END",
     .shrinks = true};
 
 // A row with its index entries, and the unused part of a snapshot's last page.
 constexpr std::int64_t kVisitRowBytes = 512;
 constexpr std::int64_t kSnapshotSlackBytes = 2048;
+// A smaller difference between the clocks is not worth rewriting every row.
+constexpr std::int64_t kClockStepMsMin = 10'000;
+constexpr int kRetentionPerDowntime = 10;
 
 std::int64_t or_any(std::int64_t limit) { return limit > 0 ? limit : std::numeric_limits<std::int64_t>::max(); }
 
@@ -104,6 +108,33 @@ Status VisitStore::put(const VisitRecord& visit, const std::string& jpeg, std::i
     box.exec();
   }));
   bytes_ = bytes;
+  return {};
+}
+
+Status VisitStore::follow_clock(const VisitRetention& retention, std::int64_t now_ms, std::chrono::steady_clock::time_point now) {
+  const std::int64_t offset_ms = now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()).count();
+  std::int64_t step_ms = offset_ms - clock_offset_ms_.value_or(offset_ms);
+  TIDELINE_CHECK_OK(database_->transaction([&](SQLite::Database& db) {
+    if (!clock_offset_ms_) {
+      // Releases up to 1.0.0 add visits without recording the clock.
+      SQLite::Statement gap(
+          db,
+          "SELECT ? - max(stored_ms, coalesce((SELECT time_ms FROM clock), stored_ms)) FROM visits ORDER BY number DESC LIMIT 1");
+      gap.bind(1, now_ms);
+      const std::int64_t gap_ms = gap.executeStep() ? gap.getColumn(0).getInt64() : 0;
+      step_ms =
+          gap_ms - std::clamp<std::int64_t>(gap_ms, 0, std::chrono::milliseconds(retention.age).count() / kRetentionPerDowntime);
+    }
+    const auto write = [&](const char* text, std::int64_t value) {
+      SQLite::Statement statement(db, text);
+      statement.bind(1, value);
+      statement.exec();
+    };
+    if (step_ms > -kClockStepMsMin && step_ms < kClockStepMsMin) step_ms = 0;
+    if (step_ms != 0) write("UPDATE visits SET stored_ms = stored_ms + ?", step_ms);
+    write("REPLACE INTO clock VALUES (0, ?)", now_ms);
+  }));
+  if (!clock_offset_ms_ || step_ms != 0) clock_offset_ms_ = offset_ms;
   return {};
 }
 

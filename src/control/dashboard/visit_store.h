@@ -55,6 +55,9 @@ class VisitStore {
 
   // Adds the visit, or updates the one with its id. An end stays, and so does a snapshot if `jpeg` is empty.
   Status put(const VisitRecord& visit, const std::string& jpeg, std::int64_t now_ms);
+  // Keeps the ages of the stored visits free of steps of the wall clock. Call it before put() and prune(), with their `now_ms`.
+  // The time for which the store was closed cannot be told from a step, so it counts for a tenth of `retention.age` at most.
+  Status follow_clock(const VisitRetention& retention, std::int64_t now_ms, std::chrono::steady_clock::time_point now);
   // Deletes the oldest visits until the rest keep to the limits, and returns their number. Age counts from the first put(),
   // because a camera's clock may be wrong.
   Result<std::size_t> prune(const VisitRetention& retention, std::int64_t now_ms);
@@ -69,6 +72,8 @@ class VisitStore {
   explicit VisitStore(std::unique_ptr<sqlite::Database> database);
   std::unique_ptr<sqlite::Database> database_;
   std::int64_t bytes_ = 0;  // the sum of the column
+  // The wall clock minus the steady clock, as the stored times assume it.
+  std::optional<std::int64_t> clock_offset_ms_;
 };
 
 }  // namespace tideline::page

@@ -8,6 +8,7 @@ import { byId, el, keep, many, moment, say, set, stay, svg } from './dom.js';
 
 const kRefreshMs = 2000;
 const kFirstRows = 8;
+const kGapMsMax = 7 * 24 * 3600 * 1000;
 const kStates = { alert: 'Alert', silent: 'Silent', normal: 'Normal', ended: 'Ended' };
 
 let requests = 0;
@@ -37,12 +38,17 @@ function plot({ name, unit, above, below, curve }) {
   const limits = [above, below].filter((limit) => limit !== undefined);
   const numbers = curve.flatMap(([, low, high]) => [low, high]);
   const [bottom, top] = [Math.min(...numbers, ...limits), Math.max(...numbers, ...limits)];
-  const [first, last] = [curve[0][0], curve[curve.length - 1][0]];
-  const x = (/** @type {number} */ time) => (last > first ? 1 + (98 * (time - first)) / (last - first) : 99);
+  const first = curve[0][0];
+  // A step of the clock, backwards or far ahead, takes the width of an ordinary gap.
+  const gaps = curve.map(([time], i) => time - curve[Math.max(i - 1, 0)][0]);
+  const usual = Math.max(1, [...gaps].sort((a, b) => a - b)[gaps.length >> 1]);
+  let span = 0;
+  const offsets = gaps.map((gap) => (span += gap < 0 || gap > kGapMsMax ? usual : gap));
+  const x = (/** @type {number} */ i) => (span > 0 ? 1 + (98 * offsets[i]) / span : 99);
   const y = (/** @type {number} */ number) => (top > bottom ? 92 - (84 * (number - bottom)) / (top - bottom) : 50);
-  const outline = [...curve.map(([t, , high]) => [x(t), y(high)]), ...curve.map(([t, low]) => [x(t), y(low)]).reverse()];
-  const dots = curve.flatMap(([t, low, high]) =>
-    [low, high].filter((each) => each > (above ?? Infinity) || each < (below ?? -Infinity)).map((each) => `M${x(t)},${y(each)}h0`),
+  const outline = [...curve.map(([, , high], i) => [x(i), y(high)]), ...curve.map(([, low], i) => [x(i), y(low)]).reverse()];
+  const dots = curve.flatMap(([, low, high], i) =>
+    [low, high].filter((each) => each > (above ?? Infinity) || each < (below ?? -Infinity)).map((each) => `M${x(i)},${y(each)}h0`),
   );
   const range = `${amount(Math.min(...numbers))} to ${amount(Math.max(...numbers), unit)} since ${moment(first)}`;
   const chart = svg(
