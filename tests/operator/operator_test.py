@@ -267,6 +267,22 @@ class Operators(Site):
         self.wait_for("the Fleet stays", lambda: not self.api.get("fleets", "site"))
         self.assertLessEqual({stream["state"] for stream in self.streams().values()}, {"paused"})
 
+    def test_a_task_that_is_deleted_while_its_gateway_is_away_stops_under_the_next_leader(self):
+        self.add_node("server", "cloud", {})
+        first = self.operator("first")
+        self.api.apply("tasks", "door", {**TASK, "frames": {"camera": "door"}})
+        self.wait_for_events("door", "first")
+        first.stop(signal.SIGTERM)
+        pod = self.api.get("pods", "edge-a")
+        self.api.delete("pods", "edge-a")
+        self.api.delete("tasks", "door")
+        self.operator("second")
+        self.wait_for("no takeover", lambda: self.status("fleets", "site").get("leader") == "second")
+        self.wait_for_state("fleets", "site", "running")
+        self.assertNotEqual(self.streams()["door"]["state"], "paused")
+        self.api.store("pods", pod)
+        self.wait_for("the stream still runs", lambda: self.streams()["door"]["state"] == "paused")
+
     def test_a_stored_spec_and_stored_visits_are_read(self):
         sample = json.loads((pathlib.Path(__file__).resolve().parent.parent / "stored/operator-applied-1.json").read_text())
         # The visits name their sink by a hash of its address.

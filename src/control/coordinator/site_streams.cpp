@@ -233,8 +233,9 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
     lost_[""] += entry->second;
     entry = lost_.erase(entry);
   }
-  // The previous leader may have started a stream that it never stored, for a task that is gone by now.
-  if (!has_begun_ && watermarks_.progress_of) wake_source_nodes();
+  // The previous leader may have started a stream that it never stored, for a task that is gone by now. A node that was
+  // away at the takeover joins with a later reload, and may still run such a task.
+  if (watermarks_.progress_of) wake_source_nodes();
   has_begun_ = true;
   changed_.notify_all();
 }
@@ -248,8 +249,9 @@ void SiteStreams::search_orphans() {
 void SiteStreams::wake_source_nodes() {
   const auto cluster = present_cluster();
   for (std::size_t node = 0; node < cluster->nodes.size(); ++node) {
-    // No task has its source there.
-    if (cluster->nodes[node].tier == Tier::kCloud) continue;
+    // Sources of tier cloud are rare, so only an elected coordinator looks there.
+    if (cluster->nodes[node].tier == Tier::kCloud && !watermarks_.progress_of) continue;
+    if (is_removed_node(cluster->nodes[node]) || site(node).thread.joinable()) continue;
     if (const Status woken = wake(node); !woken) log(LogLevel::kWarning, woken.error().message);
   }
 }
@@ -402,7 +404,8 @@ void SiteStreams::wait_until_heard(SteadyTime deadline) {
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, deadline, [&] {
     for (const auto& [node, site] : sites_) {
-      if (watermarks_.progress_of && site->sweep_due && !site->first_sweep) return false;
+      const bool is_gateway = present_cluster()->nodes[node].tier != Tier::kCloud;
+      if (watermarks_.progress_of && is_gateway && site->sweep_due && !site->first_sweep) return false;
       for (const auto& [id, stream] : site->streams)
         if (stream->wish != Wish::kAsItIs) return false;
     }
