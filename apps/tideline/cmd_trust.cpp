@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/site/invitations.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
@@ -78,6 +79,7 @@ Status trust_revoke(const TrustArguments& options, const Context& context) {
   TIDELINE_TRY(const Authority opened, Authority::open(options.folder));
   TIDELINE_TRY(const auto revoked,
                options.name.empty() ? opened.revoke_serial(options.serial) : opened.revoke_name(options.name));
+  if (!options.name.empty()) site::withdraw_invitation(options.folder, options.name);
   nlohmann::json certificates = nlohmann::json::array();
   for (const trust::Identity& identity : revoked.certificates) certificates.push_back(identity_json(identity));
   const std::string list = authority::file_in(options.folder, trust::kRevokedFile);

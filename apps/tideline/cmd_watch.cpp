@@ -342,6 +342,7 @@ Status start_new_site(Context& context, const WatchArguments& arguments, watch::
   const std::string draft = site::path_in(temporary.path(), "watch");
   TIDELINE_CHECK_OK(complete_draft(context, arguments, site, draft));
   TIDELINE_TRY(const auto host, open_host(context, site::path_in(draft, site::kFleetFile)));
+  host->ignore_running_node();
   TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, *host));
 
   for (const watch::Source& source : site.sources)

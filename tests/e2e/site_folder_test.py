@@ -1,12 +1,15 @@
 """Site folders: `watch --site`, the default detector, `fleet invite` and `doctor`."""
 import base64
+import contextlib
 import json
 import os
 import shlex
 import shutil
 import signal
 import socket
+import sqlite3
 import subprocess
+import sys
 import unittest
 import urllib.error
 import urllib.request
@@ -219,6 +222,76 @@ class Sites(Commands):
         self.assertEqual(self.errors("home", 0), [])
         self.tideline("trust", "revoke", "home/trust/authority", "far")
         self.assertIn("certificate", self.errors("home", 6))
+
+    def test_a_withdrawn_invitation_is_worthless(self):
+        command = (BINARY, "watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "1", *OFF)
+        watch = self.start(*command, "--events", "events.jsonl")
+        self.wait_for(watch, lambda: self.events("events.jsonl"))
+        self.stop(watch)
+        issuer, invited = f"127.0.0.1:{self.reserve_port()}", self.folder / "home/trust/invited"
+
+        def invite(name, *options):
+            return json.loads(self.tideline("fleet", "invite", "home", name, "--address", f"127.0.0.1:{self.reserve_port()}",
+                                            *(options or ("--listen", issuer)), "-o", "json"))["token"]
+
+        def join(token, exit_code):
+            (self.folder / "token").write_text(token)
+            self.tideline("trust", "join", issuer, "--token-file", "token", "--out", token[-8:], exit_code=exit_code)
+
+        def in_ledger(statement):
+            with contextlib.closing(sqlite3.connect(self.folder / "home/trust/authority/ledger.sqlite")) as ledger:
+                return ledger.execute(statement).fetchall()
+
+        kept, deleted = invite("kept"), invite("deleted")
+        # As 1.0.0 leaves it.
+        in_ledger("DROP TABLE invitations")
+        (invited / "deleted.txt").unlink()
+        manual = json.loads(self.tideline("trust", "token", "home/trust/authority", "manual", "--role", "node",
+                                          "-o", "json"))["token"]
+        watch = self.start(*command)
+        self.logged(watch, "(invited nodes join)")
+        join(kept, 0)
+        join(manual, 0)
+        join(deleted, 6)
+
+        first, revoked = invite("guest"), invite("revoked")
+        invite("far", "--out", "far-trust")
+        self.tideline("trust", "revoke", "home/trust/authority", "revoked")
+        for name in ("guest", "far", "kept"):
+            (invited / f"{name}.txt").unlink()
+        self.assertEqual(list(invited.iterdir()), [])
+        join(first, 6)
+        join(revoked, 6)
+        second = invite("guest")
+        join(first, 6)
+        join(second, 0)
+        self.stop(watch)
+        self.assertEqual(in_ledger("SELECT name FROM certificates WHERE revoked ORDER BY name"), [("far",), ("kept",)])
+
+    def test_a_saved_site_uses_the_node_that_listens_at_its_address(self):
+        # The address is fixed, so this needs a network of its own.
+        prefix = ("unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh")
+        if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode != 0:
+            print("NOT TESTED: a saved site with the user's node needs a network namespace")
+            self.skipTest("no network namespaces")
+        node = self.start(*prefix, BINARY, "node", "--name", "gateway", "--store", "store")
+        self.assertIn("listening", node.stdout.readline())
+        inside = ("nsenter", f"--net=/proc/{node.pid}/ns/net")
+        camera = self.start(*inside, sys.executable, TESTS / "cameras/http_camera.py", "photo.jpg").stdout.readline().strip()
+
+        def requests_after(*words):
+            (self.folder / "events.jsonl").unlink(missing_ok=True)
+            site = self.start(*inside, BINARY, *words, *OFF)
+            self.wait_for_person(site, {"door"})
+            self.stop(site)
+            status = json.loads(self.finish(self.start(*inside, BINARY, "status", "home/cluster.yaml", "-o", "json")))
+            return status["nodes"][0]["requests_done"]
+
+        (self.folder / "home/models").mkdir(parents=True)
+        shutil.copy(self.folder / "yolov8n.onnx", self.folder / "home/models")
+        self.assertEqual(requests_after("watch", "yolov8n.onnx", f"door={camera}/mjpeg", "--events", "events.jsonl",
+                                        "--save", "home"), 0)
+        self.assertGreater(requests_after("fleet", "up", "home/fleet.yaml"), 0)
 
     def test_readings_from_a_broker_with_a_login(self):
         port = self.reserve_port()

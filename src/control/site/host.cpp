@@ -5,11 +5,24 @@
 
 #include "control/local/local_cluster.h"
 #include "core/base/address.h"
+#include "core/base/log.h"
 #include "core/platform/host.h"
 #include "core/platform/temp_folder.h"
 #include "net/authority/renewer.h"
+#include "net/health/survey.h"
+#include "net/transport/transport.h"
 
 namespace tideline::site {
+namespace {
+
+bool is_listening(const Node& node, const CancelToken& cancel) {
+  const auto transport = make_tcp_transport({});
+  const Survey survey = survey_cluster(*transport, {.nodes = {node}, .links = {}}, SurveyScope::kNodes, cancel);
+  const std::optional<NodeReply>& reply = survey.nodes.front().reply;
+  return reply && reply->status.name == node.name;
+}
+
+}  // namespace
 
 struct Host::Child {
   TempFolder folder;
@@ -64,7 +77,14 @@ Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel) {
   TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(fleet_file_));
   if (fleet.is_local && credentials_) return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
   const Node* const wanted = fleet.is_local ? &fleet.cluster.nodes.front() : own_node_in(fleet.cluster, settings_);
-  if (!std::exchange(has_loaded_, true) && wanted != nullptr) TIDELINE_CHECK_OK(start(*wanted, cancel));
+  if (!std::exchange(has_loaded_, true) && wanted != nullptr) {
+    uses_running_node_ = may_use_running_node_ && !fleet.is_local && !credentials_ && is_listening(*wanted, cancel);
+    if (uses_running_node_)
+      log(LogLevel::kInfo, "using the node '" + wanted->name + "' that listens at " + kOwnNodeAddress);
+    else
+      TIDELINE_CHECK_OK(start(*wanted, cancel));
+  }
+  if (uses_running_node_ && !fleet.is_local) return fleet;
   const Node* const running = own_node();
   if (wanted == nullptr && running == nullptr) return fleet;
   if (wanted == nullptr || running == nullptr)

@@ -1,5 +1,6 @@
 // Host: what this machine supplies to a fleet file. For a site folder that is its secrets, its certificates and its own node; for
-// a fleet without `cluster`, a node; otherwise nothing. The node is a child process, which ends with the Host.
+// a fleet without `cluster`, a node; otherwise nothing. The node is a child process, which ends with the Host. A site without
+// certificates uses a node of the right name that already listens at kOwnNodeAddress instead.
 //
 //   TIDELINE_TRY(const auto host, site::Host::open(file, credentials));
 //   TIDELINE_TRY(const fleet::Fleet fleet, host->load_fleet(cancel));
@@ -31,6 +32,8 @@ class Host {
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
 
+  // For a temporary site, which must leave the user's node alone. Call it before load_fleet().
+  void ignore_running_node() { may_use_running_node_ = false; }
   // The fleet, with the real address of the own node. The first call starts that; later ones may come from another thread.
   Result<fleet::Fleet> load_fleet(const CancelToken& cancel);
   // kDisconnected once the own node has exited.
@@ -53,6 +56,8 @@ class Host {
   Settings settings_;
   std::shared_ptr<trust::Credentials> credentials_;
   std::string node_trust_;
+  bool may_use_running_node_ = true;
+  bool uses_running_node_ = false;
   bool has_loaded_ = false;
   std::unique_ptr<Child> child_;
 };

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "control/site/host.h"
+#include "control/site/invitation_ledger.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
@@ -97,6 +98,11 @@ std::string node_command(const Address& node, const std::optional<Address>& issu
                      word(to_string(Address{is_any ? host_name() : issuer->host, issuer->port})));
 }
 
+void remove_invitation(const std::string& folder, const std::string& name) {
+  std::error_code ignored;
+  std::filesystem::remove(path_in(path_in(folder, kInvitedFolder), name + ".txt"), ignored);
+}
+
 }  // namespace
 
 Result<Invited> invite(const std::string& folder, const InviteRequest& request) {
@@ -121,15 +127,22 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request) 
   TIDELINE_TRY(const auto authority, authority::Authority::open(path_in(folder, kAuthorityFolder)));
   Invited invited{.name = name, .command = node_command(address, issuer, request.out), .token = {}};
   const authority::Subject subject{name, trust::Role::kNode};
+  // The new file must not revive an earlier invitation of this name.
+  TIDELINE_CHECK_OK(revoke_withdrawn(folder, fleet.cluster_file));
+  std::string credential;
   if (issuer) {
     TIDELINE_TRY(const auto token, authority.make_token({subject, authority::kRenewedLifetime}, authority::kTokenLifetime));
     invited.token = format_token(token);
-    TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
-    TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
+    credential = sha256(token.secret).hex();
   } else {
-    TIDELINE_CHECK_OK(authority.issue({subject, authority::kManualLifetime}, request.out));
+    TIDELINE_TRY(const trust::Identity issued, authority.issue({subject, authority::kManualLifetime}, request.out));
+    credential = issued.serial;
   }
-  if (node_index(cluster, name) == cluster.nodes.size()) TIDELINE_CHECK_OK(store_invitation(folder, {name, address}));
+  TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
+  if (issuer) TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
+  if (node_index(cluster, name) < cluster.nodes.size()) return invited;
+  TIDELINE_CHECK_OK(bind_to_invitation(folder, name, credential));
+  TIDELINE_CHECK_OK(store_invitation(folder, {name, address}));
   return invited;
 }
 
@@ -157,9 +170,32 @@ Status store_invitation(const std::string& folder, const Invitation& invitation)
   return write_private_file(path_in(invited, invitation.name + ".txt"), to_string(invitation.address) + "\n");
 }
 
-void remove_invitation(const std::string& folder, const std::string& name) {
+Status complete_invitation(const std::string& folder, const std::string& name) {
+  TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
+  TIDELINE_CHECK_OK(release_from_invitation(folder, name));
+  remove_invitation(folder, name);
+  return {};
+}
+
+void withdraw_invitation(const std::string& authority_folder, const std::string& name) {
+  const std::string folder = path_in(authority_folder, "../..");
   std::error_code ignored;
-  std::filesystem::remove(path_in(path_in(folder, kInvitedFolder), name + ".txt"), ignored);
+  if (is_name(name) && is_site(folder) &&
+      std::filesystem::equivalent(authority_folder, path_in(folder, kAuthorityFolder), ignored))
+    remove_invitation(folder, name);
+}
+
+Status revoke_withdrawn(const std::string& folder, const std::string& cluster_file) {
+  // The owner may keep the authority elsewhere.
+  if (!has(folder, kAuthorityFolder)) return {};
+  TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
+  TIDELINE_TRY(const Cluster cluster, load_cluster(cluster_file));
+  return revoke_without_invitation(folder, cluster);
+}
+
+std::filesystem::file_time_type invitations_revision(const std::string& folder) {
+  std::error_code missing;
+  return std::filesystem::last_write_time(path_in(folder, kInvitedFolder), missing);
 }
 
 Result<std::optional<Address>> issuer_address(const std::string& folder) {

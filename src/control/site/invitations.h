@@ -2,6 +2,7 @@
 // the site runs, and an invitation survives a restart. The coordinator's side is reception.h. Stateless.
 #pragma once
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
@@ -34,7 +35,14 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request);
 // Without those whose token has expired unused.
 std::vector<Invitation> pending_invitations(const std::string& folder);
 Status store_invitation(const std::string& folder, const Invitation& invitation);
-void remove_invitation(const std::string& folder, const std::string& name);
+// Ends the invitation of a node that is in the cluster file now. Its certificate stays valid.
+Status complete_invitation(const std::string& folder, const std::string& name);
+// Ends the invitation of a revoked name. Does nothing if the authority is not a site's.
+void withdraw_invitation(const std::string& authority_folder, const std::string& name);
+// Revokes the tokens and certificates of invitations whose files have been deleted.
+Status revoke_withdrawn(const std::string& folder, const std::string& cluster_file);
+// Changes whenever the file of an invitation is written or deleted.
+std::filesystem::file_time_type invitations_revision(const std::string& folder);
 // Where the site's issuer listens; nothing before the first invitation with a token.
 Result<std::optional<Address>> issuer_address(const std::string& folder);
 

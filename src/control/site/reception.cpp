@@ -63,6 +63,7 @@ Reception::Reception(const Host& host, std::string cluster_file)
 Reception::~Reception() { stop_.cancel(); }
 
 void Reception::poll() {
+  attempt("cannot revoke withdrawn invitations", [this] { return follow_withdrawals(); });
   attempt("nodes cannot join or renew their certificates", [this] { return follow_issuer_address(); });
   for (const Invitation& invitation : pending_invitations(folder_))
     if (!invitation.address.host.empty())
@@ -83,6 +84,14 @@ void Reception::attempt(const std::string& activity, const std::function<Status(
   // A node listens a moment after it has joined, so one failure is normal.
   if (!is_first && std::exchange(retry.logged, done.error().message) != done.error().message)
     log(LogLevel::kWarning, fmt::format("{}: {}", activity, printable(done.error().message, 600)));
+}
+
+Status Reception::follow_withdrawals() {
+  const auto revision = invitations_revision(folder_);
+  if (revision == followed_revision_) return {};
+  TIDELINE_CHECK_OK(revoke_withdrawn(folder_, cluster_file_));
+  followed_revision_ = revision;
+  return {};
 }
 
 Status Reception::follow_issuer_address() {
@@ -129,13 +138,15 @@ Status Reception::admit(const Invitation& invitation) {
     const auto transport = make_node_transport(host_.credentials());
     ClusterClient client(*transport, pair);
     TIDELINE_TRY(const LinkSpeed speed, measure_link(client, pair.links.front(), stop_));
+    // It may have been withdrawn during the measurement.
+    if (std::ranges::count(pending_invitations(folder_), invitation.name, &Invitation::name) == 0) return {};
     // Read again: the user may have edited the file meanwhile.
     TIDELINE_TRY(const std::string text, edited(speed));
     TIDELINE_CHECK_OK(write_private_file(cluster_file_, text));
     log(LogLevel::kInfo, fmt::format("added node '{}' at {}: {}, round trip {}", invitation.name, to_string(invitation.address),
                                      stated_bandwidth(speed.bytes_per_s), format_millis(speed.rtt)));
   }
-  remove_invitation(folder_, invitation.name);
+  TIDELINE_CHECK_OK(complete_invitation(folder_, invitation.name));
   has_changed_ = true;
   return {};
 }

@@ -34,6 +34,7 @@ class Reception {
   };
   void poll();
   void attempt(const std::string& activity, const std::function<Status()>& work);
+  Status follow_withdrawals();
   Status follow_issuer_address();
   Status admit(const Invitation& invitation);
 
@@ -44,6 +45,7 @@ class Reception {
   std::atomic<bool> has_changed_ = false;
   // Of the pool's thread:
   std::unique_ptr<RunningIssuer> issuer_;
+  std::optional<std::filesystem::file_time_type> followed_revision_;
   std::map<std::string, Retry> retries_;
   ThreadPool pool_{1};  // last: its job uses the members above
 };

@@ -389,6 +389,10 @@ Status write_new_files(const std::string& folder, const Files& files, const site
   std::vector<std::string> created;
   for (const Files* group : {&copies, &files})
     for (const auto& [name, value] : *group) {
+      if (std::error_code ignored;
+          fs::is_regular_file(path_in(folder, name), ignored) &&
+          file_fingerprint(path_in(folder, name)) == (group == &copies ? file_fingerprint(value) : fingerprint(value)))
+        continue;
       Status written = site::has(folder, name) ? Status(already_exists(path_in(folder, name)))
                                                : (group == &copies ? put_copy : put_file)(folder, name, value);
       if (!written) {

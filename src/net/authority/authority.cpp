@@ -190,6 +190,7 @@ Result<Token> Authority::make_token(const Grant& grant, Seconds expires_in) cons
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
   // Now, because later it would revoke this token too.
   TIDELINE_CHECK_OK(adopt_listed(ledger));
+  TIDELINE_CHECK_OK(ledger.set_invitation_file(sha256(secret).hex(), ""));
   TIDELINE_CHECK_OK(ledger.add(TokenRecord{sha256(secret).hex(), grant, trust::wall_now() + expires_in}));
   return Token{trust::fingerprint(root()), std::move(secret)};
 }
@@ -275,6 +276,9 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
   const TokenRecord& token = tokens.front();
   const Subject& subject = token.grant.subject;
   if (token.revoked) return bad_token("was revoked");
+  TIDELINE_TRY(auto invitations, ledger.invitation_files());
+  if (const std::string& file = invitations[token.hash]; !file.empty() && !has_file(folder_, file))
+    return bad_token("belongs to an invitation that was withdrawn");
   if ((!application.name.empty() && application.name != subject.name) || application.role.value_or(subject.role) != subject.role)
     return Error{ErrorCode::kPermissionDenied,
                  fmt::format("[trust] the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),

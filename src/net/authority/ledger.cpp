@@ -24,6 +24,7 @@ constexpr sqlite::Format kLedgerFormat{
         "CREATE TABLE IF NOT EXISTS tokens (hash TEXT PRIMARY KEY, name TEXT NOT NULL, role TEXT NOT NULL, hosts TEXT NOT NULL,"
         "  lifetime INTEGER NOT NULL, expires INTEGER NOT NULL, serial TEXT NOT NULL, revoked INTEGER NOT NULL);"
         "CREATE TABLE IF NOT EXISTS revoked_serials (serial TEXT PRIMARY KEY, revoked INTEGER NOT NULL);"
+        "CREATE TABLE IF NOT EXISTS invitations (credential TEXT PRIMARY KEY, file TEXT NOT NULL);"
         "CREATE TABLE IF NOT EXISTS revocation_lists (number INTEGER PRIMARY KEY)",
     .sync_commits = true};
 
@@ -128,6 +129,20 @@ Status Ledger::add(const TokenRecord& token) {
             std::string(to_string(subject.role)), stored_hosts(subject), token.grant.lifetime.count(), stored_time(token.expires),
             token.serial, token.revoked ? 1 : 0);
   });
+}
+
+Result<std::map<std::string, std::string>> Ledger::invitation_files() {
+  std::map<std::string, std::string> files;
+  TIDELINE_CHECK_OK(database_->run([&](SQLite::Database& db) {
+    SQLite::Statement row(db, "SELECT * FROM invitations");
+    while (row.executeStep()) files[text_in(row, "credential")] = text_in(row, "file");
+  }));
+  return files;
+}
+
+Status Ledger::set_invitation_file(const std::string& credential, const std::string& file) {
+  return database_->transaction(
+      [&](SQLite::Database& db) { execute(db, "REPLACE INTO invitations VALUES (?, ?)", credential, file); });
 }
 
 Result<int> Ledger::revoke(By by, const std::string& value) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -61,6 +62,11 @@ class Ledger {
   // With `token_hash`, that token is marked as used in the same transaction.
   Status add(const CertificateRecord& certificate, const std::string& token_hash = "");
   Status add(const TokenRecord& token);
+
+  // By the hash of a token or the serial number of a certificate: the file of the open invitation that it belongs to, relative to
+  // the authority's folder. Empty: it belongs to none. Releases up to 1.0.0 made no entries.
+  Result<std::map<std::string, std::string>> invitation_files();
+  Status set_invitation_file(const std::string& credential, const std::string& file);
 
   // Revokes the certificates with that name or key, and with a name its unused tokens. Returns the number of those tokens.
   // REQUIRES: `by` is kName or kKey.
