@@ -469,8 +469,20 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       ->check(CLI::Range(1, static_cast<int>(limits::kControlTasksMax)));
   submit_command->add_option("--priority", arguments->priority, "Tasks with a higher priority are admitted first")
       ->check(CLI::Range(-1000, 1000));
-  submit_command->add_option("--keep-on-source", arguments->keep_on_source, "Number of blocks that run on the source node")
-      ->check(CLI::Range(0, static_cast<int>(limits::kInstanceLayersMax)));
+  const auto read_kept = [arguments](const std::string& text) {
+    const std::string number = text == "input" ? "1" : text;
+    const char* const end = number.data() + number.size();
+    std::uint32_t blocks = 0;
+    if (std::from_chars(number.data(), end, blocks) != std::from_chars_result{end, std::errc()} ||
+        blocks > limits::kInstanceLayersMax)
+      CLI::refuse("--keep-on-source", fmt::format("expected `input` or a number from 0 to {}", limits::kInstanceLayersMax));
+    arguments->keep_on_source = blocks;
+  };
+  submit_command
+      ->add_option_function<std::string>("--keep-on-source", read_kept,
+                                         "Keep the input on the source: `input` keeps all blocks through the first layer with "
+                                         "learned weights; a number of blocks can keep more")
+      ->type_name("N|input");
   submit_command
       ->add_option("--min-accuracy", arguments->min_accuracy,
                    "Allow the model's variants with at least this accuracy, where the full model does not fit")

@@ -11,6 +11,7 @@
 #include "core/report/table.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/plan/image_cuts.h"
+#include "planning/planner/exits.h"
 #include "planning/profile/variant_profiles.h"
 
 namespace tideline::app {
@@ -40,14 +41,18 @@ std::string option_name(const PlanAnswer& answer, const Plan& plan) {
   return plan.variant.empty() ? where : fmt::format("{}: {}", plan.variant, where);
 }
 
-// Of one model file: everything on each node, the best lossless split, and each image codec towards each other node.
+// Of one model file: everything on each node, the best lossless plan on several nodes and cut of the network, and each image
+// codec towards each other node.
 Result<std::vector<Plan>> plans_of_file(const PlanAnswer& answer, const Profile& file, bool with_images,
                                         const CancelToken& cancel) {
   PlanRequest request{.cost = answer.inputs.cost(answer.cluster), .cancel = cancel};
   for (const Profile*& profile : request.cost.profiles)
     if ((profile = variant_profile(*profile, file.variant)) == nullptr) return std::vector<Plan>();
-  request.question.keep_on_source = answer.question.keep_on_source;
-  TIDELINE_TRY(const std::vector<Candidate> plain, candidates(request));
+  if (const auto kept = answer.question.keep_on_source)
+    request.question.keep_on_source = file.variant.empty() ? *kept : kept_of_variant(answer.profile(), file, *kept);
+  TIDELINE_TRY(std::vector<Candidate> plain, candidates(request));
+  TIDELINE_TRY(const std::vector<Candidate> cuts, cut_candidates(request));
+  plain.insert(plain.end(), cuts.begin(), cuts.end());
   std::vector<Plan> plans;
   for (const Candidate& candidate : plain) {
     if (!candidate.ruled_out.empty()) continue;
@@ -81,7 +86,7 @@ Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool wi
                                  const auto limit = answer.question.limits.of(objective);
                                  return !limit || keeps(objective, values.limited(objective), *limit);
                                });
-      if (std::string name = option_name(answer, plan); name != rows.front().name)
+      if (std::string name = option_name(answer, plan); std::ranges::count(rows, name, &OverviewRow::name) == 0)
         rows.push_back({std::move(name), values, false, is_exact(plan), is_possible ? "" : "breaks a limit"});
     }
   }
@@ -91,7 +96,7 @@ Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool wi
 
 double frames_per_s(const Values& values) { return 1e3 / std::max(values.period_ms, 1e-6); }
 
-void print_overview_verdict(const std::vector<OverviewRow>& rows) {
+void print_overview_verdict(const PlanAnswer& answer, const std::vector<OverviewRow>& rows) {
   const auto say = [](std::string_view title, const OverviewRow& row) {
     fmt::print("{}: {} ({}, {:.1f} frames/s).\n", title, row.name, format_millis(Millis(row.values.latency_ms)),
                frames_per_s(row.values));
@@ -99,6 +104,11 @@ void print_overview_verdict(const std::vector<OverviewRow>& rows) {
   say("Best", rows.front());
   const auto exact = std::ranges::find_if(rows, [](const OverviewRow& row) { return row.is_exact && row.ruled_out.empty(); });
   if (exact != rows.end() && !exact->is_chosen) say("Fastest exact option", *exact);
+  if (const std::string bandwidth = best_split_bandwidth_text(answer); !bandwidth.empty()) {
+    const Candidate& split = *best_split_of(answer);
+    say("The best split", {option_name(answer, split.plan), split.values, false, false, ""});
+    fmt::print("{}\n", bandwidth);
+  }
   fmt::print("\n");
 }
 
@@ -185,7 +195,7 @@ Status print_overview(const Context& context, const PlanAnswer& answer, const Lo
     fmt::print("{}\n", document.dump(2));
     return {};
   }
-  if (is_prose(context)) print_overview_verdict(rows);
+  if (is_prose(context)) print_overview_verdict(answer, rows);
   print_table(context, table);
   if (is_prose(context) && lossy != nullptr) print_rejected(*lossy);
   return {};

@@ -139,15 +139,14 @@ report::BarsFigure bars_of(const PlanAnswer& answer) {
   return bars_figure(answer.question.objective, std::move(bars));
 }
 
-// The chosen plan, or the best split where the answer is not to split; null where there is none.
+// The chosen plan if its first cut leads away from the source, or else the best split; null where there is none.
 const Plan* split_to_show(const PlanAnswer& answer) {
   if (answer.is_of_table()) return nullptr;
-  if (answer.splits()) return &answer.plan;
-  for (const Candidate& candidate : answer.candidates)
-    if (candidate.kind == Candidate::Kind::kSplit && candidate.plan.exit == answer.plan.exit &&
-        candidate.plan.variant == answer.plan.variant)
-      return &candidate.plan;
-  return nullptr;
+  const Plan& plan = answer.plan;
+  if (answer.splits() && std::ranges::find(plan.route, plan.segments[1].node) - plan.route.begin() > plan.segments[0].at)
+    return &plan;
+  const Candidate* split = best_split_of(answer);
+  return split != nullptr ? &split->plan : nullptr;
 }
 
 }  // namespace
@@ -164,14 +163,16 @@ Status add_rivals(const PlanAnswer& answer, report::Page& page) {
   if (!changes.empty()) page.heading("What would change the plan");
   page.list(changes);
   std::vector<MovedCut> cuts;
-  if (const Plan* split = split_to_show(answer)) {
+  const Plan* split = split_to_show(answer);
+  if (split != nullptr) {
     TIDELINE_TRY(cuts, cut_costs(answer.inputs.cost(answer.cluster), *split));
   }
   if (!cuts.empty()) page.heading("Cost of each cut");
   for (const MovedCut& cut : cuts) {
     if (cut.costs.size() > 1)
-      page.figure(render(cuts_chart(answer.cluster, cut, answer.splits() ? "the planned cut" : "the cut of the best split")),
-                  "The network from its first block to its last");
+      page.figure(
+          render(cuts_chart(answer.cluster, cut, split == &answer.plan ? "the planned cut" : "the cut of the best split")),
+          "The network from its first block to its last");
     page.table(cuts_table(cut));
   }
   report::BarsFigure bars = bars_of(answer);

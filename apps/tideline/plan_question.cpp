@@ -104,8 +104,8 @@ void add_question_options(CLI::App& command, QuestionArguments& arguments) {
             arguments.keep_on_source = text;
             arguments.is_given = true;
           },
-          "Blocks that must run on the source node: a number of leading blocks, `input` for the first, or the name of the last "
-          "one")
+          "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
+          "blocks or the name of the last one can keep more")
       ->type_name("N|input|NAME");
   command
       .add_option_function<std::vector<std::string>>(

@@ -15,7 +15,7 @@ tasks:
   - {name: door, model: digits, source: cam1, rate: 5/s, deadline: 100ms, count: 4}
   - {name: meter, model: digits, source: gw2, rate: 5/s, deadline: 100ms, count: 8}
   - {name: yard, model: objects, source: gw1, rate: 30/min, deadline: 800ms, count: 4}
-  - {name: hall, model: objects, source: {gw2: 0.6, gw3: 0.4}, rate: 30/min, deadline: 800ms, count: 4, keep_on_source: 3}
+  - {name: hall, model: objects, source: {gw2: 0.6, gw3: 0.4}, rate: 30/min, deadline: 800ms, count: 4, keep_on_source: input}
   - {name: gate, model: objects, source: gw3, rate: 30/min, deadline: 800ms, count: 8}
   - {name: lane, model: scenes, source: gw1, rate: 30/min, deadline: 500ms, priority: 1, count: 4, drop: oldest}
   - {name: dock, model: scenes, source: gw2, rate: 30/min, deadline: 500ms, count: 4}

@@ -60,6 +60,8 @@ Site random_site(Dice& dice) {
 }
 
 bool is_like(const Candidate& candidate, const Plan& plan) {
+  // All blocks of these models have weights.
+  if (candidate.kind == Candidate::Kind::kCut) return plan.segments.front().node == "n0" && plan.segments.back().node != "n0";
   if (candidate.kind == Candidate::Kind::kSplit) return plan.segments.size() > 1;
   if (candidate.kind == Candidate::Kind::kNative)
     return plan.segments.size() == 1 && plan.segments[0].node == candidate.plan.segments[0].node;
@@ -92,6 +94,13 @@ TEST(WhatIf, ThresholdsOfModelsFlipAndAreTheNearest) {
     const auto routes = route_candidates(site.request(now, question));
     ASSERT_TRUE(routes);
     list->insert(list->end(), routes->begin(), routes->end());
+    const auto cuts = cut_candidates(site.request(now, question));
+    const auto pairs = best_pairs(site.request(now, question));
+    ASSERT_TRUE(cuts && pairs && cuts->size() == 1);
+    const Candidate& cut = list->emplace_back(cuts->front());
+    EXPECT_TRUE(is_like(cut, cut.plan));
+    for (const Candidate& pair : *pairs)
+      EXPECT_TRUE(!is_like(cut, pair.plan) || cut.values.of(question.objective) <= pair.values.of(question.objective) + 1e-6);
     const auto what_if = would_win(site.request(site.cluster, question), loads, *chosen, *list);
     ASSERT_TRUE(what_if) << what_if.error().message;
     ASSERT_TRUE(what_if->is_complete);

@@ -174,8 +174,9 @@ TEST_F(ExitsCli, EdgentsOwnPlannerAndItsLimits) {
   EXPECT_EQ(never.exit_code, 4);
   EXPECT_THAT(never.err, HasSubstr("latency <= "));
   // Accuracy is asked for, so every ending has its candidates.
-  EXPECT_EQ(best["candidates"].size(), 9u);
-  EXPECT_THAT(best["candidates"].back()["label"].get<std::string>(), HasSubstr("up to exit exit1"));
+  const auto is_no_cut = [](const nlohmann::json& one) { return one["kind"] != "cut"; };
+  ASSERT_EQ(std::count_if(best["candidates"].begin(), best["candidates"].end(), is_no_cut), 9);
+  EXPECT_THAT(best["candidates"][8]["label"].get<std::string>(), HasSubstr("up to exit exit1"));
 }
 
 // With a profile the model is not run, and its configuration holds all the same.

@@ -218,6 +218,49 @@ TEST_F(PlanCli, ModelDoesNotSplit) {
   EXPECT_THAT(run(arguments).out, HasSubstr("Do not split: everything on server is best."));
 }
 
+TEST_F(PlanCli, TheBestSplitCutsTheNetworkWithTheSourceFirst) {
+  Profile detector = profile();
+  detector.blocks.front() = {.name = "decode", .time = Millis{1}};
+  detector.blocks.back() = {.name = "nms", .time = Millis{0.1}};
+  detector.cuts = {{.bytes = 30'000}, {.bytes = 900'000}, {.bytes = 10'000}, {.bytes = 100}, {.bytes = 100}};
+  const auto plan = [&](const std::string& options) {
+    return run("plan --profile " + write("p.json", write_profile(detector)) + " " + options);
+  };
+  const auto json = plan("-o json --cluster " + cluster()).json();
+  EXPECT_EQ(json["candidates"][2]["kind"], "split");
+  EXPECT_EQ(json["candidates"][3]["kind"], "cut");
+  EXPECT_THAT(json["candidates"][3]["label"].get<std::string>(), HasSubstr("camera 0-1 | server 2-3"));
+  // It computes for 99 ms longer and sends 20 kB less, which is equal at 1.6 Mbit/s.
+  EXPECT_NEAR(json["best_split_loss_ms"].get<double>(), 79, 1);
+  const std::string machines = "--bandwidth 8Mbit/s --slowdown 10";
+  EXPECT_THAT(plan(machines).out, HasSubstr("The best split: blocks 0-1 on gateway, the rest on server"));
+  EXPECT_THAT(plan(machines).out, HasSubstr("It would win with a link of 1.6 Mbit/s"));
+  detector.cuts[2].bytes = 200'000;
+  EXPECT_THAT(plan(machines).out, HasSubstr("It would win at no bandwidth."));
+}
+
+TEST_F(PlanCli, AVariantGainsOnlyInTheBlocksThatItChanges) {
+  Profile full = profile();
+  const auto chosen = [&](Profile variant) {
+    variant.variant = "other";
+    variant.accuracy = 0.99;
+    variant.model_sha256 = variant.chain_sha256 = sha256("other");
+    full.variants = {variant};
+    return run("plan --limit accuracy=0.9 -o json --profile " + write("p.json", write_profile(full)) + " --cluster " + cluster())
+        .json();
+  };
+  // It only adds a layer, and was measured while the host was faster.
+  Profile longer = profile();
+  longer.blocks.insert(longer.blocks.begin() + 2, {.name = "added", .time = Millis{1}});
+  longer.cuts.insert(longer.cuts.begin() + 2, {.bytes = 500'000});
+  const auto plain = chosen(scaled(longer, 0.6));
+  EXPECT_FALSE(plain.contains("variant"));
+  Profile smaller = profile();
+  smaller.blocks[3] = {.name = "b3", .time = Millis{4}, .parameter_bytes = 250'000};
+  for (const double noise : {0.6, 1.5})
+    EXPECT_NEAR(chosen(scaled(smaller, noise))["latency_ms"].get<double>(), plain["latency_ms"].get<double>() - 6, 1e-3);
+}
+
 // A planner that looks at some plans only is not said to have found the best one.
 TEST_F(PlanCli, APlanThatIsNotTheBestIsNotCalledSo) {
   const std::string of_model = "plan --profile " + write("p.json", write_profile(profile())) + " --cluster " + cluster();

@@ -41,15 +41,15 @@ MODELS = {"net": {}, "exits": {"accuracy": 0.9, "exits": [{"output": "early", "a
 VIDEO_FRAMES = 20
 
 
-def save_model(path, graph, **weights):
+def save_model(path, graph, prefix="", **weights):
     model = onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["": 13]> net {graph}')
     model.graph.initializer.extend(onnx.numpy_helper.from_array(numpy.float32(value), name) for name, value in weights.items())
     for node in model.graph.node:
-        node.name = node.output[0]
+        node.name = prefix + node.output[0]
     onnx.save(model, path)
 
 
-def save_detector(path, offset=0, has_exit=False):
+def save_detector(path, offset=0, has_exit=False, prefix=""):
     """Each score rises by the image's mean. The tensors grow from block to block, so their size identifies a cut."""
     score = numpy.tile(numpy.eye(6)[4], len(BOXES))
     rows = numpy.ravel(BOXES) + offset * score
@@ -57,7 +57,7 @@ def save_detector(path, offset=0, has_exit=False):
     save_model(path, f"""(float[1, 3, {SIZE}, {SIZE}] x) => ({"float[1, 4, 6] early, " * has_exit} float[1, 4, 6] found)
                <int64[3] shape = {{1, 4, 6}}> {{
                    a = Conv<strides = [4, 4]>(x, wa)  {side * has_exit}  b = Conv(a, wb)  c = Conv(b, wc)
-                   flat = Flatten(c)  head = Gemm(flat, wh, bh)  found = Reshape(head, shape) }}""",
+                   flat = Flatten(c)  head = Gemm(flat, wh, bh)  found = Reshape(head, shape) }}""", prefix,
                wa=numpy.full((4, 3, 4, 4), 1 / 48), wb=numpy.full((16, 4, 1, 1), 1 / 4), wc=numpy.full((32, 16, 1, 1), 1 / 16),
                wh=numpy.tile(score / 8192, (8192, 1)), bh=rows,
                **({"ws": numpy.tile(score / 4, (4, 1)), "bs": rows + OFFSETS["exit"] * score} if has_exit else {}))
@@ -109,7 +109,8 @@ class Site(Testbed):
         for name, frames in (("short", VIDEO_FRAMES), ("long", 10 * TIMEOUT_S)):
             self.call(f"ffmpeg -loop 1 -r 10 -i frame.jpg -frames {frames} -crf 5 -pix_fmt yuv420p {name}.mp4".split()
                       ).check_returncode()
-        save_detector(self.folder / "small.onnx", OFFSETS["variant"])
+        # Blocks with the names of the full model's would get their times.
+        save_detector(self.folder / "small.onnx", OFFSETS["variant"], prefix="small_")
         for model in MODELS:
             self.write_model(model)
         self.tideline("plan", "net.onnx", "--config", "net.yaml", "--input", "frame.jpg", "--cluster", "net-site.yaml",

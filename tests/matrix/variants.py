@@ -43,10 +43,10 @@ FAST_MS, SLOW_MS = 0.005, 2000
 
 
 def write_model(path: pathlib.Path, best: int, layers: int, classes: int = 3) -> None:
-    """The files have different numbers of blocks, so a plan for one cannot run another."""
+    """The files have different numbers of blocks, so a plan for one cannot run another. They share no head."""
     nodes = [helper.make_node("GlobalAveragePool", ["x"], ["pooled"]), helper.make_node("Flatten", ["pooled"], ["h0"])]
     nodes += [helper.make_node("Tanh", [f"h{i}"], [f"h{i + 1}"]) for i in range(layers)]
-    nodes.append(helper.make_node("Gemm", [f"h{layers}", "weights", "bias"], ["scores"], name="head"))
+    nodes.append(helper.make_node("Gemm", [f"h{layers}", "weights", "bias"], ["scores"], name=f"{path.stem}_head"))
     weights = [numpy_helper.from_array(numpy.full((3, classes), 0.1, numpy.float32), "weights"),
                numpy_helper.from_array(numpy.eye(classes, dtype=numpy.float32)[best], "bias")]
     graph = helper.make_graph(nodes, path.stem, [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 3, 16, 16])],
@@ -56,7 +56,7 @@ def write_model(path: pathlib.Path, best: int, layers: int, classes: int = 3) ->
 
 def set_times(profile: Json, head_ms: float) -> None:
     for block in profile["blocks"]:
-        block.update(time_ms=head_ms if block["name"] == "head" else FAST_MS, spread_ms=0)
+        block.update(time_ms=head_ms if block["name"] == "full_head" else FAST_MS, spread_ms=0)
     for cut in profile["cuts"]:
         cut.update(start_ms=0, end_ms=0)
     whole_ms = sum(block["time_ms"] for block in profile["blocks"])

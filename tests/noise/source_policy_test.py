@@ -1,5 +1,6 @@
 """What may leave a source, judged by the bytes that a server receives; and recordings that are analysed in full."""
 import json
+import re
 import shutil
 import signal
 import subprocess
@@ -16,6 +17,7 @@ from PIL import Image
 FRAMES = 24
 PAUSED_MS = [100 * k + 45_000 * (k >= 4) for k in range(FRAMES)]
 QUICK = "--profile-time 0.1"
+WEIGHTS = {"w": RANDOM.normal(size=(64, 64))}
 
 
 class Site(Case):
@@ -43,8 +45,8 @@ class Site(Case):
 class Arrays(Site):
     def setUp(self):
         super().setUp()
-        write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "mid"), ("Neg", ["mid"], "y")],
-                    [1, 64], {})
+        write_model(self.folder / "m.onnx", [("MatMul", ["x", "w"], "front"), ("Cos", ["front"], "mid"), ("Neg", ["mid"], "y")],
+                    [1, 64], WEIGHTS)
         numpy.save(self.folder / "x.npy", SECRET)
 
     def has_leaked(self):
@@ -71,23 +73,65 @@ class Arrays(Site):
         self.tideline("profile m.onnx --input x.npy --cluster site.yaml --time 0.1s --keep-on-source 1")
         self.assertFalse(self.has_leaked())
 
-    def test_a_second_input_stays_until_a_block_has_read_it(self):
-        write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "mid"), ("Mul", ["mid", "z"], "both"),
-                                             ("Neg", ["both"], "y")], [1, 64], {})
+    def write_two_inputs(self, nodes, **default):
+        write_model(self.folder / "m.onnx", nodes, [1, 64], WEIGHTS | default)
         model = onnx.load(self.folder / "m.onnx")
         model.graph.input.append(helper.make_tensor_value_info("z", onnx.TensorProto.FLOAT, [1, 64]))
         onnx.save(model, self.folder / "m.onnx")
-        options = f"m.onnx --cut-width 2 --input z=x.npy --cluster site.yaml {QUICK} --keep-on-source 1"
-        for command in (f"run {options} --input x=x.npy -n 1 --split", f"plan {options}"):
-            done = self.tideline(command)
-            self.assertIn("the input 'z' would cross cut 1 unchanged, so 3 blocks stay", done.stdout + done.stderr)
-        self.tideline("profile m.onnx --cut-width 2 --time 0.1s --codecs none --out p.json")
-        self.write_fleet({"profiles": "p.json"}, keep_on_source=1)
-        self.refused("fleet up fleet.yaml", "set `keep_on_source: 3`")
-        self.assertFalse(self.has_leaked())
+        numpy.save(self.folder / "ones.npy", numpy.ones_like(SECRET))
+
+    def kept_blocks(self, options):
+        plan = json.loads(self.tideline(f"plan m.onnx --cluster site.yaml --measure-here {QUICK} {options} -o json").stdout)
+        return int(re.search(r"the first (\d*) ?blocks? must stay", plan["candidates"][1]["infeasible"])[1] or 1)
+
+    def test_only_features_cross_the_cut_behind_the_kept_blocks(self):
+        weights = WEIGHTS | {"mean": RANDOM.normal(size=(1, 64)), "colours": numpy.eye(2), "pairs": numpy.array([32, 2]),
+                             "row": numpy.array([1, 64])}
+        for kept, nodes in (
+                (2, [("Sub", ["x", "mean"], "in")]),
+                (4, [("Reshape", ["x", "pairs"], "a"), ("MatMul", ["a", "colours"], "b"), ("Reshape", ["b", "row"], "in")]),
+                (4, [("Neg", ["x"], "a"), ("MatMul", ["a", "w"], "b"), ("Add", ["a", "b"], "in")])):
+            write_model(self.folder / "m.onnx", [*nodes, ("MatMul", ["in", "w"], "front"), ("Cos", ["front"], "y")], [1, 64], weights)
+            self.assertEqual(self.kept_blocks("--cut-width 2 --keep-on-source input"), kept, nodes)
+        self.assertEqual(self.kept_blocks("--cut-width 2 --keep-on-source 5"), 5)
+        write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "y")], [1, 64], {})
+        self.assertEqual(self.kept_blocks("--keep-on-source front"), 2)
+
+    def test_a_second_input_stays_until_a_learned_layer_has_read_it(self):
+        nodes = [("MatMul", ["x", "w"], "front"), ("Mul", ["front", "z"], "both"), ("MatMul", ["both", "w"], "mid"),
+                 ("Neg", ["mid"], "y")]
         self.write("constant.yaml", {"constants": {"z": 1}})
-        done = self.tideline(f"plan {options.replace('--input z=x.npy', '--config constant.yaml')}")
-        self.assertNotIn("unchanged", done.stdout + done.stderr)
+        self.make_the_server_profile()
+        for default in ({}, {"z": 0 * SECRET}):
+            self.write_two_inputs(nodes, **default)
+            options = "--cut-width 2 --input x=ones.npy --keep-on-source 1"
+            done = self.tideline(f"run m.onnx {options} --input z=x.npy --cluster site.yaml {QUICK} -n 1 --split --verify")
+            self.assertIn("blocks 0-2 (through mid) stay on the source", done.stdout + done.stderr)
+            self.assertFalse(self.has_leaked())
+            self.assertEqual(self.kept_blocks(f"{options} --config constant.yaml"), 1)
+
+    def test_a_value_that_replaces_a_default_obeys_the_noise(self):
+        self.make_the_server_profile()
+        self.write("noise.yaml", {"noise": NOISE})
+        run = f"run m.onnx --config noise.yaml --input x=ones.npy --input z=x.npy --cluster site.yaml {QUICK} -n 1 --split"
+        self.write_two_inputs([("Sub", ["x", "z"], "front"), ("Neg", ["front"], "y")], z=0 * SECRET)
+        self.tideline(run)
+        self.assertTrue(list(self.folder.glob("site.yaml.profiles/*-server-*")))
+        self.write_two_inputs([("Sin", ["x"], "front"), ("Abs", ["z"], "size"), ("Sub", ["front", "size"], "y")], z=0 * SECRET)
+        self.refused(run, "'z' would reach the layer 'y' without noise")
+        self.assertFalse(self.has_leaked())
+
+    def test_listed_and_submitted_tasks_on_a_server_send_it_features(self):
+        write_model(self.folder / "m.onnx", [("Abs", ["x"], "same"), ("MatMul", ["same", "w"], "front"), ("Neg", ["front"], "y")],
+                    [1, 64], WEIGHTS)
+        self.write_fleet({"input": "x.npy"}, keep_on_source="input", node="server")
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK} --dashboard off", "run.log")
+        self.wait_for(fleet, self.events)
+        self.tideline("fleet submit fleet.yaml yard --model m --source camera --rate 20/s --deadline 60s --node server "
+                      "--keep-on-source input")
+        self.wait_for(fleet, lambda: any(event["task"] == "yard" for event in self.events()))
+        self.assertEqual({tuple(event["nodes"]) for event in self.events()}, {("camera", "server")})
+        self.assertFalse(self.has_leaked())
 
     def test_a_cloud_is_the_source_only_by_name(self):
         self.write("noise.yaml", {"noise": NOISE})
@@ -167,8 +211,8 @@ class Recordings(Site):
 
     def setUp(self):
         super().setUp()
-        write_model(self.folder / "m.onnx", [("GlobalAveragePool", ["x"], "front"), ("Flatten", ["front"], "flat"),
-                                             ("Abs", ["flat"], "y")], [1, 1, 32, 32], {})
+        write_model(self.folder / "m.onnx", [("Conv", ["x", "mean"], "front"), ("Flatten", ["front"], "flat"), ("Abs", ["flat"], "y")],
+                    [1, 1, 32, 32], {"mean": numpy.full((1, 1, 32, 32), 1 / 1024)})
         self.write("m.yaml", {"input": {"size": [32, 32], "channels": "grey"}})
         texture = RANDOM.integers(-20, 21, (48, 64))
         for k in range(FRAMES):
@@ -185,7 +229,7 @@ class Recordings(Site):
     def test_a_split_run_has_every_frame_and_the_server_sees_none(self):
         self.make_the_server_profile()
         report = json.loads(self.tideline(
-            f"run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 {QUICK} --keep-on-source front --split --drop none "
+            f"run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 {QUICK} --keep-on-source input --split --drop none "
             "--in-flight 2 --verify --events events.jsonl -o json").stdout)
         self.assertEqual((report["requests"], report["dropped"]), (FRAMES, 0))
         self.assertEqual({tuple(event["nodes"]) for event in self.events()}, {("camera", "server")})

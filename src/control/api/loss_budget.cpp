@@ -14,6 +14,7 @@
 #include "models/hub/client.h"
 #include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
+#include "models/load/raw_inputs.h"
 #include "planning/plan/image_cuts.h"
 
 namespace tideline {
@@ -44,10 +45,15 @@ Result<LossBudget> make_budget(ModelArguments arguments, const LoadedModel& load
   for (const auto& block : loaded.chain.blocks) blocks.push_back(block.name);
   Question question = choice.question;
   TIDELINE_CHECK_OK(keep_blocks(choice.keep_on_source, blocks, question));
+  std::uint32_t kept = question.keep_on_source.value_or(0);
+  if (kept > 0) {
+    TIDELINE_TRY(const std::uint32_t least, first_feature_cut(loaded.model.graph(), loaded.chain, arguments));
+    kept = std::max(kept, least);
+  }
   return LossBudget{.arguments = std::move(arguments),
                     .loaded = {std::shared_ptr<void>(), &loaded},
                     .max_loss = choice.max_loss.value_or(0),
-                    .kept_blocks = question.keep_on_source.value_or(0)};
+                    .kept_blocks = kept};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {

@@ -248,7 +248,7 @@ class LossyTrials {
   // Plans count the kept blocks of a bottleneck as those of the original.
   Status check_kept_blocks(const LoadedModel& variant, std::uint32_t bottleneck) const {
     const std::uint32_t kept = budget_.kept_blocks;
-    if (kept <= loaded_.chain.input_cut()) return {};
+    if (kept == 0) return {};
     if (kept <= std::min(bottleneck, loaded_.chain.block_count()) &&
         variant.chain.cuts[kept].tensors == loaded_.chain.cuts[kept].tensors)
       return {};

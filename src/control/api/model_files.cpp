@@ -16,6 +16,7 @@
 #include "core/tensor/strings.h"
 #include "models/input/picture_batch.h"
 #include "models/load/inputs.h"
+#include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/signal_input.h"
 #include "models/model/data_files.h"
@@ -81,7 +82,7 @@ class Collecting {
       add(FileKind::kConfig, "", with_step_size(without_gates(without_variants(without_values(config)))));
     }
     TIDELINE_CHECK_OK(sample == ProfileSample::kSynthetic ? add_synthetic_sample() : add_sample());
-    TIDELINE_CHECK_OK(add_defaults());
+    TIDELINE_CHECK_OK(add_defaults(sample));
     return std::move(files_);
   }
 
@@ -182,15 +183,10 @@ class Collecting {
   }
 
   // Inputs that have a value in the model's file and were given another.
-  Status add_defaults() {
-    const Graph& graph = loaded_.model.graph();
-    for (const TensorId id : graph.default_inputs) {
-      const std::string& name = graph.tensor(id).spec.name;
-      std::string path;
-      if (!arguments_.input.empty() && is_folder(arguments_.input)) path = find_input_file(arguments_.input, name);
-      for (const std::string& value : arguments_.values)
-        if (value.starts_with(name + "=")) path = value.substr(name.size() + 1);
-      if (path.empty()) continue;
+  Status add_defaults(ProfileSample sample) {
+    for (const auto& [name, path] : replaced_defaults(loaded_.model.graph(), arguments_)) {
+      // The file's own value then stands in for it.
+      if (sample == ProfileSample::kSynthetic && std::ranges::count(constants_, name, &ConstantSection::input) == 0) continue;
       TIDELINE_TRY(std::string bytes, read_file(path, limits::kModelFileBytesMax));
       add(FileKind::kValue, name, std::move(bytes));
     }

@@ -10,6 +10,7 @@
 #include "core/platform/source.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
+#include "models/load/raw_inputs.h"
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "net/client/old_nodes.h"
@@ -174,12 +175,10 @@ Status plan_second(Task& first, const TaskCaller& caller) {
     second.spec.choice.keep_on_source = std::to_string(chain.block_count());
   TIDELINE_CHECK_OK(plan_model(second, caller));
   if (!has_cuts || !features.has(kKeepOnSource)) return {};
-  // Cuts of the user's own may send the crops' features, and their pixels only if those of the frame may leave too.
-  const std::uint32_t kept = first.chosen.question.keep_on_source.value_or(0), steps = chain.input_cut();
-  TIDELINE_TRY(const KeptInputs inputs, keep_inputs(chain, second.spec.inputs.model.config,
-                                                    kept > first.loaded.chain.input_cut() ? steps + 1 : std::min(kept, steps)));
-  second.chosen.question.keep_on_source = inputs.blocks;
-  const Status stays = SourcePolicy{.kept_blocks = inputs.blocks}.check_plan(second.chosen.plan, second.cluster, chain);
+  // Cuts of the user's own may send the crops' features.
+  TIDELINE_TRY(const std::uint32_t kept, first_feature_cut(second.loaded.model.graph(), chain, second.spec.inputs.model));
+  second.chosen.question.keep_on_source = kept;
+  const Status stays = SourcePolicy{.kept_blocks = kept}.check_plan(second.chosen.plan, second.cluster, chain);
   return stays ? stays : with_context(stays.error(), "--then-cuts would send the crops despite --keep-on-source");
 }
 

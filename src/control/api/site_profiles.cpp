@@ -25,6 +25,7 @@
 #include "core/platform/machine.h"
 #include "core/platform/thread_pool.h"
 #include "models/engine/devices.h"
+#include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/model/quantised_groups.h"
 #include "net/client/client.h"
@@ -316,13 +317,27 @@ class Asking {
     return site_profile(std::move(brief), false);
   }
 
+  // A synthetic sample changes hashes: the chain's covers sizes such as the number of boxes, and the model's covers the values
+  // that replace defaults.
+  void identify_with_model(Profile& profile) const {
+    if (profile.structure_sha256 != loaded_.chain.structure_sha256) return;
+    if (profile.model_sha256 != loaded_.model.sha256() && replaced_defaults(loaded_.model.graph(), arguments_).empty()) return;
+    profile.model_sha256 = loaded_.model.sha256();
+    profile.chain_sha256 = loaded_.chain.sha256;
+    for (ExitProfile& measured : profile.exits) {
+      const auto identify = [&](const Chain& chain) {
+        if (chain.exit && chain.exit->output == measured.output && chain.structure_sha256 == measured.structure_sha256)
+          measured.chain_sha256 = chain.sha256;
+      };
+      for (const LoadedExit& exit : loaded_.exits) identify(exit.chain);
+      for (const LoadedGate& gate : loaded_.exit_gates) identify(gate.chain);
+    }
+  }
+
   Result<SiteProfile> finish(std::size_t i, const ProfileCache& cache, Peer::Measured part, bool is_short) {
     TIDELINE_TRY(const std::string text, fetch(i, std::move(part), is_short ? kAskAgainShort : kAskAgain));
     auto profile = parse_profile(text, node(i).name);
-    // The chain's hash also covers sizes that depend on the sample, such as the number of boxes.
-    if (profile && sample_for(i) == ProfileSample::kSynthetic && profile->model_sha256 == loaded_.model.sha256() &&
-        profile->structure_sha256 == loaded_.chain.structure_sha256)
-      profile->chain_sha256 = loaded_.chain.sha256;
+    if (profile && sample_for(i) == ProfileSample::kSynthetic) identify_with_model(*profile);
     // Earlier releases find no cuts in a decoder.
     if (profile && profile->blocks.size() < loaded_.chain.blocks.size() && has_many_ends(loaded_.model.graph()))
       return measure_in_pieces(i, cache);

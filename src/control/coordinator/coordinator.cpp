@@ -266,7 +266,7 @@ Status Coordinator::feed(Task& task) {
   const HeldModel& model = *models_[task.task.model];
   if (task.task.devices.empty() && model.group != nullptr) return lacks_devices(setup_.fleet, task.task);
   const ModelInputs& inputs = model.inputs;
-  TIDELINE_CHECK_OK(check_kept_inputs(setup_.fleet, task.task, *inputs.loaded));
+  TIDELINE_CHECK_OK(check_leakage_file(setup_.fleet, task.task, *inputs.loaded));
   TIDELINE_CHECK_OK(check_task_inputs(setup_.fleet, task.task, *inputs.loaded));
   if (!task.task.frames.is_on_node()) {
     TIDELINE_TRY(auto opened, feeds_.feed_of(task.task, inputs));

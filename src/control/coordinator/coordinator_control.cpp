@@ -132,7 +132,7 @@ Status Coordinator::begin_submission(Asked& asked) {
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] at most {} tasks per request and {} in total: split the site between several coordinators",
                              limits::kControlTasksMax, limits::kCoordinatedTasksMax)};
-  for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_kept_inputs(all, task, *models_[task.model]->inputs.loaded));
+  for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_leakage_file(all, task, *models_[task.model]->inputs.loaded));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_task_inputs(all, task, *models_[task.model]->inputs.loaded));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(watch(task));
   // Whether its frames can be had at all.

@@ -193,7 +193,7 @@ Result<std::vector<Coordinator::EditedTask>> Coordinator::prepare_tasks(const Ed
     const HeldModel& model = *edit.models[task.model];
     if (!task.devices.empty() || setup_.host_of) return {};
     if (model.group != nullptr) return lacks_devices(edit.setup.fleet, task);
-    TIDELINE_CHECK_OK(check_kept_inputs(edit.setup.fleet, task, *model.inputs.loaded));
+    TIDELINE_CHECK_OK(check_leakage_file(edit.setup.fleet, task, *model.inputs.loaded));
     TIDELINE_CHECK_OK(check_task_inputs(edit.setup.fleet, task, *model.inputs.loaded));
     if (task.frames.is_on_node()) return NodeCameras::check(task, *model.inputs.loaded);
     TIDELINE_TRY(edited.feed, feeds_.feed_of(task, model.inputs));

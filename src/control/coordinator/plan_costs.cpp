@@ -10,6 +10,7 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "planning/fleet/task_variants.h"
+#include "planning/fleet/variant_times.h"
 
 namespace tideline::fleet {
 
@@ -152,6 +153,7 @@ PlanCosts::Update PlanCosts::updated(Update update, std::map<ModelAndNode, Profi
     if (const Status added = add_frame_profiles(profiles, model, models_[model], format); !added)
       log(LogLevel::kWarning, fmt::format("frames of {} x {} are planned like the sample of model '{}': {}", format.width,
                                           format.height, fleet_.models[model].name, added.error().message));
+  share_variant_times(fleet_, profiles);
   return update;
 }
 

@@ -15,9 +15,12 @@
 #include "models/hub/resolve.h"
 #include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
+#include "models/load/raw_inputs.h"
 #include "models/model/weight_file.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/task_variants.h"
+#include "planning/fleet/variant_times.h"
+#include "planning/profile/network_blocks.h"
 
 namespace tideline::fleet {
 namespace {
@@ -91,6 +94,36 @@ Status take_exits(const Fleet& fleet, FleetProfiles& profiles, std::span<LoadedM
   return {};
 }
 
+// Tasks that are submitted later take the cut from their model.
+void set_feature_cut(Fleet& fleet, std::size_t model, std::uint32_t cut) {
+  fleet.models[model].feature_cut = cut;
+  for (FleetTask& task : fleet.tasks)
+    if (task.model == model) task.keep_through(cut);
+}
+
+Status keep_raw_inputs(Fleet& fleet, std::size_t model, const LoadedModel& loaded) {
+  const FleetModel& listed = fleet.models[model];
+  if (listed.is_private) return {};
+  TIDELINE_TRY(const Chain* chain, chain_to(loaded, listed.exit));
+  TIDELINE_TRY(const std::uint32_t cut, first_feature_cut(loaded.model.graph(), *chain, arguments_of(listed)));
+  set_feature_cut(fleet, model, cut);
+  return {};
+}
+
+// A fleet can be planned from its profiles alone, so a model that does not load is no error.
+Status keep_raw_inputs_in_plan(const TaskCaller& caller, Fleet& fleet, const FleetProfiles& profiles, std::size_t model,
+                               std::optional<LoadedModel>& loaded) {
+  const auto keeps = [&](const FleetTask& task) { return task.model == model && task.keeps_raw_input(); };
+  const auto measured = std::ranges::find_if(profiles.of[model], [](const Profile* profile) { return profile != nullptr; });
+  if (std::ranges::none_of(fleet.tasks, keeps) || measured == profiles.of[model].end()) return {};
+  if (!loaded)
+    if (auto read = load_model_of(fleet, model, caller.control, profiles.of[model])) loaded = std::move(*read);
+  TIDELINE_CHECK_OK(caller.control.check());
+  if (loaded && loaded->chain.blocks.size() == (*measured)->blocks.size()) return keep_raw_inputs(fleet, model, *loaded);
+  set_feature_cut(fleet, model, network_blocks(**measured).first + 1);
+  return {};
+}
+
 }  // namespace
 
 Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds) {
@@ -107,6 +140,8 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
       std::erase_if(measured.tasks, [&](const FleetTask& task) { return task.model == pending.model; });
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
   TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));
+  for (std::size_t m = 0; m < models.size(); ++m) TIDELINE_CHECK_OK(keep_raw_inputs(fleet, m, models[m]));
+  share_variant_times(fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, models));
   return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
                      std::move(profiles), std::move(models), std::move(added.pending)};
@@ -149,6 +184,8 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   TIDELINE_TRY(AddedProfiles added,
                add_missing_profiles(caller, fleet, fleet.is_local ? Profiling::kLocal : Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));
+  for (std::size_t m = 0; m < fleet.models.size(); ++m)
+    TIDELINE_CHECK_OK(keep_raw_inputs_in_plan(caller, fleet, profiles, m, added.models[m]));
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, {}));
   std::vector<FleetTask*> tasks;
   tasks.reserve(fleet.tasks.size());
@@ -168,6 +205,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
       TIDELINE_CHECK_OK(add_frame_profiles(profiles, model, *loaded, task.camera.format));
     }
   }
+  share_variant_times(fleet, profiles);
   if (unknown > 0)
     caller.note(
         fmt::format("`fleet up` has not yet measured the camera of {} task{}: planning with the model's `input`, "

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "control/api/private_task.h"
-#include "core/base/text.h"
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
@@ -113,20 +112,12 @@ SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
   return policy;
 }
 
-Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
+Status check_leakage_file(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
   const Chain& chain = loaded.chain;
   if (const LeakageSubject subject{chain.model_sha256, chain.sha256, chain.structure_sha256, chain.cuts.size()}; task.max_leakage)
     if (const auto measured = read_leakage_of(&subject, arguments_of(fleet.models[task.model]), task.leakage_file); !measured)
       return with_context(respelled(measured.error(), kAtFleet), fmt::format("[fleet] task '{}'", task.name));
-  // No input bypasses the noise, and the inputs behind a group's devices are features.
-  if (loaded.chain.noise || !task.devices.empty()) return {};
-  TIDELINE_TRY(const KeptInputs kept, keep_inputs(loaded.chain, fleet.models[task.model].config, task.keep_on_source));
-  if (kept.blocks == task.keep_on_source) return {};
-  return Error{
-      ErrorCode::kInvalidArgument,
-      fmt::format("[fleet] task '{}': the input '{}' would cross cut {} unchanged: set `keep_on_source: {}`, or list the "
-                  "input under `constants` in model.yaml if it may leave",
-                  task.name, printable(kept.input), task.keep_on_source, kept.blocks)};
+  return {};
 }
 
 }  // namespace tideline::fleet

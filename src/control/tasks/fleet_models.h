@@ -32,8 +32,8 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
 // The sample of a model may be of any of its tasks, so it goes only where all of them allow it.
 SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model);
 
-// kInvalidArgument, with the number to set, if an input of the model would cross the cut behind `keep_on_source` unchanged.
-Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
+// kInvalidArgument if the task limits leakage, and its measurement is not of the loaded model.
+Status check_leakage_file(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
 
 // kInvalidArgument if the task's real data would be combined with synthetic values (models/load/real_inputs.h).
 Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);

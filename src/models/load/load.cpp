@@ -23,6 +23,7 @@
 #include "models/load/fixed_inputs.h"
 #include "models/load/inputs.h"
 #include "models/load/multi_view.h"
+#include "models/load/raw_inputs.h"
 #include "models/load/result_parts.h"
 #include "models/load/signal_input.h"
 #include "models/load/signal_sample.h"
@@ -469,6 +470,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   control.report({kReading, 2, kReadingSteps, "finding its cuts"});
   std::string width_note;
   TIDELINE_TRY(Chain chain, cut(model, options, arguments, width_note));
+  TIDELINE_CHECK_OK(check_defaults_obey_noise(model.graph(), chain, arguments, fixed));
   if (is_recogniser(chain.output_steps) && arguments.needs_labels)
     TIDELINE_CHECK_OK(settle_characters(model, chain, configured.output->labels));
   TIDELINE_TRY(std::string labels_note, check_labels(chain, configured.output ? configured.output->labels : kNoLabels));

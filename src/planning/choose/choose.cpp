@@ -12,6 +12,7 @@
 #include "core/codec/codec.h"
 #include "core/codec/video.h"
 #include "core/platform/source.h"
+#include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
 #include "planning/choose/exit_curve.h"
@@ -25,6 +26,7 @@
 #include "planning/plan/tiling.h"
 #include "planning/planner/ties.h"
 #include "planning/profile/input_codec.h"
+#include "planning/profile/network_blocks.h"
 
 namespace tideline {
 namespace {
@@ -258,6 +260,18 @@ Result<std::vector<Candidate>> read_given_plans(const std::vector<std::string>& 
   return list;
 }
 
+// If the best plan on several nodes cuts the network, it is the best split too.
+void add_cut(Candidate cut, std::vector<Candidate>& list) {
+  const auto same = std::ranges::find_if(list, [&](const Candidate& other) {
+    return other.kind == Candidate::Kind::kSplit && other.plan.exit == cut.plan.exit && other.plan.variant == cut.plan.variant &&
+           cuts_network(cut, other.plan);
+  });
+  if (same == list.end()) return list.push_back(std::move(cut));
+  same->kind = cut.kind;
+  same->source_block = cut.source_block;
+  same->remote_block = cut.remote_block;
+}
+
 // What there is beside the plan. `idle`: the cluster without the loads.
 Status look_beside(PlanAnswer& answer, const PlanChoice& choice, const Cluster& idle, const CancelToken& cancel) {
   name_plan(answer, answer);
@@ -276,6 +290,8 @@ Status look_beside(PlanAnswer& answer, const PlanChoice& choice, const Cluster& 
   others.question = beside(request.question, answer.plan);
   if (choice.with_candidates) {
     TIDELINE_TRY(answer.candidates, candidates(others));
+    TIDELINE_TRY(std::vector<Candidate> cuts, cut_candidates(others));
+    for (Candidate& cut : cuts) add_cut(std::move(cut), answer.candidates);
   }
   if (choice.with_routes) {
     TIDELINE_TRY(std::vector<Candidate> routes, route_candidates(others));
@@ -354,31 +370,29 @@ bool keeps_input(const PlanChoice& choice) {
   return choice.keep_on_source.find_first_not_of('0') != std::string::npos;
 }
 
-// A profile does not name the tensors of its cuts, so this needs the model.
+// Raises a number above 0 so that only features leave. A profile does not name the tensors of its cuts, so this needs the model.
 Status keep_inputs_on_source(ModelArguments model, const LoadedModel* loaded, const Control& control, PlanAnswer& answer) {
   const std::uint32_t asked = answer.question.keep_on_source.value_or(0);
   const Profile& profile = answer.profile();
-  // No input bypasses the noise.
-  if (asked == 0 || profile.noise_cut > 0) return {};
+  if (asked == 0 || asked >= profile.blocks.size()) return {};
   std::optional<LoadedModel> own;
-  if (loaded == nullptr) {
-    if (model.model.empty() || model.model == "-" || model.config == "-") return {};
+  if (loaded == nullptr && !model.model.empty() && model.model != "-" && model.config != "-") {
     model.known_chains = {profile.chain_sha256, profile.structure_sha256};
     auto read = load_camera_model(model, control);
     TIDELINE_CHECK_OK(control.check());
-    if (!read || read->chain.block_count() != profile.blocks.size()) {
-      answer.inputs.notes.emplace_back("an input may cross the cut behind the kept blocks unchanged: give --input to check that");
-      return {};
-    }
-    loaded = &own.emplace(std::move(*read));
+    if (read && read->chain.block_count() == profile.blocks.size()) loaded = &own.emplace(std::move(*read));
   }
-  TIDELINE_TRY(const KeptInputs kept, keep_inputs(loaded->chain, model.config, asked));
-  if (kept.blocks == asked) return {};
-  answer.question.keep_on_source = kept.blocks;
-  answer.inputs.notes.push_back(
-      fmt::format("the input '{}' would cross cut {} unchanged, so {} blocks stay on the source; only the `constants` of "
-                  "model.yaml may leave as they are",
-                  printable(kept.input), asked, kept.blocks));
+  std::uint32_t kept = network_blocks(profile).first + 1;
+  if (loaded != nullptr) {
+    TIDELINE_TRY(kept, first_feature_cut(loaded->model.graph(), loaded->chain, model));
+  }
+  answer.question.keep_on_source = std::max(asked, kept);
+  if (kept > asked)
+    answer.inputs.notes.push_back(fmt::format("blocks 0-{} (through {}) stay on the source: an earlier cut would send the input",
+                                              kept - 1, printable(profile.blocks[kept - 1].name)));
+  if (loaded == nullptr)
+    answer.inputs.notes.emplace_back(
+        "a profile does not show whether an input passes the kept blocks: give the MODEL with its --config and --input to check");
   return {};
 }
 
@@ -408,9 +422,9 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   std::vector<std::string> blocks;
   for (const BlockProfile& block : answer.profile().blocks) blocks.push_back(block.name);
   TIDELINE_CHECK_OK(keep_blocks(choice.keep_on_source, blocks, answer.question));
-  keep_noise_on_source(answer);
   TIDELINE_CHECK_OK(apply_leakage_limit(arguments, choice.exit, answer.inputs, answer.question));
   TIDELINE_CHECK_OK(keep_inputs_on_source(arguments.model, loaded, control, answer));
+  keep_noise_on_source(answer);
   return answer;
 }
 
@@ -463,6 +477,9 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     note_unknown_shares(answer.inputs);
   if (given || !choice.exit.empty())
     TIDELINE_CHECK_OK(end_and_cut(given ? *given : Plan{.exit = choice.exit}, *loaded, answer.inputs));
+  // An exit may end before the kept blocks do.
+  if (auto& kept = answer.question.keep_on_source; kept && answer.profile().exit)
+    kept = std::min(*kept, static_cast<std::uint32_t>(answer.profile().blocks.size()));
   // Adaptation trades no exits, so its first plan must not take one either.
   if (choice.question.prefers_full_model)
     for (const auto& profile : answer.inputs.profiles) profile->exits.clear();

@@ -77,6 +77,10 @@ std::string verdict_of(const PlanAnswer& answer);
 std::string leaving_text(const Estimate& estimate);
 // What would have to change for those that lost, a line each; empty when nobody looked.
 std::vector<std::string> changes_of(const PlanAnswer& answer);
+// The candidate that cuts the network of the plan's own exit and variant; null if there is none.
+const Candidate* best_split_of(const PlanAnswer& answer);
+// "It would win with a link of ...", or that no bandwidth helps; empty if it is the plan, or nobody looked.
+std::string best_split_bandwidth_text(const PlanAnswer& answer);
 // "mine.plan.json: 61.2 ms, 12.4 ms more than the answer (split camera 0-3 | server 4-30)", a line each.
 std::vector<std::string> compared_lines(const PlanAnswer& answer);
 // That this host is slower now than in its profile, and what follows; empty when it is not.

@@ -23,6 +23,7 @@
 #include "planning/plan/plan.h"
 #include "planning/profile/gates.h"
 #include "planning/profile/input_sizes.h"
+#include "planning/profile/shared_blocks.h"
 #include "planning/profile/variant_profiles.h"
 
 namespace tideline {
@@ -476,6 +477,7 @@ Result<PlanInputs> load_plan_inputs(const Cluster& cluster, const PlanInputArgum
   }
   TIDELINE_CHECK_OK(complete_profiles(cluster, arguments, model, control, inputs));
   TIDELINE_CHECK_OK(add_variants(cluster, arguments, model, files, control, inputs));
+  for (const auto& profile : inputs.profiles) share_block_times(*profile);
   note_made_up(inputs);
   return inputs;
 }

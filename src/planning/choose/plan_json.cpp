@@ -12,7 +12,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr std::array kKinds{"native", "split", "pair", "route", "given", "exit"};
+constexpr std::array kKinds{"native", "split", "pair", "route", "given", "exit", "cut"};
 
 template <typename T>
 Json or_null(const std::optional<T>& value) {
@@ -157,8 +157,18 @@ Json would_win_json(const PlanAnswer& answer, std::size_t candidate) {
   return list;
 }
 
+// `split` is the best plan on several nodes, whether or not it cuts the network.
+const char* kind_name(const PlanAnswer& answer, const Candidate& one) {
+  if (one.plan.tiling) return "tiles";
+  const auto is_its_split = [&](const Candidate& other) {
+    return other.kind == Candidate::Kind::kSplit && other.plan.exit == one.plan.exit && other.plan.variant == one.plan.variant;
+  };
+  if (one.kind == Candidate::Kind::kCut && std::ranges::none_of(answer.candidates, is_its_split)) return "split";
+  return kKinds[static_cast<std::size_t>(one.kind)];
+}
+
 Json candidate_json(const PlanAnswer& answer, const Candidate& one) {
-  Json json{{"kind", one.plan.tiling ? "tiles" : kKinds[static_cast<std::size_t>(one.kind)]}};
+  Json json{{"kind", kind_name(answer, one)}};
   if (answer.is_placement) {
     if (one.kind == Candidate::Kind::kNative) json["name"] = one.plan.segments[0].node;
     json.update(placement_json(answer, one));
@@ -234,10 +244,9 @@ Json head_json(const PlanAnswer& answer) {
             {"do_not_split", !answer.splits() && !answer.plan.tiling},
             {"made_up_inputs", answer.inputs.made_up_inputs},
             {"best_split_loss_ms", nullptr}};
-  const auto split = std::find_if(answer.candidates.begin(), answer.candidates.end(),
-                                  [](const Candidate& one) { return one.kind == Candidate::Kind::kSplit; });
+  const Candidate* split = best_split_of(answer);
   if (answer.plan.tiling) json["tiling"] = Json::parse(write_plan(answer.plan))["tiling"];
-  if (!answer.splits() && split != answer.candidates.end())
+  if (!answer.splits() && split != nullptr)
     json["best_split_loss_ms"] = (split->estimate.latency - answer.estimate.latency).count();
   json.update(shared_json(answer, answer));
   json["objective"] = to_string(answer.question.objective);

@@ -134,9 +134,18 @@ std::string in_a_sentence(const std::vector<WouldWin>& changes) {
   return changes[0].text + (other == changes.end() ? "" : ", or with " + other->text);
 }
 
+bool is_of_bandwidth(const WouldWin& change) { return change.parameter.kind == Parameter::Kind::kBandwidth; }
+
+// The bandwidth comes first, because it decides whether a split pays.
+std::string changes_for_cut(std::vector<WouldWin> changes, bool is_complete) {
+  std::ranges::stable_partition(changes, is_of_bandwidth);
+  return in_a_sentence(changes) + (is_complete && !is_of_bandwidth(changes[0]) ? ", but at no bandwidth" : "");
+}
+
 // The chosen plan in another form, or one that lacks memory.
 bool is_no_rival(const PlanAnswer& answer, const Candidate& candidate) {
-  const bool is_split = candidate.kind == Kind::kSplit && answer.splits();
+  const bool is_split = answer.splits() && (candidate.kind == Kind::kSplit ||
+                                            (candidate.kind == Kind::kCut && cuts_network(candidate, answer.plan)));
   const bool is_native = candidate.kind == Kind::kNative && !answer.splits() && !(answer.is_of_table() && answer.plan.exit) &&
                          candidate.plan.segments[0].node == answer.plan.segments[0].node;
   const bool is_same_model = candidate.plan.variant == answer.plan.variant;
@@ -172,8 +181,10 @@ void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   const Profile profile = answer.profile_of(plan);
   if (candidate.kind == Kind::kRoute)
     candidate.name = fmt::format("the route {}", fmt::join(candidate.via, " > "));
+  else if (candidate.kind == Kind::kNative)
+    candidate.name = "everything on " + plan.segments[0].node;
   else
-    candidate.name = candidate.kind == Kind::kNative ? "everything on " + plan.segments[0].node : "the best split";
+    candidate.name = candidate.kind == Kind::kCut ? "the best split" : "the best plan on several nodes";
   candidate.name += variant_words(plan);
   // Along the route: the input, what crosses a cut, and the answer where another node than the source wants it.
   std::vector<std::string> sent;
@@ -233,13 +244,14 @@ std::string verdict_of(const PlanAnswer& answer) {
   if (!answer.splits()) {
     const std::string node =
         answer.plan.segments[0].node + (answer.plan.exit && is_of_walks ? fmt::format(" (exit {})", *answer.plan.exit) : "");
-    if (!tied.names.empty())
-      return fmt::format("Do not split: everything on {} is as {} as any other plan; {}.", node, is_of_walks ? "good" : "fast",
-                         as_good);
-    const Candidate* split = best_of(answer, Kind::kSplit);
-    if (split == nullptr) return fmt::format("Do not split: everything on {} is best.", node);
-    return fmt::format("Do not split: everything on {} is best. The best split would {} {} {}.", node,
-                       is_of_walks ? "be" : "take", difference(*split), is_of_walks ? "worse" : "longer");
+    std::string text = tied.names.empty() ? fmt::format("Do not split: everything on {} is best.", node)
+                                          : fmt::format("Do not split: everything on {} is as {} as any other plan; {}.", node,
+                                                        is_of_walks ? "good" : "fast", as_good);
+    const Candidate* split = best_of(answer, answer.is_of_table() ? Kind::kSplit : Kind::kCut);
+    if (split != nullptr && !split->is_tie)
+      text += fmt::format(" The best split would {} {} {}.", is_of_walks ? "be" : "take", difference(*split),
+                          is_of_walks ? "worse" : "longer");
+    return text;
   }
   const Candidate* native = best_of(answer, Kind::kNative);
   if (native == nullptr)
@@ -265,13 +277,33 @@ std::vector<std::string> changes_of(const PlanAnswer& answer) {
     const Candidate& candidate = answer.candidates[i];
     if (is_no_rival(answer, candidate)) continue;
     if (const std::vector<WouldWin>& changes = answer.what_if->changes[i]; !changes.empty())
-      lines.push_back(fmt::format("{} would win with {}", candidate.name, in_a_sentence(changes)));
+      lines.push_back(fmt::format(
+          "{} would win with {}", candidate.name,
+          candidate.kind == Kind::kCut ? changes_for_cut(changes, answer.what_if->is_complete) : in_a_sentence(changes)));
     else if (answer.what_if->is_complete && candidate.kind != Kind::kRoute)
       lines.push_back(fmt::format("{}: no change of one link, node or limit would make it win", candidate.name));
   }
   if (!answer.what_if->is_complete)
     lines.emplace_back("the search was cut short; `tideline sweep --vary` explores one parameter fully");
   return lines;
+}
+
+const Candidate* best_split_of(const PlanAnswer& answer) {
+  const auto found = std::ranges::find_if(answer.candidates, [&](const Candidate& one) {
+    return one.kind == Kind::kCut && one.plan.exit == answer.plan.exit && one.plan.variant == answer.plan.variant;
+  });
+  return found == answer.candidates.end() ? nullptr : &*found;
+}
+
+std::string best_split_bandwidth_text(const PlanAnswer& answer) {
+  const Candidate* split = best_split_of(answer);
+  if (split == nullptr || !answer.what_if || is_no_rival(answer, *split)) return "";
+  const std::vector<WouldWin>& changes = answer.what_if->changes[static_cast<std::size_t>(split - answer.candidates.data())];
+  if (const auto link = std::ranges::find_if(changes, is_of_bandwidth); link != changes.end())
+    return fmt::format("It would win with {}.", link->text);
+  return answer.what_if->is_complete
+             ? "It would win at no bandwidth."
+             : "The search for a bandwidth at which it wins was cut short; `tideline sweep` has no such limit.";
 }
 
 std::vector<std::string> compared_lines(const PlanAnswer& answer) {

@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "models/load/configured.h"
-
 namespace tideline {
 
 bool SourcePolicy::allows_sample(const Chain& chain, std::size_t node) const {
@@ -34,28 +32,6 @@ Status check_source_is_meant(const Cluster& cluster) {
       fmt::format("the input must stay on the source, but the cluster file names no `source`, and its first node '{}' is "
                   "of tier cloud: name the node that may see the input with `source:` (in a file of `version: 2`)",
                   cluster.nodes.front().name)};
-}
-
-Result<KeptInputs> keep_inputs(const Chain& chain, const std::string& config, std::uint32_t asked) {
-  KeptInputs kept{.blocks = asked, .input = {}};
-  if (asked == 0 || asked >= chain.block_count()) return kept;
-  const auto crosses = [&](std::uint32_t cut, const std::string& name) {
-    return std::ranges::count(chain.cuts[cut].tensors, name, &TensorSpec::name) > 0;
-  };
-  std::vector<std::string> inputs;
-  for (const TensorSpec& input : chain.cuts[chain.input_cut()].tensors) {
-    // What the steps of the input section make is not in cut 0.
-    const bool is_allowed = asked <= chain.input_cut() && !crosses(0, input.name);
-    if (!is_allowed && crosses(asked, input.name)) inputs.push_back(input.name);
-  }
-  // Standard input has been read already.
-  if (!inputs.empty() && config != "-") {
-    TIDELINE_TRY(const Configured configured, configure({.config = config, .needs_labels = false}));
-    for (const std::string& fixed : configured.fixed_inputs()) std::erase(inputs, fixed);
-  }
-  for (const std::string& input : inputs)
-    for (; kept.blocks < chain.block_count() && crosses(kept.blocks, input); ++kept.blocks) kept.input = input;
-  return kept;
 }
 
 }  // namespace tideline

@@ -32,12 +32,4 @@ struct SourcePolicy {
 // on the source.
 Status check_source_is_meant(const Cluster& cluster);
 
-struct KeptInputs {
-  std::uint32_t blocks = 0;  // at least those that were asked for
-  std::string input;         // that would have crossed the cut behind those unchanged; empty: none
-};
-// The blocks to keep so that no input of the model crosses a link as it is. Exempt are the `constants` and the `state` of
-// `config` (which may be empty), and the image or signal if `asked` ends within the steps of the input section.
-Result<KeptInputs> keep_inputs(const Chain& chain, const std::string& config, std::uint32_t asked);
-
 }  // namespace tideline

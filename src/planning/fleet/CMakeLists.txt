@@ -3,7 +3,7 @@ tideline_library(fleet
   SOURCES admission_search.cpp advice_trials.cpp alone.cpp demand.cpp fleet_reader.cpp frame_origin.cpp mean_site.cpp needs.cpp
           outage.cpp plan_fleet.cpp plan_report.cpp profiles.cpp readmit.cpp refusal.cpp replan.cpp schedulability.cpp
           batch_arrivals.cpp power_budget.cpp private_admission.cpp second_task.cpp site.cpp
-          site_policies.cpp site_use.cpp task_check.cpp task_routes.cpp task_variants.cpp tile_admission.cpp variant_admission.cpp
+          site_policies.cpp site_use.cpp task_check.cpp task_routes.cpp task_variants.cpp tile_admission.cpp variant_admission.cpp variant_times.cpp
           waiting_time.cpp task_zones.cpp stealing_admission.cpp fleet_loader.cpp route_mix.cpp task_budget.cpp interim_plan.cpp
   DEPENDS tideline_base tideline_endpoints tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule
           tideline_schedule_online tideline_schedule_extended tideline_schedule_queueing tideline_task tideline_tiles

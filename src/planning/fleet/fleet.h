@@ -59,8 +59,9 @@ struct FleetModel {
   double window_hz = 0;          // windows a second from one source of sound or readings; 0: model.yaml does not say
   bool is_private = false;       // its tasks have `private`
   std::shared_ptr<const PrivateParts> private_parts = nullptr;  // of such a model, once it is loaded
-  bool is_fitted = false;  // a variant for one scene (task_budget.h), which model.yaml does not list
-  std::string exit = {};   // at which all its tasks stop; empty: none
+  bool is_fitted = false;         // a variant for one scene (task_budget.h), which model.yaml does not list
+  std::string exit = {};          // at which all its tasks stop; empty: none
+  std::uint32_t feature_cut = 0;  // its first_feature_cut(), once it is loaded
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -159,6 +160,13 @@ struct FleetTask {
   std::string exit = {};
   std::optional<double> max_loss = {};  // a fraction
   LossyOptions lossy = {};              // those within it; set by give_lossy_options()
+  bool keeps_only_for_noise = false;    // `keep_on_source` was 0 before the model's noise raised it
+
+  // Whether only features may leave the source. The inputs behind a group's devices are features already.
+  bool keeps_raw_input() const { return keep_on_source > 0 && !keeps_only_for_noise && devices.empty(); }
+  void keep_through(std::uint32_t feature_cut) {
+    if (keeps_raw_input()) keep_on_source = std::max(keep_on_source, feature_cut);
+  }
 
   // Whether admission looks for cuts. Otherwise the task runs only as `tiled` says.
   bool may_cut() const { return !forced_tiling && !parties; }

@@ -51,6 +51,7 @@ Status leave_out_image_sinks(const Fleet& fleet, FleetTask& task, bool may_add_s
 
 // Makes each source the first node that computes; kept_blocks() says how much.
 Status follow_noise(const Fleet& fleet, FleetTask& task) {
+  if (task.keep_on_source == 0) task.keeps_only_for_noise = true;
   task.keep_on_source = std::max(task.keep_on_source, 1U);
   task.allows_tiles = false;
   for (std::size_t i = 0; task.node && i < task.sources.size(); ++i)
@@ -85,13 +86,14 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     task.allows_tiles = false;
   }
   if (task.max_leakage) {
-    // check_kept_inputs() compares the file with the loaded model.
+    // check_leakage_file() compares the file with the loaded model.
     TIDELINE_TRY(const CutLeakages measured,
                  read_leakage_of(nullptr, {.model = model.file, .config = model.config}, task.leakage_file));
     const std::span<const double> cuts(measured.by_cut);
     task.keep_on_source = std::max(
         task.keep_on_source, std::min(first_cut_within(cuts, *task.max_leakage), static_cast<std::uint32_t>(cuts.size() - 1)));
   }
+  task.keep_through(model.feature_cut);
   task.has_image_gates = features.has(Feature::kImageGates);
   task.has_state = features.has(Feature::kState);
   task.frames.has_node_readings = features.has(Feature::kNodeCamera) && features.has(Feature::kSeries);

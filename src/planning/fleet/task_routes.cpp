@@ -193,7 +193,8 @@ std::uint32_t kept_blocks(const FleetProfiles& profiles, const FleetTask& task) 
     // A fitted variant has other blocks, so it leaves the source only at its bottleneck.
     for (const LossyOption& option : task.lossy.options)
       if (option.sha256 == profile->model_sha256.hex())
-        return option.codec.empty() ? static_cast<std::uint32_t>(profile->blocks.size()) : option.cut;
+        return option.codec.empty() || option.cut < task.keep_on_source ? static_cast<std::uint32_t>(profile->blocks.size())
+                                                                        : option.cut;
     return std::max(task.keep_on_source, profile->noise_cut);
   }
   return task.keep_on_source;

@@ -12,19 +12,6 @@
 namespace tideline {
 namespace {
 
-// How many blocks of the variant stay on the source, if `kept` of the full model must. Only the steps of the input section, and
-// the blocks before a bottleneck, are known to be the same in both. A limit beyond them keeps the whole variant there.
-std::uint32_t kept_of_variant(const Profile& full, const Profile& variant, std::uint32_t kept) {
-  constexpr std::ptrdiff_t kInputSteps = 3;  // decode, resize, normalize
-  const auto is_same = [](const BlockProfile& a, const BlockProfile& b) {
-    return a.name == b.name && a.parameter_bytes == b.parameter_bytes;
-  };
-  std::ptrdiff_t shared = full.blocks.front().name == "decode" && variant.blocks.front().name == "decode" ? kInputSteps : 0;
-  if (variant.variant.starts_with("bottleneck"))
-    shared = std::max(shared, std::ranges::mismatch(full.blocks, variant.blocks, is_same).in1 - full.blocks.begin());
-  return kept <= shared ? kept : static_cast<std::uint32_t>(variant.blocks.size());
-}
-
 // Better in the objective, or as good and sooner; what comes later must be better by more than rounding.
 bool is_better_ending(Objective objective, const Values& left, const Values& right) {
   const double a = cost_of(objective, left);
@@ -69,6 +56,17 @@ Result<PlanResult> plan_ending(const PlanRequest& request, std::string_view plan
 }
 
 }  // namespace
+
+std::uint32_t kept_of_variant(const Profile& full, const Profile& variant, std::uint32_t kept) {
+  constexpr std::ptrdiff_t kInputSteps = 3;  // decode, resize, normalize
+  const auto is_same = [](const BlockProfile& a, const BlockProfile& b) {
+    return a.name == b.name && a.parameter_bytes == b.parameter_bytes;
+  };
+  std::ptrdiff_t shared = full.blocks.front().name == "decode" && variant.blocks.front().name == "decode" ? kInputSteps : 0;
+  if (variant.variant.starts_with("bottleneck"))
+    shared = std::max(shared, std::ranges::mismatch(full.blocks, variant.blocks, is_same).in1 - full.blocks.begin());
+  return kept <= shared ? kept : static_cast<std::uint32_t>(variant.blocks.size());
+}
 
 Endings::Endings(const PlanRequest& request) {
   const Profile* const first = request.cost.profiles.empty() ? nullptr : request.cost.profiles[0];
@@ -144,6 +142,8 @@ Result<PlanResult> run_planner(const PlanRequest& request, std::string_view plan
 Result<std::vector<Candidate>> candidates(const PlanRequest& request) { return of_each_ending(request, candidates_to_end); }
 
 Result<std::vector<Candidate>> native_candidates(const PlanRequest& request) { return of_each_ending(request, natives_to_end); }
+
+Result<std::vector<Candidate>> cut_candidates(const PlanRequest& request) { return of_each_ending(request, cuts_to_end); }
 
 Result<std::optional<Candidate>> candidate_like(const PlanRequest& request, const Candidate& candidate) {
   if (candidate.kind == Candidate::Kind::kRoute) return best_along(request, candidate.via);

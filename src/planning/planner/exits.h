@@ -38,11 +38,16 @@ class Endings {
   std::vector<Ending> all_;
 };
 
+// How many blocks of the variant stay on the source, if `kept` of the full model must. Only the steps of the input section, and
+// the blocks before a bottleneck, are known to be the same in both. A limit beyond them keeps the whole variant there.
+std::uint32_t kept_of_variant(const Profile& full, const Profile& variant, std::uint32_t kept);
+
 // run_planner(), candidates(), native_candidates(), candidate_like() and plan_front() for the profiles as they are, exits left
 // out; planners.cpp.
 Result<PlanResult> plan_to_end(const PlanRequest& request, std::string_view planner);
 Result<std::vector<Candidate>> candidates_to_end(const PlanRequest& request);
 Result<std::vector<Candidate>> natives_to_end(const PlanRequest& request);
+Result<std::vector<Candidate>> cuts_to_end(const PlanRequest& request);
 // REQUIRES: no route.
 Result<std::optional<Candidate>> like_to_end(const PlanRequest& request, const Candidate& candidate);
 Result<std::vector<PlanResult>> front_to_end(const PlanRequest& request);

@@ -90,7 +90,8 @@ Result<PlanResult> run_planner(const PlanRequest& request, std::string_view plan
 
 // A plan shown beside the answer, of a model or of a table.
 struct Candidate {
-  enum class Kind : std::uint8_t { kNative, kSplit, kPair, kRoute, kGiven, kExit };
+  // kSplit has any two segments or more. kCut is the best split of a model: see cut_candidates().
+  enum class Kind : std::uint8_t { kNative, kSplit, kPair, kRoute, kGiven, kExit, kCut };
   Kind kind = Kind::kNative;
   Plan plan;          // of a table its names, with positions in the table's order as blocks
   Estimate estimate;  // says why when it is infeasible; of a table only the three sums
@@ -104,6 +105,9 @@ struct Candidate {
   std::string name = {};   // "everything on server", "the best split"
   std::string where = {};  // "split camera 0-3 | server 4-30"
   std::string sends = {};  // of a model: "sends 25.1 kB after relu4, the answer (2.4 kB)"
+  // Of kCut: the block up to which the source computes at least, and one that another node runs.
+  std::uint32_t source_block = 0;
+  std::uint32_t remote_block = 0;
   bool operator==(const Candidate&) const = default;
 };
 
@@ -116,6 +120,12 @@ Result<std::vector<Candidate>> candidates(const PlanRequest& request);
 
 // The first part of it alone.
 Result<std::vector<Candidate>> native_candidates(const PlanRequest& request);
+
+// The best plan that cuts the network itself: the source runs it through its first layer with weights, and another node runs its
+// last one. One for each exit and variant in play that has such a plan.
+Result<std::vector<Candidate>> cut_candidates(const PlanRequest& request);
+// Whether `plan` is such a plan. REQUIRES: `cut` is of kind kCut, and of the same exit and variant.
+bool cuts_network(const Candidate& cut, const Plan& plan);
 
 // Where a request can go by more than one route that is not the beginning of another: the best plan that goes along each of them,
 // leaving the source, whatever the question's limits; the best routes first and at most kRoutesShown.

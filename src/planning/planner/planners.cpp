@@ -16,6 +16,7 @@
 #include "planning/planner/search/model_walks.h"
 #include "planning/planner/search/problem.h"
 #include "planning/planner/search/walks.h"
+#include "planning/profile/network_blocks.h"
 
 namespace tideline {
 namespace {
@@ -357,6 +358,32 @@ class ModelProblem {
     return std::move(results[0]);
   }
 
+  Result<std::optional<Candidate>> best_cut() const {
+    const Profile& measured = *request_.cost.profiles[0];
+    BlockSpan network = network_blocks(measured);
+    // With all weights in one block, any cut between the model's own blocks counts.
+    if (network.first == network.last) network = model_blocks(measured);
+    Question free = without_limits(request_.question);
+    free.shared_cut.reset();
+    const std::uint32_t kept = std::max(free.keep_on_source.value_or(0), network.first + 1);
+    if (kept > network.last || problem_.nodes < 2) return std::optional<Candidate>();
+    free.keep_on_source = kept;
+    auto results = [&]() -> Result<std::vector<PlanResult>> {
+      TIDELINE_TRY(WalkProblem walks, walks_for(free));
+      // The search can confine one block to a set of nodes.
+      walks.edge_block = network.last;
+      walks.is_edge.assign(walks.devices, true);
+      walks.is_edge[walks.source] = false;
+      return judged(walks, free, best_split_walk(walks, free, request_.cancel));
+    }();
+    if (!results && results.error().code == ErrorCode::kCancelled) return results.error();
+    if (!results) return std::optional<Candidate>();
+    Candidate cut = candidate(Candidate::Kind::kCut, std::move(results->front()));
+    cut.source_block = network.first;
+    cut.remote_block = network.last;
+    return cuts_network(cut, cut.plan) ? std::optional(std::move(cut)) : std::nullopt;
+  }
+
   // Why a placement is no answer; empty: it is one.
   std::string ruled_out(const PlanResult& result) const {
     std::vector<std::string> why = broken_limits(request_.question, result.values);
@@ -583,8 +610,22 @@ Result<std::vector<Candidate>> natives_to_end(const PlanRequest& request) {
   return model.natives();
 }
 
+Result<std::vector<Candidate>> cuts_to_end(const PlanRequest& request) {
+  TIDELINE_TRY(const ModelProblem model, ModelProblem::make(request));
+  TIDELINE_TRY(const std::optional<Candidate> cut, model.best_cut());
+  return cut ? std::vector{*cut} : std::vector<Candidate>();
+}
+
+bool cuts_network(const Candidate& cut, const Plan& plan) {
+  return std::ranges::all_of(plan.segments, [&](const PlanSegment& segment) {
+    if (segment.node != cut.plan.route.front()) return segment.first_block > cut.source_block;
+    return segment.last_block < cut.remote_block || segment.first_block > cut.remote_block;
+  });
+}
+
 Result<std::optional<Candidate>> like_to_end(const PlanRequest& request, const Candidate& candidate) {
   TIDELINE_TRY(const ModelProblem model, ModelProblem::make(request));
+  if (candidate.kind == Candidate::Kind::kCut) return model.best_cut();
   if (candidate.kind == Candidate::Kind::kSplit) return split_candidate(request, model);
   TIDELINE_TRY(std::vector<Candidate> natives, model.natives(candidate.plan.segments[0].node));
   return natives.empty() ? std::optional<Candidate>() : std::optional(std::move(natives[0]));

@@ -256,6 +256,7 @@ bool is_of_the_kind(const Candidate& candidate, const Candidate& found) {
   switch (candidate.kind) {
     case Candidate::Kind::kNative:
       return same_end && plan.segments.size() == 1 && plan.segments[0].node == candidate.plan.segments[0].node;
+    case Candidate::Kind::kCut: return same_end && cuts_network(candidate, plan);
     case Candidate::Kind::kExit: return same_end;
     // A plan that stays on the source goes no way at all.
     case Candidate::Kind::kRoute: return plan.route.size() > 1 && goes_along(plan.route, candidate.via);

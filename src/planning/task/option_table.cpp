@@ -234,7 +234,8 @@ Rows goal_rows() {
       {"--rate", kServices, kWord, "RATE", "Requests that plans should keep up with, such as 5/s", read_rate, kPlannedRate,
        kCluster},
       {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
-       "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
+       "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
+       "blocks or the name of the last one can keep more",
        read_kept_blocks, kKeepOnSource, kCluster},
       {"--private", kButDetector | kAtPlan | kAtWatch | kTask, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
