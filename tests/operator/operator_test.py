@@ -281,7 +281,7 @@ class Operators(Site):
         self.wait_for_state("fleets", "site", "running")
         self.assertNotEqual(self.streams()["door"]["state"], "paused")
         self.api.store("pods", pod)
-        self.wait_for("the stream still runs", lambda: self.streams()["door"]["state"] == "paused")
+        self.wait_for("the stream still runs", lambda: all(each["state"] == "paused" for each in self.streams().values()))
 
     def test_a_stored_spec_and_stored_visits_are_read(self):
         sample = json.loads((pathlib.Path(__file__).resolve().parent.parent / "stored/operator-applied-1.json").read_text())

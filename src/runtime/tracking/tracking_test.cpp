@@ -201,7 +201,7 @@ TEST_F(SceneTest, ASmallFastCarIsOneVisit) {
 }
 
 TEST_F(SceneTest, ScatteredSmallBoxesAreNoVisit) {
-  for (const double x : {50, 130, 450, 250, 350})
+  for (const double x : {50, 250, 130, 450, 330})
     show({{.prediction = {.score = 0.9, .label = "car"}, .x1 = x - 10, .y1 = 200, .x2 = x + 10, .y2 = 212}});
   EXPECT_THAT(visits(), IsEmpty());
 }
