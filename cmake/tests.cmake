@@ -51,8 +51,8 @@ function(tideline_test name)
                                             ENVIRONMENT "${tideline_test_environment}")
     return()
   endif()
-  gtest_discover_tests(${name} TEST_PREFIX "${name}." DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT ${tideline_test_timeout}
-                       PROPERTIES TIMEOUT ${tideline_test_timeout})
+  gtest_discover_tests(${name} TEST_PREFIX "${name}." NO_PRETTY_VALUES DISCOVERY_MODE PRE_TEST
+                       DISCOVERY_TIMEOUT ${tideline_test_timeout} PROPERTIES TIMEOUT ${tideline_test_timeout})
   # A list among those PROPERTIES would lose all but its first entry, so lists are set by a script that ctest reads. ctest ignores
   # the names of tests that do not exist; NAME_NOT_BUILT is the failing test that stands for a missing binary.
   set(script "${CMAKE_CURRENT_BINARY_DIR}/${name}_environment.cmake")
