@@ -171,8 +171,9 @@ TEST(Qsgd, TakesThePapersBitsAtTheRootOfTheLength) {
     EXPECT_GE(bits_of(bytes), 2.7 * kLength);
     // The dense code's length from the levels that arrive.
     double dense = 0;
+    const double norm = std::sqrt(squared_norm(gradient));
     for (const float x : decoded(*compressor, bytes)) {
-      const auto level = static_cast<std::uint32_t>(std::lround(std::abs(x) / std::sqrt(squared_norm(gradient)) * 100));
+      const auto level = static_cast<std::uint32_t>(std::lround(std::abs(x) / norm * 100));
       dense += omega_bits(level + 1) + (level > 0 ? 1 : 0);
     }
     EXPECT_NEAR(dense / kLength, 2.94, 0.05);
