@@ -219,7 +219,16 @@ class StoredFiles(Case):
                 if name != "neurons":  # its clustered weights may be rounded differently on another processor
                     self.assertEqual(report["segments_pushed"], 0)
 
+    def test_a_variant_with_the_blocks_of_the_full_model_gains_nothing(self):
+        model, options = PLANS["variant"]
+        self.files.run(f"plan {model} --cluster site.yaml {options} --plan-out new.json")
+        self.assertNotIn("variant", read_json(self.files.folder / "new.json"))
+
     def test_profiles_give_the_same_plans(self):
+        # The sample's variant has the full model's blocks. Its stored times count only if they are of another engine.
+        profile = read_json(self.files.folder / "net.profile.json")
+        profile["variants"][0]["profile"]["engine"] += " (other)"
+        (self.files.folder / "net.profile.json").write_text(json.dumps(profile))
         for name, (model, options) in PLANS.items():
             with self.subTest(name):
                 self.files.run(f"plan {model} --cluster site.yaml {options} --plan-out new.json")
