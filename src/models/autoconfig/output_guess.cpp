@@ -115,7 +115,9 @@ bool has_class_evidence(const Numbers& output, std::string_view maker, double su
   if (clues.hub.is_regression) return false;
   if (clues.labels.size() == output.values.size() || clues.hub.is_multi_label || maker.ends_with("Softmax")) return true;
   if (output.is_named({"forecast", "reconstr"})) return false;
-  if (maker == "Sigmoid" || output.is_named({"logit", "class", "probs", "proba"})) return true;
+  if (output.is_named({"logit", "class", "probs", "proba"})) return true;
+  // An autoencoder of scaled readings ends in a sigmoid too.
+  if (maker == "Sigmoid") return static_cast<double>(output.values.size()) != clues.input_values;
   // A softmax that is written out, or quantised.
   return (maker == "Div" || maker == "Normalizer" || maker == "DequantizeLinear") && std::ranges::min(output.values) >= 0 &&
          std::abs(sum - 1) < 0.01;
@@ -193,6 +195,11 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   else
     made.why = made.is_sure ? "the output is logits (values before a softmax)"
                             : "the output is logits; where several classes may apply at once, write `sigmoid` for `softmax`";
+  if (clues.takes_readings && maker == "Sigmoid" && !is_named) {
+    made.is_sure = false;
+    made.notes.emplace_back(
+        "only a final sigmoid suggests classes: for a forecast of scaled readings, delete the `output` section");
+  }
   if (clues.hub.is_regression) {
     made.is_sure = false;
     made.why = "config.json declares a regression: delete the output section to get its values instead of classes";

@@ -78,6 +78,10 @@ bool has_role(const Numbers& output, OutputRole role, const Numbers& first, cons
     case kMasks: return holds_masks(output, first, trial);
     case kPerBox: return is_per_box(output, first);
     case kAuxiliaryHead: return output.spec.shape == first.spec.shape;
+    case kImageValues:
+      // One value for each box may be its score, which must not stay unread.
+      return output.rank() == 2 && output.dim(1) == 1 &&
+             (output.dim(0) == 1 || std::ranges::count(first.spec.shape, output.dim(0)) == 0);
     case kFeatures: {
       const DeclaredOutput* const declared = trial.clues.output(output.spec.name);
       return declared != nullptr && declared->has_features();

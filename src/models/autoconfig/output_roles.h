@@ -26,6 +26,7 @@ enum class OutputRole : std::uint8_t {
   kMasks,            // a mask or key points for each box
   kPerBox,           // any values for each box
   kAuxiliaryHead,    // the shape of the first output
+  kImageValues,      // [k]: values of the whole image, such as the class of its scene
   kFeatures,         // hidden states or an embedding, by its name
   kDetrState,        // any output beside `logits` and `pred_boxes`, the results of transformers
   kTensorflowExtra,  // another output of the Object Detection API, by its name

@@ -126,6 +126,9 @@ class Reader {
     const SampleKind kind = sample_kind(given_.photo);
     const bool takes_images = clues_.picture && (kind == SampleKind::kImage || kind == SampleKind::kArray);
     clues_.takes_readings = !takes_images && kind != SampleKind::kSound && !takes_tokens(model.graph());
+    if (const Graph& graph = model.graph(); !graph.inputs.empty())
+      for (const std::int64_t dim : graph.tensor(graph.inputs.front()).spec.shape)
+        clues_.input_values *= static_cast<double>(std::max<std::int64_t>(dim, 1));
     if (kind != SampleKind::kImage) return read_signal_model(model, options);
     return clues_.picture ? read_picture_model(model, options) : read_array_model(model, options);
   }

@@ -59,7 +59,10 @@ Evidence mask_task(const Match& match) {
 Evidence target_sizes(const Match& match) { return declared_if(match.trial.clues.takes("orig_target_sizes")); }
 Evidence scale_factor(const Match& match) { return declared_if(match.trial.clues.takes("scale_factor"), kValues); }
 Evidence torchvision(const Match& match) { return declared_if(match.trial.clues.says("torchvision"), kLayout); }
-Evidence flat_name(const Match& match) { return declared_if(match.read[0]->is_named({"flat_predictions"}), kValues); }
+// With a batch dimension, these columns are EfficientDet's, which puts y before x.
+Evidence flat_name(const Match& match) {
+  return declared_if(match.read[0]->is_named({"flat_predictions"}), values_if(match.read[0]->rank() == 2));
+}
 Evidence float_count(const Match& match) {
   // Its converter gives the outputs no telling names. Other exporters put x before y.
   if (match.read[0]->is_named({"box"}) && match.trial.clues.layout == ImageLayout::kNchw) return kNone;
@@ -91,8 +94,10 @@ const std::vector<ExportSignature>& export_signatures() {
   using namespace layouts;
   using Roles = std::vector<OutputRole>;
   static const Roles kLists{kCoordinates, kScores, kClassIds}, kPair{kCoordinates, kClassScores};
-  static const Roles kBesideLists{kCount, kPerBox, kGrid, kFeatures}, kBesideRows{kCount, kMasks, kGrid, kFeatures};
-  static const Roles kBesidePair{kDetrState, kMasks, kGrid, kFeatures}, kBesideHead{kAuxiliaryHead, kGrid, kFeatures};
+  static const Roles kBesideLists{kCount, kPerBox, kGrid, kFeatures, kImageValues};
+  static const Roles kBesideRows{kCount, kMasks, kGrid, kFeatures, kImageValues};
+  static const Roles kBesidePair{kDetrState, kMasks, kGrid, kFeatures, kImageValues};
+  static const Roles kBesideHead{kAuxiliaryHead, kGrid, kFeatures, kImageValues};
   static const Roles kBesideQueries{kDetrState, kPerBox, kGrid, kFeatures};
   static const std::vector<ExportSignature> kTable{
       {"RT-DETR, D-FINE, DEIM", kLists, kBesideLists, by::target_sizes, pixel_lists, kRtDetr, "dfine"},
@@ -115,7 +120,7 @@ const std::vector<ExportSignature>& export_signatures() {
       {"DETRs without metadata", kPair, kBesidePair, by::few_rows, candidates_and_scores, kDetr, "rfdetr"},
       {"YOLO-NAS, DAMO-YOLO, UltraFace", kPair, kBesidePair, by::values, candidates_and_scores},
 
-      {"Ultralytics RT-DETR", {kRowsOf6}, {kFeatures}, by::ultralytics, relative_centre_score_class, kRtDetr},
+      {"Ultralytics RT-DETR", {kRowsOf6}, {kFeatures, kImageValues}, by::ultralytics, relative_centre_score_class, kRtDetr},
       {"YOLOv10, YOLO26, YOLO with NMS, DeepStream", {kRowsOf6}, kBesideRows, by::ultralytics, corners_score_class},
       {"Ultralytics end-to-end segmentation and pose", {kRows}, kBesideRows, by::mask_task, corners_score_class_and_masks},
       {"PaddleDetection", {kRowsOf6}, kBesideRows, by::scale_factor, class_score_corners, kPaddleDetection},
@@ -125,9 +130,9 @@ const std::vector<ExportSignature>& export_signatures() {
       {"Caffe SSD", {kCaffeRows}, {kCount}, by::values, image_class_score_corners, kSsd, "ssd"},
 
       {"YOLOv8 to YOLO12", {kColumns}, kBesideHead, by::ultralytics, candidate_columns, kUltralytics, "yolo-generic"},
-      {"YOLOX", {kRows}, {kGrid, kFeatures}, by::yolox_offsets, yolox_cells, kYolox, "yolox"},
+      {"YOLOX", {kRows}, {kGrid, kFeatures, kImageValues}, by::yolox_offsets, yolox_cells, kYolox, "yolox"},
       {"YOLOX with decoding", {kRows}, kBesideHead, by::yolox_name, candidate_rows, kYolox},
-      {"earlier Ultralytics RT-DETR", {kRows}, {kFeatures}, by::few_rows, candidate_rows, kRtDetr},
+      {"earlier Ultralytics RT-DETR", {kRows}, {kFeatures, kImageValues}, by::few_rows, candidate_rows, kRtDetr},
       {"YOLOv5 to YOLOv7, transposed YOLOv8",
        {kRows},
        kBesideHead,

@@ -76,6 +76,25 @@ TEST_F(SignaturesTest, AuxiliaryHeadsAreNamedAndLeftOut) {
   EXPECT_THAT(reading.notes, Contains(HasSubstr("'aux', 'raw'")));
 }
 
+TEST_F(SignaturesTest, AHeadForTheSceneLeavesItADetector) {
+  const Reading reading =
+      read(test::answering({{"main", {1, 6, 84}, test::turned(test::rows(84, 2), 6)}, scattered("scene", {1, 3}, -3, 3)}))
+          .value();
+  EXPECT_EQ(reading.what, "a detector of 2 classes");
+  EXPECT_THAT(reading.notes, Contains(HasSubstr("'scene'")));
+}
+
+TEST_F(SignaturesTest, KnownShapesWithOtherColumnsGiveNoBoxes) {
+  test::Fixed class_first = scattered("class, relative corners, score", {1, 300, 6}, 0.1F, 0.9F);
+  for (std::size_t row = 0; row < 300; ++row) class_first.values[6 * row] = static_cast<float>(row % 60);
+  const test::Fixed y_first{
+      "image, y before x, score, class", {1, 2, 7}, {0, 8, 20, 40, 50, 0.9F, 3, 0, 30, 10, 60, 30, 0.8F, 17}};
+  for (const test::Fixed& output : {class_first, y_first}) {
+    const auto reading = read(test::answering({output}));
+    EXPECT_FALSE(reading && reading->config.output) << output.name;
+  }
+}
+
 TEST_F(SignaturesTest, SizesHaveTheOrderOfTheirExporter) {
   onnx::ModelProto dfine = test::answering(
       {scattered("scores", {1, 300}, 0, 0), scattered("labels", {1, 300}, 0, 0), scattered("boxes", {1, 300, 4}, 0, 0)},
@@ -131,6 +150,12 @@ TEST_F(SignaturesTest, ReadingsGiveClassesOnlyOnEvidence) {
   activated.mutable_graph()->mutable_output(0)->set_name("y");
   for (const onnx::ModelProto& proto : {series("logits"), labelled, activated})
     EXPECT_EQ(read(proto).value().what, "a classifier of 3 classes");
+  activated.mutable_graph()->mutable_node()->rbegin()->set_op_type("Sigmoid");
+  EXPECT_THAT(read(activated).value().notes, Contains(HasSubstr("only a final sigmoid suggests classes")));
+  onnx::ModelProto autoencoder = test::answering({scattered("output", {1, 8}, -1, 1)}, {1, 8});
+  test::add_node(autoencoder, "Sigmoid", {"output"}, {"y"});
+  autoencoder.mutable_graph()->mutable_output(0)->set_name("y");
+  EXPECT_FALSE(read(autoencoder).value().config.output);
 }
 
 TEST_F(SignaturesTest, ImportedWeightsTakeAnyPhotoUpright) {
