@@ -97,6 +97,12 @@ class Arrays(Site):
         write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "y")], [1, 64], {})
         self.assertEqual(self.kept_blocks("--keep-on-source front"), 2)
 
+    def test_a_convolution_that_blurs_or_rearranges_the_picture_is_no_learned_layer(self):
+        for fixed in (numpy.eye(12).reshape(12, 3, 2, 2), numpy.ones((3, 3, 2, 2))):
+            nodes = [("Conv", ["x", "fixed"], "pixels", {"strides": [2, 2]}), ("Conv", ["pixels", "w"], "front"), ("Cos", ["front"], "y")]
+            write_model(self.folder / "m.onnx", nodes, [1, 3, 8, 8], {"fixed": fixed, "w": RANDOM.normal(size=(8, len(fixed), 1, 1))})
+            self.assertEqual(self.kept_blocks("--keep-on-source input"), 2)
+
     def test_a_second_input_stays_until_a_learned_layer_has_read_it(self):
         nodes = [("MatMul", ["x", "w"], "front"), ("Mul", ["front", "z"], "both"), ("MatMul", ["both", "w"], "mid"),
                  ("Neg", ["mid"], "y")]

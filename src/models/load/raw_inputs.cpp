@@ -25,7 +25,19 @@ constexpr std::uint64_t kColourWeightsMax = 12;
 // A table with rows up to this length is a palette, and not an embedding.
 constexpr std::int64_t kPaletteWidthMax = 4;
 
+// Exports for accelerators write blurring, scaling and space-to-depth as convolutions. The result is still the picture: it has no
+// more than three channels, or each patch of up to 4 x 4 pixels as channels.
+bool may_output_pixels(const Graph& graph, const Op& op) {
+  constexpr std::int64_t kColours = 3, kPatchValuesMax = 48;
+  if (op.type.find("Conv") == std::string::npos || op.inputs.empty() || op.outputs.empty()) return false;
+  const std::vector<std::int64_t>& in = graph.tensor(op.inputs.front()).measured_shape;
+  const std::vector<std::int64_t>& out = graph.tensor(op.outputs.front()).measured_shape;
+  if (in.size() != 4 || out.size() != 4 || in[1] > kColours) return false;
+  return out[1] <= kColours || (out[1] <= kPatchValuesMax && out[1] * out[2] * out[3] == in[1] * in[2] * in[3]);
+}
+
 bool is_learned_layer(const Graph& graph, const Op& op) {
+  if (may_output_pixels(graph, op)) return false;
   if (op.type == "Gather") {
     const GraphTensor& table = graph.tensor(op.inputs.front());
     const std::vector<std::int64_t>& shape = table.is_measured ? table.measured_shape : table.spec.shape;
