@@ -58,11 +58,11 @@ Result<PlanResult> plan_ending(const PlanRequest& request, std::string_view plan
 }  // namespace
 
 std::uint32_t kept_of_variant(const Profile& full, const Profile& variant, std::uint32_t kept) {
-  constexpr std::ptrdiff_t kInputSteps = 3;  // decode, resize, normalize
+  constexpr std::ptrdiff_t kImageSteps = 3;  // decode, resize, normalize
   const auto is_same = [](const BlockProfile& a, const BlockProfile& b) {
     return a.name == b.name && a.parameter_bytes == b.parameter_bytes;
   };
-  std::ptrdiff_t shared = full.blocks.front().name == "decode" && variant.blocks.front().name == "decode" ? kInputSteps : 0;
+  std::ptrdiff_t shared = full.blocks.front().name == "decode" && variant.blocks.front().name == "decode" ? kImageSteps : 0;
   if (variant.variant.starts_with("bottleneck"))
     shared = std::max(shared, std::ranges::mismatch(full.blocks, variant.blocks, is_same).in1 - full.blocks.begin());
   return kept <= shared ? kept : static_cast<std::uint32_t>(variant.blocks.size());

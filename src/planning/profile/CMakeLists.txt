@@ -5,4 +5,4 @@ tideline_library(profile
   DEPENDS tideline_base
   PRIVATE nlohmann_json::nlohmann_json)
 tideline_test(profile_test SOURCES calibration_test.cpp fit_test.cpp gates_test.cpp host_factor_test.cpp host_load_test.cpp kernel_features_test.cpp memory_time_test.cpp
-              predictor_test.cpp profile_test.cpp regression_test.cpp DEPENDS tideline_profile)
+              network_blocks_test.cpp predictor_test.cpp profile_test.cpp regression_test.cpp DEPENDS tideline_profile)

@@ -15,6 +15,8 @@ constexpr std::array<std::string_view, 9> kOutputStepNames{"sigmoid", "softmax",
                                                            "boxes",   "nms",     "text_boxes", "ctc"};
 // Means, shapes and the bounds of slices take no more than this. The slices at the start of YOLOX have 32 numbers of 8 bytes.
 constexpr Bytes kSettingBytesMax = 256;
+// The anchors and strides with which a detector decodes its boxes are constants too, but less than this share of them all.
+constexpr double kDecodingShareMax = 0.02;
 
 }  // namespace
 
@@ -33,7 +35,14 @@ BlockSpan network_blocks(const Profile& profile) {
   std::optional<BlockSpan> learned;
   for (std::uint32_t k = model.first; k <= model.last; ++k)
     if (profile.blocks[k].parameter_bytes > kSettingBytesMax) learned = BlockSpan{learned ? learned->first : k, k};
-  return learned.value_or(model);
+  if (!learned) return model;
+  double budget = 0;
+  for (const BlockProfile& block : profile.blocks) budget += kDecodingShareMax * static_cast<double>(block.parameter_bytes);
+  for (; learned->last > learned->first; --learned->last) {
+    budget -= static_cast<double>(profile.blocks[learned->last].parameter_bytes);
+    if (budget < 0) break;
+  }
+  return *learned;
 }
 
 }  // namespace tideline
