@@ -2,7 +2,8 @@
 find_program(CCACHE ccache)
 # Without the sloppiness, ccache skips whatever includes a precompiled header; the headers in ours use no time macros.
 set(tideline_ccache_environment env "CCACHE_SLOPPINESS=pch_defines,time_macros")
-if(CCACHE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+# ccache does not rewrite a path that is escaped in a dependency file, so other checkouts would watch this one's headers.
+if(CCACHE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND PROJECT_SOURCE_DIR MATCHES "^[-A-Za-z0-9_./+]+$")
   list(APPEND tideline_ccache_environment "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_PCH_EXTSUM=1)
   # CMake's default also names the header's source, by an absolute path that ccache does not rewrite and clang does not need.
   set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
