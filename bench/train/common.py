@@ -9,7 +9,7 @@ except ImportError:
     # Debian's Python has it, where `python3` is another one.
     DEBIAN = "/usr/bin/python3"
     if sys.executable == DEBIAN or not os.path.exists(DEBIAN):
-        sys.exit(f"{sys.executable} has no onnx module: install python3-onnx (tools/setup does)")
+        sys.exit(f"{sys.executable} has no onnx module: install python3-onnx (tools/setup bench does)")
     os.execv(DEBIAN, [DEBIAN, *sys.argv])
 
 
