@@ -2,12 +2,16 @@
 import json
 import pathlib
 import re
+import sys
 import tempfile
 import unittest
 
 import reader_files
 from PIL import Image
 from reader import Reader, code_blocks
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
+from processes import frozen_costs  # noqa: E402
 
 FIRST_MODEL = "docs/start/first-model.md"
 FIRST_CAMERA = "docs/start/first-camera.md"
@@ -20,6 +24,10 @@ def keys_of(value):
         return {key: keys_of(item) for key, item in value.items()}
     # Only objects count: the length of `nodes` depends on the measured plan.
     return [keys_of(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else None
+
+
+def setUpModule():
+    unittest.enterModuleContext(frozen_costs())
 
 
 class Guides(unittest.TestCase):

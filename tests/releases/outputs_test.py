@@ -15,6 +15,7 @@ import tempfile
 import unittest
 
 from observations import needs_training, observe, observe_training
+from processes import frozen_costs
 
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 OUTPUTS = pathlib.Path(__file__).resolve().parent / "outputs"
@@ -61,6 +62,10 @@ def assert_nothing_is_lost(test, is_training):
     test.assertEqual(sorted(lost.difference(*corrections.values())), [], "lost, and not in outputs/corrections.txt")
     test.assertEqual([line for line, facts in corrections.items() if facts and lost.isdisjoint(facts)], [],
                      "corrections of facts that are not lost")
+
+
+def setUpModule():
+    unittest.enterModuleContext(frozen_costs())
 
 
 class ReleasedOutputs(unittest.TestCase):

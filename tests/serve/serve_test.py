@@ -20,7 +20,7 @@ import onnx.parser
 import onnxruntime
 import tritonclient.http as triton
 from served import BINARY, Program, Server, receive
-from processes import TIMEOUT_S, wait_for
+from processes import TIMEOUT_S, frozen_costs, wait_for
 from tritonclient.utils import InferenceServerException, np_to_triton_dtype
 
 PHOTO = pathlib.Path(os.environ.get("TIDELINE_THIRD_PARTY", "build/third_party")) / "photos/flower.jpg"
@@ -416,6 +416,10 @@ class Local(Case):
 
 
 class Split(Case):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(frozen_costs())
+
     def start_node(self, name, address, *options):
         return self.started(Program(self.folder, "listening on", "node", "--name", name, "--listen", address, "--store", name,
                                     "--trust", f"{name}.trust", *options))

@@ -18,6 +18,7 @@ import unittest
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "task"))
 
 from node_tasks_test import COORDINATOR, READINGS, TIMEOUT_S, Site, sensors
+from processes import frozen_costs
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "input-spool-2-mqtt"
 # Part of the sample: the spool has a hash of its source.
@@ -31,6 +32,10 @@ CHECKPOINTED, STORED = 9, 11
 
 def mqtt_text(text):
     return struct.pack(">H", len(text)) + text.encode()
+
+
+def setUpModule():
+    unittest.enterModuleContext(frozen_costs())
 
 
 class Plant(Site):

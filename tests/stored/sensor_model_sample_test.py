@@ -9,6 +9,7 @@ import unittest
 import release_test
 from exits_test import tideline
 from release_sample import read_json, write_json
+from processes import frozen_costs
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "sensor-model-1"
 # By folder: the kind of model, and the options that only its first training is given.
@@ -36,6 +37,10 @@ def write_sample(target):
         tideline(target, "train", *kind, "pump.csv", *FIRST_OPTIONS, *options, "--out", name)
     write_json(target / "recorded.json", {name: answers(target, name) for name in MODELS})
     (target / "pump.csv").unlink()
+
+
+def setUpModule():
+    unittest.enterModuleContext(frozen_costs())
 
 
 class StoredSensorModels(release_test.Case):

@@ -12,7 +12,7 @@ import unittest
 from stored_site import DEVICES, FLEET, GROUP, StoredSite  # first: it puts tests/chaos on the path
 
 import frames
-from processes import wait_for
+from processes import frozen_costs, wait_for
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "site-9ef209c"
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
@@ -59,6 +59,10 @@ def copy_of_sample(stack):
     folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tideline-stored-"))) / "site"
     shutil.copytree(SAMPLE, folder)
     return stack.enter_context(StoredSite(BINARY, folder))
+
+
+def setUpModule():
+    unittest.enterModuleContext(frozen_costs())
 
 
 class StoppedSite(unittest.TestCase):

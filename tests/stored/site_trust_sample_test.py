@@ -16,13 +16,17 @@ import certificates
 import onnx.parser
 import release_test
 from deployment import write_json
-from processes import TIMEOUT_S, Failure, Service, wait_for
+from processes import Failure, Service, TIMEOUT_S, frozen_costs, wait_for
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "site-trust-1"
 # Part of the sample: its files name them. `spare` is invited without a host, so the site takes the one that it joins from.
 HOST = "127.77.0.73"
 NODES = {"server": f"{HOST}:27431", "far": f"{HOST}:27432", "gone": f"{HOST}:27433", "spare": "127.0.0.1:27434"}
 DAY_S = 86400
+
+
+def setUpModule():
+    unittest.enterModuleContext(frozen_costs())
 
 
 class Home(Site):
