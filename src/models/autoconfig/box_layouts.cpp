@@ -199,8 +199,9 @@ Decoding queries(const Match& match, ScoreRule rule, Background background) {
 bool are_candidates(const Table& table, const OutputStep& step, const TrialOutputs& trial) {
   if (table.rows == 0 || trial.clues.suppresses) return false;
   if (trial.clues.is_ultralytics()) return true;
-  // With sizes of about a pixel throughout, the large values are no coordinates but, for example, classes.
-  if (!step.is_relative && largest_coordinate(table) > 0 && largest_coordinate(table, 1) <= kRelativeMax) return false;
+  // Whole numbers in front of relative coordinates are classes.
+  const auto has_fraction = [&](std::int64_t row) { return table(row, 0) != std::floor(table(row, 0)); };
+  if (is_relative(table, 1) && largest_coordinate(table) > 0 && table.count(has_fraction) == 0) return false;
   // Any table of probabilities or key points lies between 0 and 1, so its length must be that of a grid or of DETR's queries.
   const bool has_queries = !table.is_transposed && (table.rows % 50 == 0 || trial.clues.says("detr"));
   return (!step.is_relative || trial.is_dense(table.rows) || has_queries) && are_decoded(table, step, trial);

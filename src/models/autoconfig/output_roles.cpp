@@ -58,6 +58,14 @@ bool holds_masks(const Numbers& output, const Numbers& first, const TrialOutputs
          });
 }
 
+// One value for each box may be its score, which must not stay unread.
+bool holds_image_values(const Numbers& output, const Numbers& first) {
+  constexpr std::int64_t kListColumnsMax = 7;
+  const std::int64_t length = std::ssize(output.values);
+  const std::int64_t boxes = first.dim(0) <= kListColumnsMax ? first.dim(1) : std::max(first.dim(0), first.dim(1));
+  return (output.rank() == 1 || output.rank() == 2) && output.dim(0) == length && length != boxes;
+}
+
 }  // namespace
 
 bool has_role(const Numbers& output, OutputRole role, const Numbers& first, const TrialOutputs& trial) {
@@ -78,10 +86,7 @@ bool has_role(const Numbers& output, OutputRole role, const Numbers& first, cons
     case kMasks: return holds_masks(output, first, trial);
     case kPerBox: return is_per_box(output, first);
     case kAuxiliaryHead: return output.spec.shape == first.spec.shape;
-    case kImageValues:
-      // One value for each box may be its score, which must not stay unread.
-      return output.rank() == 2 && output.dim(1) == 1 &&
-             (output.dim(0) == 1 || std::ranges::count(first.spec.shape, output.dim(0)) == 0);
+    case kImageValues: return holds_image_values(output, first);
     case kFeatures: {
       const DeclaredOutput* const declared = trial.clues.output(output.spec.name);
       return declared != nullptr && declared->has_features();

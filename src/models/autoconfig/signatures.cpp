@@ -239,6 +239,8 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
     for (const Match& match : matches_of(row, trial)) {
       const Evidence evidence = model_type.empty() ? row.evidence(match) : Evidence::kLayout;
       if (evidence == Evidence::kNone || strength_of(evidence, BoxFit::kExplains) <= strongest) continue;
+      // Values cannot tell y from x, and only TensorFlow's rows have y first.
+      if (row.family != Family::kTensorflow && match.read[0]->is_named({"y1x1", "yxyx"})) continue;
       const std::optional<layouts::Decoding> decoding = row.decoding(match);
       if (!decoding) continue;
       // An unknown input may be a size that scales the boxes. Its synthetic value, at most 1, would make them look relative.

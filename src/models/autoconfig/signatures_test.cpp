@@ -77,19 +77,21 @@ TEST_F(SignaturesTest, AuxiliaryHeadsAreNamedAndLeftOut) {
 }
 
 TEST_F(SignaturesTest, AHeadForTheSceneLeavesItADetector) {
-  const Reading reading =
-      read(test::answering({{"main", {1, 6, 84}, test::turned(test::rows(84, 2), 6)}, scattered("scene", {1, 3}, -3, 3)}))
-          .value();
-  EXPECT_EQ(reading.what, "a detector of 2 classes");
-  EXPECT_THAT(reading.notes, Contains(HasSubstr("'scene'")));
+  const test::Fixed head{"main", {1, 6, 84}, test::turned(test::rows(84, 2), 6)};
+  for (const test::Dims& shape : {test::Dims{1, 3}, test::Dims{3}, test::Dims{1, 6}}) {
+    const Reading reading = read(test::answering({head, scattered("scene", shape, -3, 3)})).value();
+    EXPECT_EQ(reading.what, "a detector of 2 classes");
+    EXPECT_THAT(reading.notes, Contains(HasSubstr("'scene'")));
+  }
 }
 
 TEST_F(SignaturesTest, KnownShapesWithOtherColumnsGiveNoBoxes) {
   test::Fixed class_first = scattered("class, relative corners, score", {1, 300, 6}, 0.1F, 0.9F);
-  for (std::size_t row = 0; row < 300; ++row) class_first.values[6 * row] = static_cast<float>(row % 60);
+  for (std::size_t row = 0; row < 300; ++row) class_first.values[6 * row] = static_cast<float>(row % 2);
   const test::Fixed y_first{
       "image, y before x, score, class", {1, 2, 7}, {0, 8, 20, 40, 50, 0.9F, 3, 0, 30, 10, 60, 30, 0.8F, 17}};
-  for (const test::Fixed& output : {class_first, y_first}) {
+  const test::Fixed named{"image_y1x1y2x2_score_class", {2, 7}, y_first.values};
+  for (const test::Fixed& output : {class_first, y_first, named}) {
     const auto reading = read(test::answering({output}));
     EXPECT_FALSE(reading && reading->config.output) << output.name;
   }
