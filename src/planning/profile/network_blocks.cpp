@@ -15,8 +15,9 @@ constexpr std::array<std::string_view, 9> kOutputStepNames{"sigmoid", "softmax",
                                                            "boxes",   "nms",     "text_boxes", "ctc"};
 // Means, shapes and the bounds of slices take no more than this. The slices at the start of YOLOX have 32 numbers of 8 bytes.
 constexpr Bytes kSettingBytesMax = 256;
-// The anchors and strides with which a detector decodes its boxes are constants too, but less than this share of them all.
-constexpr double kDecodingShareMax = 0.02;
+// The anchors and strides with which a detector decodes its boxes are constants too, but that decoding stays below one of
+// these shares of the network's.
+constexpr double kDecodingBytesShare = 0.02, kDecodingTimeShare = 0.05;
 
 }  // namespace
 
@@ -36,11 +37,17 @@ BlockSpan network_blocks(const Profile& profile) {
   for (std::uint32_t k = model.first; k <= model.last; ++k)
     if (profile.blocks[k].parameter_bytes > kSettingBytesMax) learned = BlockSpan{learned ? learned->first : k, k};
   if (!learned) return model;
-  double budget = 0;
-  for (const BlockProfile& block : profile.blocks) budget += kDecodingShareMax * static_cast<double>(block.parameter_bytes);
+  double bytes = 0;
+  Millis time(0);
+  for (std::uint32_t k = learned->first; k <= learned->last; ++k) {
+    bytes += kDecodingBytesShare * static_cast<double>(profile.blocks[k].parameter_bytes);
+    time += kDecodingTimeShare * profile.blocks[k].time;
+  }
   for (; learned->last > learned->first; --learned->last) {
-    budget -= static_cast<double>(profile.blocks[learned->last].parameter_bytes);
-    if (budget < 0) break;
+    const BlockProfile& block = profile.blocks[learned->last];
+    bytes -= static_cast<double>(block.parameter_bytes);
+    time -= block.time;
+    if (bytes <= 0 && time <= Millis(0) && block.parameter_bytes > kSettingBytesMax) break;
   }
   return *learned;
 }

@@ -11,6 +11,12 @@ TEST(NetworkBlocks, LeaveOutMeansAndTheAnchorsOfADetector) {
     profile.blocks.push_back({.name = "block", .parameter_bytes = bytes});
   EXPECT_EQ(network_blocks(profile).first, 1U);
   EXPECT_EQ(network_blocks(profile).last, 4U);
+
+  // For a large input the anchors are large too, but still take little time.
+  profile.blocks[7].parameter_bytes = 300'000;
+  profile.blocks[7].time = Millis(1);
+  profile.blocks[2].time = profile.blocks[4].time = Millis(50);
+  EXPECT_EQ(network_blocks(profile).last, 4U);
 }
 
 }  // namespace
