@@ -218,7 +218,7 @@ class Recordings(Site):
     def setUp(self):
         super().setUp()
         write_model(self.folder / "m.onnx", [("Conv", ["x", "mean"], "front"), ("Flatten", ["front"], "flat"), ("Abs", ["flat"], "y")],
-                    [1, 1, 32, 32], {"mean": numpy.full((1, 1, 32, 32), 1 / 1024)})
+                    [1, 1, 32, 32], {"mean": numpy.full((4, 1, 32, 32), 1 / 1024)})
         self.write("m.yaml", {"input": {"size": [32, 32], "channels": "grey"}})
         texture = RANDOM.integers(-20, 21, (48, 64))
         for k in range(FRAMES):
