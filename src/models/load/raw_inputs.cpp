@@ -4,6 +4,7 @@
 #include <array>
 #include <set>
 #include <string_view>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -33,7 +34,10 @@ bool may_output_pixels(const Graph& graph, const Op& op) {
   const std::vector<std::int64_t>& in = graph.tensor(op.inputs.front()).measured_shape;
   const std::vector<std::int64_t>& out = graph.tensor(op.outputs.front()).measured_shape;
   if (in.size() != 4 || out.size() != 4 || in[1] > kColours) return false;
-  return out[1] <= kColours || (out[1] <= kPatchValuesMax && out[1] * out[2] * out[3] == in[1] * in[2] * in[3]);
+  if (out[1] <= kColours) return true;
+  // Patches do not overlap, so their weights are a square matrix and perhaps a bias.
+  return out[1] <= kPatchValuesMax && out[1] * out[2] * out[3] == in[1] * in[2] * in[3] &&
+         std::cmp_less_equal(op.parameters, out[1] * (out[1] + 1));
 }
 
 bool is_learned_layer(const Graph& graph, const Op& op) {
