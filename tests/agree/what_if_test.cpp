@@ -60,8 +60,10 @@ Site random_site(Dice& dice) {
 }
 
 bool is_like(const Candidate& candidate, const Plan& plan) {
-  // All blocks of these models have weights.
-  if (candidate.kind == Candidate::Kind::kCut) return plan.segments.front().node == "n0" && plan.segments.back().node != "n0";
+  // All blocks of these models have weights, but the last ones may be too quick to count as the network.
+  const auto runs_the_end = [&](const PlanSegment& segment) { return segment.last_block >= candidate.remote_block; };
+  if (candidate.kind == Candidate::Kind::kCut)
+    return plan.segments.front().node == "n0" && std::ranges::find_if(plan.segments, runs_the_end)->node != "n0";
   if (candidate.kind == Candidate::Kind::kSplit) return plan.segments.size() > 1;
   if (candidate.kind == Candidate::Kind::kNative)
     return plan.segments.size() == 1 && plan.segments[0].node == candidate.plan.segments[0].node;
