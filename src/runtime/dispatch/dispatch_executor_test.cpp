@@ -1,0 +1,257 @@
+// Goal: which requests are retried, and on which route. Method: executors that fail or hang on demand.
+#include "runtime/dispatch/dispatch_executor.h"
+
+#include <future>
+
+#include <gmock/gmock.h>
+
+#include "runtime/executors/dropped_frame.h"
+
+namespace tideline::dispatch {
+namespace {
+
+using Behaviour = std::function<Result<InferResponse>(const InferRequest&)>;
+
+class Scripted final : public BlockingExecutor {
+ public:
+  explicit Scripted(Behaviour behaviour) : behaviour_(std::move(behaviour)) {}
+
+ private:
+  Result<InferResponse> execute(const InferRequest& request) override { return behaviour_(request); }
+  const Behaviour behaviour_;
+};
+
+DispatchHub& hub() {
+  static DispatchHub shared;
+  return shared;
+}
+
+Route route(std::uint32_t id, Behaviour behaviour, RouteTerms terms = {}) {
+  return {.id = id, .plan = id, .executor = std::make_shared<Scripted>(std::move(behaviour)), .terms = std::move(terms)};
+}
+
+Route standby(std::uint32_t id, Behaviour behaviour) {
+  return route(id, std::move(behaviour), {.latency = Millis(200), .share = 0});
+}
+
+// So that a slow host causes no hedge.
+const Contract kOnce{.may_duplicate = false};
+
+Result<InferResponse> works(const InferRequest&) { return InferResponse(); }
+
+Behaviour fails(ErrorCode code, const char* message = "it failed") {
+  return [code, message](const InferRequest&) { return Error{code, message}; };
+}
+
+TEST(DispatchExecutor, RetriesOnlyWhatTheRouteHasCaused) {
+  for (const ErrorCode code : {ErrorCode::kDisconnected, ErrorCode::kNotFound, ErrorCode::kCancelled}) {
+    DispatchExecutor dispatching(hub(), {});
+    dispatching.offer(kOnce, {route(1, fails(code)), standby(2, works)});
+    EXPECT_EQ(dispatching.run({}).value().plan, 2U);
+    EXPECT_EQ(dispatching.run({}).value().plan, 2U);
+    EXPECT_EQ(dispatching.traffic().retries, 1U);
+  }
+  for (const ErrorCode code :
+       {ErrorCode::kCorrupt, ErrorCode::kInvalidArgument, ErrorCode::kDeadlineExceeded, ErrorCode::kOverloaded}) {
+    DispatchExecutor dispatching(hub(), {});
+    dispatching.offer(kOnce, {route(1, fails(code)), standby(2, works)});
+    EXPECT_EQ(dispatching.run({}).error().code, code);
+    EXPECT_EQ(dispatching.active(), 1U);
+  }
+}
+
+TEST(DispatchExecutor, RetriesWhatADrainingNodeRefuses) {
+  DispatchExecutor dispatching(hub(), {});
+  dispatching.offer(kOnce, {route(1, fails(ErrorCode::kOverloaded, "[node] this node is shutting down")), standby(2, works)});
+  EXPECT_EQ(dispatching.run({}).value().plan, 2U);
+}
+
+TEST(DispatchExecutor, ATimeoutIsRetriedOnlyOnANewRoute) {
+  DispatchExecutor dispatching(hub(), {.renews_timeout = true});
+  dispatching.offer(kOnce, {route(1, fails(ErrorCode::kDeadlineExceeded))});
+  EXPECT_FALSE(dispatching.run({}));
+  const auto pending = dispatching.start({}).value();
+  dispatching.offer(kOnce, {route(2, works)});
+  EXPECT_EQ(pending->wait().value().plan, 2U);
+}
+
+TEST(DispatchExecutor, VideoFailsButMovesTheNextRequest) {
+  DispatchExecutor dispatching(hub(), {});
+  dispatching.offer(kOnce, {route(1, fails(ErrorCode::kDisconnected)), standby(2, works)});
+  EXPECT_FALSE(dispatching.run({.frame = {.is_video = true}}));
+  EXPECT_EQ(dispatching.active(), 2U);
+}
+
+TEST(DispatchExecutor, AnAbortedRequestWaitsForTheNextRoute) {
+  std::promise<void> has_begun, has_failed;
+  DispatchExecutor dispatching(hub(), {.on_failure = [&](const Route&, const Error&) { has_failed.set_value(); }});
+  const auto frozen = route(1, [&](const InferRequest& request) {
+    has_begun.set_value();
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  dispatching.offer(kOnce, {frozen});
+  auto response = std::async(std::launch::async, [&] { return dispatching.run({.timeout = std::chrono::minutes(1)}); });
+  has_begun.get_future().wait();
+  frozen.abort.cancel();
+  has_failed.get_future().wait();
+  dispatching.offer(kOnce, {route(2, works)});
+  EXPECT_EQ(response.get().value().plan, 2U);
+  EXPECT_GT(dispatching.downtime(1), Millis(0));
+}
+
+TEST(DispatchExecutor, WithoutARouteTheTimeoutNamesTheLastFailure) {
+  DispatchExecutor dispatching(hub(), {});
+  dispatching.offer(kOnce, {route(1, fails(ErrorCode::kDisconnected))});
+  const auto response = dispatching.run({.timeout = std::chrono::milliseconds(20)});
+  EXPECT_THAT(response.error().message, testing::EndsWith("before the request's timeout: it failed"));
+}
+
+TEST(DispatchExecutor, AThreadMayWaitForARequestBehindItsOwnLaterOne) {
+  DispatchExecutor dispatching(hub(), {});
+  const Route engine = route(2, works, {.latency = std::chrono::hours(1), .engine = "one", .engine_time = std::chrono::hours(1)});
+  dispatching.offer(kOnce, {route(1, fails(ErrorCode::kDisconnected))});
+  const auto first = dispatching.start({.timeout = std::chrono::hours(1)}).value();
+  dispatching.offer(kOnce, {engine});
+  const auto second = dispatching.start({}).value();
+  EXPECT_EQ(first->wait().value().plan, 2U);
+  EXPECT_EQ(second->wait().value().plan, 2U);
+}
+
+// Route 1 crosses a link that is silent until heal(); route 2 is its standby.
+class Hedging : public testing::Test {
+ protected:
+  void open(const Behaviour& local, const Contract& contract = {}) {
+    const auto remote = [this](const InferRequest& request) -> Result<InferResponse> {
+      ++sent_;
+      while (!healed_.wait_for(std::chrono::milliseconds(1)))
+        if (request.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+      // A result that comes too late still reads its inputs.
+      if (request.inputs) EXPECT_EQ(request.inputs->at(0).spec.name, "x");
+      return InferResponse();
+    };
+    // The hedge may be due before the first attempt's thread has run.
+    const auto hedge = [this, local](const InferRequest& request) {
+      while (sent_ == 0 && !request.cancel.wait_for(std::chrono::milliseconds(1))) continue;
+      return local(request);
+    };
+    dispatching_ = std::make_unique<DispatchExecutor>(hub_, DispatchOptions{.on_shortfall = [this] { ++shortfalls_; }});
+    dispatching_->offer(contract, {route(1, remote, {.latency = Millis(1), .link = "up", .link_time = std::chrono::hours(1)}),
+                                   standby(2, hedge)});
+  }
+  std::uint32_t winner(const InferRequest& request = {}) { return dispatching_->run(request).value().plan; }
+  void heal() { healed_.cancel(); }
+
+  CancelToken healed_;
+  std::atomic<int> sent_ = 0, shortfalls_ = 0;
+  DispatchHub hub_;
+  std::unique_ptr<DispatchExecutor> dispatching_;
+};
+
+TEST_F(Hedging, ASilentRouteGetsOneRequestUntilItResponds) {
+  open(
+      [](const InferRequest& request) {
+        EXPECT_EQ(request.spare_rank, spare_rank_of(7));
+        return InferResponse();
+      },
+      {.priority = 7});
+  {
+    std::vector<Tensor> inputs(1);
+    inputs[0].spec.name = "x";
+    EXPECT_EQ(winner({.inputs = borrow_inputs(inputs)}), 2U);
+  }
+  for (int n = 0; n < 5; ++n) EXPECT_EQ(winner(), 2U);
+  EXPECT_EQ(sent_, 1);
+  EXPECT_EQ(dispatching_->traffic().hedges, 1U);
+  heal();
+  while (winner() != 1) {
+  }
+  EXPECT_EQ(dispatching_->traffic().retries, 0U);
+}
+
+TEST_F(Hedging, TheLoserIsCancelledAndIsNoFailure) {
+  std::promise<void> cancelled;
+  open([&](const InferRequest& request) {
+    heal();
+    if (request.cancel.wait_for(std::chrono::minutes(1))) cancelled.set_value();
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  EXPECT_EQ(winner(), 1U);
+  cancelled.get_future().wait();
+  EXPECT_FALSE(dispatching_->has_failed(2));
+  dispatching_.reset();
+}
+
+TEST_F(Hedging, AFullStandbyFailsNoRequest) {
+  open([&](const InferRequest&) {
+    heal();
+    return Error{ErrorCode::kOverloaded, "the queue is full"};
+  });
+  EXPECT_EQ(winner(), 1U);
+}
+
+TEST_F(Hedging, AStarvedHedgeBecomesAnOrdinaryRequestWithItsRoute) {
+  open([&](const InferRequest& request) -> Result<InferResponse> {
+    if (request.spare_rank == 0) return InferResponse();
+    dispatching_->abort(1);
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  EXPECT_EQ(winner(), 2U);
+  EXPECT_EQ(sent_, 1);
+}
+
+TEST_F(Hedging, NoiseAndVideoRunOnce) {
+  for (const bool is_video : {false, true}) {
+    healed_ = CancelToken();
+    open(works, {.may_duplicate = is_video});
+    auto first = std::async(std::launch::async, [&] { return winner({.frame = {.is_video = is_video}}); });
+    EXPECT_EQ(first.wait_for(std::chrono::milliseconds(300)), std::future_status::timeout);
+    heal();
+    EXPECT_EQ(first.get(), 1U);
+    EXPECT_EQ(dispatching_->traffic().hedges, 0U);
+  }
+}
+
+TEST_F(Hedging, AStuckLiveFrameIsDroppedAndHoldsUpNoLaterResult) {
+  open(works, {.guaranteed_hz = 1, .deadline = Millis(300), .may_drop = true, .may_duplicate = false});
+  const auto stuck = dispatching_->start({}).value();
+  EXPECT_EQ(winner(), 2U);
+  EXPECT_TRUE(is_dropped_frame(stuck->wait().error()));
+  EXPECT_EQ(shortfalls_, 1);
+}
+
+TEST(DispatchExecutor, WarmsAStandbyOnceAndWaitsForNothing) {
+  std::atomic<int> runs = 0;
+  {
+    DispatchExecutor dispatching(hub(), {.warms_standbys = true});
+    const auto starved = [&](const InferRequest& request) {
+      ++runs;
+      EXPECT_GT(request.spare_rank, 0);
+      EXPECT_TRUE(request.cancel.wait_for(std::chrono::minutes(1)));
+      return Error{ErrorCode::kCancelled, "interrupted"};
+    };
+    Route slow = standby(2, starved);
+    slow.terms.latency = std::chrono::hours(1);
+    dispatching.offer({}, {route(1, works), slow});
+    for (int n = 0; n < 3; ++n) EXPECT_EQ(dispatching.run({}).value().plan, 1U);
+    EXPECT_EQ(dispatching.traffic().hedges, 0U);
+  }
+  EXPECT_EQ(runs, 1);
+}
+
+TEST_F(Hedging, ACancelledRequestEndsAllItsAttempts) {
+  const CancelToken caller;
+  open([&](const InferRequest& request) {
+    caller.cancel();
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  EXPECT_EQ(dispatching_->run({.cancel = caller}).error().code, ErrorCode::kCancelled);
+  EXPECT_FALSE(dispatching_->has_failed(1));
+  // It waits for the attempts.
+  dispatching_.reset();
+}
+
+}  // namespace
+}  // namespace tideline::dispatch

@@ -1,0 +1,407 @@
+#include "runtime/dispatch/dispatcher.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace tideline::dispatch {
+namespace {
+
+// The guarantee of a task without a deadline may be used in bursts of this length.
+constexpr Millis kGuaranteeBurst{1000};
+// For so long after a guaranteed frame was late, the tasks of its lane are served by priority and not by deadline.
+constexpr Millis kShortfallTime{3000};
+// The frames by which a route may be ahead of its planned share, or behind it.
+constexpr double kCreditMax = 2;
+// A task that is so many frames behind another of its group takes that one's turn.
+constexpr double kGroupLag = 1;
+// So many periods after its arrival, a live frame has a successor.
+constexpr double kSuccessorPeriods = 2;
+
+// An attempt is overdue after this multiple of its usual latency, or this many deviations and what a busy scheduler adds.
+constexpr double kOverdueFactor = 1.5;
+constexpr double kOverdueDeviations = 4;
+constexpr Millis kSchedulingSlack{50};
+
+// A frame that waits or is overdue is checked again after a share of its age. At a fixed interval, the checks of a backlog would
+// take the processor time that is needed to clear it.
+constexpr double kRecheckShare = 0.125;
+constexpr Millis kRecheckMin{10}, kRecheckMax{500};
+
+// Its bottleneck.
+const void* lane_of(const RouteState& route) {
+  return route.link != nullptr ? static_cast<const void*>(route.link) : route.engine;
+}
+
+}  // namespace
+
+struct Dispatcher::Candidate {
+  TaskId task = 0;
+  FrameId frame = 0;
+  RouteState* route = nullptr;
+  bool is_late = false;  // and a later frame of its task could be on time
+  bool is_guaranteed = false;
+  bool is_standby = false;
+  bool is_hedge = false;
+  bool is_by_deadline = false;
+  std::int64_t priority = 0;
+  double served = 0;
+  Millis due{0};
+
+  // The least goes first.
+  auto rank() const {
+    return std::tuple(is_late, !is_guaranteed, route->is_standby(), !is_by_deadline, is_by_deadline ? 0 : -priority, is_hedge,
+                      is_by_deadline ? due.count() : served);
+  }
+};
+
+// Which of its frames one task would start now, and on which route.
+class Dispatcher::Selection {
+ public:
+  Selection(Millis now, TaskId id, Task& task) : now_(now), id_(id), task_(task), has_token_(task.guarantee.has_token(now)) {}
+
+  std::optional<Candidate> best() const {
+    std::optional<Candidate> found = task_.waiting > 0 ? first_attempt() : std::nullopt;
+    if (!found && task_.routes.size() > 1) found = hedge();
+    if (!found && task_.may_drop()) found = late_attempt();
+    return found;
+  }
+
+  // When an attempt that begins now is repeated on another route.
+  Millis overdue_at(const Frame& frame, const RouteState& route) const {
+    const RouteState* other = nullptr;
+    for (const RouteState& one : task_.routes)
+      if (is_alternative(one, route) && (other == nullptr || one.typical < other->typical)) other = &one;
+    if (frame.submission.is_ordered || !task_.contract.may_duplicate) return Millis::max();
+    const Millis usual = std::max(route.typical, route.predict(now_));
+    const Millis standby = other != nullptr ? other->typical : Millis(0);
+    // Leaving for a much slower route pays only after a wait of the same order.
+    const Millis wanted =
+        now_ + std::max({kOverdueFactor * usual, usual + kOverdueDeviations * route.deviation + kSchedulingSlack, standby / 2});
+    if (other == nullptr || !task_.contract.deadline || now_ + standby > frame.due) return wanted;
+    if (now_ + route.predict(now_) > frame.due) return now_;
+    const Millis earliest = now_ + std::max(kOverdueFactor * route.least, route.least + kSchedulingSlack);
+    const Millis latest = std::max(earliest, last_chance(frame, *other));
+    return other->terms.is_last_resort ? latest : std::min(wanted, latest);
+  }
+
+ private:
+  static bool is_alternative(const RouteState& route, const RouteState& to) {
+    return route.id != to.id && (lane_of(route) == nullptr || lane_of(route) != lane_of(to));
+  }
+  static bool has_tried(const Frame& frame, const RouteState& route) { return std::ranges::count(frame.tried, route.id) > 0; }
+  static Millis last_chance(const Frame& frame, const RouteState& route) {
+    return frame.due - kOverdueFactor * route.typical - kSchedulingSlack;
+  }
+
+  // Whether the frame should take it while all is well. Without a planned route that is the first standby.
+  bool is_primary(const Frame& frame, const RouteState& route) const {
+    const std::optional<RouteId> preferred = frame.submission.preferred;
+    if (preferred && std::ranges::count(task_.routes, *preferred, &RouteState::id) > 0) return route.id == *preferred;
+    if (!route.is_standby()) return true;
+    return &route == &task_.routes.front() && std::ranges::all_of(task_.routes, &RouteState::is_standby);
+  }
+
+  bool can_be_on_time(const Frame& frame, const RouteState& route) const {
+    return !task_.contract.deadline || now_ + route.needs(now_, *task_.contract.deadline) <= frame.due;
+  }
+
+  // Whether a frame that no primary route has room for should stop waiting for one.
+  bool may_leave_for(const Frame& frame, const RouteState& standby) const {
+    const std::optional<Millis> deadline = task_.contract.deadline;
+    const bool meets_deadline = deadline && standby.least <= *deadline;
+    if (meets_deadline && (!standby.terms.is_last_resort || now_ >= last_chance(frame, standby))) return true;
+    return std::ranges::all_of(task_.routes, [&](const RouteState& route) {
+      if (!is_primary(frame, route) || (route.link != nullptr && route.link->is_stalled(now_))) return true;
+      return route.predict(now_) > std::max(standby.predict(now_), deadline ? frame.due - now_ : Millis(0));
+    });
+  }
+
+  Candidate candidate(FrameId id, const Frame& frame, RouteState& route) const {
+    return {.task = id_,
+            .frame = id,
+            .route = &route,
+            .is_guaranteed = frame.tried.empty() ? has_token_ : frame.is_guaranteed,
+            .is_standby = !is_primary(frame, route),
+            .is_hedge = !frame.is_waiting(),
+            .priority = task_.contract.priority,
+            .served = task_.served.at(now_),
+            // A backlog that may not be dropped must not go before the fresh frames of other tasks.
+            .due = task_.may_drop() ? frame.due : frame.entered + task_.contract.deadline.value_or(kGuaranteeBurst)};
+  }
+
+  bool has_room(const RouteState& route, bool is_guaranteed) const {
+    return route.has_room(now_, !is_guaranteed || route.is_standby());
+  }
+
+  bool must_start(const Frame& frame) const {
+    const auto is_tried = [&](const RouteState& route) { return has_tried(frame, route); };
+    return frame.submission.is_ordered || (!task_.may_drop() && now_ >= frame.submission.forced_at) ||
+           std::ranges::all_of(task_.routes, is_tried);
+  }
+
+  // The oldest waiting frame that suits the route.
+  std::optional<Candidate> frame_for(RouteState& route) const {
+    if (!route.is_within_limit(now_)) return std::nullopt;
+    const bool is_free = has_room(route, has_token_);
+    for (const auto& [id, frame] : task_.frames) {
+      if (!frame.is_waiting()) continue;
+      if (must_start(frame) && is_primary(frame, route)) return candidate(id, frame, route);
+      if (!is_free) break;
+      if (frame.submission.is_ordered || has_tried(frame, route)) continue;
+      const bool is_probe = id == task_.newest && route.wants_probe(now_);
+      if (task_.may_drop() && !can_be_on_time(frame, route) && !is_probe) continue;
+      if (is_primary(frame, route) || may_leave_for(frame, route)) return candidate(id, frame, route);
+    }
+    return std::nullopt;
+  }
+
+  // Primary routes first, and of those the one that is furthest behind its share.
+  std::optional<Candidate> first_attempt() const {
+    std::optional<Candidate> best;
+    for (RouteState& route : task_.routes) {
+      const std::optional<Candidate> next = frame_for(route);
+      if (next && (!best || std::pair(next->is_standby, -route.credit) < std::pair(best->is_standby, -best->route->credit)))
+        best = next;
+    }
+    return best;
+  }
+
+  bool may_hedge_on(const Frame& frame, const RouteState& route) const {
+    const auto shares_lane = [&](const RouteState& tried) { return has_tried(frame, tried) && !is_alternative(route, tried); };
+    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) && route.has_room(now_, true);
+  }
+
+  std::optional<Candidate> hedge() const {
+    for (const auto& [id, frame] : task_.frames) {
+      if (frame.is_waiting() || now_ < frame.overdue_at) continue;
+      for (RouteState& route : task_.routes)
+        if (may_hedge_on(frame, route) && (!task_.may_drop() || now_ + route.predict(now_) <= frame.due))
+          return candidate(id, frame, route);
+    }
+    return std::nullopt;
+  }
+
+  // The newest frame gets a late result rather than none, from the quickest route.
+  std::optional<Candidate> late_attempt() const {
+    const auto newest = task_.frames.find(task_.newest);
+    if (newest == task_.frames.end()) return std::nullopt;
+    const Frame& frame = newest->second;
+    RouteState* quickest = nullptr;
+    for (RouteState& route : task_.routes)
+      if (!has_tried(frame, route) && (quickest == nullptr || route.predict(now_) < quickest->predict(now_))) quickest = &route;
+    if (quickest == nullptr || can_be_on_time(frame, *quickest)) return std::nullopt;
+    if (frame.is_waiting() ? !has_room(*quickest, has_token_) : !may_hedge_on(frame, *quickest)) return std::nullopt;
+    Candidate late = candidate(newest->first, frame, *quickest);
+    late.is_late = now_ + quickest->predict(now_) > frame.due && quickest->predict(now_) <= *task_.contract.deadline;
+    return late;
+  }
+
+  const Millis now_;
+  const TaskId id_;
+  Task& task_;
+  const bool has_token_;
+};
+
+TaskId Dispatcher::add_task() {
+  tasks_[++last_id_];
+  return last_id_;
+}
+
+void Dispatcher::remove_task(TaskId task) {
+  offer(task, {}, {});
+  Task& known = tasks_.at(task);
+  while (!known.frames.empty()) remove(task, known, known.frames.begin()->first, false);
+  tasks_.erase(task);
+}
+
+void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes) {
+  Task& known = tasks_.at(task);
+  std::vector<RouteState> next;
+  for (const RouteOffer& offered : routes) {
+    const auto before = std::ranges::find(known.routes, offered.id, &RouteState::id);
+    RouteState& route = next.emplace_back(before != known.routes.end() ? *before : RouteState{.id = offered.id});
+    route.set_terms(offered.terms, contract.deadline);
+    route.engine = offered.terms.engine.empty() ? nullptr : &engines_[offered.terms.engine];
+    route.link = offered.terms.link.empty() ? nullptr : &links_[offered.terms.link];
+    if (route.engine != nullptr) route.engine->set_workers(offered.terms.workers);
+    if (route.is_standby()) route.credit = 0;
+  }
+  for (const RouteState& route : known.routes)
+    if (route.link != nullptr) route.link->remove_user(task);
+  known.routes = std::move(next);
+  for (const RouteState& route : known.routes)
+    if (route.link != nullptr) route.link->set_allowance(task, route.allowance);
+  known.contract = contract;
+  known.guarantee.set(contract.guaranteed_hz,
+                      2 + contract.guaranteed_hz * contract.deadline.value_or(kGuaranteeBurst).count() / 1e3);
+  // An attempt without a frame would keep a removed route, and its reservations.
+  for (const auto& [id, attempt] : attempts_)
+    if (attempt.task == task && !known.frames.contains(attempt.frame) &&
+        std::ranges::count(known.routes, attempt.route, &RouteState::id) == 0)
+      actions_.push_back({.kind = Action::Kind::kCancel, .task = task, .attempt = id});
+}
+
+FrameId Dispatcher::submit(Millis now, TaskId task, const Submission& submission) {
+  Task& known = tasks_.at(task);
+  const std::optional<Millis> deadline = known.contract.deadline;
+  active_.insert(task);
+  known.frames[last_id_ + 1] = {
+      .submission = submission, .entered = now, .due = deadline ? submission.arrived + *deadline : Millis::max()};
+  ++known.waiting;
+  return known.newest = ++last_id_;
+}
+
+void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
+  using enum Ending::Kind;
+  const auto removed = attempts_.extract(attempt);
+  if (!removed) return;
+  const Attempt& ended = removed.mapped();
+  const bool is_measured = ending.kind == kResult || ending.kind == kTimeout;
+  if (ended.engine != nullptr) ended.engine->end(attempt);
+  if (ended.link != nullptr && ended.link->end(now, attempt, is_measured)) shortfalls_[ended.link] = now + kShortfallTime;
+  const auto owner = tasks_.find(ended.task);
+  if (owner == tasks_.end()) return;
+  Task& task = owner->second;
+  const auto frame = task.frames.find(ended.frame);
+  const bool has_frame = frame != task.frames.end();
+  const bool has_result = ending.kind == kResult || ending.kind == kShortCut;
+  if (const auto route = std::ranges::find(task.routes, ended.route, &RouteState::id); route != task.routes.end() && is_measured)
+    route->observe(now, {.took = now - ended.began,
+                         .was_alone = ended.was_alone,
+                         .has_won = has_frame && has_result,
+                         .is_on_time = has_result && now <= ended.due,
+                         .engine_time = ending.engine_time});
+  if (!has_frame) return;
+  std::erase(frame->second.attempts, attempt);
+  if (frame->second.is_waiting()) ++task.waiting;
+  if (!has_result) return;
+  if (frame->second.is_guaranteed && now > ended.due && task.may_drop()) note_shortfall(now, task);
+  task.newest_complete = std::max(task.newest_complete, ended.frame);
+  remove(ended.task, task, ended.frame, true);
+}
+
+void Dispatcher::withdraw(TaskId task, FrameId frame) {
+  if (Task& known = tasks_.at(task); known.frames.contains(frame)) remove(task, known, frame, false);
+}
+
+void Dispatcher::remove(TaskId id, Task& task, FrameId frame, bool keeps_links) {
+  const auto removed = task.frames.extract(frame);
+  if (removed.mapped().is_waiting()) --task.waiting;
+  if (task.frames.empty()) active_.erase(id);
+  for (const AttemptId attempt : removed.mapped().attempts) {
+    const Attempt& running = attempts_.at(attempt);
+    if (!keeps_links || running.link == nullptr || std::ranges::count(task.routes, running.route, &RouteState::id) == 0)
+      actions_.push_back({.kind = Action::Kind::kCancel, .task = id, .frame = frame, .attempt = attempt});
+  }
+}
+
+void Dispatcher::note_shortfall(Millis now, const Task& task) {
+  for (const RouteState& route : task.routes)
+    if (!route.is_standby() && lane_of(route) != nullptr) shortfalls_[lane_of(route)] = now + kShortfallTime;
+}
+
+bool Dispatcher::has_shortfall(Millis now, const Task& task) const {
+  return std::ranges::any_of(task.routes, [&](const RouteState& route) {
+    const auto until = shortfalls_.find(lane_of(route));
+    return !route.is_standby() && until != shortfalls_.end() && now < until->second;
+  });
+}
+
+void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
+  Millis least = task.routes.empty() ? Millis(0) : Millis::max();
+  for (const RouteState& route : task.routes) least = std::min(least, route.least);
+  const Millis period = task.contract.period;
+  for (auto next = task.frames.begin(); next != task.frames.end();) {
+    const auto& [frame_id, frame] = *next++;
+    if (now + least <= frame.due) break;
+    const bool has_successor = frame_id < task.newest || (period > Millis(0) && least <= *task.contract.deadline &&
+                                                          now > frame.submission.arrived + kSuccessorPeriods * period);
+    // A running frame may still give a late result, until it holds up another one.
+    const bool is_stale = frame.is_waiting() ? has_successor : now >= frame.due && frame_id < task.newest_complete;
+    if (!is_stale || frame.submission.is_ordered) continue;
+    const bool is_guaranteed = frame.tried.empty() ? task.guarantee.has_token(now) : frame.is_guaranteed;
+    if (is_guaranteed) note_shortfall(now, task);
+    // Equal shares are shares of results.
+    if (!frame.tried.empty()) task.served.add(now, -1);
+    actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
+    remove(id, task, frame_id, true);
+  }
+}
+
+std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
+  std::vector<Candidate> candidates;
+  for (const TaskId id : active_) {
+    Task& task = tasks_.at(id);
+    std::optional<Candidate> next = Selection(now, id, task).best();
+    if (!next) continue;
+    // Admission has promised deadlines under this order.
+    next->is_by_deadline = next->is_guaranteed && !next->route->is_standby() && !has_shortfall(now, task);
+    candidates.push_back(*next);
+  }
+  if (candidates.empty()) return std::nullopt;
+  const Candidate first = std::ranges::min(candidates, {}, &Candidate::rank);
+  const std::string& group = tasks_.at(first.task).contract.group;
+  Candidate chosen = first;
+  for (const Candidate& other : candidates)
+    if (!group.empty() && !other.is_late && other.served < std::min(chosen.served, first.served - kGroupLag) &&
+        tasks_.at(other.task).contract.group == group)
+      chosen = other;
+  return chosen;
+}
+
+void Dispatcher::start(Millis now, const Candidate& chosen) {
+  Task& task = tasks_.at(chosen.task);
+  Frame& frame = task.frames.at(chosen.frame);
+  RouteState& route = *chosen.route;
+  const AttemptId id = ++last_id_;
+  frame.overdue_at = Selection(now, chosen.task, task).overdue_at(frame, route);
+  const bool is_alone = route.link != nullptr ? route.link->is_idle() : route.engine == nullptr || !route.engine->is_occupied();
+  attempts_[id] = {chosen.task, chosen.frame, route.id, now, frame.due, route.engine, route.link, is_alone};
+  actions_.push_back({.kind = Action::Kind::kStart,
+                      .task = chosen.task,
+                      .frame = chosen.frame,
+                      .attempt = id,
+                      .route = route.id,
+                      .is_guaranteed = chosen.is_guaranteed,
+                      .is_standby = chosen.is_standby,
+                      .is_hedge = chosen.is_hedge});
+  if (route.link != nullptr) route.link->begin(now, id, route.link_work());
+  if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
+  route.limit.take(now);
+  if (frame.tried.empty()) {
+    frame.is_guaranteed = chosen.is_guaranteed;
+    if (chosen.is_guaranteed) task.guarantee.take(now);
+    task.served.add(now, 1);
+  }
+  if (frame.is_waiting()) --task.waiting;
+  frame.attempts.push_back(id);
+  frame.tried.push_back(route.id);
+  if (route.is_standby()) return;
+  double shares = 0;
+  for (const RouteState& one : task.routes) shares += one.terms.share;
+  route.credit -= 1;
+  for (RouteState& one : task.routes) one.credit = std::clamp(one.credit + one.terms.share / shares, -kCreditMax, kCreditMax);
+}
+
+std::vector<Action> Dispatcher::step(Millis now) {
+  for (auto next = active_.begin(); next != active_.end();) {
+    const TaskId id = *next++;
+    if (Task& task = tasks_.at(id); task.may_drop()) drop_stale(now, id, task);
+  }
+  while (const std::optional<Candidate> chosen = choose(now)) start(now, *chosen);
+  return std::exchange(actions_, {});
+}
+
+Millis Dispatcher::next_check(Millis now, TaskId task, FrameId frame) const {
+  const Task& known = tasks_.at(task);
+  const auto found = known.frames.find(frame);
+  if (found == known.frames.end()) return Millis::max();
+  const Frame& own = found->second;
+  const bool is_undecided = own.is_waiting() || now >= own.overdue_at;
+  const Millis next =
+      is_undecided ? now + std::clamp(kRecheckShare * (now - own.entered), kRecheckMin, kRecheckMax) : own.overdue_at;
+  return known.may_drop() && own.due > now ? std::min(next, own.due) : next;
+}
+
+}  // namespace tideline::dispatch

@@ -1,0 +1,137 @@
+// Dispatcher: decides for each frame on which route it runs and when, whether it is repeated on another, or dropped
+// (docs/internals/dispatch.md). A state machine without clock, thread or socket: DispatchExecutor runs it on real nodes, and the
+// simulations on a virtual clock. Not thread-safe.
+//
+//   const TaskId task = dispatcher.add_task();
+//   dispatcher.offer(task, contract, routes);
+//   const FrameId frame = dispatcher.submit(now, task, {.arrived = now});
+//   for (const Action& action : dispatcher.step(now)) perform(action);   // after every event, and at next_check()
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "runtime/dispatch/contract.h"
+#include "runtime/dispatch/lanes.h"
+#include "runtime/dispatch/route_state.h"
+
+namespace tideline::dispatch {
+
+using TaskId = std::uint64_t;
+// Later frames have higher ids.
+using FrameId = std::uint64_t;
+
+struct Submission {
+  Millis arrived{0};
+  // From then on a frame that may not be dropped no longer waits for room.
+  Millis forced_at = Millis::max();
+  // A piece of video, which needs its predecessors: it starts at once on the first route, and is never repeated or dropped.
+  bool is_ordered = false;
+  // The other routes are standbys for this frame.
+  std::optional<RouteId> preferred = {};
+};
+
+struct Action {
+  enum class Kind : std::uint8_t {
+    kStart,
+    kCancel,  // the attempt, whose end must still be reported
+    kDrop,    // the frame, which the dispatcher has forgotten
+  };
+  Kind kind = Kind::kStart;
+  TaskId task = 0;
+  FrameId frame = 0;
+  AttemptId attempt = 0;
+  RouteId route = 0;
+  bool is_guaranteed = false;  // the frame is within its task's guarantee
+  bool is_standby = false;     // the node should run it only on idle workers
+  bool is_hedge = false;       // another attempt of the frame is running
+};
+
+struct Ending {
+  enum class Kind : std::uint8_t {
+    kResult,    // the first one completes its frame
+    kShortCut,  // the same, from an early exit or a cache, which says nothing about the route
+    kTimeout,
+    kFailure,  // also a refusal or a cancellation
+  };
+  Kind kind = Kind::kResult;
+  std::optional<Millis> engine_time = {};  // as the node reports it
+};
+
+class Dispatcher {
+ public:
+  TaskId add_task();
+  // Its attempts must still end.
+  void remove_task(TaskId task);
+  // Replaces the task's contract and routes, in the order of preference. What is known of a route stays with its id.
+  void offer(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes);
+
+  FrameId submit(Millis now, TaskId task, const Submission& submission);
+  // Without a result, a frame that has no other attempt waits for a route that it has not tried, unless it is withdrawn.
+  void end(Millis now, AttemptId attempt, const Ending& ending);
+  // The frame is no longer wanted, and all its attempts are cancelled. Does nothing if it is complete.
+  void withdraw(TaskId task, FrameId frame);
+
+  std::vector<Action> step(Millis now);
+  // When step() may decide something about the frame although nothing has happened.
+  Millis next_check(Millis now, TaskId task, FrameId frame) const;
+
+ private:
+  struct Frame {
+    Submission submission;
+    Millis entered{0};
+    Millis due = Millis::max();
+    std::vector<AttemptId> attempts = {};  // that are running
+    std::vector<RouteId> tried = {};
+    Millis overdue_at = Millis::max();  // of its latest attempt
+    bool is_guaranteed = false;
+    bool is_waiting() const { return attempts.empty(); }
+  };
+  struct Task {
+    Contract contract = {};
+    std::vector<RouteState> routes = {};
+    std::map<FrameId, Frame> frames = {};
+    std::size_t waiting = 0;
+    FrameId newest = 0;
+    FrameId newest_complete = 0;
+    TokenBucket guarantee = {};
+    RecentCount served = {};
+    bool may_drop() const { return contract.may_drop && contract.deadline; }
+  };
+  struct Attempt {
+    TaskId task = 0;
+    FrameId frame = 0;
+    RouteId route = 0;
+    Millis began{0};
+    Millis due{0};
+    EngineLane* engine = nullptr;
+    LinkLane* link = nullptr;
+    bool was_alone = false;
+  };
+  // A frame that could start now.
+  struct Candidate;
+  class Selection;
+
+  void drop_stale(Millis now, TaskId id, Task& task);
+  std::optional<Candidate> choose(Millis now);
+  void start(Millis now, const Candidate& chosen);
+  // Forgets the frame. Attempts on links go on if `keeps_links`: their bytes are in flight anyway, and measure the link.
+  void remove(TaskId id, Task& task, FrameId frame, bool keeps_links);
+  void note_shortfall(Millis now, const Task& task);
+  bool has_shortfall(Millis now, const Task& task) const;
+
+  std::map<std::string, EngineLane> engines_;
+  std::map<std::string, LinkLane> links_;
+  std::map<const void*, Millis> shortfalls_;  // by lane: until when its guarantees count as unmet
+  std::map<TaskId, Task> tasks_;
+  std::set<TaskId> active_;  // those with frames
+  std::map<AttemptId, Attempt> attempts_;
+  std::vector<Action> actions_;  // for the next step
+  std::uint64_t last_id_ = 0;
+};
+
+}  // namespace tideline::dispatch

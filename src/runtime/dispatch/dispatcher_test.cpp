@@ -1,0 +1,127 @@
+// Goal: single decisions of the dispatcher, on a virtual clock.
+#include "runtime/dispatch/dispatcher.h"
+
+#include <gmock/gmock.h>
+
+namespace tideline::dispatch {
+namespace {
+
+using testing::IsEmpty;
+using testing::SizeIs;
+using Kind = Action::Kind;
+
+class Decisions : public testing::Test {
+ protected:
+  static constexpr RouteId kRemote = 1, kLocal = 2;
+  void SetUp() override { offer(); }
+  void offer() { dispatcher_.offer(task_, contract_, routes_); }
+  FrameId submit(double now, Submission submission = {}) {
+    submission.arrived = Millis(now);
+    return dispatcher_.submit(Millis(now), task_, submission);
+  }
+  std::vector<Action> step(double now) { return dispatcher_.step(Millis(now)); }
+  Action only_action(double now) {
+    const std::vector<Action> actions = step(now);
+    EXPECT_THAT(actions, SizeIs(1));
+    return actions.empty() ? Action() : actions.front();
+  }
+
+  Dispatcher dispatcher_;
+  const TaskId task_ = dispatcher_.add_task();
+  Contract contract_{.guaranteed_hz = 5, .deadline = Millis(1000), .may_drop = true};
+  std::vector<RouteOffer> routes_{
+      {kRemote, {.latency = Millis(100), .link = "up", .link_time = Millis(50)}},
+      {kLocal, {.latency = Millis(200), .engine = "gateway", .engine_time = Millis(200), .share = 0}}};
+};
+
+TEST_F(Decisions, AnOverdueFrameIsRepeatedOnAnIdleEngineAndItsFirstAttemptGoesOn) {
+  const FrameId frame = submit(0);
+  EXPECT_EQ(only_action(0).route, kRemote);
+  const Millis overdue = dispatcher_.next_check(Millis(0), task_, frame);
+  EXPECT_EQ(overdue, Millis(150));
+  EXPECT_THAT(step(149), IsEmpty());
+  const Action hedge = only_action(150);
+  EXPECT_TRUE(hedge.route == kLocal && hedge.is_hedge && hedge.is_standby);
+  dispatcher_.end(Millis(350), hedge.attempt, {});
+  EXPECT_THAT(step(350), IsEmpty());
+}
+
+TEST_F(Decisions, TheLoserOnAnEngineIsCancelled) {
+  submit(0);
+  const Action first = only_action(0), hedge = only_action(150);
+  dispatcher_.end(Millis(200), first.attempt, {});
+  const Action cancel = only_action(200);
+  EXPECT_EQ(std::pair(cancel.kind, cancel.attempt), std::pair(Kind::kCancel, hedge.attempt));
+}
+
+TEST_F(Decisions, ALessAccurateStandbyWaitsForItsLastChance) {
+  routes_[1].terms.is_last_resort = true;
+  offer();
+  submit(0);
+  only_action(0);
+  EXPECT_THAT(step(649), IsEmpty());
+  EXPECT_EQ(only_action(650).route, kLocal);
+}
+
+TEST_F(Decisions, ALateFrameIsDroppedOnlyWhenItHoldsUpAnotherResult) {
+  contract_.may_duplicate = false;
+  offer();
+  const FrameId stuck = submit(0);
+  only_action(0);
+  EXPECT_THAT(step(1500), IsEmpty());
+  submit(1500);
+  const Action next = only_action(1500);
+  EXPECT_EQ(next.route, kLocal);
+  dispatcher_.end(Millis(1700), next.attempt, {});
+  const Action drop = only_action(1700);
+  EXPECT_TRUE(drop.kind == Kind::kDrop && drop.frame == stuck && drop.is_guaranteed);
+}
+
+TEST_F(Decisions, VideoStartsAtOnceAndStaysOnItsRoute) {
+  for (int n = 0; n < 30; ++n) {
+    submit(100.0 * n, {.is_ordered = true});
+    EXPECT_EQ(only_action(100.0 * n).route, kRemote);
+  }
+}
+
+TEST_F(Decisions, AFrameThatCountsStopsWaitingForRoom) {
+  contract_.may_drop = false;
+  routes_.pop_back();
+  offer();
+  submit(0);
+  only_action(0);
+  submit(2000, {.forced_at = Millis(5000)});
+  EXPECT_THAT(step(4999), IsEmpty());
+  EXPECT_EQ(only_action(5000).route, kRemote);
+}
+
+TEST_F(Decisions, AGuaranteedFramePreemptsOnlyASpareRunThatItCannotWaitFor) {
+  for (const double run_ms : {100, 900}) {
+    Dispatcher dispatcher;
+    const TaskId spare = dispatcher.add_task(), guaranteed = dispatcher.add_task();
+    const auto local = [](double ms) {
+      return std::vector<RouteOffer>{{kLocal, {.latency = Millis(ms), .engine = "gateway", .engine_time = Millis(ms)}}};
+    };
+    dispatcher.offer(spare, {}, local(run_ms));
+    dispatcher.offer(guaranteed, contract_, local(200));
+    dispatcher.submit(Millis(0), spare, {});
+    EXPECT_THAT(dispatcher.step(Millis(0)), SizeIs(1));
+    dispatcher.submit(Millis(10), guaranteed, {.arrived = Millis(10)});
+    EXPECT_THAT(dispatcher.step(Millis(10)), SizeIs(run_ms == 100 ? 0 : 1));
+  }
+}
+
+TEST_F(Decisions, RemovingARouteCancelsOnlyItsAttemptsWithoutAFrame) {
+  submit(0);
+  const Action orphan = only_action(0);
+  dispatcher_.end(Millis(300), only_action(150).attempt, {});
+  submit(300);
+  EXPECT_EQ(only_action(300).route, kRemote);
+  routes_.erase(routes_.begin());
+  offer();
+  const Action cancel = only_action(301);
+  EXPECT_EQ(std::pair(cancel.kind, cancel.attempt), std::pair(Kind::kCancel, orphan.attempt));
+}
+
+}  // namespace
+}  // namespace tideline::dispatch

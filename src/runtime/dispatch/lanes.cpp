@@ -1,0 +1,107 @@
+#include "runtime/dispatch/lanes.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace tideline::dispatch {
+namespace {
+
+// Of a route's latency. A smaller allowance would take jitter for congestion.
+constexpr double kAllowanceShareMin = 0.25;
+// Without congestion, a speed below the plan's doubles in this time. Sparse traffic cannot show that the link has recovered.
+constexpr Millis kRecoveryTime{1000};
+constexpr Millis kLinkTimeMin{1e-3};
+
+// Runs that are shorter than this queue on the node, since a round trip between two of them would leave it idle.
+constexpr Millis kBriefRun{10};
+constexpr double kEngineLoadMax = 0.95;
+
+}  // namespace
+
+void LinkLane::set_allowance(std::uint64_t user, Millis allowance) {
+  allowances_[user] = allowance;
+  allowance_ = allowances_.size() == 1 ? allowance : std::min(allowance_, allowance);
+}
+
+void LinkLane::remove_user(std::uint64_t user) {
+  const auto removed = allowances_.extract(user);
+  if (!removed || removed.mapped() > allowance_ || allowances_.empty()) return;
+  allowance_ = Millis::max();
+  for (const auto& [other, allowance] : allowances_) allowance_ = std::min(allowance_, allowance);
+}
+
+Millis LinkLane::target_of(const Work& work) const {
+  return work.latency + std::max(allowance_, kAllowanceShareMin * work.latency);
+}
+
+bool LinkLane::is_stalled(Millis now) const {
+  return std::ranges::any_of(claims_, [&](const auto& entry) { return now - entry.second.began > entry.second.target; });
+}
+
+double LinkLane::speed(Millis now) const {
+  double speed = speed_;
+  if (speed < 1 && now - congested_at_ > kRecoveryTime)
+    speed = std::min(1.0, speed * std::exp2((now - congested_at_) / kRecoveryTime - 1));
+  // An attempt that is still in flight bounds the speed as if it ended now.
+  for (const auto& [id, claim] : claims_) {
+    const Millis age = now - claim.began;
+    if (age <= allowance_) break;
+    if (age > claim.target) speed = std::min(speed, claim.lane_load * (claim.target / age));
+  }
+  return speed;
+}
+
+Millis LinkLane::predict(Millis now, const Work& work) const {
+  if (is_idle()) return work.latency;
+  return std::max(work.latency, (load_ * target_of(work) + work.time) / speed(now));
+}
+
+void LinkLane::begin(Millis now, AttemptId attempt, const Work& work) {
+  const Millis target = target_of(work);
+  const double load = std::max(work.time, kLinkTimeMin) / target;
+  claims_[attempt] = {.began = now, .target = target, .load = load, .lane_load = load_ + load};
+  load_ += load;
+}
+
+bool LinkLane::end(Millis now, AttemptId attempt, bool is_measured) {
+  const auto ended = claims_.extract(attempt);
+  if (!ended) return false;
+  const Claim& claim = ended.mapped();
+  load_ = claims_.empty() ? 0 : load_ - claim.load;
+  const Millis took = now - claim.began;
+  if (!is_measured || took <= Millis(0)) return false;
+  // Little's law: the work that was in flight, over the time that it took.
+  const double sample = claim.lane_load * (claim.target / took);
+  if (took <= claim.target) {
+    speed_ = std::max(speed_, sample);
+    return false;
+  }
+  speed_ = (std::min(speed_, claim.lane_load) + sample) / 2;
+  congested_at_ = now;
+  return true;
+}
+
+bool EngineLane::has_room(Millis now, const Work& work) const {
+  double load = 0;
+  int awaited_runs = 0;
+  for (const auto& [id, claim] : claims_) {
+    const Work& other = claim.work;
+    const Millis span = other.latency + kBriefRun;
+    // Its part on this node is over, however long the link takes.
+    if (other.continues && now - claim.began > span) continue;
+    // Frames for a link go before the runs that start with them, which would otherwise always keep the engine from them.
+    if (work.continues && !other.continues && claim.began == now) continue;
+    const bool is_preemptible = other.is_spare && !other.continues;
+    if (is_preemptible && other.time > kBriefRun && (work.is_spare || other.latency <= work.patience)) ++awaited_runs;
+    if (work.is_spare || !is_preemptible) load += other.time / span;
+  }
+  return awaited_runs < workers_ && load < kEngineLoadMax * workers_;
+}
+
+bool EngineLane::is_occupied() const {
+  return std::ranges::count_if(claims_, [](const auto& entry) { return !entry.second.work.continues; }) >= workers_;
+}
+
+void EngineLane::begin(Millis now, AttemptId attempt, const Work& work) { claims_[attempt] = {now, work}; }
+
+}  // namespace tideline::dispatch

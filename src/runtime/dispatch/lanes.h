@@ -1,0 +1,86 @@
+// The resources that take frames from the dispatcher when they have room (docs/internals/dispatch.md#lanes). Pure; not
+// thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "core/base/units.h"
+
+namespace tideline::dispatch {
+
+// One frame on one route. Later attempts have higher ids.
+using AttemptId = std::uint64_t;
+
+// A link and the node behind it. It bounds the work in flight, wherever that is queued, to what the link has recently delivered
+// within a route's latency and an allowance for queueing. Only the times of results are known of it.
+class LinkLane {
+ public:
+  struct Work {
+    Millis time{0};     // RouteTerms::link_time
+    Millis latency{0};  // without a queue
+  };
+
+  // The queue that a user of the lane tolerates. The least one counts.
+  void set_allowance(std::uint64_t user, Millis allowance);
+  void remove_user(std::uint64_t user);
+
+  bool is_idle() const { return claims_.empty(); }
+  // An attempt has exceeded its latency and the allowance.
+  bool is_stalled(Millis now) const;
+  bool has_room(Millis now) const { return is_idle() || load_ < speed(now); }
+  // The latency of an attempt that begins now.
+  Millis predict(Millis now, const Work& work) const;
+
+  void begin(Millis now, AttemptId attempt, const Work& work);
+  // `is_measured`: its duration was the lane's doing. Returns whether it has met a queue beyond the allowance.
+  bool end(Millis now, AttemptId attempt, bool is_measured);
+
+ private:
+  struct Claim {
+    Millis began{0};
+    Millis target{0};
+    double load = 0;
+    double lane_load = 0;  // when it began, with its own
+  };
+  Millis target_of(const Work& work) const;
+  double speed(Millis now) const;
+
+  std::map<std::uint64_t, Millis> allowances_;
+  Millis allowance_{0};
+  std::map<AttemptId, Claim> claims_;
+  double load_ = 0;   // the speed at which all claims would meet their targets
+  double speed_ = 1;  // relative to the plan
+  Millis congested_at_{0};
+};
+
+// The workers of a node. It keeps the node's own queue short, so that the dispatcher's order holds and few runs are preempted.
+class EngineLane {
+ public:
+  struct Work {
+    Millis time{0};          // on the engine
+    Millis latency{0};       // of the whole route
+    bool continues = false;  // over a link, after its part here
+    bool is_spare = false;   // the node would preempt it for a guaranteed frame
+    Millis patience{0};      // it waits for spare runs of up to this length, instead of preempting them
+  };
+
+  void set_workers(int workers) { workers_ = workers; }
+  bool has_room(Millis now, const Work& work) const;
+  // Whether a run that begins now would wait for another one that ends here.
+  bool is_occupied() const;
+
+  void begin(Millis now, AttemptId attempt, const Work& work);
+  void end(AttemptId attempt) { claims_.erase(attempt); }
+
+ private:
+  struct Claim {
+    Millis began{0};
+    Work work;
+  };
+
+  int workers_ = 1;
+  std::map<AttemptId, Claim> claims_;
+};
+
+}  // namespace tideline::dispatch
