@@ -23,6 +23,9 @@ std::optional<TaskPlacement> if_valid(const Fleet& site, const FleetProfiles& pr
   return routes && !task.tiled && is_valid(site, profiles, task, *routes) ? routes : std::nullopt;
 }
 
+// The search for a common rate takes several admissions for each task.
+constexpr std::size_t kEqualTasksMax = 32;
+
 class Replanning {
  public:
   Replanning(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history, const ReadmitLimits& limits,
@@ -202,45 +205,78 @@ class Replanning {
     }
   }
 
-  // By falling priority, each task that is left out gets the highest rate that fits. It may displace less important tasks, whose
-  // turn comes later.
+  // By falling priority, each task that is left out gets the highest rate that fits, together with the tasks that are equal to
+  // it. They may displace less important tasks, whose turn comes later.
   void lower_rates() {
     std::vector<std::size_t> order(placement_.size());
     std::iota(order.begin(), order.end(), std::size_t{0});
     std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
-    const ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
+    const auto may_lower = [&](std::size_t j) { return !site_.tasks[j].tiled && history_[j].may_lower_rate; };
+    const auto key_of = [&](std::size_t j) { return equality_key(site_, site_.tasks[j], history_[j].full_rate_hz); };
+    std::map<std::string, std::vector<std::size_t>> equals;
+    for (const std::size_t j : order)
+      if (may_lower(j)) equals[key_of(j)].push_back(j);
     std::set<Demand> refused;
     for (const std::size_t j : order) {
-      FleetTask& task = site_.tasks[j];
-      const Demand key = demand_of(task);
-      if (placement_[j] || task.tiled || !history_[j].may_lower_rate || refused.contains(key)) continue;
-      const double full = task.rate_hz;
-      std::optional<Readmission> best;
-      std::size_t best_model = full_model_of(site_, task.model);
-      std::uint32_t fits = 0;
-      // A variant has to allow a higher rate than the more accurate models.
-      for (const std::size_t model : task_models_of(site_, profiles_, task)) {
-        task.model = model;
-        const std::uint32_t before = fits;
-        // It may have been displaced after its own turn, so the full rate is among the steps.
-        for (std::uint32_t too_much = kRateSteps + 1; too_much - fits > 1;) {
-          const std::uint32_t steps = fits == before ? fits + 1 : (fits + too_much) / 2;
-          task.rate_hz = full * steps / kRateSteps;
-          auto in = readmit(site_, profiles_, placement_, j, cuts_only, unexplained());
-          (in && in->admitted ? fits : too_much) = steps;
-          if (fits == steps) best = std::move(*in);
-        }
-        if (fits > before) best_model = model;
-      }
-      task.model = best_model;
-      task.rate_hz = best ? full * fits / kRateSteps : full;
-      if (!best) {
-        refused.insert(key);
-        continue;
-      }
-      placement_ = std::move(best->placement);
-      for (const std::size_t evicted : best->evicted) reasons_[evicted] = fmt::format("preempted by '{}'", task.name);
+      const Demand demand = demand_of(site_.tasks[j]);
+      if (placement_[j] || !may_lower(j) || refused.contains(demand)) continue;
+      const std::vector<std::size_t> group = std::exchange(equals[key_of(j)], {});
+      if (group.size() > 1 && group.size() <= kEqualTasksMax && admit_at_common_rate(group)) continue;
+      if (!admit_at_common_rate({j})) refused.insert(demand);
     }
+  }
+
+  // False if not even the lowest rate fits; nothing has changed then.
+  bool admit_at_common_rate(const std::vector<std::size_t>& group) {
+    struct Lowered {
+      std::vector<std::pair<std::size_t, double>> models_and_rates;  // by task of the group
+      Placement placement = {};
+      std::map<std::size_t, std::string> evictions = {};
+    };
+    const auto present = [&] {
+      Lowered state;
+      for (const std::size_t j : group) state.models_and_rates.emplace_back(site_.tasks[j].model, site_.tasks[j].rate_hz);
+      return state;
+    };
+    const ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
+    const auto try_rate = [&](std::size_t model, std::uint32_t steps) -> std::optional<Lowered> {
+      for (const std::size_t j : group) {
+        site_.tasks[j].model = model;
+        site_.tasks[j].rate_hz = history_[j].full_rate_hz * steps / kRateSteps;
+      }
+      Lowered tried = present();
+      tried.placement = placement_;
+      for (const std::size_t j : group) tried.placement[j].reset();
+      for (const std::size_t j : group) {
+        auto in = readmit(site_, profiles_, tried.placement, j, cuts_only, unexplained());
+        if (!in || !in->admitted) return std::nullopt;
+        tried.placement = std::move(in->placement);
+        for (const std::size_t evicted : in->evicted)
+          tried.evictions[evicted] = fmt::format("preempted by '{}'", site_.tasks[j].name);
+      }
+      return tried;
+    };
+    Lowered best = present();
+    for (std::size_t i = 0; i < group.size(); ++i)
+      if (!placement_[group[i]]) best.models_and_rates[i].first = full_model_of(site_, best.models_and_rates[i].first);
+    std::uint32_t fits = 0;
+    // A variant has to allow a higher rate than the more accurate models.
+    for (const std::size_t model : task_models_of(site_, profiles_, site_.tasks[group.front()])) {
+      const std::uint32_t before = fits;
+      // They may have been displaced after their own turn, so the full rate is among the steps.
+      for (std::uint32_t too_much = kRateSteps + 1; too_much - fits > 1;) {
+        const std::uint32_t steps = fits == before ? fits + 1 : (fits + too_much) / 2;
+        std::optional<Lowered> tried = try_rate(model, steps);
+        (tried ? fits : too_much) = steps;
+        if (tried) best = std::move(*tried);
+      }
+    }
+    for (std::size_t i = 0; i < group.size(); ++i)
+      std::tie(site_.tasks[group[i]].model, site_.tasks[group[i]].rate_hz) = best.models_and_rates[i];
+    if (fits == 0) return false;
+    placement_ = std::move(best.placement);
+    for (auto& [evicted, why] : best.evictions) reasons_[evicted] = std::move(why);
+    return true;
   }
 
   // On the nodes that they had.
@@ -334,6 +370,14 @@ Service service_of(const Replanned& planned, std::size_t task, double full_rate_
 }
 
 }  // namespace
+
+std::string equality_key(const Fleet& site, const FleetTask& task, double full_rate_hz) {
+  std::string key = fmt::format("{} {} {} {} {} {} {}", site.models[full_model_of(site, task.model)].name, full_rate_hz,
+                                task.deadline.count(), task.priority, task.min_accuracy.value_or(-1), task.keep_on_source,
+                                task.node ? site.cluster.nodes[*task.node].name : "");
+  for (const FleetSource& source : task.sources) key += fmt::format(" {} {}", source.node, source.share);
+  return key;
+}
 
 bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history) {
   std::map<std::int64_t, Service, std::greater<>> gains;

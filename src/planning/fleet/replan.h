@@ -30,6 +30,9 @@ struct TaskHistory {
 // Rates are lowered in steps of one part in so many.
 inline constexpr std::uint32_t kRateSteps = 16;
 
+// The same for tasks that a user would call equal: in sources, model, rate, deadline and priority. Such tasks lose equally.
+std::string equality_key(const Fleet& site, const FleetTask& task, double full_rate_hz);
+
 struct Replanned {
   Fleet fleet;  // with FleetTask::tiled and the rates of the new plan
   FleetPlan plan;
