@@ -9,7 +9,7 @@
 #include "planning/choose/manual_codecs.h"
 #include "planning/choose/placement_text.h"
 #include "planning/plan/image_cuts.h"
-#include "runtime/adapt/router.h"
+#include "runtime/dispatch/dispatch_executor.h"
 
 namespace tideline::app {
 namespace {
@@ -98,7 +98,7 @@ Result<Timeline> measure_fixed_plan(std::string name, const RunSettings& setting
     if (report && !report->ended) break;
     const Error& error = report ? *report->ended : report.error();
     if (began && elapsed() >= settings.duration) break;
-    if (!began || (!adapt::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded)) return error;
+    if (!began || (!dispatch::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded)) return error;
     if (cancel.wait_for(kRestartPause)) return Error{ErrorCode::kCancelled, "interrupted"};
     attempt.warmup = 0;
     attempt.duration = settings.duration - elapsed();

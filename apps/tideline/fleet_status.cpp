@@ -101,8 +101,15 @@ struct Group {
   std::size_t count = 0;
   std::uint64_t requests = 0, late = 0, dropped = 0;
   double median_ms = 0, p99_ms = 0;  // of the worst
+  double wanted_hz = 0, guaranteed_hz = 0;
+  std::optional<double> achieved_hz = {};  // a coordinator before 1.1 does not report it
   bool runs() const { return state == "running" || state == "failing" || state == "away" || state == "ended"; }
 };
+
+std::string rate_text(std::optional<double> hz) {
+  if (!hz) return "-";
+  return *hz < 100 ? fmt::format("{:.3g}/s", *hz) : fmt::format("{:.0f}/s", *hz);
+}
 
 // "yard" of yard-17.
 std::string group_name(const std::string& task) {
@@ -127,6 +134,12 @@ void add_to(Group& group, const StatusJson& task) {
   group.requests += task["requests"].get<std::uint64_t>();
   group.late += task["late"].get<std::uint64_t>();
   group.dropped += task["dropped"].get<std::uint64_t>();
+  const double wanted_hz = task.value("rate_hz", 0.0);
+  const StatusJson lowered = task.value("lowered_rate_hz", StatusJson());
+  group.wanted_hz += wanted_hz;
+  if (group.runs()) group.guaranteed_hz += lowered.is_number() ? lowered.get<double>() : wanted_hz;
+  if (task.contains("achieved_rate_hz"))
+    group.achieved_hz = group.achieved_hz.value_or(0) + task["achieved_rate_hz"].get<double>();
   if (task["latency_ms"].is_null()) return;
   group.median_ms = std::max(group.median_ms, task["latency_ms"]["median"].get<double>());
   group.p99_ms = std::max(group.p99_ms, task["latency_ms"]["p99"].get<double>());
@@ -277,16 +290,18 @@ void print_status(const StatusJson& status) {
   print_planned_power(status.value("power", StatusJson::array()));
   print_certificates(status);
   print_delivery_summary(status);
-  fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",
-             "nodes", "deadline", "requests", "late", "dropped", "median", "p99");
+  fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9} {:>8} {:>10} {:>8}\n", "tasks", "state",
+             "model", "placement", "nodes", "deadline", "requests", "late", "dropped", "median", "p99", "wanted", "guaranteed",
+             "achieved");
   const std::vector<Group> groups = groups_of(status["tasks"]);
   for (std::size_t n = 0; n < std::min(groups.size(), kGroupsShown); ++n) {
     const Group& group = groups[n];
     const std::string name = group.name.substr(0, 18);
-    fmt::print("{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n",
+    fmt::print("{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9} {:>8} {:>10} {:>8}\n",
                group.count == 1 ? name : fmt::format("{} ({} tasks)", name, group.count), group.state, group.model.substr(0, 14),
                group.cut.substr(0, 24), group.nodes.substr(0, 22), group.deadline, group.requests, group.late, group.dropped,
-               time_of(group.median_ms), time_of(group.p99_ms));
+               time_of(group.median_ms), time_of(group.p99_ms), rate_text(group.wanted_hz), rate_text(group.guaranteed_hz),
+               rate_text(group.achieved_hz));
   }
   if (groups.size() > kGroupsShown) {
     std::size_t left = 0;

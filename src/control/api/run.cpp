@@ -217,7 +217,7 @@ class Run {
 
   // Only a camera waits for its nodes without end.
   Status count_failure(const Error& error) {
-    if (!adapt::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded) return error;
+    if (!dispatch::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded) return error;
     ++report_.failed;
     report_.last_failure = error;
     return live_ == nullptr && ++failed_in_a_row_ >= kFailedWindowsMax * settings_.in_flight ? Status(error) : Status();
@@ -289,8 +289,8 @@ class Run {
     const GatedAnswer& reference = asked.references.at(response.origin.variant);
     if (!fits_filters(loaded_, reference, at_source)) report_.verification.add_unlike();
     if (response.gate)
-      model_.tally().judge(*response.gate,
-                           judge_early(loaded_, loaded_.gates[*response.gate], response.outputs, reference.of_whole()));
+      model_.tally()->judge(*response.gate,
+                            judge_early(loaded_, loaded_.gates[*response.gate], response.outputs, reference.of_whole()));
   }
 
   const RunSettings& settings_;
@@ -488,7 +488,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
   const SteadyTime began = std::chrono::steady_clock::now();
   report.ended = run.run(began);
   if (hosting.loss_check) report.agreement = hosting.loss_check->measured();
-  report.gates = model.tally().counts();
+  report.gates = model.tally()->counts();
   for (std::string& note : model.notes()) report.notes.push_back(std::move(note));
   if (report.answers.empty() && report.ended) return std::move(*report.ended);
   if (report.answers.empty() && report.last_failure) return std::move(*report.last_failure);

@@ -360,7 +360,8 @@ RequestSink Coordinator::sink_of(const Task& task) const {
                   if (link != SitePath::kNoLink) use->add(link_name(*present, link), static_cast<double>(sent.sent_bytes));
                 }
               },
-          .retried = setup_.trial ? nullptr : retried};
+          .retried = setup_.trial ? nullptr : retried,
+          .fell_short = [traffic = task.traffic] { traffic->timed_out(); }};
 }
 
 void Coordinator::rest(Task& task) {
@@ -460,7 +461,6 @@ void Coordinator::go_on() {
   } else {
     has_news = follow_site(have_costs_changed) || has_news;
     mend();
-    throttle_uploads();
     has_news = review() || has_news;
   }
   has_news = has_news || have_nodes_changed || have_costs_changed;

@@ -46,6 +46,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/control.h"
+#include "control/coordinator/fallback_plan.h"
 #include "control/coordinator/fleet_controller.h"
 #include "control/coordinator/fleet_groups.h"
 #include "control/coordinator/fleet_view.h"
@@ -158,8 +159,6 @@ class Coordinator {
     std::vector<TaskRunner::SourcePlan> ways;
     std::vector<std::size_t> nodes;  // on them
     std::shared_ptr<const Cluster> cluster;
-    TaskPlacement routes = {};  // none for tiles
-    std::string variant = {};   // to which they refer
   };
   // What a crew does for one task.
   struct Deployment {
@@ -176,7 +175,6 @@ class Coordinator {
     std::vector<Plan> plans;   // of that place
     SteadyTime local_at;       // the task stays as it is until then, since the servers may have the segments
     bool needs_local = false;  // the present routes cannot stay
-    bool is_new = false;       // the task joins a running fleet
     bool has_failed_locally = false;
     CancelToken cancel;
     std::future<Status> attempt;
@@ -189,6 +187,10 @@ class Coordinator {
     std::optional<SteadyTime> at;
     bool is_active = false;  // the task is planned without a measurement
   };
+  // A time in which a task was late again and again, or on its standby.
+  struct Shortfall {
+    Millis since{0}, latest{0};
+  };
   struct Task {
     FleetTask task;
     std::string spec;      // as in the store
@@ -200,26 +202,27 @@ class Coordinator {
     std::vector<std::string> tile_nodes;        // the workers of its last tiles; none once it is cut
     FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
-    double rate_share = 1;                     // of its rate, for which it has that place
-    std::string rate_note;                     // why that is less than 1
-    std::string variant_note;                  // why its plan has a variant
-    bool has_settled_variant = false;          // instead of a home: it last ran a variant while all nodes on its paths worked
-    std::vector<std::size_t> nodes;            // of its place, or of the last one that it had
-    std::shared_ptr<TaskRunner> runner;        // what sends now
-    std::shared_ptr<TaskRunner> predecessor;   // of before a reload; it sends until the new runner is deployed
-    std::vector<std::size_t> runner_nodes;     // where
-    std::shared_ptr<Deployment> deployment;    // what is under way to its place
-    bool lacks_capacity = false;               // as TaskView has it
-    bool is_lost = false;                      // a node has lost what was installed
-    std::unique_ptr<Upload> upload;            // null: the deployment itself uploads
-    std::vector<std::size_t> computing_nodes;  // of the runner's plan
-    std::optional<Place> interim;              // by interim_plan(), while any task needs a local route
-    bool is_planned_locally = false;           // by the same; without `interim` there is no room for it
-    bool runs_locally = false;                 // until its servers have their segments
-    SteadyTime installed{};                    // when it was last installed
-    std::optional<SteadyTime> failing_since;   // its deployment has failed since then, as for want of shares
-    SteadyTime again{};                        // when to try that again
-    bool was_admitted = false;                 // at any time; it then gets a lower rate rather than none
+    double rate_share = 1;                    // of its rate, for which it has that place
+    std::string rate_note;                    // why that is less than 1
+    std::string variant_note;                 // why its plan has a variant
+    bool has_settled_variant = false;         // instead of a home: it last ran a variant while all nodes on its paths worked
+    std::vector<std::size_t> nodes;           // of its place, or of the last one that it had
+    std::shared_ptr<TaskRunner> runner;       // what sends now
+    std::shared_ptr<TaskRunner> predecessor;  // of before a reload; it sends until the new runner is deployed
+    std::vector<std::size_t> runner_nodes;    // where
+    std::vector<TaskRunner::SourcePlan> runner_ways;  // as it was last deployed
+    std::shared_ptr<Deployment> deployment;           // what is under way to its place
+    bool lacks_capacity = false;                      // as TaskView has it
+    bool is_lost = false;                             // a node has lost what was installed
+    std::unique_ptr<Upload> upload;                   // null: the deployment itself uploads
+    std::vector<std::size_t> computing_nodes;         // of the runner's plan
+    std::optional<Place> interim;                     // its local_place(), while it needs one
+    bool runs_locally = false;                        // until its servers have their segments
+    SteadyTime installed{};                           // when it was last installed
+    std::optional<SteadyTime> failing_since;          // its deployment has failed since then, as for want of shares
+    SteadyTime again{};                               // when to try that again
+    bool was_admitted = false;                        // at any time; it then gets a lower rate rather than none
+    std::optional<Shortfall> shortfall;
     Remeasuring remeasuring;
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
@@ -232,7 +235,6 @@ class Coordinator {
     bool needs_local() const { return awaits_upload() && upload->needs_local; }
     bool runs_at(const Place& where) const { return runner && !deployment && !is_lost && runner->ways() == where.ways; }
     double present_rate_share() const { return interim ? interim->ways.front().rate_share : rate_share; }
-    const TaskPlacement& present_routes() const { return interim ? interim->routes : plan.routes; }
     bool is_moving() const { return deployment || awaits_upload(); }
   };
   // One that was submitted and that the fleet's file has no model or node for any more. It stays as it was stored.
@@ -336,7 +338,18 @@ class Coordinator {
   void reconcile(const ReadmitLimits& limits);
   void adopt_plan(Reachable& now, Replanned next);
   void apply(const Reachable& now, const FleetPlan& plan);
-  Place routed_place(const Reachable& now, const FleetPlan& plan, std::size_t task, std::shared_ptr<const Cluster> cluster);
+
+  // Whether this process reads its frames, and dispatches them among the tasks of its gateway.
+  bool is_dispatched(const Task& task) const;
+  bool crosses_power_budget(const TaskRunner::SourcePlan& way) const;
+  // `index`: of the task in `now` and `plan`.
+  Place routed_place(const Task& task, const Reachable& now, const FleetPlan& plan, std::size_t index,
+                     std::shared_ptr<const Cluster> cluster);
+  // Adds the task's present routes to servers that `place` leaves, so that it uses their capacity as soon as that returns.
+  void keep_routes_as_standbys(const Task& task, Place& place) const;
+  void set_contracts(const Task& task, double rate_share, Place& place) const;
+  // The task's place without its servers. Nothing: its gateways cannot run it alone.
+  std::optional<Place> local_place(const Task& task) const;
 
   // Steps the controller, and plans again if it says so, or for new costs. Returns whether it did.
   bool follow_site(bool has_new_costs);
@@ -345,6 +358,8 @@ class Coordinator {
   bool switch_because(const std::string& why, bool counts_stopped_tasks, const std::function<void()>& change);
   FleetObservation observe(SteadyTime now);
   bool is_stalled(const Task& task) const;
+  // Whether the task has been in trouble for longer than the dispatcher should bridge without a new plan.
+  bool has_lasting_shortfall(Task& task, Millis now, bool is_in_trouble) const;
   void add_stuck_nodes(const std::vector<const Task*>& stalled, FleetObservation& seen) const;
   void probe_links(FleetObservation& seen);
   void hold_unmeasured_links(const std::set<std::size_t>& measured, FleetObservation& seen);
@@ -373,6 +388,9 @@ class Coordinator {
   // Of the runner's nodes and links.
   bool is_route_down(const Task& task) const;
   bool is_route_slow(const Task& task) const;
+  bool crosses_slowness(const std::vector<std::size_t>& nodes) const;
+  // As TaskRunner::Change::working, for a move to `next`.
+  std::optional<std::vector<Plan>> working_plans(const Task& task, const Place& next, bool leaves_slow_routes) const;
   // Starts, retries, completes or drops the upload for the task's place.
   void follow_upload(Task& task);
   void drop_upload(Task& task);
@@ -385,10 +403,6 @@ class Coordinator {
   bool has_slow_upload(const Task& task) const;
   // With the rate and the tiles of its plan, and only the variants that its host runs.
   FleetTask as_placed(const Task& task) const;
-  // Of links on which tasks are starting or late.
-  void throttle_uploads() const;
-  // Sets Task::interim of all tasks.
-  void plan_interim();
   // `drains`: its requests in flight are completed first.
   void let_go(std::shared_ptr<TaskRunner> runner, bool drains = false);
   // These say whether anything has changed.

@@ -28,6 +28,11 @@ constexpr Millis kLinkVerdictTime{10'000};
 constexpr double kSuspectIntervals = 3;
 // A lost packet or a busy scheduler keeps a task on its standby for less.
 constexpr Millis kStandbyTimeMin{3000};
+// In switch intervals. A fade of a mobile link is over before a plan could follow it, and the dispatcher bridges it meanwhile.
+constexpr double kShortfallIntervals = 12;
+constexpr double kShortfallPauseIntervals = 2;
+// A node that is so much slower than planned is no passing fault.
+constexpr double kPlainSlowdown = 2;
 constexpr std::size_t kMovesNamed = 4;
 constexpr std::size_t kFleetSwitchesKept = 20;
 
@@ -69,8 +74,8 @@ Millis compute_on(const Fleet& fleet, const FleetProfiles& profiles, const Fleet
 
 void Coordinator::expect_traffic(Task& task) const {
   std::map<std::string, TaskTraffic::Expected> expected;
-  const FleetTask running = task.interim ? with_variant(setup_.fleet, task.task, task.interim->variant) : as_planned(task);
-  for (const TaskRoute& route : task.present_routes())
+  const FleetTask running = as_planned(task);
+  for (const TaskRoute& route : task.interim ? TaskPlacement() : task.plan.routes)
     for (const std::size_t node : {route.gateway, route.server}) {
       const Millis compute = compute_on(setup_.fleet, setup_.profiles, running, route, node);
       const auto [known, is_new] = expected.try_emplace(setup_.fleet.cluster.nodes[node].name,
@@ -97,9 +102,17 @@ bool Coordinator::is_stalled(const Task& task) const {
   const Millis limit = kStallFactor * (task.task.deadline + Millis(1e3 / (task.task.rate_hz * task.present_rate_share())));
   if (task.traffic->silence() < limit) return false;
   const FrameCounts frames = task.cameras ? task.cameras->counts() : task.feed ? task.feed->counts() : FrameCounts();
-  if (task.place && !task.is_planned_locally && sends_by_itself && !frames.is_away && !frames.ended) return true;
+  if (task.place && !task.interim && sends_by_itself && !frames.is_away && !frames.ended) return true;
   task.traffic->resume();
   return false;
+}
+
+bool Coordinator::has_lasting_shortfall(Task& task, Millis now, bool is_in_trouble) const {
+  if (task.shortfall && now - task.shortfall->latest > kShortfallPauseIntervals * setup_.switch_interval) task.shortfall.reset();
+  if (!is_in_trouble) return false;
+  task.shortfall = {task.shortfall ? task.shortfall->since : now, now};
+  const bool has_alternative = task.runner_ways.size() > task.task.sources.size();
+  return !has_alternative || now - task.shortfall->since >= kShortfallIntervals * setup_.switch_interval;
 }
 
 // A node on which every request times out gives no samples. It is taken for too slow to meet the deadline, until a trial says
@@ -114,13 +127,15 @@ void Coordinator::add_stuck_nodes(const std::vector<const Task*>& stalled, Fleet
   for (const Task* task : stalled)
     for (const TaskRoute& route : task->plan.routes)
       for (const std::size_t node : std::set{route.gateway, route.server}) {
+        // The results of a standby say nothing about the server.
+        const Millis on_standby = node == route.server ? task->traffic->time_on_standby().value_or(Millis(0)) : Millis(0);
+        const Millis silence = task->traffic->silence() + on_standby;
         // A node behind a silent link has only a load from before the silence.
-        const auto status = watch_->status(
-            node, std::chrono::steady_clock::now() - std::chrono::duration_cast<Nanos>(task->traffic->silence() / 2));
+        const auto status =
+            watch_->status(node, std::chrono::steady_clock::now() - std::chrono::duration_cast<Nanos>(silence / 2));
         const Millis compute = compute_on(setup_.fleet, setup_.profiles, as_planned(*task), route, node);
         const auto sampled = nodes_sampled_.find(node);
-        if (!status || compute <= Millis(0) ||
-            (sampled != nodes_sampled_.end() && seen.now - sampled->second < task->traffic->silence() / 2))
+        if (!status || compute <= Millis(0) || (sampled != nodes_sampled_.end() && seen.now - sampled->second < silence / 2))
           continue;
         // A gateway is also busy when it runs the standby, whose results wait for an earlier request on a bad link.
         if (node != route.server && task->traffic->silence() < task->task.deadline + kLinkVerdictTime) continue;
@@ -190,15 +205,21 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool has_stalled = is_stalled(*task);
     if (has_stalled) stalled.push_back(task.get());
     // A deployment takes its time, and its segments fill the link.
-    const bool is_settled = task->is_planned_locally ? !task->deployment : !task->is_moving();
+    const bool is_settled = !task->is_moving();
     const bool is_late = task->runner && task->place && is_settled && (has_stalled || task->traffic->is_late());
     // Hedges bridge a short fault. After that the task needs a plan with reservations.
     const std::optional<Millis> on_standby = task->place ? task->traffic->time_on_standby() : std::nullopt;
     for (const TaskRoute& route : on_standby ? task->plan.routes : TaskPlacement())
       nodes_sampled_[route.gateway] = std::max(nodes_sampled_[route.gateway], seen.now - task->traffic->silence());
     const bool is_hedged = on_standby >= std::max(setup_.switch_interval, kStandbyTimeMin);
-    for (const TaskRoute& route : is_late || on_standby ? task->present_routes() : TaskPlacement())
+    seen.has_stalled_tasks = seen.has_stalled_tasks || has_stalled;
+    if (!has_stalled && is_hedged && on_standby >= kStallFactor * task->task.deadline) stalled.push_back(task.get());
+    const bool is_lasting = has_lasting_shortfall(*task, seen.now, is_late || on_standby);
+    for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
+        const bool is_plain = resource.is_link() ? is_out(seen.seen, resource)
+                                                 : controller_->conditions().nodes[resource.to].slowdown >= kPlainSlowdown;
+        if (!is_lasting && !is_plain) continue;
         const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
         const bool is_cause = is_late && !only_forwards && (has_stalled || task->traffic->may_be_late_by(resource));
         if (!is_cause && !is_hedged && !is_out(seen.seen, resource)) continue;
@@ -207,7 +228,6 @@ FleetObservation Coordinator::observe(SteadyTime now) {
         if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};
       }
   }
-  seen.has_stalled_tasks = !stalled.empty();
   if (!stalled.empty()) add_stuck_nodes(stalled, seen);
   if (takes_samples) probe_links(seen);
   hold_unmeasured_links(probed.links, seen);

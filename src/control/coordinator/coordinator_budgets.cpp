@@ -54,7 +54,8 @@ void Coordinator::add_budget_view(const Task& task, TaskView& view) const {
   const std::vector<MeasuredAgreement> measured = check->measured();
   std::set<std::string> options;
   if (task.place)
-    for (const TaskRunner::SourcePlan& way : task.place->ways) options.insert(option_name(way.plan));
+    for (const TaskRunner::SourcePlan& way : task.place->ways)
+      if (way.terms.share > 0) options.insert(option_name(way.plan));
   std::vector<std::string> parts;
   if (const TaskPlacement& routes = task.plan.routes; task.place && routes.size() > 1) {
     std::vector<std::string> shares;

@@ -55,10 +55,25 @@ bool Coordinator::is_route_down(const Task& task) const {
 }
 
 bool Coordinator::is_route_slow(const Task& task) const {
-  const std::vector<std::size_t> nodes = indispensable_nodes(setup_.fleet.cluster, task.task, task.runner_nodes);
+  return crosses_slowness(indispensable_nodes(setup_.fleet.cluster, task.task, task.runner_nodes));
+}
+
+bool Coordinator::crosses_slowness(const std::vector<std::size_t>& nodes) const {
   return std::ranges::any_of(controller_->basis().slow, [&](const auto& slow) {
     return std::ranges::count(nodes, slow.first.from) > 0 && std::ranges::count(nodes, slow.first.to) > 0;
   });
+}
+
+std::optional<std::vector<Plan>> Coordinator::working_plans(const Task& task, const Place& next, bool leaves_slow_routes) const {
+  leaves_slow_routes = leaves_slow_routes && task.runner_nodes != next.nodes && is_route_slow(task);
+  if (!leaves_slow_routes && !is_route_down(task)) return std::nullopt;
+  std::vector<Plan> working;
+  for (const TaskRunner::SourcePlan& way : task.runner_ways) {
+    const bool is_left = leaves_slow_routes && crosses_slowness(way.path.nodes()) &&
+                         std::ranges::count(next.ways, way.plan, &TaskRunner::SourcePlan::plan) == 0;
+    if (!way.plan.tiling && !is_left && !crosses_outage(way.path.nodes())) working.push_back(way.plan);
+  }
+  return working;
 }
 
 void Coordinator::cancel_deployment(Task& task) {
@@ -74,6 +89,7 @@ void Coordinator::advance(Task& task) {
   if (task.deployment) return;
   if (!task.place) {
     task.again = {};
+    task.interim.reset();
     drop_upload(task);
     let_go(std::move(task.runner));
     let_go(std::move(task.predecessor), true);
@@ -88,20 +104,12 @@ void Coordinator::advance(Task& task) {
     return;
   }
   follow_upload(task);
-  // mend() makes the interim plan for that.
-  if (task.needs_local() != task.is_planned_locally) return;
-  if (task.is_planned_locally && !task.interim) {
-    let_go(std::move(task.runner), true);
-    let_go(std::move(task.predecessor), true);
-    rest(task);
-    task.state = TaskState::kDown;
-    task.why = "its gateway has no capacity for it while its model is uploaded";
-    return;
-  }
+  if (!task.needs_local()) task.interim.reset();
+  if (task.needs_local() && !task.interim) task.interim = local_place(task);
   if (task.runs_at(task.interim ? *task.interim : *task.place)) {
     task.failing_since.reset();
     task.again = {};
-    if (std::exchange(task.runs_locally, task.is_planned_locally) && !task.runs_locally) {
+    if (std::exchange(task.runs_locally, task.interim.has_value()) && !task.runs_locally) {
       task.computing_nodes = task.plan.nodes;
       expect_traffic(task);
     }
@@ -113,7 +121,7 @@ void Coordinator::advance(Task& task) {
     if (task.state != TaskState::kDown || task.why.empty()) task.why = "starting";
     task.state = TaskState::kDown;
   }
-  if (!task.awaits_upload() || task.is_planned_locally) begin(task);
+  if (!task.awaits_upload() || task.interim) begin(task);
 }
 
 void Coordinator::begin(Task& task) {
@@ -156,13 +164,12 @@ void Coordinator::begin(Task& task) {
   const SourceTiming timing{
       .number = task.number, .periodic = setup_.fleet.periodic, .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)};
   // Requests are done sooner on the new nodes than behind the queue of a slow one, unless they would cross a narrow link.
-  const bool leaves_slow_route = !uploads_slowly && task.runner_nodes != deployment->place.nodes && is_route_slow(task);
   const TaskRunner::Change change{.ways = deployment->place.ways,
                                   .cluster = task.place->cluster,
                                   .is_lost = std::exchange(task.is_lost, false),
-                                  .is_down = is_route_down(task) || leaves_slow_route};
+                                  .working = working_plans(task, deployment->place, !uploads_slowly)};
   // Tasks that wait for an upload must not hold up the start or the fail-over of others.
-  ThreadPool& pool = uploads_slowly && !task.upload && !change.is_down ? *uploading_ : *deploying_;
+  ThreadPool& pool = uploads_slowly && !task.upload && !change.working ? *uploading_ : *deploying_;
   const bool is_taken = pool.post([this, deployment, setup, timing, tally = task.tally, change] {
     Status done;
     // Also after a failure: the next attempt may need its shares.
@@ -220,10 +227,11 @@ bool Coordinator::take_results() {
     if (done) {
       task->runner = deployment->runner;
       task->runner_nodes = deployment->place.nodes;
+      task->runner_ways = deployment->place.ways;
       task->installed = now;
       task->runs_locally = deployment->is_local;
       task->computing_nodes = deployment->computing_nodes;
-      if (!setup_.trial && task->runs_locally == task->is_planned_locally) expect_traffic(*task);
+      if (!setup_.trial && task->runs_locally == task->interim.has_value()) expect_traffic(*task);
       task->state = TaskState::kRunning;
       task->why.clear();
       task->failing_since.reset();
@@ -308,13 +316,10 @@ void Coordinator::mend() {
     if (uploads_again) drop_upload(*task);
     if (uploads_again && task->deployment) cancel_deployment(*task);
     // Also those that wait for room.
-    if (task->is_lost || task->failing_since || task->again != SteadyTime() || task->awaits_upload() || uploads_again)
+    if (task->is_lost || task->failing_since || task->again != SteadyTime() || task->awaits_upload() || task->interim ||
+        uploads_again)
       advance(*task);
   }
-  if (std::ranges::all_of(tasks_, [](const auto& task) { return task->needs_local() == task->is_planned_locally; })) return;
-  plan_interim();
-  for (const auto& task : tasks_)
-    if (task->place) advance(*task);
 }
 
 }  // namespace tideline::fleet

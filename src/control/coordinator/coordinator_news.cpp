@@ -116,6 +116,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
                 .last_failure = task.tally->last_failure(),
                 .totals = task.tally->totals()};
   view.lacks_capacity = task.lacks_capacity;
+  view.achieved_hz = task.tally->achieved_hz(now);
   if (task.feed) view.frames = task.feed->counts();
   if (task.cameras) view.frames = task.cameras->counts();
   if (task.runner) {
@@ -136,7 +137,8 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   if (task.state != TaskState::kRunning) return view;
   view.rate_share = task.present_rate_share();
   if (view.rate_share < task.rate_share - 1e-9)
-    view.notes.push_back(fmt::format("its rate is {:.3g}/s until the uploads have ended", view.rate_share * task.task.rate_hz));
+    view.notes.push_back(
+        fmt::format("its guaranteed rate is {:.3g}/s until the uploads have ended", view.rate_share * task.task.rate_hz));
   if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);
   view.cut = task.plan.cut;
   view.variant = task.plan.first_variant();

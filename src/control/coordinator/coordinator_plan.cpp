@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "control/coordinator/coordinator.h"
-#include "control/coordinator/fallback_plan.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "planning/fleet/site.h"
@@ -181,38 +180,6 @@ void Coordinator::adopt_plan(Reachable& now, Replanned next) {
   is_plan_due_ = false;
 }
 
-Coordinator::Place Coordinator::routed_place(const Reachable& now, const FleetPlan& plan, std::size_t task,
-                                             std::shared_ptr<const Cluster> cluster) {
-  const FleetTask& asked = now.fleet.tasks[task];
-  Place place{.ways = {},
-              .nodes = {},
-              .cluster = std::move(cluster),
-              .routes = plan.tasks[task].routes,
-              .variant = plan.tasks[task].variant};
-  for (const TaskRoute& route : plan.tasks[task].routes) {
-    const std::size_t source = asked.sources[route.source].node;
-    const auto replica = static_cast<std::size_t>(std::ranges::count(place.ways, route.source, &TaskRunner::SourcePlan::source));
-    place.ways.push_back({.plan = plan_of(now.fleet, setup_.profiles, asked, route),
-                          .shares = shares_of(now.fleet, setup_.profiles, plan, task, place.ways.size()),
-                          .source = route.source,
-                          .replica = replica,
-                          .turns = route.turns});
-    // A node that reads the camera gets its standby from NodeCameras, which knows what that node supports.
-    if (route.server != route.gateway && !setup_.trial && !asked.frames.is_on_node() && asked.devices.empty() &&
-        has_spare_memory(now.fleet, setup_.profiles, route.gateway)) {
-      Cluster seen = now.fleet.cluster;
-      seen.source = static_cast<NodeId>(source);
-      place.ways.back().standby = fallback_plan(place.ways.back().plan, now.fleet, asked, seen, setup_.profiles);
-    }
-    place.nodes.insert(place.nodes.end(), {source, route.gateway});
-    if (route.server != route.gateway) place.nodes.push_back(route.server);
-    // After a failure it may be a path that was not among the first.
-    if (const Status watched = watch_path(source, route.gateway, route.server); !watched)
-      log(LogLevel::kWarning, watched.error().message);
-  }
-  return place;
-}
-
 void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
   const auto cluster = std::make_shared<const Cluster>(now.fleet.cluster);
   std::vector<std::pair<double, Task*>> steps;
@@ -235,12 +202,14 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
       continue;
     }
     const std::optional<TiledPlacement>& tiled = plan.tasks[e].tiled;
-    Place place = tiled ? tiled_place(asked, *tiled, cluster) : routed_place(now, plan, e, cluster);
     task.rate_share = setup_.trial ? 1 : asked.rate_hz / task.task.rate_hz;
-    for (TaskRunner::SourcePlan& way : place.ways) way.rate_share = task.rate_share;
-    task.rate_note = task.rate_share < 1 ? fmt::format("its rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
-                                                       asked.rate_hz, loss.empty() ? "the full rate no longer fits" : loss)
-                                         : "";
+    Place place = tiled ? tiled_place(asked, *tiled, cluster) : routed_place(task, now, plan, e, cluster);
+    if (!tiled && (task.rate_share < 1 || !loss.empty())) keep_routes_as_standbys(task, place);
+    set_contracts(task, task.rate_share, place);
+    task.rate_note = task.rate_share < 1
+                         ? fmt::format("its guaranteed rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
+                                       asked.rate_hz, loss.empty() ? "the full rate no longer fits" : loss)
+                         : "";
     task.variant_note =
         task.plan.variant.empty() || asked.max_loss
             ? ""
@@ -262,9 +231,9 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
     if (!task.runner || task.nodes != place.nodes) task.failing_since.reset();
     task.nodes = place.nodes;
     task.place = std::move(place);
+    task.interim.reset();
     follow_upload(task);
   }
-  plan_interim();
   // Those that give some back go first.
   std::stable_sort(steps.begin(), steps.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   for (const auto& [more, task] : steps) {

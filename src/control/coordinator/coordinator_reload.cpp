@@ -359,7 +359,6 @@ void Coordinator::replan_after_edit(bool has_new_cluster, bool has_new_policy) {
       return !has_new_policy && is_valid(setup_.fleet, setup_.profiles, asked, routes);
     };
     task->interim.reset();
-    task->is_planned_locally = false;
     if (task->home && !is_possible(task->task, *task->home)) task->home.reset();
     if (task->plan.tiled ? !has_new_cluster && !has_new_policy : is_possible(as_planned(*task), task->plan.routes)) continue;
     // Its runner goes on until the new plan says where to.

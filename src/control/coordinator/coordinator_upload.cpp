@@ -1,5 +1,5 @@
 // Over a narrow link, a plan's segments are uploaded before it is deployed. Meanwhile the task keeps its routes while they work,
-// and otherwise runs on its gateway, by the interim plan.
+// and otherwise runs on its gateway.
 #include <algorithm>
 #include <utility>
 
@@ -11,7 +11,6 @@
 #include "net/client/uploads.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
-#include "planning/fleet/interim_plan.h"
 #include "planning/fleet/site.h"
 
 namespace tideline::fleet {
@@ -19,9 +18,6 @@ namespace {
 
 // Servers that have the segments usually say so within this time.
 constexpr std::chrono::milliseconds kUploadCheckTime{400};
-// A connection has measured its link after a few requests.
-constexpr std::chrono::seconds kLinkLearningTime{2};
-constexpr std::chrono::seconds kThrottleTime{1};
 
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const std::vector<TaskRunner::SourcePlan>& ways,
                      Cluster cluster, Transport& transport, const CancelToken& cancel) {
@@ -32,6 +28,7 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const std
     TIDELINE_TRY(gates.caches, gated_caches(loaded));
   }
   for (const TaskRunner::SourcePlan& way : ways) {
+    if (way.terms.share <= 0) continue;
     cluster.source = static_cast<NodeId>(task.sources[way.source].node);
     TIDELINE_TRY(const LoadedModel* runs, variant_of(loaded, way.plan.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(way.plan, cluster, runs->chain));
@@ -63,38 +60,6 @@ FleetTask Coordinator::as_placed(const Task& task) const {
   return placed;
 }
 
-void Coordinator::plan_interim() {
-  for (const auto& task : tasks_) {
-    task->interim.reset();
-    if (std::exchange(task->is_planned_locally, task->needs_local()) != task->needs_local()) task->failing_since.reset();
-  }
-  if (std::ranges::none_of(tasks_, &Task::is_planned_locally)) return;
-  Reachable now{.fleet = without(setup_.fleet, controller_->basis()), .tasks = {}};
-  std::vector<InterimTask> asked;
-  for (std::size_t t = 0; t < tasks_.size(); ++t) {
-    const Task& task = *tasks_[t];
-    if (!task.place || !(task.plan.tiled || is_valid(now.fleet, setup_.profiles, as_placed(task), task.plan.routes))) continue;
-    now.tasks.push_back(t);
-    now.fleet.tasks.push_back(as_placed(task));
-    // A task that keeps its previous routes is taken to need what its new ones do.
-    asked.push_back({.routes = task.plan.tiled ? std::nullopt : std::optional(task.plan.routes),
-                     .is_local = task.is_planned_locally,
-                     .is_new = task.is_planned_locally && task.upload->is_new,
-                     .may_lower_rate = !task.awaits_upload() && can_lower_rate(task.task, setup_.fleet)});
-  }
-  std::optional<Replanned> interim = interim_plan(now.fleet, setup_.profiles, asked, quick_search());
-  if (!interim) return;
-  now.fleet = std::move(interim->fleet);
-  for (std::size_t e = 0; e < now.tasks.size(); ++e) {
-    Task& task = *tasks_[now.tasks[e]];
-    if (!asked[e].routes || !interim->plan.tasks[e].admitted) continue;
-    task.interim = routed_place(now, interim->plan, e, task.place->cluster);
-    // Otherwise only a part of its requests has a reservation.
-    if (can_lower_rate(task.task, setup_.fleet))
-      for (TaskRunner::SourcePlan& way : task.interim->ways) way.rate_share = now.fleet.tasks[e].rate_hz / task.task.rate_hz;
-  }
-}
-
 void Coordinator::drop_upload(Task& task) {
   if (const auto upload = std::move(task.upload);
       upload && !ending_runners_->post([cancel = upload->cancel] { cancel.cancel(); }))
@@ -103,16 +68,12 @@ void Coordinator::drop_upload(Task& task) {
 
 void Coordinator::begin_upload(Task& task, std::vector<Plan> plans) {
   const bool is_first = !task.predecessor && task.installed == SteadyTime();
-  const bool is_new = task.awaits_upload() ? task.upload->is_new : is_first && has_started_;
   drop_upload(task);
-  if (!has_slow_upload(task) ||
-      !can_run_locally(without(*site_, controller_->basis()), setup_.profiles, as_placed(task), task.plan.routes))
-    return;
+  if (!has_slow_upload(task) || !local_place(task)) return;
   task.upload = std::make_unique<Upload>();
   task.upload->plans = std::move(plans);
   task.upload->local_at = setup_.clock->now() + (is_first ? Nanos(0) : kUploadCheckTime);
-  task.upload->needs_local = task.runs_locally || task.is_planned_locally;
-  task.upload->is_new = is_new;
+  task.upload->needs_local = task.runs_locally || task.interim;
 }
 
 void Coordinator::follow_upload(Task& task) {
@@ -122,7 +83,8 @@ void Coordinator::follow_upload(Task& task) {
     return;
   }
   std::vector<Plan> plans;
-  std::ranges::transform(task.place->ways, std::back_inserter(plans), &TaskRunner::SourcePlan::plan);
+  for (const TaskRunner::SourcePlan& way : task.place->ways)
+    if (way.terms.share > 0) plans.push_back(way.plan);
   if (!task.upload || task.upload->plans != plans) begin_upload(task, std::move(plans));
   if (!task.upload) return;
   const SteadyTime now = setup_.clock->now();
@@ -153,26 +115,13 @@ void Coordinator::follow_upload(Task& task) {
 
 bool Coordinator::keeps_routes_during_upload(const Task& task) const {
   const auto is_gateway = [&](std::size_t node) { return std::ranges::count(task.plan.routes, node, &TaskRoute::gateway) > 0; };
-  // The interim plan has to count what runs on a gateway.
+  // The reservations of a plan on the gateway alone may be promised to others by now.
   if (task.runs_locally || (!task.computing_nodes.empty() && std::ranges::all_of(task.computing_nodes, is_gateway))) return false;
   if (task.runner) return !task.is_lost && !is_route_down(task) && !(is_route_slow(task) && task.traffic->is_late());
   // That of a task with a budget may run a withdrawn option.
   if (task.predecessor) return !task.task.max_loss && !task.predecessor->take_lost();
   // A node that reads the camera may still be running the plan of an earlier coordinator.
   return task.cameras && !task.rests && task.tally->counters().requests > 0;
-}
-
-void Coordinator::throttle_uploads() const {
-  for (const auto& task : tasks_) {
-    // The others have a fast link, or would delay their own upload.
-    if (!task->place || !task->upload || task->awaits_upload()) continue;
-    const bool is_starting =
-        task->deployment ? task->runner_nodes != task->nodes : setup_.clock->now() - task->installed < kLinkLearningTime;
-    for (const TaskRoute& route : task->plan.routes)
-      if (route.server != route.gateway && (is_starting || (!task->deployment && task->traffic->is_late() &&
-                                                            task->traffic->may_be_late_by({route.gateway, route.server}))))
-        transport_.shared<Uploads>().throttle(setup_.fleet.cluster.nodes[route.server].name, deadline_in(kThrottleTime));
-  }
 }
 
 void Coordinator::reclaim_shares(const std::vector<std::size_t>& nodes) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "control/coordinator/route_terms.h"
 #include "core/codec/video.h"
 #include "core/platform/memory_ceiling.h"
 #include "planning/cost/cost.h"
@@ -40,7 +41,13 @@ bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::siz
 std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
                                      const FleetProfiles& profiles) {
   const auto is_video_hop = [](const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); };
-  if (task.node || plan.route.size() < 3 || plan.tiling || std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
+  if (std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
+  return gateway_plan(plan, site, std::move(task), cluster, profiles);
+}
+
+std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
+                                    const FleetProfiles& profiles) {
+  if (task.node || plan.route.size() < 3 || plan.tiling) return std::nullopt;
   // A fleet's route leads out to its last node and returns the same way.
   const auto last = static_cast<std::ptrdiff_t>(plan.route.size() / 2);
   Plan fallback = plan;
@@ -67,12 +74,12 @@ std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetT
     const std::optional<Estimate> alone = estimate_on(fallback, cluster, profiles.of_task(task), node);
     if (!alone || !alone->infeasible.empty() || alone->latency > task.deadline) continue;
     Standby standby{.plan = fallback,
-                    .policy = {.deadline = task.deadline,
-                               .spare_rank = adapt::spare_rank_of(task.priority),
-                               .duplicates = profile->noise_cut == 0,
-                               .is_last_resort = fallback.variant != plan.variant},
-                    .latency = alone->latency,
-                    .first_latency = first ? first->latency : Millis(0)};
+                    .terms = terms_of(site, profiles, *alone, node),
+                    .first_latency = first ? first->latency : Millis(0),
+                    .adds_noise = profile->noise_cut > 0};
+    standby.terms.share = 0;
+    // All options of a budget are within it.
+    standby.terms.is_last_resort = fallback.variant != plan.variant && !task.max_loss;
     if (rate_hz * alone->compute.count() / 1e3 <= workers_of(site, profiles, node)) return standby;
     if (alone->compute < least) fastest = std::move(standby);
     least = std::min(least, alone->compute);

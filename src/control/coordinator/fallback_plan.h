@@ -5,17 +5,28 @@
 
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
-#include "runtime/deploy/model_route.h"
+#include "planning/plan/plan.h"
+#include "runtime/dispatch/contract.h"
 
 namespace tideline::fleet {
 
+// A plan that avoids the last link of the first one, and reserves nothing.
+struct Standby {
+  Plan plan;
+  dispatch::RouteTerms terms = {};
+  Millis first_latency{0};  // predicted
+  bool adds_noise = false;
+};
+
 // `plan` without its last node: the node before it runs all blocks. `cluster` has the plan's source as its own. Nothing if the
-// plan has one node, if the task is pinned, if the model does not fit the remaining node's memory or misses the task's deadline
-// there, or if frames travel as video, which cannot be sent a second time.
-// Nor if the remaining node has a power budget, because a fall-back plan does not pass admission.
+// plan has one node, if the task is pinned, or if the model does not fit the remaining node's memory or misses the task's
+// deadline there. Nor if the remaining node has a power budget, because such a plan does not pass admission.
 //
 // Of the models that the task may run (planning/fleet/task_variants.h) it has the most accurate one that also keeps up with the
 // task's rate there, or else the fastest one.
+std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
+                                    const FleetProfiles& profiles);
+// The same beside `plan`. Nothing if frames travel as the camera's video, which cannot be divided between two routes.
 std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
                                      const FleetProfiles& profiles);
 

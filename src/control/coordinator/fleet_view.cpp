@@ -64,6 +64,8 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"routes", task.runs() ? std::move(routes) : Json::array()},
           {"rate_hz", task.task.rate_hz},
           {"lowered_rate_hz", task.rate_share < 1 ? Json(task.rate_share * task.task.rate_hz) : Json(nullptr)},
+          {"guaranteed_rate_hz", task.guaranteed_hz()},
+          {"achieved_rate_hz", task.achieved_hz},
           {"requests", counters.requests},
           {"late", counters.late},
           {"dropped", counters.dropped},

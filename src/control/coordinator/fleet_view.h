@@ -69,7 +69,7 @@ struct TaskView {
   std::vector<std::string> notes = {};       // settings that are not in effect, and why
   std::uint64_t retries = 0;                 // since the task began here
   std::uint64_t hedges = 0;                  // the same
-  double rate_share = 1;                     // less: its rate is lowered
+  double rate_share = 1;                     // of its rate, that is guaranteed
   std::optional<TaskTotals> totals = {};     // none for a submitted task that no longer fits the fleet
   std::string variant = {};                  // of the plan; empty: the full model
   bool lacks_capacity = false;               // it does not run, and could on more servers
@@ -78,7 +78,9 @@ struct TaskView {
   Millis outage{0};  // in any state but running and ended
   std::optional<Millis> since_result = {};
   std::vector<MeasuredAgreement> agreement = {};  // of the lossy options in its plan
+  double achieved_hz = 0;                         // TaskTally::achieved_hz()
 
+  double guaranteed_hz() const { return runs() ? rate_share * task.rate_hz : 0; }
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };
 

@@ -391,8 +391,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
       stream.fallback_variant = fallback->plan.variant;
       const auto ms = [](Millis time) { return static_cast<std::uint32_t>(std::min(1e9, std::ceil(time.count()))); };
       if (peer->knows(wire::kCapHedges))
-        stream.hedging = {fallback->policy.spare_rank, fallback->policy.duplicates, ms(task.deadline),
-                          ms(fallback->first_latency), ms(fallback->latency)};
+        stream.hedging = {dispatch::spare_rank_of(task.priority), !fallback->adds_noise, ms(task.deadline),
+                          ms(fallback->first_latency), ms(fallback->terms.latency)};
     } else if (!cancel.cancelled()) {
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "control/coordinator/camera_gates.h"
+#include "control/coordinator/fallback_plan.h"
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_cameras.h"

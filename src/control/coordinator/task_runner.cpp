@@ -1,6 +1,7 @@
 #include "control/coordinator/task_runner.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "control/coordinator/node_cameras.h"
 
@@ -17,10 +18,19 @@ std::vector<TaskRunner::SourcePlan> ways_from(std::size_t source, std::vector<Ta
 
 }  // namespace
 
+bool TaskRunner::SourcePlan::operator==(const SourcePlan& other) const {
+  const auto decided = [](const SourcePlan& way) {
+    return std::tie(way.plan, way.shares, way.source, way.terms.share, way.terms.workers, way.terms.rate_max_hz, way.rate_share,
+                    way.contract);
+  };
+  return decided(*this) == decided(other);
+}
+
 TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
   for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i)
     sources_.push_back(std::make_shared<TaskSource>(setup_.task, i, setup_.loaded, setup_.inputs, setup_.feed, setup_.transport,
-                                                    setup_.fails_over, setup_.crops, setup_.tile_pool, setup_.loss_check));
+                                                    setup_.fails_over, setup_.crops, setup_.tile_pool, setup_.loss_check,
+                                                    setup_.sink.fell_short));
 }
 
 Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel) {
@@ -32,15 +42,17 @@ Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<
 Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
                                  const CancelToken& cancel) {
   std::vector<PlanRoute> plans;
-  for (const SourcePlan& way : ways)
-    plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby, way.turns});
+  DispatchTerms terms{.contract = ways.front().contract};
+  for (const SourcePlan& way : ways) {
+    PlanRoute& route = plans.emplace_back(way.plan, setup_.with_shares ? way.shares : NodeShares{});
+    if (way.terms.share <= 0 && plans.size() > 1) route.stands_in_for = ways.front().plan;
+    terms.routes.push_back(way.terms);
+  }
   if (setup_.cameras) {
     setup_.cameras->set_rate_share(ways.front().rate_share);
     return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
   }
-  TIDELINE_CHECK_OK(sources_[source]->deploy(std::move(plans), cluster, cancel));
-  sources_[source]->set_rate_share(ways.front().rate_share);
-  return {};
+  return sources_[source]->deploy(std::move(plans), std::move(terms), ways.front().rate_share < 1, cluster, cancel);
 }
 
 Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
@@ -81,16 +93,16 @@ void TaskRunner::skip_frame() const {
 }
 
 Status TaskRunner::change(Change next, const CancelToken& cancel) {
-  if (next.is_down)
-    for (const auto& source : sources_) source->host().abort();
+  for (const auto& source : sources_) {
+    // A route that has failed shows which node has lost its plan.
+    if (next.is_lost && !source->host().has_lost_route()) source->host().mark_lost();
+    if (next.working) source->host().abort(*next.working);
+  }
   // After an error the sources are under different plans, and the next call installs all.
   const std::vector<SourcePlan> before = std::exchange(ways_, {});
   for (std::size_t source = 0; source < setup_.task.sources.size(); ++source) {
     const std::vector<SourcePlan> ways = ways_from(source, next.ways), previous = ways_from(source, before);
-    // A higher rate waits for the routes that carry it.
-    if (!setup_.cameras && !ways.empty() && !previous.empty())
-      sources_[source]->set_rate_share(std::min(ways.front().rate_share, previous.front().rate_share));
-    if (!ways.empty() && (next.is_lost || next.is_down || ways != previous))
+    if (!ways.empty() && (next.is_lost || next.working || ways != previous))
       TIDELINE_CHECK_OK(deploy_source(source, ways, *next.cluster, cancel));
   }
   ways_ = std::move(next.ways);
@@ -102,10 +114,10 @@ bool TaskRunner::take_lost() {
   return setup_.cameras ? setup_.cameras->take_lost() : std::ranges::any_of(sources_, has_no_route);
 }
 
-adapt::SwitchingExecutor::Traffic TaskRunner::traffic() const {
-  adapt::SwitchingExecutor::Traffic sum;
+dispatch::DispatchExecutor::Traffic TaskRunner::traffic() const {
+  dispatch::DispatchExecutor::Traffic sum;
   for (const auto& source : sources_) {
-    const auto own = source->host().switching().traffic();
+    const auto own = source->host().dispatcher().traffic();
     sum.retries += own.retries;
     sum.hedges += own.hedges;
   }

@@ -17,16 +17,27 @@ namespace tideline::fleet {
 
 class TaskRunner {
  public:
-  // What one source is to do on one of its routes.
+  // Nodes. The source may be its own gateway, and the gateway its own server.
+  struct Path {
+    std::size_t source = 0, gateway = 0, server = 0;
+    std::vector<std::size_t> nodes() const {
+      return server == gateway ? std::vector{source, gateway} : std::vector{source, gateway, server};
+    }
+  };
+  // What one source is to do on one of its routes. Its standbys come after its planned routes.
   struct SourcePlan {
     Plan plan;
     NodeShares shares;
-    std::size_t source = 0;   // position in FleetTask::sources
-    std::size_t replica = 0;  // among its routes
-    double rate_share = 1;    // of the task's rate; the other frames are dropped
-    std::optional<Standby> standby = {};
-    std::uint32_t turns = 1;  // as in TaskRoute
-    bool operator==(const SourcePlan&) const = default;
+    std::size_t source = 0;  // position in FleetTask::sources
+    Path path = {};          // not of tiles
+    dispatch::RouteTerms terms = {};
+    // These two are equal for the routes of a source:
+    double rate_share = 1;  // of the task's rate, that the plan guarantees
+    dispatch::Contract contract = {};
+
+    bool is_offloaded() const { return path.server != path.gateway; }
+    // A new profile is no reason to deploy again.
+    bool operator==(const SourcePlan& other) const;
   };
   struct Setup {
     FleetTask task;
@@ -64,7 +75,8 @@ class TaskRunner {
     std::vector<SourcePlan> ways;
     std::shared_ptr<const Cluster> cluster;
     bool is_lost = false;  // nodes have lost the plans: unchanged ones are installed again too
-    bool is_down = false;  // the present routes do not work: their requests are retried on the new ones
+    // Of the present routes, only those with these plans work: the requests of the others are retried. Nothing: all work.
+    std::optional<std::vector<Plan>> working = {};
   };
   // Goes on under other plans, on any nodes, without a pause. After an error it may be called again; requests may be waiting for
   // that.
@@ -72,7 +84,7 @@ class TaskRunner {
   // A route has failed, or a node has answered that it knows nothing of the plan.
   bool take_lost();
   // Retries and hedges of the sources in this process.
-  adapt::SwitchingExecutor::Traffic traffic() const;
+  dispatch::DispatchExecutor::Traffic traffic() const;
   // What the model's gates have answered, all sources together.
   std::vector<GateCount> gates() const;
   // Settings that are not in effect, and why; each once.

@@ -51,12 +51,28 @@ void TaskTally::answered(Millis latency, Millis deadline, bool is_right) {
   if (latency > deadline) {
     ++counters_.late;
     ++recent.late;
+  } else {
+    const std::int64_t number = clock_.now().time_since_epoch() / std::chrono::seconds(1);
+    Second& second = seconds_[static_cast<std::size_t>(number) % seconds_.size()];
+    second = {number, second.number == number ? second.on_time + 1 : 1};
+    if (!first_second_) first_second_ = number;
   }
   if (!is_right) ++wrong_;
   counters_.latencies.add(latency.count());
   histogram_.observe(latency);
   last_result_ = clock_.now();
   fails_since_.reset();
+}
+
+double TaskTally::achieved_hz(SteadyTime now) const {
+  const std::lock_guard lock(mutex_);
+  // The present second and the task's first one are incomplete.
+  const std::int64_t end = now.time_since_epoch() / std::chrono::seconds(1);
+  const std::int64_t begin = std::max(end - kAchievedSeconds, first_second_.value_or(end) + 1);
+  std::uint64_t on_time = 0;
+  for (const Second& second : seconds_)
+    if (second.number >= begin && second.number < end) on_time += second.on_time;
+  return begin < end ? static_cast<double>(on_time) / static_cast<double>(end - begin) : 0;
 }
 
 void TaskTally::failed(const Error& error) {

@@ -86,6 +86,8 @@ class TaskTally {
   std::optional<Error> first_failure() const;
   std::string last_failure() const;
   RequestCounts recent(SteadyTime now) const;
+  // Results on time a second, in the last ten whole seconds, or since the task began.
+  double achieved_hz(SteadyTime now) const;
   // Why nothing is answered: requests have failed for some deadlines, and none was answered since.
   std::optional<std::string> failing(Millis deadline, SteadyTime now) const;
 
@@ -95,6 +97,11 @@ class TaskTally {
     std::int64_t number = -1;  // of this clock's half minutes
     RequestCounts counts;
   };
+  struct Second {
+    std::int64_t number = -1;  // of this clock
+    std::uint64_t on_time = 0;
+  };
+  static constexpr std::int64_t kAchievedSeconds = 10;
   RequestCounts& part_of(SteadyTime now);  // with mutex_
 
   const MonotonicClock& clock_;
@@ -111,6 +118,8 @@ class TaskTally {
   std::optional<SteadyTime> outage_noted_;
   Nanos outage_{0};
   std::array<Part, kRecent / kPart> parts_;
+  std::array<Second, kAchievedSeconds + 1> seconds_;
+  std::optional<std::int64_t> first_second_;  // with a result
 };
 
 }  // namespace tideline::fleet

@@ -59,6 +59,9 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   const bool has_reached_end = std::ranges::any_of(answer.stages, [&](const StageReport& stage) {
     return expected_.contains(stage.node) && expected_.at(stage.node).is_last;
   });
+  // A standby on another server, which the plan predicts nothing for.
+  if (const std::string& last = answer.stages.back().node; answer.stages.back().compute > Millis(0) && !expected_.contains(last))
+    return;
   if (has_reached_end) on_standby_since_.reset();
   if (answer.ending > 0 || !answer.caches.empty()) return;
   if (has_reached_end)

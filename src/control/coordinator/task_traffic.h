@@ -30,6 +30,7 @@ class TaskTraffic {
   // The task runs under a new plan. By the name of the node; empty: the plan is changing, or has no such prediction.
   void expect(std::map<std::string, Expected> by_node);
   void answered(Millis latency, Millis deadline, const RunAnswer& answer);
+  // Or a frame within its guarantee was dropped.
   void timed_out();
 
   // Two of the last ten requests under this plan were.

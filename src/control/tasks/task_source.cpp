@@ -26,16 +26,12 @@
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/stored_feed.h"
-#include "runtime/pipeline/thinned_source.h"
 
 namespace tideline::fleet {
 namespace {
 
 // Requests of one source under way at once: those of two deadlines, so that a source that must be answered in time never waits.
 constexpr double kDeadlinesInFlight = 2;
-// How long a result waits for earlier frames at a lowered rate. Above 1, so that a route that loses frames makes its task late.
-constexpr double kHeldDeadlines = 1.5;
-constexpr std::chrono::seconds kHeldAtFullRate{2};
 // Multiples of it, modulo one, are spread evenly: the phases of the sources.
 constexpr double kGoldenRatio = 0.6180339887498949;
 // How much more rarely than they say sources that drift send at most: in a run of half a minute everyone then meets everyone.
@@ -92,34 +88,24 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
 
 TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, bool fails_over, std::shared_ptr<TilePool> tiles,
-                             std::shared_ptr<LossCheck> loss_check) {
+                             std::shared_ptr<LossCheck> loss_check, std::function<void()> on_shortfall) {
   Features source;
   source.set(Feature::kMixedSources, task.frames.kind == FrameOrigin::Kind::kListen);
   source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
-  const adapt::SwitchingOptions switching{.retries = fails_over,
-                                          .renews_timeout = true,
-                                          .deadline = task.deadline,
-                                          .log_prefix = fmt::format("task '{}': ", task.name)};
+  dispatch::DispatchOptions dispatching{.retries = fails_over,
+                                        .renews_timeout = true,
+                                        .warms_standbys = true,
+                                        .log_prefix = fmt::format("task '{}': ", task.name),
+                                        .on_shortfall = std::move(on_shortfall)};
   return {.model = {.fetches = task.frames.is_submitted() || task.then || !task.answers.empty() || !inputs.references.empty(),
                     .is_unattended = true,
                     .source = source,
                     .tile_sharing =
                         task.stealing ? TileSharing{.pool = std::move(tiles), .gateway = task.stealing->gateway} : TileSharing(),
                     .policy = {.kept_blocks = task.keep_on_source},
-                    .standby = switching,
                     .loss_check = std::move(loss_check)},
-          .switching = switching,
+          .dispatch = std::move(dispatching),
           .warm_up = InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)}};
-}
-
-// Whether a result is late only because it waited, at the source or on nodes.
-bool is_late_by_queueing(const Completion& done, Millis deadline) {
-  const Millis own = done.latency() - done.held;
-  if (!done.response || own <= deadline) return false;
-  Millis waited = done.started - done.request.frame.arrived;
-  // The wait behind earlier requests of the same connection is in the overhead.
-  for (const StageReport& stage : done.response->stages) waited += stage.queue + stage.overhead;
-  return own - waited <= deadline;
 }
 
 // Of a folder of inputs, in one line: "door: 1 of 9 files was left out: ..".
@@ -246,7 +232,8 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
 
 TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
                        std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops,
-                       std::shared_ptr<TilePool> tile_pool, std::shared_ptr<LossCheck> loss_check)
+                       std::shared_ptr<TilePool> tile_pool, std::shared_ptr<LossCheck> loss_check,
+                       std::function<void()> on_shortfall)
     : task_(std::move(task)),
       source_(source),
       inputs_(inputs),
@@ -256,10 +243,13 @@ TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& lo
       embedded_(has_private_crops(task_) && features_of(loaded).has(Feature::kNodeGates) ? EmbeddedNode::start({})
                                                                                          : std::unique_ptr<EmbeddedNode>()),
       host_(loaded, embedded_ && *embedded_ ? (*embedded_)->transport() : transport,
-            host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check))),
+            host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check), std::move(on_shortfall))),
       events_(inputs.publisher ? event_source_of(task_, "", signature_of(loaded)) : EventSource()) {}
 
-Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel) {
+Status TaskSource::deploy(std::vector<PlanRoute> plans, DispatchTerms terms, bool is_lowered, const Cluster& cluster,
+                          const CancelToken& cancel) {
+  terms.contract.may_drop = may_drop(is_lowered);
+  if (is_lowered) terms.contract.period = Millis(1e3 / (task_.rate_hz * task_.sources[source_].share));
   auto seen = std::make_shared<Cluster>(cluster);
   seen->source = static_cast<NodeId>(task_.sources[source_].node);
   if (events_.source.empty()) events_.source = cluster.nodes[task_.sources[source_].node].name;
@@ -278,20 +268,20 @@ Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, 
     routes = {
         PrivateRoute{std::make_shared<PrivateRun>(PrivateRun{inputs_.private_parts->model, roles, &transport_, &transport_})}};
   }
-  TIDELINE_CHECK_OK(host_.apply(routes, own != nullptr ? own->cluster() : *seen, {.cancel = cancel}));
+  TIDELINE_CHECK_OK(host_.apply(routes, own != nullptr ? own->cluster() : *seen, {.cancel = cancel}, std::move(terms)));
   const MutexLock lock(mutex_);
   cluster_ = std::move(seen);
   return {};
 }
 
-void TaskSource::set_rate_share(double share) {
-  if (rate_share_->exchange(share) <= share) return;
-  std::shared_ptr<Pipeline> pipeline;
-  {
-    const MutexLock lock(mutex_);
-    pipeline = pipeline_.lock();
-  }
-  if (pipeline) pipeline->drop_backlog(std::chrono::duration_cast<Nanos>(task_.deadline));
+bool TaskSource::may_drop(bool is_lowered) const {
+  if (dynamic_cast<PostedFrames*>(feed_.get()) != nullptr || dynamic_cast<CropFeed*>(feed_.get()) != nullptr) return false;
+  // A queue applies the task's drop rule itself, and with `none` nothing else may drop its frames.
+  if (feed_ && feed_->counts_every_frame()) return is_lowered && task_.drop != "none";
+  if (is_lowered) return true;
+  // A dropped frame would reset the state, which must outlast the backlog of a fail-over.
+  if (!inputs_.loaded->chain.state.empty() || reads_whole_video(task_)) return false;
+  return feed_ ? dynamic_cast<FramePipe*>(feed_.get()) == nullptr : task_.drop != "none";
 }
 
 std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles) {
@@ -361,7 +351,7 @@ std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTi
       options.rate_per_s = task_.rate_hz * task_.sources[source_].share * timing.times_rate;
       options.gap = {};
     }
-    // The nodes' shares still limit the task.
+    // Beyond its rate, the task gets only the capacity that others leave.
     if (!feed_->is_paced()) options.rate_per_s = 0;
     return std::make_shared<LiveSource>(feed_, std::move(options), start,
                                         [own = shared_from_this()] { return own->host_.takes_pixels(); });
@@ -381,24 +371,10 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   auto* const cropped = dynamic_cast<CropFeed*>(feed_.get());
   const bool is_submitted = posted != nullptr || cropped != nullptr;
   const auto on_dropped = sink.dropped;
-  // A queue applies the task's drop rule itself, and with `none` nothing else may drop its frames.
   const bool has_queue = feed_ && feed_->counts_every_frame();
-  const auto share = has_queue && task_.drop == "none" ? std::make_shared<std::atomic<double>>(1) : rate_share_;
-  const std::shared_ptr<ThinnedSource> source =
-      is_submitted ? nullptr : std::make_shared<ThinnedSource>(make_source(start, timing, pace), share, task_.deadline);
-  // A dropped window would reset the state, which must outlast the backlog of a fail-over.
   const bool has_state = inputs_.loaded != nullptr && !inputs_.loaded->chain.state.empty();
-  // A plan may fill a node, which then never catches up with a backlog unless frames are dropped.
-  const bool may_drop =
-      source && !has_queue && (feed_ && !has_state ? dynamic_cast<FramePipe*>(feed_.get()) == nullptr : task_.drop != "none");
-  auto on_result = [own = shared_from_this(), sink = std::move(sink), draining = may_drop ? source : nullptr](Completion& done) {
-    if (draining && !done.request.frame.is_video && is_late_by_queueing(done, own->task_.deadline)) draining->skip_next();
-    own->report(done, sink);
-  };
-  // A lowered rate leaves no capacity for a request that has fallen behind, and a full node very little.
-  const auto held_latency_max = [share, limit = std::chrono::duration_cast<Nanos>(kHeldDeadlines * task_.deadline)] {
-    return std::optional<Nanos>(*share < 1 ? limit : limit + kHeldAtFullRate);
-  };
+  const std::shared_ptr<Source> source = is_submitted ? nullptr : make_source(start, timing, pace);
+  auto on_result = [own = shared_from_this(), sink = std::move(sink)](Completion& done) { own->report(done, sink); };
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,
                                                      .executor = host_.open_stream(second_model(pool), kept_states()),
@@ -408,13 +384,7 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
                                                      .cancel = cancel,
                                                      .on_result = std::move(on_result),
                                                      .on_dropped = on_dropped,
-                                                     .may_batch = has_queue && !has_state && !task_.then,
-                                                     .may_drop_backlog = may_drop && !has_state,
-                                                     .held_latency_max = held_latency_max}));
-  {
-    const MutexLock lock(mutex_);
-    pipeline_ = pipeline;
-  }
+                                                     .may_batch = has_queue && !has_state && !task_.then}));
   if (posted != nullptr) posted->route_to(source_, task_.sources[source_].share, pipeline);
   // The pipeline keeps this alive.
   if (cropped != nullptr)
@@ -423,7 +393,7 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
                        .inputs = input_template(*inputs_.loaded),
                        .signature = std::make_shared<const ModelSignature>(signature_of(*inputs_.loaded)),
                        .rate_hz = task_.rate_hz * task_.sources[source_].share,
-                       .has_plan = [this] { return host_.switching().active().has_value(); },
+                       .has_plan = [this] { return host_.dispatcher().active().has_value(); },
                        .takes_pixels = [this] { return host_.takes_pixels(); },
                        .dropped = on_dropped});
   return pipeline;

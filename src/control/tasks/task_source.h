@@ -4,7 +4,6 @@
 // Thread-safe: deploy() may be called while stream() runs, which goes on with the new plan.
 #pragma once
 
-#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -87,6 +86,8 @@ struct RequestSink {
   std::function<void(const TilingDetails& tiling)> sent_tiles = {};
   // An attempt has failed, and its window has returned to the queue. Empty: the request fails instead.
   std::function<void(const Error& error)> retried = {};
+  // A frame within the task's guarantee was dropped; may be empty.
+  std::function<void()> fell_short = {};
 };
 
 class TaskSource : public std::enable_shared_from_this<TaskSource> {
@@ -96,14 +97,14 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   // tasks with `work_stealing`.
   TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
              std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops = nullptr,
-             std::shared_ptr<TilePool> tile_pool = nullptr, std::shared_ptr<LossCheck> loss_check = nullptr);
+             std::shared_ptr<TilePool> tile_pool = nullptr, std::shared_ptr<LossCheck> loss_check = nullptr,
+             std::function<void()> on_shortfall = {});
 
-  // TaskHost::apply() for these plans, one for each replica. `cluster`: with addresses that work from here.
-  Status deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel);
+  // TaskHost::apply() for these plans. The source decides whether frames may be dropped, which more of them may while
+  // `is_lowered`, when less than its rate is guaranteed. `cluster`: with addresses that work from here.
+  Status deploy(std::vector<PlanRoute> plans, DispatchTerms terms, bool is_lowered, const Cluster& cluster,
+                const CancelToken& cancel);
   TaskHost& host() { return host_; }
-  // Below 1, only that part of the frames is sent, evenly spaced, and none that has already missed its deadline. A lower share
-  // has no capacity for the requests in flight, so those that miss their deadline are dropped, if the source may drop frames.
-  void set_rate_share(double share);
 
   // Sends from `start` on until the duration is over or the pipeline is stopped; `cancel` ends the requests in flight. A pipeline
   // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy(); a shared pointer owns this.
@@ -115,6 +116,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
 
  private:
   std::shared_ptr<Source> make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const;
+  bool may_drop(bool is_lowered) const;
   std::optional<cascade::Cascade> second_model(ThreadPool& pool) const;
   // Null unless the model has state and the feed is a queue.
   std::shared_ptr<RecurrentStates> kept_states() const;
@@ -129,11 +131,9 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   Transport& transport_;
   const Result<std::unique_ptr<EmbeddedNode>> embedded_;  // runs the exits and caches of private crops; null without them
   TaskHost host_;
-  const std::shared_ptr<std::atomic<double>> rate_share_ = std::make_shared<std::atomic<double>>(1);
   EventSource events_;  // the first deploy() sets its source
   mutable Mutex mutex_;
   std::shared_ptr<const Cluster> cluster_ TIDELINE_GUARDED_BY(mutex_);  // as this source sees it
-  std::weak_ptr<Pipeline> pipeline_ TIDELINE_GUARDED_BY(mutex_);
   mutable StealCounts tile_counts_ TIDELINE_GUARDED_BY(mutex_);
   mutable LogLimit loss_log_;
 };

@@ -125,7 +125,7 @@ struct StartStream {
   std::string fallback_variant = {};
   // Only to a peer with kCapTaskPrograms: a TaskProgram (runtime/events/task.proto) follows the tensors' bytes.
   std::uint32_t program_bytes = 0;
-  // Only to a peer with kCapHedges: overdue requests also start on the fall-back plan (runtime/adapt/router.h).
+  // Only to a peer with kCapHedges: overdue requests also start on the fall-back plan (docs/internals/dispatch.md).
   struct Hedging {
     std::uint16_t spare_rank = 1;
     bool duplicates = true;

@@ -37,20 +37,20 @@ AdaptiveExecutor::AdaptiveExecutor(Transport& transport, AdaptiveOptions options
       prober_(transport, options_.cluster),
       conditions_(nominal_conditions(options_.cluster)),
       sample_(options_.sample),
-      switching_(switching_options()) {}
+      offers_(options_.cluster, options_.standbys),
+      dispatcher_(transport.shared<dispatch::DispatchHub>(), dispatch_options()) {}
 
-SwitchingOptions AdaptiveExecutor::switching_options() {
-  SwitchingOptions switching{.hedging = options_.hedging,
-                             .warms_standbys = !options_.sample && !options_.choose,
-                             .log_prefix = log_prefix(options_),
-                             .on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
-                             .on_result = std::bind_front(&AdaptiveExecutor::observe, this)};
+dispatch::DispatchOptions AdaptiveExecutor::dispatch_options() {
+  dispatch::DispatchOptions dispatching{.warms_standbys = options_.standbys && !options_.sample && !options_.choose,
+                                        .log_prefix = log_prefix(options_),
+                                        .on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
+                                        .on_result = std::bind_front(&AdaptiveExecutor::observe, this)};
   if (options_.choose)
-    switching.choose = [this](const InferRequest& request, std::span<const PlanId> plans) {
+    dispatching.choose = [this](const InferRequest& request, std::span<const PlanId> plans) {
       const Lock lock(mutex_);
       return options_.choose(request, plans, conditions_);
     };
-  return switching;
+  return dispatching;
 }
 
 void AdaptiveExecutor::observe(const Route& route, const InferRequest& request, const InferResponse& response,
@@ -88,7 +88,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
                                                    .plan = *options_.meanwhile,
                                                    .executor = std::move(*local),
                                                    .name = options_.planner->name(*options_.meanwhile)});
-    switching_.set_routes({installed_[id]});
+    offer({id}, {});
     transport_.shared<Uploads>().run_in_background();
     return pool_.post([this, state] { control(state); }) ? Status() : no_thread();
   }
@@ -127,7 +127,11 @@ void AdaptiveExecutor::control(ControlState state) {
     // On a copy: a step that runs out of memory must not end the adaptation.
     guarded("adapting the plan", [&] {
       Decision decision = step(state, seen, *options_.planner);
-      publish(decision);
+      offer(decision.routes, decision.facts);
+      {
+        const Lock writing(mutex_);
+        conditions_ = decision.state.conditions;
+      }
       state = std::move(decision.state);
       for (const Action& action : decision.actions) perform(action, state.conditions);
     });
@@ -137,12 +141,11 @@ void AdaptiveExecutor::control(ControlState state) {
   }
 }
 
-void AdaptiveExecutor::publish(const Decision& decision) {
-  std::vector<std::shared_ptr<const Route>> routes;
-  for (const InstallId id : decision.routes) routes.push_back(installed_.at(id));
-  switching_.set_routes(routes, decision.facts);
-  const Lock lock(mutex_);
-  conditions_ = decision.state.conditions;
+void AdaptiveExecutor::offer(const std::vector<InstallId>& routes, const std::map<InstallId, RouteFacts>& facts) {
+  std::vector<Route> offered;
+  for (dispatch::RouteOffer& route : offers_.follow(routes, facts))
+    offered.emplace_back(*installed_.at(route.id)).terms = std::move(route.terms);
+  dispatcher_.offer(offers_.contract(), std::move(offered));
 }
 
 void AdaptiveExecutor::log_action(LogLevel level, std::string_view verb, const Action& action) const {
@@ -222,13 +225,13 @@ void AdaptiveExecutor::try_out(const Route& installed, bool is_measured) {
   Lock lock(mutex_);
   const SharedInputs sample = sample_;
   lock.unlock();
-  const SwitchingExecutor::Traffic before = switching_.traffic();
+  const dispatch::DispatchExecutor::Traffic before = dispatcher_.traffic();
   std::vector<Sample> samples;
   if (sample) {
     const auto response =
         installed.executor->run({.inputs = sample, .frame = {.arrived = AdaptClock::now()}, .cancel = installed.abort});
     if (!response) return fail(installed.id, response.error());
-    const auto others = static_cast<std::uint32_t>(before.in_flight + (switching_.traffic().started - before.started));
+    const auto others = static_cast<std::uint32_t>(before.in_flight + (dispatcher_.traffic().started - before.started));
     if (is_measured && options_.observe) samples = options_.observe(installed.plan, *response, others);
     // Where requests of another plan run, the trial has waited for them, which would count as other callers' work.
     const Lock reading(mutex_);
@@ -275,11 +278,11 @@ AdaptReport AdaptiveExecutor::report() const {
   AdaptReport report{.conditions = conditions_, .began = began_};
   const std::deque<Recorded> switches = switches_;
   lock.unlock();
-  report.retries = switching_.traffic().retries;
-  report.hedges = switching_.traffic().hedges;
+  report.retries = dispatcher_.traffic().retries;
+  report.hedges = dispatcher_.traffic().hedges;
   for (const Recorded& recorded : switches) {
     report.switches.push_back(recorded.done);
-    report.switches.back().downtime = switching_.downtime(recorded.from);
+    report.switches.back().downtime = dispatcher_.downtime(recorded.from);
   }
   return report;
 }

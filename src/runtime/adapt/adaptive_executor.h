@@ -1,4 +1,4 @@
-// AdaptiveExecutor: a SwitchingExecutor whose routes the controller sets. It feeds the controller with what requests and probes
+// AdaptiveExecutor: a DispatchExecutor whose routes the controller sets. It feeds the controller with what requests and probes
 // measure, and performs its actions.
 //
 // Thread-safe.
@@ -23,7 +23,8 @@
 #include "net/health/link_prober.h"
 #include "runtime/adapt/adapt_report.h"
 #include "runtime/adapt/controller.h"
-#include "runtime/adapt/switching_executor.h"
+#include "runtime/adapt/route_offers.h"
+#include "runtime/dispatch/dispatch_executor.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline::adapt {
@@ -43,7 +44,7 @@ struct AdaptiveOptions {
   // For warm-ups and trials. Null: the inputs of a recent request, and no warm-up before the first one.
   SharedInputs sample = {};
   std::string name = {};  // for the log: "task 'door'"
-  std::optional<HedgePolicy> hedging = {};
+  std::optional<StandbyUse> standbys = {};
   // Serves requests while `first` is uploaded, if that is expected to take long.
   std::optional<PlanId> meanwhile = {};
 };
@@ -58,12 +59,11 @@ class AdaptiveExecutor final : public Executor {
   AdaptiveExecutor& operator=(const AdaptiveExecutor&) = delete;
 
   // While no plan is ready, wait() waits for one until the request's timeout.
-  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return switching_.start(request); }
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return dispatcher_.start(request); }
 
   // Nothing while no plan is ready.
-  std::optional<PlanId> active() const { return switching_.active(); }
-  bool is_on_standby() const { return switching_.standby_in_use().has_value(); }
-  void retire() { switching_.retire(); }
+  std::optional<PlanId> active() const { return dispatcher_.active(); }
+  bool is_on_standby() const { return dispatcher_.standby_in_use().has_value(); }
   AdaptReport report() const;
 
  private:
@@ -71,14 +71,15 @@ class AdaptiveExecutor final : public Executor {
     Switch done;
     InstallId from = 0;
   };
+  using Route = dispatch::Route;
   using Lock = std::unique_lock<std::mutex>;
 
   AdaptiveExecutor(Transport& transport, AdaptiveOptions options);
   Status begin(const CancelToken& cancel);
   void control(ControlState state);
-  void publish(const Decision& decision);
+  void offer(const std::vector<InstallId>& routes, const std::map<InstallId, RouteFacts>& facts);
   void observe(const Route& route, const InferRequest& request, const InferResponse& response, std::uint32_t others);
-  SwitchingOptions switching_options();
+  dispatch::DispatchOptions dispatch_options();
   void perform(const Action& action, const Conditions& conditions);
   // Logs a fail-over, or that the source node is down, without which no plan runs. Waits for that node.
   void log_fail_over(const Action& action) const;
@@ -110,8 +111,9 @@ class AdaptiveExecutor final : public Executor {
 
   // Of the controller's thread. A route's executor is set once, before it is reported as ready.
   std::map<InstallId, std::shared_ptr<Route>> installed_;
-  SwitchingExecutor switching_;  // not to be called with mutex_
-  ThreadPool pool_;              // last: its jobs use the members above
+  RouteOffers offers_;
+  dispatch::DispatchExecutor dispatcher_;  // not to be called with mutex_
+  ThreadPool pool_;                        // last: its jobs use the members above
 };
 
 }  // namespace tideline::adapt

@@ -17,7 +17,6 @@
 #include "core/base/units.h"
 #include "planning/cluster/cluster.h"
 #include "runtime/adapt/conditions.h"
-#include "runtime/adapt/hedge_policy.h"
 #include "runtime/adapt/replanner.h"
 
 namespace tideline::adapt {
@@ -142,6 +141,11 @@ struct ControlState {
   std::optional<InstallId> active = {};
   std::optional<Lost> lost = {};
   Millis switched_at = kNever;
+};
+
+struct RouteFacts {
+  std::vector<std::uint32_t> links = {};  // ascending
+  Millis expected{0};                     // the latency that the controller accepts; 0: as before, or unknown
 };
 
 struct Decision {

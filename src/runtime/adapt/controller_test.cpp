@@ -3,8 +3,6 @@
 
 #include <gmock/gmock.h>
 
-#include "runtime/adapt/router.h"
-
 namespace tideline::adapt {
 namespace {
 
@@ -171,16 +169,6 @@ TEST(Estimator, DropsSamplesThatAreNoMeasurements) {
                                     {Sample::Kind::kBandwidth, 0, 5}};
   estimator.add(samples);
   EXPECT_EQ(estimator.conditions().nodes[0].slowdown, 1);
-}
-
-TEST(Router, SkipsAFailedInstallationBeforeTheControllerKnows) {
-  Router router;
-  router.follow({1, 2});
-  router.fail(1);
-  router.follow({1, 2});
-  EXPECT_THAT(router.routes(), testing::ElementsAre(2));
-  router.fail(2);
-  EXPECT_TRUE(router.routes().empty());
 }
 
 }  // namespace

@@ -146,8 +146,9 @@ Result<std::shared_ptr<DeadlineExecutor>> DeadlineExecutor::open(Transport& tran
     const DeadlinePlan& plan = plans->map.plans[id];
     return install(plan.plan, adapt::route_of(plans->cluster, plan.estimate), stop);
   };
-  options.hedging = {
-      .deadline = deadline, .duplicates = chosen.request(cancel).cost.profiles.front()->noise_cut == 0, .is_last_resort = true};
+  options.standbys = {
+      .contract = {.deadline = deadline, .may_duplicate = chosen.request(cancel).cost.profiles.front()->noise_cut == 0},
+      .is_last_resort = true};
   options.observe = std::bind_front(&Plans::observe, plans);
   options.choose = std::bind_front(&Plans::choose, plans);
   TIDELINE_TRY(run->adaptive_, adapt::AdaptiveExecutor::open(transport, std::move(options), cancel));

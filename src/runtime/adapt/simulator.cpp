@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "runtime/adapt/model_replanner.h"
-#include "runtime/adapt/router.h"
+#include "runtime/adapt/route_offers.h"
 #include "runtime/adapt/scenario.h"
+#include "runtime/dispatch/dispatch_executor.h"
 
 namespace tideline::adapt {
 namespace {
@@ -76,17 +78,14 @@ class Simulation {
     Millis since{0};
   };
   struct Attempt {
-    std::uint64_t request = 0;
+    dispatch::FrameId request = 0;
     InstallId on = 0;
-    Millis began{0};
-    bool is_trial = false;
-    bool is_overdue = false;
   };
   struct Request {
     Millis arrived{0};
-    std::uint32_t rounds = 0;
-    std::vector<InstallId> tried = {};    // in this round; empty: it waits for a route
+    std::uint32_t failures = 0;
     std::optional<InstallId> local = {};  // the source alone, if that was ready
+    Millis check_at = Millis::max();
   };
 
   void at(Millis time, std::function<void()> event) { events_.emplace(time, std::move(event)); }
@@ -207,78 +206,66 @@ class Simulation {
     if (now_ >= kFramesEnd) return check_final_plan();
     at(now_ + kFramePeriod, [this] { next_frame(); });
     if (requests_.size() >= kWindow) return;
-    const std::uint64_t number = result_.counts.requests++;
+    ++result_.counts.requests;
+    const dispatch::FrameId number = dispatcher_.submit(now_, task_, {.arrived = now_, .forced_at = now_ + kRequestTimeout / 2});
     requests_[number].arrived = now_;
-    for (const InstallId id : router_.routes())
-      if (planner_.known(installed_.at(id).plan).estimate.hops.empty()) requests_[number].local = id;
+    for (const dispatch::RouteOffer& route : routes_)
+      if (planner_.known(installed_.at(route.id).plan).estimate.hops.empty()) requests_[number].local = route.id;
     at(now_ + kRequestTimeout, [this, number] {
       if (requests_.contains(number)) lose(number);
     });
-    send(number);
+    run_dispatcher();
   }
 
-  void send(std::uint64_t number) {
-    if (router_.routes().empty()) return;
-    ++requests_.at(number).rounds;
-    const InstallId preferred = router_.routes().front();
-    const std::vector<InstallId> open = router_.has_standby(preferred) ? router_.open_routes() : router_.routes();
-    const InstallId id = open.empty() ? preferred : open.front();
-    start(number, id, false);
-    if (id != preferred && router_.begin_trial(preferred, now_)) start(number, preferred, true);
+  // Performs the dispatcher's actions, and sets the timers of the requests.
+  void run_dispatcher() {
+    for (const dispatch::Action& action : dispatcher_.step(now_)) {
+      if (action.kind == dispatch::Action::Kind::kStart) start(action);
+      if (action.kind == dispatch::Action::Kind::kCancel && attempts_.erase(action.attempt) > 0) {
+        dispatcher_.end(now_, action.attempt, {dispatch::Ending::Kind::kFailure});
+        at(now_, [this] { run_dispatcher(); });
+      }
+    }
+    for (auto& [number, request] : requests_) {
+      const Millis next = dispatcher_.next_check(now_, task_, number);
+      if (next == Millis::max() || (request.check_at > now_ && request.check_at <= next)) continue;
+      request.check_at = next;
+      at(next, [this, number = number] {
+        if (requests_.contains(number)) run_dispatcher();
+      });
+    }
   }
 
-  void start(std::uint64_t number, InstallId id, bool is_trial) {
-    Request& request = requests_.at(number);
-    result_.counts.hedges += request.tried.empty() ? 0 : 1;
-    request.tried.push_back(id);
-    const std::uint64_t key = ++last_attempt_;
-    attempts_[key] = {.request = number, .on = id, .began = now_, .is_trial = is_trial};
-    if (router_.has_standby(router_.routes().front())) at(now_ + router_.hedge_delay(id), [this, key] { hedge(key); });
-    const Plan& plan = planner_.known(installed_.at(id).plan).plan;
+  void start(const dispatch::Action& action) {
+    const Request& request = requests_.at(action.frame);
+    result_.counts.hedges += action.is_hedge ? 1 : 0;
+    result_.counts.retries += !action.is_hedge && request.failures > 0 ? 1 : 0;
+    attempts_[action.attempt] = {.request = action.frame, .on = action.route};
+    const Plan& plan = planner_.known(installed_.at(action.route).plan).plan;
     const PlanSegment& first = plan.segments.front();
     if (scenario_.keep_on_source > 0 && (first.at != 0 || first.last_block + 1 < scenario_.keep_on_source))
-      violate("keep on source", planner_.name(installed_.at(id).plan));
-    execute(id, request.arrived + kRequestTimeout, [this, key](Outcome outcome) { end(key, outcome); });
+      violate("keep on source", planner_.name(installed_.at(action.route).plan));
+    execute(action.route, request.arrived + kRequestTimeout, [this, key = action.attempt](Outcome outcome) {
+      end(key, outcome);
+      run_dispatcher();
+    });
   }
 
-  template <class Member, class Value>
-  std::vector<std::uint64_t> attempts_with(Member member, Value value) const {
-    std::vector<std::uint64_t> keys;
-    for (const auto& [key, attempt] : attempts_)
-      if (attempt.*member == value) keys.push_back(key);
-    return keys;
-  }
-
-  void hedge(std::uint64_t key) {
-    if (!attempts_.contains(key) || !requests_.contains(attempts_.at(key).request)) return;
-    Attempt& attempt = attempts_.at(key);
-    if (!std::exchange(attempt.is_overdue, true)) router_.count_overdue(attempt.on, 1);
-    at(now_ + kBlockedPeriod, [this, key] { hedge(key); });
-    const auto is_overdue = [&](std::uint64_t other) { return attempts_.at(other).is_overdue; };
-    if (!std::ranges::all_of(attempts_with(&Attempt::request, attempt.request), is_overdue)) return;
-    const std::vector<InstallId> open = router_.open_routes(requests_.at(attempt.request).tried);
-    if (!open.empty()) start(attempt.request, open.front(), false);
-  }
-
-  void end(std::uint64_t key, Outcome outcome) {
+  void end(dispatch::AttemptId key, Outcome outcome) {
+    using enum dispatch::Ending::Kind;
     // It was cancelled meanwhile.
     if (!attempts_.contains(key)) return;
     const Attempt attempt = attempts_.extract(key).mapped();
-    const Millis took = now_ - attempt.began;
-    if (attempt.is_overdue) router_.count_overdue(attempt.on, -1);
-    if (attempt.is_trial) router_.end_trial(attempt.on, outcome == Outcome::kDone ? std::optional(took) : std::nullopt, now_);
+    dispatcher_.end(now_, key, {outcome == Outcome::kDone ? kResult : outcome == Outcome::kTimedOut ? kTimeout : kFailure});
     if (outcome == Outcome::kRefused) return retry(attempt.request, attempt.on);
-    if (outcome != Outcome::kDone || !requests_.contains(attempt.request)) return;
-    router_.won(attempt.on, took);
-    check_wait(requests_.extract(attempt.request).mapped());
-    for (const std::uint64_t other : attempts_with(&Attempt::request, attempt.request)) {
-      Attempt& loser = attempts_.at(other);
-      if (std::exchange(loser.is_overdue, false)) {
-        router_.count_overdue(loser.on, -1);
-        loser.is_trial = router_.lost(loser.on, attempt.on, now_) || loser.is_trial;
-      }
-      if (!loser.is_trial) attempts_.erase(other);
-    }
+    if (outcome == Outcome::kDone && requests_.contains(attempt.request)) check_wait(requests_.extract(attempt.request).mapped());
+  }
+
+  // Without the routes that have failed, until the controller has heard of it.
+  void offer_routes() {
+    std::erase_if(routes_, [&](const dispatch::RouteOffer& route) { return failed_.contains(route.id); });
+    const auto has_link = [](const dispatch::RouteOffer& route) { return !route.terms.link.empty(); };
+    dispatcher_.offer(task_, {.may_duplicate = std::ranges::any_of(routes_, has_link)}, routes_);
   }
 
   void check_wait(const Request& request) {
@@ -300,18 +287,15 @@ class Simulation {
     };
     if (std::ranges::none_of(scenario_.faults, explains)) violate("no needless retry", fmt::format("request {}", number));
     report_failure(id);
-    router_.fail(id);
-    if (!requests_.contains(number) || !attempts_with(&Attempt::request, number).empty()) return;
-    Request& request = requests_.at(number);
-    request.tried.clear();
-    if (request.rounds >= kAttemptsMax) return lose(number);
-    ++result_.counts.retries;
-    send(number);
+    failed_.insert(id);
+    offer_routes();
+    if (requests_.contains(number) && ++requests_.at(number).failures >= dispatch::kAttemptsMax) lose(number);
   }
 
   void lose(std::uint64_t number) {
     const Millis arrived = requests_.at(number).arrived;
     requests_.erase(number);
+    dispatcher_.withdraw(task_, number);
     ++result_.counts.failed;
     const std::vector<PlanId> possible = planner_.propose(up_since(arrived));
     if (!possible.empty())
@@ -339,12 +323,12 @@ class Simulation {
     seen_.now = now_;
     Decision decision = options_.step(std::move(state_), std::exchange(seen_, {}), planner_);
     state_ = std::move(decision.state);
-    router_.follow(std::move(decision.routes), decision.facts);
+    routes_ = offers_.follow(decision.routes, decision.facts);
+    offer_routes();
     for (const Action& action : decision.actions) perform(action);
     if (installed_.size() > 2 * scenario_.cluster.nodes.size() + 2 || probes_ > scenario_.cluster.links.size())
       violate("bounded resources", fmt::format("{} installations and {} probes", installed_.size(), probes_));
-    for (const auto& [number, request] : requests_)
-      if (request.tried.empty()) send(number);
+    run_dispatcher();
   }
 
   void perform(const Action& action) {
@@ -373,7 +357,8 @@ class Simulation {
       case Action::Kind::kAbort:
         note("abort");
         installed_.erase(id);
-        for (const std::uint64_t key : attempts_with(&Attempt::on, id)) end(key, Outcome::kRefused);
+        for (const auto& [key, attempt] : std::map(attempts_))
+          if (attempt.on == id) end(key, Outcome::kRefused);
         return;
       case Action::Kind::kProbe: return probe(action);
     }
@@ -413,9 +398,9 @@ class Simulation {
   }
 
   void check_final_plan() {
-    if (router_.routes().empty()) return violate("best plan", "no plan is ready");
+    if (routes_.empty()) return violate("best plan", "no plan is ready");
     const Conditions truth = speeds();
-    const PlanId active = installed_.at(router_.routes().front()).plan, best = planner_.propose(truth).front();
+    const PlanId active = installed_.at(routes_.front().id).plan, best = planner_.propose(truth).front();
     const double cost = planner_.outlook(active, truth)->cost, least = planner_.outlook(best, truth)->cost;
     if (cost > kBestSlack * least)
       violate("best plan",
@@ -427,7 +412,11 @@ class Simulation {
   const Scenario scenario_;
   ModelReplanner planner_;
   ControlState state_;
-  Router router_{HedgePolicy()};
+  RouteOffers offers_{scenario_.cluster, StandbyUse()};
+  std::vector<dispatch::RouteOffer> routes_;
+  std::set<InstallId> failed_;
+  dispatch::Dispatcher dispatcher_;
+  const dispatch::TaskId task_ = dispatcher_.add_task();
   Observation seen_;
   Millis now_{0};
   std::multimap<Millis, std::function<void()>> events_;  // of equal times in the order of their insertion
@@ -435,7 +424,6 @@ class Simulation {
   std::map<InstallId, Millis> installed_since_;  // also of removed ones
   std::map<std::uint64_t, Request> requests_;    // without a final result
   std::map<std::uint64_t, Attempt> attempts_;
-  std::uint64_t last_attempt_ = 0;
   std::map<std::uint32_t, std::map<Millis, Millis>> transfers_;  // by link: from when to when it is busy
   std::size_t probes_ = 0;
   bool is_woken_ = false;

@@ -61,12 +61,12 @@ Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& tran
                                                                  std::shared_ptr<StreamPlan> fallback,
                                                                  const CancelToken& cancel) {
   const std::string name = fmt::format("task '{}'", printable(stream.task));
-  std::optional<adapt::HedgePolicy> hedging;
+  std::optional<adapt::StandbyUse> standbys;
   if (stream.hedging)
-    hedging = {.deadline = Millis(stream.hedging->deadline_ms),
-               .spare_rank = stream.hedging->spare_rank,
-               .duplicates = stream.hedging->duplicates,
-               .is_last_resort = stream.fallback_variant != stream.variant};
+    standbys = {.contract = {.priority = dispatch::priority_of(stream.hedging->spare_rank),
+                             .deadline = Millis(stream.hedging->deadline_ms),
+                             .may_duplicate = stream.hedging->duplicates},
+                .is_last_resort = stream.fallback_variant != stream.variant};
   const auto is_opening = std::make_shared<std::atomic<bool>>(true);
   const auto install = [=](adapt::PlanId plan, const CancelToken& abort) -> Result<std::shared_ptr<Executor>> {
     if (plan == kFirstPlanId && is_opening->exchange(false)) {
@@ -92,14 +92,12 @@ Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& tran
        .first = kFirstPlanId,
        .install = install,
        .name = name,
-       .hedging = hedging},
+       .standbys = standbys},
       cancel);
   // With its own code, by which the coordinator learns of a lost segment.
   if (!adaptive) return first->error().value_or(adaptive.error());
   return std::shared_ptr<FallbackExecutor>(new FallbackExecutor(std::move(first), std::move(fallback), std::move(*adaptive)));
 }
-
-FallbackExecutor::~FallbackExecutor() { adaptive_->retire(); }
 
 Result<std::unique_ptr<Executor::Pending>> FallbackExecutor::start(const InferRequest& request) {
   return start_keeping(adaptive_, request);

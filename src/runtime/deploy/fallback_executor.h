@@ -25,9 +25,6 @@ class FallbackExecutor final : public Executor {
   static Result<std::shared_ptr<FallbackExecutor>> open(Transport& transport, const wire::StartStream& stream,
                                                         std::shared_ptr<StreamPlan> first, std::shared_ptr<StreamPlan> fallback,
                                                         const CancelToken& cancel);
-  ~FallbackExecutor() override;
-  FallbackExecutor(const FallbackExecutor&) = delete;
-  FallbackExecutor& operator=(const FallbackExecutor&) = delete;
 
   // The pending request keeps the plans, and may outlive this executor.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;

@@ -16,6 +16,7 @@
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/placement_text.h"
+#include "planning/cost/workers.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
 #include "runtime/deploy/loss_check.h"
@@ -154,7 +155,7 @@ ModelExecutor::ModelExecutor(const LoadedModel& loaded, Cluster cluster, Transpo
       at_source_(usable_source_gates(loaded, options.source)),
       endings_(std::move(endings)),
       client_(std::make_shared<ClusterClient>(transport, cluster_, options.connect_timeout)),
-      tally_(loaded, endings_, at_source_) {}
+      tally_(std::make_shared<GateTally>(loaded, endings_, at_source_)) {}
 
 Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& loaded, const Cluster& cluster,
                                                            Transport& transport, const ModelExecutorOptions& options,
@@ -162,7 +163,10 @@ Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& lo
   std::shared_ptr<ModelExecutor> model(
       new ModelExecutor(loaded, cluster, transport, options,
                         std::holds_alternative<DeadlineRoute>(kind) ? all_exits(loaded) : gated_exits(loaded)));
-  TIDELINE_TRY(model->source_gates_, make_source_gates(loaded, model->at_source_));
+  model->source_gates_ = options.source_gates;
+  if (!model->source_gates_) {
+    TIDELINE_TRY(model->source_gates_, make_source_gates(loaded, model->at_source_));
+  }
   return model;
 }
 
@@ -207,9 +211,10 @@ Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& 
   TIDELINE_TRY(ActiveGates active, gates_for(route_features(plan)));
   DeployReport report;
   if (!plan.tiling) {
-    TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
-    TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
-    use(with_standby(executor_of(client_, plan), route, control, active), active);
+    if (route.stands_in_for) active.caches = standby_caches(active.caches, loaded_.chain, plan, *route.stands_in_for, cluster_);
+    TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active, route.stands_in_for.has_value()));
+    TIDELINE_CHECK_OK(tally_->follow(plan, cluster_, active));
+    use(executor_of(client_, plan), active);
     follow_input_form(plan);
     return report;
   }
@@ -220,47 +225,25 @@ Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& 
                              .sharing = options_.tile_sharing,
                              .fetches = options_.fetches};
   TIDELINE_TRY(auto executor, open_tiling_executor(loaded_, cluster_, transport_, plan, tiling, control, report));
-  tally_.follow(Program(), active);
+  tally_->follow(Program(), active);
   use(std::move(executor), active);
   return report;
 }
 
-std::shared_ptr<Executor> ModelExecutor::with_standby(std::shared_ptr<Executor> first, const PlanRoute& route,
-                                                      const Control& control, ActiveGates gates) {
-  // A result that stays on another node must be stored once.
-  if (!route.standby || route.plan.result_to != ResultTo::kSource) return first;
-  const Standby& standby = *route.standby;
-  const auto client = std::make_shared<ClusterClient>(transport_, cluster_, options_.connect_timeout);
-  gates.caches = standby_caches(gates.caches, loaded_.chain, standby.plan, route.plan, cluster_);
-  if (const auto installed = deploy_cuts(*client, standby.plan, {}, control, gates, true); !installed) {
-    if (!control.cancel.cancelled()) add_note("requests are not hedged: " + installed.error().message);
-    return first;
-  }
-  const auto route_to = [&](adapt::PlanId id, const Plan& plan, std::shared_ptr<Executor> executor) {
-    return std::make_shared<const adapt::Route>(
-        adapt::Route{.id = id, .plan = id, .executor = std::move(executor), .name = route_text(cluster_, plan)});
-  };
-  const std::vector routes{route_to(0, route.plan, std::move(first)),
-                           route_to(1, standby.plan, executor_of(client, standby.plan))};
-  adapt::SwitchingOptions switching = options_.standby;
-  switching.deadline.reset();
-  switching.waits_for_route = false;
-  switching.hedging = standby.policy;
-  switching.warms_standbys = true;
-  auto both = std::make_shared<adapt::SwitchingExecutor>(std::move(switching));
-  both->set_routes(routes, {{0, {.links = {0}, .expected = standby.first_latency}}, {1, {.expected = standby.latency}}});
-  return both;
+std::shared_ptr<Executor> ModelExecutor::ungated() const {
+  const MutexLock lock(mutex_);
+  return executor_;
 }
 
-std::shared_ptr<adapt::SwitchingExecutor> ModelExecutor::hedged() const {
+bool ModelExecutor::is_gated() const {
   const MutexLock lock(mutex_);
-  return std::dynamic_pointer_cast<adapt::SwitchingExecutor>(executor_);
+  return is_gated_;
 }
 
 Result<DeployReport> ModelExecutor::open(const LocalRoute& route, const Control& control) {
   TIDELINE_TRY(const ActiveGates active, gates_for({Feature::kLocal}));
   TIDELINE_TRY(auto executor, open_local_executor(loaded_, route.engine, control.cancel));
-  tally_.follow(Program(), active);
+  tally_->follow(Program(), active);
   use(std::move(executor), active);
   takes_pixels_ = decodes_any_image(loaded_.chain);
   return DeployReport();
@@ -269,7 +252,7 @@ Result<DeployReport> ModelExecutor::open(const LocalRoute& route, const Control&
 Result<DeployReport> ModelExecutor::open(const PrivateRoute& route, const Control& control) {
   TIDELINE_TRY(const ActiveGates active, gates_for({Feature::kPrivate}));
   TIDELINE_TRY(reporters_.two_party, PrivateExecutor::open(loaded_, route.run, options_.connect_timeout, control.cancel));
-  tally_.follow(Program(), active);
+  tally_->follow(Program(), active);
   use(reporters_.two_party, active);
   takes_pixels_ = decodes_any_image(loaded_.chain);
   return DeployReport();
@@ -329,9 +312,11 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
   if (chosen.plan.result_to == ResultTo::kSource) {
     const Question question = chosen.request(control.cancel).question;
     const std::optional<double> limit = question.limits.of(Objective::kLatency);
-    options.hedging = {.deadline = limit ? std::optional(Millis(*limit)) : std::nullopt,
-                       .duplicates = loaded_.chain.noise_cut == 0,
-                       .is_last_resort = question.prefers_full_model || question.objective != Objective::kLatency};
+    const auto source = static_cast<std::size_t>(cluster_.source);
+    options.standbys = {.contract = {.deadline = limit ? std::optional(Millis(*limit)) : std::nullopt,
+                                     .may_duplicate = loaded_.chain.noise_cut == 0},
+                        .is_last_resort = question.prefers_full_model || question.objective != Objective::kLatency,
+                        .workers = workers_of(cluster_.nodes[source], *chosen.request(control.cancel).cost.profiles[source])};
   }
   options.meanwhile = plan_without_slow_uploads(*plans, first, cluster_, weight_bytes_of(loaded_));
   options.install = [this, plans, installations, active, first](adapt::PlanId id,
@@ -350,12 +335,12 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
     return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);
   };
   TIDELINE_TRY(const auto executor, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
-  TIDELINE_CHECK_OK(tally_.follow(chosen.plan, cluster_, active));
+  TIDELINE_CHECK_OK(tally_->follow(chosen.plan, cluster_, active));
   // The bytes that a gate saves depend on the plan, and so does the form in which a camera's frames travel best.
   const auto follow = [this, plans, active,
                        followed = std::make_shared<std::atomic<adapt::PlanId>>(first)](InferResponse& response) {
     if (followed->exchange(response.plan) == response.plan) return;
-    (void)tally_.follow(plans->known(response.plan).plan, cluster_, active);
+    (void)tally_->follow(plans->known(response.plan).plan, cluster_, active);
     follow_input_form(plans->known(response.plan).plan);
   };
   use(std::make_shared<Amended>(executor, follow), active);
@@ -382,7 +367,7 @@ Result<DeployReport> ModelExecutor::open(const DeadlineRoute& route, const Contr
   };
   TIDELINE_TRY(reporters_.by_deadline,
                DeadlineExecutor::open(transport_, cluster_, chosen, route.deadline, route.codecs, install, control.cancel));
-  tally_.follow(Program(), active);
+  tally_->follow(Program(), active);
   use(reporters_.by_deadline, active);
   return installations->finish();
 }
@@ -411,7 +396,7 @@ Result<std::unique_ptr<Executor::Pending>> ModelExecutor::start(const InferReque
   TIDELINE_TRY(auto pending, is_gated ? source_gates_->start(executor, request) : executor->start(request));
   // A group's exits are not those of this model, and its results name them already.
   if (reporters_.group) return pending;
-  return std::unique_ptr<Pending>(std::make_unique<Counted>(tally_, std::move(executor), std::move(pending)));
+  return std::unique_ptr<Pending>(std::make_unique<Counted>(*tally_, std::move(executor), std::move(pending)));
 }
 
 std::uint32_t ModelExecutor::max_in_flight() const {
@@ -420,25 +405,14 @@ std::uint32_t ModelExecutor::max_in_flight() const {
 }
 
 Result<InferResponse> ModelExecutor::warm_up(const InferRequest& request) {
-  std::shared_ptr<Executor> executor;
-  {
-    const MutexLock lock(mutex_);
-    executor = executor_;
-  }
-  // A warm-up shows whether the first plan works, and its time is not typical.
-  if (std::dynamic_pointer_cast<adapt::SwitchingExecutor>(executor))
-    executor = std::make_shared<CutExecutor>(client_, options_.fetches);
-  Result<InferResponse> response = executor->run(request);
-  if (response) tally_.learn(*response);
+  Result<InferResponse> response = ungated()->run(request);
+  if (response) tally_->learn(*response);
   return response;
 }
 
 std::vector<std::string> ModelExecutor::notes() const {
-  const auto both = hedged();
-  const std::optional<std::string> standby = both ? both->standby_in_use() : std::nullopt;
   const MutexLock lock(mutex_);
   std::vector<std::string> notes = notes_;
-  if (standby) notes.push_back(fmt::format("its route is overdue, and results come from the standby '{}'", *standby));
   notes.insert(notes.end(), sharing_notes_.begin(), sharing_notes_.end());
   return notes;
 }

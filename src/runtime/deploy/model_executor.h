@@ -1,4 +1,4 @@
-// ModelExecutor: one replica of a TaskHost: the executor of a route, behind the gates that work on it.
+// ModelExecutor: one route of a TaskHost: the executor of a route, behind the gates that work on it.
 //
 // Thread-safe; one deploy() at a time, also while requests are running.
 #pragma once
@@ -33,12 +33,12 @@ struct ModelExecutorOptions {
   // A gate that cannot work is switched off, with a warning in the log and in notes(), so that an unattended task keeps running.
   // Otherwise it is an error.
   bool is_unattended = false;
-  Features source = {};                             // such as Feature::kMixedSources, which rules out some gates
-  bool runs_untiled_here = false;                   // TilingOptions::runs_rest_here
-  TileSharing tile_sharing = {};                    // of a plan with tiles
-  SourcePolicy policy = {};                         // checked for every plan before it is installed
-  adapt::SwitchingOptions standby = {};             // of the executor between a plan and its standby
-  std::shared_ptr<LossCheck> loss_check = nullptr;  // of a task with an accuracy budget
+  Features source = {};                                 // such as Feature::kMixedSources, which rules out some gates
+  bool runs_untiled_here = false;                       // TilingOptions::runs_rest_here
+  TileSharing tile_sharing = {};                        // of a plan with tiles
+  SourcePolicy policy = {};                             // checked for every plan before it is installed
+  std::shared_ptr<LossCheck> loss_check = nullptr;      // of a task with an accuracy budget
+  std::shared_ptr<SourceGates> source_gates = nullptr;  // of the task's other routes; null: it makes its own
 };
 
 // What reports on a route. Those of other kinds of routes are null.
@@ -66,14 +66,17 @@ class ModelExecutor final : public Executor {
   // A request that bypasses the gates at the source, and is not counted.
   Result<InferResponse> warm_up(const InferRequest& request);
 
-  // Of a PlanRoute with a standby; otherwise null. Its plan 0 is the first one.
-  std::shared_ptr<adapt::SwitchingExecutor> hedged() const;
+  // For an owner that puts the gates in front of several routes. Requests to ungated() are not counted.
+  std::shared_ptr<Executor> ungated() const;
+  const std::shared_ptr<SourceGates>& source_gates() const { return source_gates_; }
+  // Whether those gates work on the present route.
+  bool is_gated() const;
 
   // Whether a frame may be sent as uncompressed pixels: it is decoded on this machine, and crosses no link.
   bool takes_pixels() const { return takes_pixels_; }
   // The exits by RunAnswer::ending - 1.
   const std::vector<GatedExit>& endings() const { return endings_; }
-  GateTally& tally() { return tally_; }
+  const std::shared_ptr<GateTally>& tally() const { return tally_; }
   // The settings that are switched off or have less effect than they could, and why.
   std::vector<std::string> notes() const;
 
@@ -92,9 +95,6 @@ class ModelExecutor final : public Executor {
   // `is_standby`: a node that refuses a shared cache gets a private one, as it does when unattended.
   Result<DeployReport> deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares, const Control& control,
                                    ActiveGates& active, bool is_standby = false);
-  // `first`, hedged on the route's standby if that can be installed.
-  std::shared_ptr<Executor> with_standby(std::shared_ptr<Executor> first, const PlanRoute& route, const Control& control,
-                                         ActiveGates gates);
   std::shared_ptr<Executor> executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const;
   void add_note(const std::string& note);
   void follow_input_form(const Plan& plan);
@@ -109,7 +109,7 @@ class ModelExecutor final : public Executor {
   const std::shared_ptr<ClusterClient> client_;
   std::shared_ptr<SourceGates> source_gates_;                 // null: there are none; constant after make()
   const wire::SessionId member_ = wire::random_session_id();  // of shared caches, under all plans
-  GateTally tally_;
+  const std::shared_ptr<GateTally> tally_;
   std::atomic<bool> takes_pixels_ = false;
   mutable Mutex mutex_;
   bool is_gated_ TIDELINE_GUARDED_BY(mutex_) = false;

@@ -7,7 +7,6 @@
 #include "models/engine/engine.h"
 #include "net/client/client.h"
 #include "planning/choose/plan_answer.h"
-#include "runtime/adapt/hedge_policy.h"
 
 namespace tideline {
 
@@ -20,22 +19,11 @@ struct LocalRoute {
   EngineOptions engine = {};
 };
 
-// A second plan that avoids the last link of the first. It reserves nothing, and takes the requests that are overdue or fail.
-struct Standby {
-  Plan plan;
-  adapt::HedgePolicy policy = {};
-  Millis latency{0};  // predicted
-  Millis first_latency{0};
-  // A new profile is no reason to deploy again.
-  bool operator==(const Standby& other) const { return plan == other.plan && policy == other.policy; }
-};
-
 // One plan, with cuts or tiles, and what it has reserved of its nodes.
 struct PlanRoute {
   Plan plan;
   NodeShares shares = {};
-  std::optional<Standby> standby = {};
-  std::uint32_t turns = 1;  // among replicas
+  std::optional<Plan> stands_in_for = {};  // of a standby: the task's first plan
 };
 
 // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another plan.

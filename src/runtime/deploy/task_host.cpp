@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "core/base/log.h"
+#include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
-#include "runtime/executors/replica_executor.h"
+#include "runtime/deploy/fallback_executor.h"
 
 namespace tideline {
 namespace {
@@ -12,130 +16,248 @@ namespace {
 // Before the first request. Later there is one, since requests wait behind it.
 constexpr int kWarmUps = 2;
 
+const Plan* plan_in(const ModelRoute& route) {
+  const auto* const planned = std::get_if<PlanRoute>(&route);
+  return planned != nullptr ? &planned->plan : nullptr;
+}
+
+bool has_same_plan(const ModelRoute& present, const ModelRoute& next) {
+  return plan_in(present) != nullptr && plan_in(next) != nullptr && *plan_in(present) == *plan_in(next);
+}
+
 bool is_on_same_nodes(const ModelRoute& present, const ModelRoute& next) {
-  const auto *const was = std::get_if<PlanRoute>(&present), *const now = std::get_if<PlanRoute>(&next);
-  return was != nullptr && now != nullptr && was->plan.route == now->plan.route && was->plan.tiling == now->plan.tiling;
+  const Plan *const was = plan_in(present), *const now = plan_in(next);
+  return was != nullptr && now != nullptr && was->route == now->route && was->tiling == now->tiling;
 }
 
 bool lacks_room(const Result<DeployReport>& report) { return !report && report.error().code == ErrorCode::kOverloaded; }
 
-// Goes on after a replica that lacks room, so that the others upload their segments and return their shares.
-Result<DeployReport> deploy_all(const std::vector<std::shared_ptr<ModelExecutor>>& replicas,
-                                const std::vector<ModelRoute>& routes, const Control& control) {
+// A route as the dispatcher sees it: the gates at the source stand in front of that.
+class Ungated final : public Executor {
+ public:
+  explicit Ungated(std::shared_ptr<ModelExecutor> model) : model_(std::move(model)) {}
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    return streams::start_keeping(model_->ungated(), request);
+  }
+  std::uint32_t max_in_flight() const override { return model_->max_in_flight(); }
+
+ private:
+  const std::shared_ptr<ModelExecutor> model_;
+};
+
+}  // namespace
+
+// The gates at the source, in front of the dispatcher. They see each frame and each result once, on whichever route.
+class TaskHost::Gated final : public Executor {
+ public:
+  explicit Gated(const TaskHost& host) : host_(host), dispatcher_(host.dispatcher_) {}
+
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    MutexLock lock(host_.mutex_);
+    const std::shared_ptr<SourceGates> gates = host_.source_gates_;
+    lock.unlock();
+    TIDELINE_TRY(auto pending, gates ? gates->start(dispatcher_, request) : dispatcher_->start(request));
+    return std::unique_ptr<Pending>(std::make_unique<Counted>(host_, std::move(pending)));
+  }
+  std::uint32_t max_in_flight() const override { return dispatcher_->max_in_flight(); }
+
+ private:
+  struct Counted final : Pending {
+    Counted(const TaskHost& owner, std::unique_ptr<Pending> started) : host(owner), pending(std::move(started)) {}
+    Result<InferResponse> wait() override {
+      Result<InferResponse> response = pending->wait();
+      if (response) host.tally_of(std::exchange(response->plan, 0))->add(*response);
+      return response;
+    }
+    const TaskHost& host;
+    const std::unique_ptr<Pending> pending;
+  };
+  const TaskHost& host_;
+  const std::shared_ptr<Executor> dispatcher_;
+};
+
+TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options)
+    : loaded_(loaded),
+      transport_(transport),
+      options_(std::move(options)),
+      dispatcher_(options_.dispatch ? std::make_shared<dispatch::DispatchExecutor>(transport.shared<dispatch::DispatchHub>(),
+                                                                                   *options_.dispatch)
+                                    : nullptr) {}
+
+TaskHost::Routes TaskHost::installed() const {
+  const MutexLock lock(mutex_);
+  return routes_;
+}
+
+TaskHost::Routes TaskHost::match(const std::vector<ModelRoute>& routes) const {
+  Routes present = installed();
+  Routes next(routes.size());
+  // On the same nodes the session stays, so each node exchanges the shares of the two plans itself.
+  for (const auto is_match : {has_same_plan, is_on_same_nodes})
+    for (std::size_t i = 0; i < routes.size(); ++i) {
+      const auto found = std::ranges::find_if(present, [&](const Installed& one) { return is_match(one.route, routes[i]); });
+      if (next[i].model || found == present.end()) continue;
+      next[i] = std::move(*found);
+      next[i].is_lost = next[i].is_lost || dispatcher_->has_failed(next[i].offered.id);
+      present.erase(found);
+    }
+  return next;
+}
+
+Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster,
+                                      const Control& control) {
+  const bool is_same = !installed.is_lost && has_same_plan(installed.route, route);
+  if (is_same && std::get<PlanRoute>(installed.route).shares == std::get<PlanRoute>(route).shares) return DeployReport();
+  if (!installed.model) {
+    TIDELINE_TRY(installed.model, ModelExecutor::make(loaded_, cluster, transport_, options_.model, route));
+    // Their state outlives the routes.
+    if (dispatcher_) options_.model.source_gates = installed.model->source_gates();
+  }
+  // Until it has succeeded, the nodes may have either plan.
+  installed.is_lost = installed.is_lost || !is_same;
+  TIDELINE_TRY(const DeployReport report, installed.model->deploy(route, control));
+  installed.route = route;
+  installed.is_lost = false;
+  if (is_same) return report;
+  installed.is_warm = false;
+  installed.offered.id = ++last_id_;
+  installed.offered.plan = static_cast<std::uint32_t>(last_id_);
+  installed.offered.executor = std::make_shared<Ungated>(installed.model);
+  if (const Plan* const plan = plan_in(route); plan != nullptr && dispatcher_)
+    installed.offered.name = route_text(cluster, *plan);
+  return report;
+}
+
+Result<DeployReport> TaskHost::deploy_first(std::size_t count, Routes& next, const std::vector<ModelRoute>& routes,
+                                            const Cluster& cluster, const Control& control) {
   Result<DeployReport> report = DeployReport();
-  for (std::size_t i = 0; i < routes.size(); ++i) {
-    Result<DeployReport> deployed = replicas[i]->deploy(routes[i], control);
+  for (std::size_t i = 0; i < count; ++i) {
+    Result<DeployReport> deployed = deploy(next[i], routes[i], cluster, control);
     if (!deployed && !lacks_room(deployed)) return deployed;
     if (report) report = std::move(deployed);
   }
   return report;
 }
 
-}  // namespace
-
-TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options)
-    : loaded_(loaded),
-      transport_(transport),
-      options_(std::move(options)),
-      switching_(options_.switching ? std::make_shared<adapt::SwitchingExecutor>(*options_.switching) : nullptr) {}
-
-Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control) {
-  const auto previous = hedged();
-  Replicas replicas;
-  // On the same nodes the replicas stay, with their gates' state, and each node exchanges the shares of the two plans itself.
-  if (!is_on_standby_ && std::ranges::equal(routes_, routes, is_on_same_nodes)) {
-    const MutexLock lock(mutex_);
-    replicas = replicas_;
+Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control,
+                                     DispatchTerms terms) {
+  terms.routes.resize(routes.size());
+  const auto is_planned = [](const dispatch::RouteTerms& route) { return route.share > 0; };
+  const auto needed = static_cast<std::size_t>(std::max<std::ptrdiff_t>(1, std::ranges::count_if(terms.routes, is_planned)));
+  Routes next = match(routes);
+  Result<DeployReport> report = deploy_first(needed, next, routes, cluster, control);
+  if (lacks_room(report) && routes.size() > 1) {
+    // Later routes may return the shares that an earlier one needs.
+    for (std::size_t i = needed; i < routes.size(); ++i)
+      if (next[i].model) (void)deploy(next[i], routes[i], cluster, control);
+    report = deploy_first(needed, next, routes, cluster, control);
   }
-  const bool is_new = replicas.empty();
-  for (std::size_t i = 0; is_new && i < routes.size(); ++i) {
-    TIDELINE_TRY(replicas.emplace_back(), ModelExecutor::make(loaded_, cluster, transport_, options_.model, routes[i]));
+  const bool skips_warm_up = report && std::exchange(has_given_way_, false);
+  for (std::size_t i = 0; report && !skips_warm_up && i < needed; ++i) {
+    const Status warmed = warm_up(next[i], control.cancel);
+    // The dispatcher gives a slow route only what it can carry, and the others the rest.
+    if (!warmed && (routes.size() == 1 || warmed.error().code != ErrorCode::kDeadlineExceeded)) report = warmed.error();
   }
-  Result<DeployReport> report = deploy_all(replicas, routes, control);
-  // A later replica may have returned the share that an earlier one needs.
-  if (lacks_room(report) && !is_new && routes.size() > 1) report = deploy_all(replicas, routes, control);
-  // The present routes hold the shares. They give way only now, so that the next attempt has nothing left to upload.
-  if (lacks_room(report) && (is_new || routes.size() > 1) && retire()) has_given_way_ = true;
-  if (!report) return report;
-  if (!std::exchange(has_given_way_, false))
-    for (std::size_t i = 0; i < routes.size(); ++i) TIDELINE_CHECK_OK(warm_up(*replicas[i], routes[i], control.cancel));
-  auto next = std::make_shared<adapt::Route>(adapt::Route{.id = ++installations_, .executor = replicas.front()});
-  if (replicas.size() > 1) {
-    std::vector<std::uint32_t> turns;
-    for (const ModelRoute& route : routes) turns.push_back(std::get<PlanRoute>(route).turns);
-    next->executor =
-        std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas.begin(), replicas.end()), turns);
+  if (!report) {
+    keep_after_failure(next, lacks_room(report));
+    return report;
   }
-  if (is_new)
-    adopt(std::move(replicas));
-  else
-    next->abort = installed_->abort;
-  const auto replaced = std::exchange(installed_, std::move(next));
-  if (switching_) switching_->set_routes({installed_});
-  routes_ = routes;
-  if (is_new && replaced) abort_draining_ = replaced->abort;
-  // The standbys have no share, so the new routes could starve the requests that they have left.
-  if (std::exchange(is_on_standby_, false) && replaced && switching_->traffic().in_flight > 1) replaced->abort.cancel();
-  // Otherwise their last request would wait for that.
-  for (const auto& both : previous) both->end_trials();
+  has_run_ = true;
+  contract_ = std::move(terms.contract);
+  for (std::size_t i = 0; i < routes.size(); ++i) next[i].offered.terms = terms.routes[i];
+  adopt(next);
+  std::string note;
+  for (std::size_t i = needed; i < routes.size(); ++i) {
+    const Result<DeployReport> deployed = deploy(next[i], routes[i], cluster, control);
+    if (deployed) continue;
+    next[i] = {};
+    if (!control.cancel.cancelled()) note = "requests are not hedged: " + deployed.error().message;
+  }
+  if (needed < routes.size()) adopt(next);
+  const MutexLock lock(mutex_);
+  if (std::exchange(standby_note_, note) != note && !note.empty()) log(LogLevel::kWarning, note);
   return report;
 }
 
-Status TaskHost::warm_up(ModelExecutor& replica, const ModelRoute& route, const CancelToken& cancel) const {
-  const auto* const next = std::get_if<PlanRoute>(&route);
+void TaskHost::keep_after_failure(const Routes& next, bool lacks_shares) {
+  Routes kept;
+  for (Installed& present : installed()) {
+    const auto changed = std::ranges::find(next, present.model, &Installed::model);
+    // The present routes give way only now, so that the next attempt has nothing left to upload.
+    if (lacks_shares && changed == next.end()) {
+      has_given_way_ = true;
+      continue;
+    }
+    if (changed != next.end() && !changed->is_lost) present = *changed;
+    kept.push_back(std::move(present));
+  }
+  adopt(std::move(kept));
+}
+
+Status TaskHost::warm_up(Installed& installed, const CancelToken& cancel) const {
+  const Plan* const plan = plan_in(installed.route);
   // A destination could not tell the sample's result from that of a frame.
-  if (next != nullptr && next->plan.result_to.is_node()) return {};
-  // A warm-up would only delay the requests that the same engine is running, and use up their share.
-  const auto is_warm = [&](const ModelRoute& present) {
-    const auto* const was = std::get_if<PlanRoute>(&present);
-    if (next == nullptr || was == nullptr) return false;
-    return (was->plan == next->plan && was->shares != next->shares) ||
-           (was->standby && was->standby->plan.route == next->plan.route);
-  };
-  if (!options_.warm_up || std::ranges::any_of(routes_, is_warm)) return {};
+  if (!options_.warm_up || installed.is_warm || (plan != nullptr && plan->result_to.is_node())) return {};
   InferRequest request = *options_.warm_up;
   request.cancel = cancel;
-  for (int n = 0; n < (installations_ == 0 ? kWarmUps : 1); ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
+  for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) TIDELINE_CHECK_OK(installed.model->warm_up(request));
   return {};
 }
 
-void TaskHost::adopt(Replicas replicas) {
-  const MutexLock lock(mutex_);
-  for (const auto& replica : replicas_) add_counts(earlier_gates_, replica->tally().counts());
-  // The previous ones are destroyed after the lock.
-  replicas_.swap(replicas);
+void TaskHost::adopt(Routes next) {
+  std::erase_if(next, [](const Installed& one) { return one.offered.executor == nullptr; });
+  std::vector<dispatch::Route> offered;
+  for (Installed& one : next) {
+    // A warm-up would only delay the requests that it is running by now.
+    one.is_warm = true;
+    offered.push_back(one.offered);
+  }
+  std::vector<CancelToken> draining;
+  {
+    const MutexLock lock(mutex_);
+    for (const Installed& one : routes_) {
+      if (std::ranges::count(next, one.model, &Installed::model) > 0) continue;
+      add_counts(earlier_gates_, one.model->tally()->counts());
+      draining.push_back(one.offered.abort);
+    }
+    if (!next.empty()) {
+      source_gates_ = next.front().model->is_gated() ? next.front().model->source_gates() : nullptr;
+      last_tally_ = next.front().model->tally();
+    }
+    // The previous ones are destroyed after the lock.
+    routes_.swap(next);
+  }
+  if (!draining.empty()) abort_draining_ = std::move(draining);
+  if (dispatcher_) dispatcher_->offer(contract_, std::move(offered));
 }
 
-std::shared_ptr<const adapt::Route> TaskHost::retire() {
-  if (switching_) switching_->set_routes({});
-  routes_.clear();
-  adopt({});
-  if (installed_) abort_draining_ = installed_->abort;
-  // The standbys have no share, so their requests might hold the routes' shares for long.
-  if (is_on_standby_) abort_draining_.cancel();
-  return std::exchange(installed_, nullptr);
-}
-
-std::vector<std::shared_ptr<adapt::SwitchingExecutor>> TaskHost::hedged() const {
-  std::vector<std::shared_ptr<adapt::SwitchingExecutor>> all;
+std::shared_ptr<GateTally> TaskHost::tally_of(std::uint32_t plan) const {
   const MutexLock lock(mutex_);
-  for (const auto& replica : replicas_)
-    if (auto both = replica->hedged()) all.push_back(std::move(both));
-  return all;
+  const auto found = std::ranges::find(routes_, plan, [](const Installed& one) { return one.offered.plan; });
+  return found != routes_.end() ? found->model->tally() : last_tally_;
 }
 
 bool TaskHost::has_lost_route() const {
-  return !switching_->active() || std::ranges::any_of(hedged(), &adapt::SwitchingExecutor::has_lost_route);
+  const Routes present = installed();
+  const auto has_failed = [&](const Installed& one) { return dispatcher_->has_failed(one.offered.id); };
+  return present.empty() || std::ranges::any_of(present, has_failed);
 }
 
-void TaskHost::abort() {
-  abort_draining_.cancel();
-  const auto standbys = hedged();
-  for (const auto& both : standbys) both->abort(0);
-  is_on_standby_ = !standbys.empty() && standbys.size() == routes_.size() &&
-                   std::ranges::all_of(standbys, [](const auto& both) { return both->active().has_value(); });
-  if (is_on_standby_) return;
-  if (const auto route = retire()) route->abort.cancel();
+void TaskHost::mark_lost() {
+  const MutexLock lock(mutex_);
+  for (Installed& one : routes_) one.is_lost = true;
+}
+
+void TaskHost::abort(const std::vector<Plan>& working) {
+  for (const CancelToken& draining : abort_draining_) draining.cancel();
+  Routes kept;
+  for (Installed& one : installed()) {
+    if (const Plan* const plan = plan_in(one.route); plan != nullptr && std::ranges::count(working, *plan) > 0)
+      kept.push_back(std::move(one));
+    else
+      dispatcher_->abort(one.offered.id);
+  }
+  adopt(std::move(kept));
 }
 
 std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vector<StateSlot> state,
@@ -151,7 +273,7 @@ std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vec
 std::shared_ptr<Executor> TaskHost::open_stream(std::optional<cascade::Cascade> second,
                                                 std::shared_ptr<RecurrentStates> states) const {
   const ModelSignature signature = second ? signature_of(loaded_) : ModelSignature();
-  return stream_over(switching_ ? switching_ : installed_->executor,
+  return stream_over(dispatcher_ ? std::shared_ptr<Executor>(std::make_shared<Gated>(*this)) : model(),
                      options_.keeps_state ? state_slots(loaded_) : std::vector<StateSlot>(), signature, std::move(second),
                      std::move(states));
 }
@@ -165,26 +287,29 @@ cascade::SecondModel TaskHost::as_second() const {
 
 std::shared_ptr<ModelExecutor> TaskHost::model() const {
   const MutexLock lock(mutex_);
-  return replicas_.front();
+  return routes_.front().model;
 }
 
 bool TaskHost::takes_pixels() const {
   const MutexLock lock(mutex_);
-  return !replicas_.empty() && std::ranges::all_of(replicas_, &ModelExecutor::takes_pixels);
+  return !routes_.empty() && std::ranges::all_of(routes_, &ModelExecutor::takes_pixels, &Installed::model);
 }
 
 std::vector<GateCount> TaskHost::gates() const {
   const MutexLock lock(mutex_);
   std::vector<GateCount> sum = earlier_gates_;
-  for (const auto& replica : replicas_) add_counts(sum, replica->tally().counts());
+  for (const Installed& one : routes_) add_counts(sum, one.model->tally()->counts());
   return sum;
 }
 
 std::vector<std::string> TaskHost::notes() const {
-  const MutexLock lock(mutex_);
   std::vector<std::string> all;
-  for (const auto& replica : replicas_)
-    for (std::string& note : replica->notes()) all.push_back(std::move(note));
+  if (const auto standby = dispatcher_ ? dispatcher_->standby_in_use() : std::nullopt)
+    all.push_back(fmt::format("its route is overdue, and results come from the standby '{}'", *standby));
+  const MutexLock lock(mutex_);
+  if (!standby_note_.empty()) all.push_back(standby_note_);
+  for (const Installed& one : routes_)
+    for (std::string& note : one.model->notes()) all.push_back(std::move(note));
   return all;
 }
 

@@ -1,6 +1,6 @@
-// TaskHost: builds the executors of one task, always in this order: second model, state, switching, replicas, gates, route.
+// TaskHost: builds the executors of one task, always in this order: second model, state, gates, dispatcher, routes.
 //
-// Thread-safe; one apply() or abort() at a time, also while requests are running.
+// Thread-safe; one apply(), abort() or mark_lost() at a time, also while requests are running.
 //
 //   TaskHost host(loaded, transport, {});
 //   TIDELINE_TRY(const DeployReport report, host.apply({PlanRoute{plan}}, cluster, control));
@@ -14,6 +14,7 @@
 
 #include "runtime/cascade/cascade.h"
 #include "runtime/deploy/model_executor.h"
+#include "runtime/dispatch/dispatch_executor.h"
 #include "runtime/executors/stateful_executor.h"
 
 namespace tideline {
@@ -21,10 +22,17 @@ namespace tideline {
 struct TaskHostOptions {
   ModelExecutorOptions model = {};
   bool keeps_state = true;  // false: the state is an ordinary input and output, which each client carries
-  // For an owner that calls apply() more than once. With `retries`, a request whose route fails waits for the next call.
-  std::optional<adapt::SwitchingOptions> switching = {};
-  // Runs on each route before requests do, so that connections are made and engines are warm.
+  // For an owner with several routes, or that calls apply() more than once. With `retries`, a request whose last route fails
+  // waits for the next call.
+  std::optional<dispatch::DispatchOptions> dispatch = {};
+  // Runs on each planned route before requests do, so that connections are made and engines are warm.
   std::optional<InferRequest> warm_up = {};
+};
+
+// How the dispatcher uses the routes of a task.
+struct DispatchTerms {
+  dispatch::Contract contract = {};
+  std::vector<dispatch::RouteTerms> routes = {};  // by route; those that are missing are planned, and wait for no lane
 };
 
 // The front of every task's chain, in this process or on a node: second model, then state. `signature`: of the first model.
@@ -34,14 +42,19 @@ std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vec
 
 class TaskHost {
  public:
-  // `loaded` and `transport` must outlive it and its streams.
+  // `loaded` and `transport` must outlive it, and it must outlive the requests of its streams.
   TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options);
 
-  // Make before break: installs a route for each replica, and only then sends requests by them. Those in flight end on the
-  // previous ones. After kOverloaded the previous routes are removed, to free their shares. `cluster` has the addresses to use.
-  Result<DeployReport> apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control);
-  // The routes are down: their requests are retried on their standbys, or after the next apply().
-  void abort();
+  // Make before break: installs the routes that are new, and only then sends requests by them. The others stay as they are, and
+  // requests in flight end on their route. A standby that cannot be installed is left out, unless it is the first route. After
+  // kOverloaded the routes that are no longer wanted are removed, to free their shares. `cluster` has the addresses to use.
+  // REQUIRES: planned routes come first; there is one route unless TaskHostOptions::dispatch is set.
+  Result<DeployReport> apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control,
+                             DispatchTerms terms = {});
+  // All routes but those with these plans are down: their requests are retried on the others, or after the next apply().
+  void abort(const std::vector<Plan>& working);
+  // Nodes have lost their plans, so the next apply() installs all routes again.
+  void mark_lost();
 
   // For requests that share one recurrent state. `second` runs on the boxes of each result. REQUIRES: apply().
   std::shared_ptr<Executor> open_stream(std::optional<cascade::Cascade> second = {},
@@ -49,11 +62,11 @@ class TaskHost {
   // This task as the second model of another. REQUIRES: apply().
   cascade::SecondModel as_second() const;
 
-  // The first replica. REQUIRES: it has a route.
+  // Of the first route. REQUIRES: there is one.
   std::shared_ptr<ModelExecutor> model() const;
-  // REQUIRES: TaskHostOptions::switching.
-  const adapt::SwitchingExecutor& switching() const { return *switching_; }
-  // A route or a standby has failed, and needs apply(). REQUIRES: the same.
+  // REQUIRES: TaskHostOptions::dispatch.
+  const dispatch::DispatchExecutor& dispatcher() const { return *dispatcher_; }
+  // A route has failed, and needs apply(). REQUIRES: the same.
   bool has_lost_route() const;
   bool takes_pixels() const;
   // What the gates have done on all routes so far, by position in loaded.gates.
@@ -61,28 +74,47 @@ class TaskHost {
   std::vector<std::string> notes() const;
 
  private:
-  using Replicas = std::vector<std::shared_ptr<ModelExecutor>>;
-  Status warm_up(ModelExecutor& replica, const ModelRoute& route, const CancelToken& cancel) const;
-  std::vector<std::shared_ptr<adapt::SwitchingExecutor>> hedged() const;
-  // Requests no longer take the present routes.
-  std::shared_ptr<const adapt::Route> retire();
-  // Replaces the replicas, and keeps their counts.
-  void adopt(Replicas replicas);
+  class Gated;
+  struct Installed {
+    std::shared_ptr<ModelExecutor> model = nullptr;
+    ModelRoute route = {};  // as it is on the nodes
+    dispatch::Route offered = {};
+    bool is_lost = true;  // it has to be deployed, whatever `route` says
+    bool is_warm = false;
+  };
+  using Routes = std::vector<Installed>;
+
+  // For each of `routes` the installed one that becomes it, or one without a model.
+  Routes match(const std::vector<ModelRoute>& routes) const;
+  Result<DeployReport> deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster, const Control& control);
+  // Of the first `count`. Goes on after a route that lacks room, so that the others upload their segments and return shares.
+  Result<DeployReport> deploy_first(std::size_t count, Routes& next, const std::vector<ModelRoute>& routes,
+                                    const Cluster& cluster, const Control& control);
+  Status warm_up(Installed& installed, const CancelToken& cancel) const;
+  // Requests take these routes from now on. The gate counts of the others are kept.
+  void adopt(Routes next);
+  // The present routes stay, with what `next` has changed of them.
+  void keep_after_failure(const Routes& next, bool lacks_shares);
+  // Of the route with that RunAnswer::plan, or else of the latest first route.
+  std::shared_ptr<GateTally> tally_of(std::uint32_t plan) const;
+  Routes installed() const;
 
   const LoadedModel& loaded_;
   Transport& transport_;
-  const TaskHostOptions options_;
-  const std::shared_ptr<adapt::SwitchingExecutor> switching_;  // null: the routes never change
+  TaskHostOptions options_;
+  const std::shared_ptr<dispatch::DispatchExecutor> dispatcher_;  // null: there is one route, which never changes
   // Of the thread in apply().
-  std::shared_ptr<const adapt::Route> installed_;
-  std::vector<ModelRoute> routes_;
-  bool is_on_standby_ = false;
-  bool has_given_way_ = false;  // requests are waiting for the next routes, which therefore get no warm-up
-  CancelToken abort_draining_;  // of the previous routes, which may still have requests
-  adapt::InstallId installations_ = 0;
+  dispatch::Contract contract_;
+  dispatch::RouteId last_id_ = 0;
+  bool has_run_ = false;
+  bool has_given_way_ = false;               // requests are waiting for the next routes, which therefore get no warm-up
+  std::vector<CancelToken> abort_draining_;  // of the routes that were removed last, which may still have requests
   mutable Mutex mutex_;
-  Replicas replicas_ TIDELINE_GUARDED_BY(mutex_);
+  Routes routes_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<SourceGates> source_gates_ TIDELINE_GUARDED_BY(mutex_);  // null: none work on the latest routes
+  std::shared_ptr<GateTally> last_tally_ TIDELINE_GUARDED_BY(mutex_);
   std::vector<GateCount> earlier_gates_ TIDELINE_GUARDED_BY(mutex_);
+  std::string standby_note_ TIDELINE_GUARDED_BY(mutex_);
 };
 
 }  // namespace tideline

@@ -7,5 +7,5 @@ tideline_library(pipeline
   PRIVATE tideline_sinks tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)
 tideline_proto(pipeline input)
 tideline_test(pipeline_test
-  SOURCES live_source_test.cpp pipeline_test.cpp queue_feed_test.cpp stream_test.cpp thinned_source_test.cpp
+  SOURCES live_source_test.cpp pipeline_test.cpp queue_feed_test.cpp stream_test.cpp
   DEPENDS tideline_pipeline nlohmann_json::nlohmann_json)

@@ -8,6 +8,7 @@
 
 #include "core/base/guard.h"
 #include "core/platform/batch_scope.h"
+#include "runtime/executors/dropped_frame.h"
 #include "runtime/pipeline/outage.h"
 
 namespace tideline {
@@ -31,25 +32,11 @@ bool is_brief(const Completion& done) {
   return !done.response->stages.empty() && compute <= kBatchedComputeMax && bytes <= kBatchedBytesMax;
 }
 
+bool is_dropped(const Completion& done) { return !done.response && is_dropped_frame(done.response.error()); }
+
 }  // namespace
 
-// A request with a token of its own, which follows the pipeline's.
-struct Pipeline::Droppable {
-  Droppable(SteadyTime at, const CancelToken& all) : arrived(at), by_all(all.watch([this] { cancel.cancel(); })) {}
-  // One that has ended by then keeps its outcome.
-  static void drop_at(ThreadPool& pool, const std::weak_ptr<Droppable>& request, SteadyTime at) {
-    const auto drop = [request] {
-      if (const auto running = request.lock()) running->cancel.cancel();
-    };
-    pool.post(drop, at);
-  }
-  const SteadyTime arrived;
-  const CancelToken cancel;
-  const CancelToken::Watch by_all;
-};
-
 struct Pipeline::Started {
-  std::shared_ptr<Droppable> droppable;
   Completion completion;
   std::unique_ptr<Executor::Pending> pending;
 };
@@ -111,54 +98,20 @@ Source::Poll Pipeline::poll(bool may_block) {
   return polled;
 }
 
-std::shared_ptr<Pipeline::Droppable> Pipeline::make_droppable(const FrameInfo& frame) {
-  if (!options_.may_drop_backlog || frame.is_video) return nullptr;
-  std::shared_ptr<Droppable> made;
-  guarded("starting a request", [&] {
-    made = std::make_shared<Droppable>(frame.arrived, options_.cancel);
-    const Lock lock(mutex_);
-    std::erase_if(droppable_, [](const auto& request) { return request.expired(); });
-    droppable_.push_back(made);
-  });
-  return made;
-}
-
-void Pipeline::drop_backlog(Nanos max_age) {
-  Lock lock(mutex_);
-  const auto backlog = std::exchange(droppable_, {});
-  lock.unlock();
-  for (const auto& entry : backlog)
-    if (const auto request = entry.lock()) Droppable::drop_at(pool_, entry, request->arrived + max_age);
-}
-
-void Pipeline::drop_overtaken(const Completion& later) {
-  const std::optional<Nanos> limit = later.response && options_.held_latency_max ? options_.held_latency_max() : std::nullopt;
-  if (!limit) return;
-  const SteadyTime arrived = later.request.frame.arrived;
-  guarded("dropping a request", [&] {
-    Lock lock(mutex_);
-    const auto running = droppable_;
-    lock.unlock();
-    for (const auto& entry : running)
-      if (const auto request = entry.lock(); request && request->arrived < arrived)
-        Droppable::drop_at(pool_, entry, arrived + *limit);
-  });
-}
-
-bool Pipeline::is_dropped(const Completion& completion) const {
-  return !completion.response && completion.request.cancel.cancelled() && !options_.cancel.cancelled();
-}
-
-void Pipeline::report(Completion& completion) const {
+void Pipeline::report(Completion& completion) {
+  FrameInfo& frame = completion.request.frame;
   if (is_dropped(completion)) {
+    dropped_ += 1 + frame.dropped;
     if (options_.on_dropped) guarded("counting dropped frames", [&] { options_.on_dropped(1); });
-  } else if (options_.on_result) {
-    guarded("delivering a result", [&] { options_.on_result(completion); });
+    return;
   }
+  frame.dropped += dropped_.exchange(0);
+  if (options_.on_result) guarded("delivering a result", [&] { options_.on_result(completion); });
 }
 
-std::unique_ptr<Executor::Pending> Pipeline::begin(SourceFrame frame, const CancelToken& cancel, Completion& completion) const {
-  completion.request = {.inputs = nullptr, .frame = std::move(frame.info), .timeout = options_.timeout, .cancel = cancel};
+std::unique_ptr<Executor::Pending> Pipeline::begin(SourceFrame frame, Completion& completion) const {
+  completion.request = {
+      .inputs = nullptr, .frame = std::move(frame.info), .timeout = options_.timeout, .cancel = options_.cancel};
   completion.ticket = std::move(frame.ticket);
   completion.started = std::chrono::steady_clock::now();
   if (!frame.inputs) {
@@ -195,9 +148,7 @@ std::optional<SteadyTime> Pipeline::start_frames(std::uint64_t count, std::vecto
     Source::Poll polled = poll(batch.empty());
     if (!polled.frame) return polled.again;
     Started& started = batch.emplace_back();
-    started.droppable = make_droppable(polled.frame->info);
-    const CancelToken& cancel = started.droppable ? started.droppable->cancel : options_.cancel;
-    started.pending = begin(std::move(*polled.frame), cancel, started.completion);
+    started.pending = begin(std::move(*polled.frame), started.completion);
     if (batch.size() == count || !polled.again || *polled.again > std::chrono::steady_clock::now() || stop_.cancelled())
       return polled.again;
   }
@@ -221,11 +172,7 @@ bool Pipeline::step() {
   in_flight_ += static_cast<std::uint32_t>(batch.size());
   advance(lock);
   if (batch.empty()) return false;
-  for (Started& one : batch) {
-    finish(std::move(one.pending), one.completion);
-    one.droppable.reset();
-  }
-  drop_overtaken(batch.front().completion);
+  for (Started& one : batch) finish(std::move(one.pending), one.completion);
 
   lock.lock();
   in_flight_ -= static_cast<std::uint32_t>(batch.size());
@@ -282,7 +229,7 @@ Result<InferResponse> Pipeline::submit(SharedInputs inputs, FrameInfo frame) {
   ++in_flight_;
   lock.unlock();
   Completion completion;
-  finish(begin({std::move(inputs), std::move(frame)}, options_.cancel, completion), completion);
+  finish(begin({std::move(inputs), std::move(frame)}, completion), completion);
   report(completion);
   lock.lock();
   --in_flight_;

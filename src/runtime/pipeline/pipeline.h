@@ -7,6 +7,7 @@
 //   pipeline->wait();
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -51,6 +52,7 @@ struct PipelineOptions {
   bool is_sequential = false;
   // The callbacks are called without a lock, and may be empty.
   std::function<void(Completion&)> on_result = {};  // one at a time, in the order of the frames
+  // By the source, or by the executor (dropped_frame.h). Such a request has no on_result.
   std::function<void(std::uint64_t count)> on_dropped = {};
   std::function<void(const Error&)> on_failure = {};  // at once, without waiting for earlier results
   std::function<void()> on_end = {};                  // once, after the last result
@@ -58,9 +60,6 @@ struct PipelineOptions {
   // Frames that are waiting share one thread and one write while requests are small and brief. REQUIRES: no request waits for
   // another.
   bool may_batch = false;
-  bool may_drop_backlog = false;  // see drop_backlog()
-  // With `may_drop_backlog`: the latency at which a result stops waiting for earlier requests, which are dropped. Nothing: never.
-  std::function<std::optional<Nanos>()> held_latency_max = {};
 };
 
 class Pipeline : public std::enable_shared_from_this<Pipeline> {
@@ -72,9 +71,6 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   // Runs a frame whose sender waits for the result, on the calling thread. on_result is called for it at once, also concurrently.
   // kOverloaded after stop(), and beyond `in_flight`, where the frame counts as dropped. REQUIRES: no source.
   Result<InferResponse> submit(SharedInputs inputs, FrameInfo frame);
-  // Cancels each request that is in flight now, once its frame is older than `max_age`. It counts as dropped, and has no
-  // on_result. Only with `may_drop_backlog`, and never a piece of video.
-  void drop_backlog(Nanos max_age);
   // Takes no more frames. Requests in flight go on.
   void stop();
   bool is_stopped() const { return stop_.cancelled(); }
@@ -86,9 +82,6 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   using Lock = std::unique_lock<std::mutex>;
   Pipeline(ThreadPool& pool, PipelineOptions options);
   struct Started;
-  struct Droppable;
-  // Null if the frame is not.
-  std::shared_ptr<Droppable> make_droppable(const FrameInfo& frame);
   // Starts up to `count` frames, and waits only for the first. Returns when to poll again.
   std::optional<SteadyTime> start_frames(std::uint64_t count, std::vector<Started>& batch);
   // Polls the source, and runs the frames that it has. True: the calling thread must do the next step too.
@@ -100,23 +93,21 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   Source::Poll poll(bool may_block);
   // Posts the next step if there is capacity, and reports the end. Releases the lock.
   void advance(Lock& lock);
-  std::unique_ptr<Executor::Pending> begin(SourceFrame frame, const CancelToken& cancel, Completion& completion) const;
+  std::unique_ptr<Executor::Pending> begin(SourceFrame frame, Completion& completion) const;
   void finish(std::unique_ptr<Executor::Pending> pending, Completion& completion) const;
-  void drop_overtaken(const Completion& later);
-  bool is_dropped(const Completion& completion) const;
-  void report(Completion& completion) const;
+  void report(Completion& completion);
   void deliver();
 
   ThreadPool& pool_;
   const PipelineOptions options_;
   const CancelToken stop_;
+  std::atomic<std::uint64_t> dropped_ = 0;  // frames before and among the dropped requests since the last result
   std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable ended_;
   std::optional<SteadyTime> due_;  // of the next poll; nothing: the source has ended
   InOrder<Completion> results_;
   SteadyTime finished_;  // the latest among the delivered results
-  std::vector<std::weak_ptr<Droppable>> droppable_;
   std::uint64_t started_ = 0;
   std::uint64_t delivered_ = 0;
   std::uint32_t in_flight_ = 0;

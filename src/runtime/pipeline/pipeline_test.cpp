@@ -10,6 +10,7 @@
 
 #include "core/platform/batch_scope.h"
 #include "core/platform/no_threads.h"
+#include "runtime/executors/dropped_frame.h"
 #include "runtime/pipeline/executor_fixture.h"
 
 namespace tideline {
@@ -87,45 +88,21 @@ TEST(Pipeline, LatencyIncludesTheWaitForEarlierResults) {
   EXPECT_EQ(has_waited, (std::vector{false, true, true}));
 }
 
-TEST(Pipeline, ADroppedBacklogIsCountedAndLaterFramesGoOn) {
-  std::promise<void> is_full;
-  const auto executor = executor_of([&](const InferRequest& request) -> Result<InferResponse> {
-    if (request.frame.number == 1) is_full.set_value();
-    if (request.frame.number < 2) request.cancel.wait_for(std::chrono::minutes(1));
-    if (request.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
-    return InferResponse();
-  });
-  std::vector<std::uint64_t> delivered;
-  std::uint64_t dropped = 0;
-  ThreadPool pool;
-  const PipelineOptions options{.source = clock_source({.frames = 4}),
-                                .executor = executor,
-                                .in_flight = 2,
-                                .on_result = [&](Completion& done) { delivered.push_back(done.request.frame.number); },
-                                .on_dropped = [&](std::uint64_t count) { dropped += count; },
-                                .may_drop_backlog = true};
-  const auto pipeline = Pipeline::start(pool, options).value();
-  is_full.get_future().wait();
-  pipeline->drop_backlog(Nanos(0));
-  pipeline->wait();
-  EXPECT_EQ(dropped, 2U);
-  EXPECT_EQ(delivered, (std::vector<std::uint64_t>{2, 3}));
-}
-
-TEST(Pipeline, ARequestThatHoldsUpALaterResultIsDropped) {
+TEST(Pipeline, FramesThatTheExecutorDropsAreCountedAndLaterOnesGoOn) {
   const auto executor = executor_of([](const InferRequest& request) -> Result<InferResponse> {
-    if (request.frame.number == 0 && request.cancel.wait_for(std::chrono::minutes(1)))
-      return Error{ErrorCode::kCancelled, "interrupted"};
+    if (request.frame.number < 2) return dropped_frame_error();
     return InferResponse();
   });
-  const PipelineEnd end = run_pipeline({.source = clock_source({.rate_per_s = 1000, .frames = 2}),
-                                        .executor = executor,
-                                        .in_flight = 2,
-                                        .may_drop_backlog = true,
-                                        .held_latency_max = [] { return Nanos(0); }},
-                                       ignore_result);
+  using Delivered = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+  Delivered delivered;
+  const auto sink = [&](Completion& done) {
+    delivered.emplace_back(done.request.frame.number, done.request.frame.dropped);
+    return Status();
+  };
+  const PipelineEnd end = run_pipeline({.source = clock_source({.frames = 4}), .executor = executor, .in_flight = 2}, sink);
   EXPECT_FALSE(end.error);
-  EXPECT_EQ(end.dropped, 1U);
+  EXPECT_EQ(end.dropped, 2U);
+  EXPECT_EQ(delivered, (Delivered{{2, 2}, {3, 0}}));
 }
 
 TEST(Pipeline, WaitingResultsWakeTheirSinkTogether) {

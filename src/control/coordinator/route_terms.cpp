@@ -1,0 +1,39 @@
+#include "control/coordinator/route_terms.h"
+
+#include <algorithm>
+
+#include "planning/fleet/replan.h"
+#include "planning/fleet/site.h"
+
+namespace tideline::fleet {
+
+dispatch::RouteTerms terms_of(const Fleet& site, const FleetProfiles& profiles, const Estimate& alone, std::size_t gateway) {
+  dispatch::RouteTerms terms{.latency = alone.latency, .workers = workers_of(site, profiles, gateway)};
+  if (!alone.hops.empty()) {
+    terms.link = dispatch::link_lane(alone.hops.back().from, alone.hops.back().to);
+    terms.link_time = alone.hops.back().forward;
+  }
+  for (const StageEstimate& stage : alone.stages) {
+    const std::size_t node = node_index(site.cluster, stage.node);
+    if (node == gateway)
+      terms.engine_time += stage.compute;
+    else
+      terms.link_time = std::max(terms.link_time, stage.compute / workers_of(site, profiles, node));
+  }
+  if (terms.engine_time > Millis(0)) terms.engine = site.cluster.nodes[gateway].name;
+  return terms;
+}
+
+dispatch::Contract contract_of(const Fleet& site, const FleetProfiles& profiles, const FleetTask& task, std::size_t source,
+                               double rate_share) {
+  const auto adds_noise = [](const Profile* profile) { return profile != nullptr && profile->noise_cut > 0; };
+  return {.priority = task.priority,
+          .guaranteed_hz = rate_share * task.rate_hz * task.sources[source].share,
+          .deadline = task.deadline,
+          // A result that stays on another node must be stored once.
+          .may_duplicate =
+              site.cluster.result_to == ResultTo::kSource.place && std::ranges::none_of(profiles.of_task(task), adds_noise),
+          .group = equality_key(site, task, task.rate_hz)};
+}
+
+}  // namespace tideline::fleet

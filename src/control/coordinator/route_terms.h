@@ -1,0 +1,20 @@
+// What the dispatcher is told about the routes of a fleet's tasks (docs/internals/dispatch.md). Pure.
+#pragma once
+
+#include <string>
+
+#include "planning/cost/cost.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
+#include "runtime/dispatch/contract.h"
+
+namespace tideline::fleet {
+
+// The lanes and times of a route that is predicted so, and begins to compute on `gateway`.
+dispatch::RouteTerms terms_of(const Fleet& site, const FleetProfiles& profiles, const Estimate& alone, std::size_t gateway);
+
+// Of one source, whose plan guarantees `rate_share` of the task's rate. Its source adds whether frames may be dropped.
+dispatch::Contract contract_of(const Fleet& site, const FleetProfiles& profiles, const FleetTask& task, std::size_t source,
+                               double rate_share);
+
+}  // namespace tideline::fleet
