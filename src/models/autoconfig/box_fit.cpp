@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstring>
+#include <functional>
+#include <optional>
 #include <vector>
 
 #include "models/output/boxes.h"
@@ -24,6 +27,17 @@ bool is_object(const Box& box, float width, float height) {
          box.y2 - box.y1 <= 3 * height;
 }
 
+// Without empty ones. Nothing if the step refuses the values.
+std::optional<std::vector<Box>> decoded_boxes(const OutputStep& step, std::span<const TensorView> outputs) {
+  const auto made = run_output_step(step, outputs);
+  if (!made) return std::nullopt;
+  const Buffer& data = made->front().data;
+  std::vector<Box> boxes(data.size() / sizeof(Box));
+  if (!boxes.empty()) std::memcpy(static_cast<void*>(boxes.data()), data.data(), boxes.size() * sizeof(Box));
+  std::erase_if(boxes, [](const Box& box) { return !(box.x2 > box.x1 && box.y2 > box.y1); });
+  return boxes;
+}
+
 }  // namespace
 
 BoxFit fit_of_boxes(const OutputStep& step, std::span<const TensorView> outputs, std::uint32_t width, std::uint32_t height) {
@@ -31,13 +45,10 @@ BoxFit fit_of_boxes(const OutputStep& step, std::span<const TensorView> outputs,
   for (const double share : kThresholdShares) {
     OutputStep lowered = step;
     lowered.score *= share;
-    const auto made = run_output_step(lowered, outputs);
+    const auto made = decoded_boxes(lowered, outputs);
     // What fills up a list of finished boxes may be anything.
     if (!made) return share == 1 ? BoxFit::kRefused : fit;
-    const Buffer& data = made->front().data;
-    std::vector<Box> boxes(data.size() / sizeof(Box));
-    if (!boxes.empty()) std::memcpy(static_cast<void*>(boxes.data()), data.data(), boxes.size() * sizeof(Box));
-    std::erase_if(boxes, [](const Box& box) { return !(box.x2 > box.x1 && box.y2 > box.y1); });
+    const std::vector<Box>& boxes = *made;
     if (boxes.empty()) continue;
     const auto objects = std::count_if(boxes.begin(), boxes.end(), [&](const Box& box) {
       return is_object(box, static_cast<float>(width), static_cast<float>(height));
@@ -46,6 +57,29 @@ BoxFit fit_of_boxes(const OutputStep& step, std::span<const TensorView> outputs,
     fit = BoxFit::kImplausible;
   }
   return fit;
+}
+
+BoxMotion motion_of_boxes(const OutputStep& step, std::span<const TensorView> before, std::span<const TensorView> after,
+                          std::uint32_t pixels) {
+  constexpr std::size_t kBoxesFollowed = 20;
+  auto boxes = decoded_boxes(step, before);
+  const auto moved = decoded_boxes(step, after);
+  if (!boxes || !moved || moved->empty()) return BoxMotion::kUnknown;
+  std::ranges::sort(*boxes, std::greater(), &Box::score);
+  boxes->resize(std::min(boxes->size(), kBoxesFollowed));
+  std::size_t horizontal = 0, vertical = 0;
+  for (const Box& box : *boxes) {
+    const auto across = [&](const Box& other) { return std::abs(other.x1 - box.x1) + std::abs(other.x2 - box.x2); };
+    const auto down = [&](const Box& other) { return std::abs(other.y1 - box.y1) + std::abs(other.y2 - box.y2); };
+    const Box nearest = std::ranges::min(*moved, {}, [&](const Box& other) { return across(other) + down(other); });
+    // One edge may stay at the border of the image. A distant box is another object.
+    const float distance = (across(nearest) + down(nearest)) / static_cast<float>(pixels);
+    if (distance < 0.5F || distance > 4) continue;
+    horizontal += across(nearest) > 2 * down(nearest) ? 1U : 0U;
+    vertical += down(nearest) > 2 * across(nearest) ? 1U : 0U;
+  }
+  if (2 * vertical > boxes->size()) return BoxMotion::kVertical;
+  return horizontal > vertical ? BoxMotion::kHorizontal : BoxMotion::kUnknown;
 }
 
 }  // namespace tideline

@@ -19,4 +19,11 @@ enum class BoxFit : std::uint8_t {
 // Decodes `outputs`, which the model made of a picture of width x height pixels, and judges the boxes with the highest scores.
 BoxFit fit_of_boxes(const OutputStep& step, std::span<const TensorView> outputs, std::uint32_t width, std::uint32_t height);
 
+enum class BoxMotion : std::uint8_t { kUnknown, kHorizontal, kVertical };
+
+// How most boxes move from `before` to `after`, the outputs for the same image shifted to the right by `pixels`. They move
+// vertically if the step takes y for x.
+BoxMotion motion_of_boxes(const OutputStep& step, std::span<const TensorView> before, std::span<const TensorView> after,
+                          std::uint32_t pixels);
+
 }  // namespace tideline

@@ -199,9 +199,6 @@ Decoding queries(const Match& match, ScoreRule rule, Background background) {
 bool are_candidates(const Table& table, const OutputStep& step, const TrialOutputs& trial) {
   if (table.rows == 0 || trial.clues.suppresses) return false;
   if (trial.clues.is_ultralytics()) return true;
-  // Whole numbers in front of relative coordinates are classes.
-  const auto has_fraction = [&](std::int64_t row) { return table(row, 0) != std::floor(table(row, 0)); };
-  if (is_relative(table, 1) && largest_coordinate(table) > 0 && table.count(has_fraction) == 0) return false;
   // Any table of probabilities or key points lies between 0 and 1, so its length must be that of a grid or of DETR's queries.
   const bool has_queries = !table.is_transposed && (table.rows % 50 == 0 || trial.clues.says("detr"));
   return (!step.is_relative || trial.is_dense(table.rows) || has_queries) && are_decoded(table, step, trial);
@@ -419,6 +416,24 @@ bool rules_out_relative_boxes(const Match& match) {
   const Table table(*match.read[0]);
   return largest_coordinate(table) > kRelativeMax ||
          table.count([&](std::int64_t row) { return table(row, 2) < 0 || table(row, 3) < 0; }) > 0;
+}
+
+bool misreads_whole_numbers(const Match& match, const OutputStep& step) {
+  constexpr std::int64_t kListColumnsMax = 7;
+  const bool is_list = step.format == BoxFormat::kDetections;
+  if (match.read.size() > 1 || !(is_list || step.format == BoxFormat::kRows || step.format == BoxFormat::kYolov8)) return false;
+  const Table table(*match.read[0], step.format == BoxFormat::kYolov8);
+  // In a grid or a wide table, a class may have the score 0 or 1 throughout.
+  const bool may_be_list = table.columns <= kListColumnsMax && !match.trial.is_dense(table.rows);
+  const std::vector<BoxColumn> columns =
+      step.columns.empty() ? std::vector<BoxColumn>{kX1, kY1, kX2, kY2, kScore, kClass} : step.columns;
+  for (std::int64_t c = 0; c < (is_list ? std::min(table.columns, std::ssize(columns)) : table.columns); ++c) {
+    const BoxColumn role = is_list ? columns[static_cast<std::size_t>(c)] : c < 4 ? kCx : kScore;
+    const bool needs_fractions = role < kScore ? step.is_relative : role == kScore && may_be_list;
+    if (needs_fractions && table.count([&](std::int64_t row) { return table(row, c) != std::floor(table(row, c)); }) == 0)
+      return true;
+  }
+  return false;
 }
 
 }  // namespace tideline::layouts

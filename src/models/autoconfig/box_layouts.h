@@ -57,4 +57,7 @@ std::optional<Decoding> anchor_grids(const Match& match);
 // Whether the first four columns of the first output include a negative size or a value too large for a relative coordinate.
 bool rules_out_relative_boxes(const Match& match);
 
+// Whether the step takes a column of whole numbers, such as classes, for scores or relative coordinates.
+bool misreads_whole_numbers(const Match& match, const OutputStep& step);
+
 }  // namespace tideline::layouts

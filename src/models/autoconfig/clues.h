@@ -49,7 +49,8 @@ struct Clues {
   std::vector<TensorSpec> known_inputs;    // beside the picture: those with a known_constant()
   std::vector<TensorSpec> unknown_inputs;  // the others that affect an output
   bool takes_readings = false;             // a series or a table: its outputs are classes only on evidence
-  double input_values = 1;                 // the product of the fixed dimensions of the first input
+  bool has_time_axis = false;              // the first input has more dimensions than a batch of rows
+  std::int64_t compressed_width = 0;       // of such rows, if a narrower layer follows as in an autoencoder
   std::vector<DeclaredOutput> outputs;
   std::optional<OwnLabel> label;
   bool suppresses = false;    // the graph has a NonMaxSuppression

@@ -57,7 +57,8 @@ std::string counted(std::int64_t classes) { return fmt::format("{} class{}", cla
 Error needs_a_photo(const Clues& clues, const std::vector<Numbers>& outputs) {
   return Error{ErrorCode::kUnsupported,
                fmt::format("{} found nothing in the trial run ({}), and its file does not say how it writes boxes: run `tideline "
-                           "init` with --input and a photo of something that it detects",
+                           "init` with --input and a photo of something that it detects, or describe it by hand "
+                           "(docs/reference/detectors.md#other-layouts)",
                            printable(clues.file), shapes_of(outputs))};
 }
 
@@ -116,8 +117,8 @@ bool has_class_evidence(const Numbers& output, std::string_view maker, double su
   if (clues.labels.size() == output.values.size() || clues.hub.is_multi_label || maker.ends_with("Softmax")) return true;
   if (output.is_named({"forecast", "reconstr"})) return false;
   if (output.is_named({"logit", "class", "probs", "proba"})) return true;
-  // An autoencoder of scaled readings ends in a sigmoid too.
-  if (maker == "Sigmoid") return static_cast<double>(output.values.size()) != clues.input_values;
+  // Forecasts and autoencoders of scaled readings end in a sigmoid too.
+  if (maker == "Sigmoid") return !clues.has_time_axis && std::ssize(output.values) != clues.compressed_width;
   // A softmax that is written out, or quantised.
   return (maker == "Div" || maker == "Normalizer" || maker == "DequantizeLinear") && std::ranges::min(output.values) >= 0 &&
          std::abs(sum - 1) < 0.01;
@@ -166,8 +167,9 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
     return raw_outputs(kNumericModel, "the model is no classifier: name their numbers under `values`");
   if (clues.takes_readings && !has_class_evidence(output, maker, sum, clues))
     return raw_outputs(kNumericModel,
-                       "nothing shows that they are classes: name their numbers under `values`, or for a classifier "
-                       "write `output: {steps: [softmax, {topk: {k: 1}}]}`");
+                       fmt::format("nothing shows that they are classes: name their numbers under `values`, or for a classifier "
+                                   "write `output: {{steps: [{}{{topk: {{k: 1}}}}]}}`",
+                                   is_activated ? "" : "softmax, "));
   const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
   // Of sound or tokens. No training drives a logit so far.
   constexpr float kLogitMax = 200;
@@ -277,9 +279,9 @@ Error reads_text(const Clues& clues) {
 }
 
 Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues& clues, std::uint32_t width,
-                                 std::uint32_t height) {
+                                 std::uint32_t height, const ShiftedRun& shifted) {
   if (auto refused = refused_by_name(clues)) return std::move(*refused);
-  const TrialOutputs trial{numbers_of(outputs), clues, width, height};
+  const TrialOutputs trial{numbers_of(outputs), clues, width, height, shifted};
   const std::vector<Numbers>& numbers = trial.outputs;
   // A classifier's answer has one long side; of several such outputs the one with as many classes as there are names.
   std::optional<std::size_t> best;
@@ -297,6 +299,14 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
   }
   const Recognition boxes = has_boxes ? recognise_detector(outputs, trial) : Recognition();
   if (boxes.detector) return *boxes.detector;
+  if (!boxes.objection.empty()) {
+    OutputGuess unknown = unknown_layout(numbers, clues);
+    unknown.notes.push_back(
+        fmt::format("the outputs resemble known boxes, but {}. `tideline init` with --input and a photo of "
+                    "something that the model detects gives the most evidence",
+                    boxes.objection));
+    return unknown;
+  }
   const auto is_of_candidates = [&](const Numbers& output) {
     return classes_in(output) > 0 && scores_candidates(output, numbers, clues);
   };

@@ -8,6 +8,7 @@
 #include "core/base/result.h"
 #include "core/tensor/tensor.h"
 #include "models/autoconfig/clues.h"
+#include "models/autoconfig/trial_outputs.h"
 #include "models/output/output_section.h"
 
 namespace tideline {
@@ -41,6 +42,6 @@ Error reads_text(const Clues& clues);
 
 // `outputs` as the model made them of a picture of width x height pixels. kUnsupported says what else the model answers with.
 Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues& clues, std::uint32_t width,
-                                 std::uint32_t height);
+                                 std::uint32_t height, const ShiftedRun& shifted);
 
 }  // namespace tideline

@@ -81,6 +81,18 @@ std::vector<ConstantSection> known_constants(const Clues& clues, const Size& siz
   return constants;
 }
 
+void describe_first_input(const Graph& graph, Clues& clues) {
+  if (graph.inputs.empty()) return;
+  const std::vector<std::int64_t>& shape = graph.tensor(graph.inputs.front()).spec.shape;
+  clues.has_time_axis = shape.size() > 2;
+  const auto is_narrower_layer = [&](const GraphTensor& weight) {
+    if (weight.weight_elements == 0 || weight.spec.shape.size() != 2) return false;
+    const std::int64_t width = std::ranges::min(weight.spec.shape);
+    return width > 1 && width < shape.back();
+  };
+  if (!shape.empty() && std::ranges::any_of(graph.tensors, is_narrower_layer)) clues.compressed_width = shape.back();
+}
+
 class Reader {
  public:
   Reader(const std::string& path, const ReadingOptions& options, const CancelToken& cancel)
@@ -126,9 +138,7 @@ class Reader {
     const SampleKind kind = sample_kind(given_.photo);
     const bool takes_images = clues_.picture && (kind == SampleKind::kImage || kind == SampleKind::kArray);
     clues_.takes_readings = !takes_images && kind != SampleKind::kSound && !takes_tokens(model.graph());
-    if (const Graph& graph = model.graph(); !graph.inputs.empty())
-      for (const std::int64_t dim : graph.tensor(graph.inputs.front()).spec.shape)
-        clues_.input_values *= static_cast<double>(std::max<std::int64_t>(dim, 1));
+    describe_first_input(model.graph(), clues_);
     if (kind != SampleKind::kImage) return read_signal_model(model, options);
     return clues_.picture ? read_picture_model(model, options) : read_array_model(model, options);
   }
@@ -224,6 +234,24 @@ class Reader {
     return run_once(*engine_, model, last_inputs_, cancel_);
   }
 
+  // The last run again, with each row of its image rotated to the right. REQUIRES: that run had an image.
+  Result<std::vector<Tensor>> run_shifted(std::uint32_t pixels) const {
+    std::vector<Tensor> inputs;
+    inputs.reserve(last_inputs_.size());
+    for (const Tensor& input : last_inputs_) inputs.push_back({input.spec, Buffer::copy_of(input.data.span())});
+    const InputSection& section = *last_options_.input;
+    Tensor& image = inputs.back();
+    const std::size_t pixel_bytes =
+        element_bytes(image.spec.dtype) * (section.layout == ImageLayout::kNhwc ? section.channel_count() : 1);
+    const std::size_t row_bytes = pixel_bytes * section.width;
+    for (std::size_t at = 0; at + row_bytes <= image.data.size(); at += row_bytes) {
+      std::byte* const row = image.data.data() + at;
+      std::rotate(row, row + row_bytes - pixel_bytes * pixels, row + row_bytes);
+    }
+    TIDELINE_TRY(const Model model, Model::load(path_, last_options_));
+    return run_once(*engine_, model, inputs, cancel_);
+  }
+
   // Of the last run, as a one-hot row. Fails if it is none of the classes that the file lists.
   Result<Tensor> run_for_label() {
     ModelOptions options = last_options_;
@@ -236,7 +264,13 @@ class Reader {
 
   // `outputs`: of the last run. A model's own label comes before what its numbers look like; a detector's is that of each box.
   Result<OutputGuess> guess_result(const std::vector<Tensor>& outputs, const Size& size = {}) {
-    auto guess = guess_output(outputs, clues_, size[0], size[1]);
+    std::optional<std::vector<Tensor>> shifted_outputs;
+    const auto shifted = [&](std::uint32_t pixels) -> const std::vector<Tensor>& {
+      if (shifted_outputs) return *shifted_outputs;
+      auto again = run_shifted(pixels);
+      return shifted_outputs.emplace(again ? std::move(*again) : std::vector<Tensor>());
+    };
+    auto guess = guess_output(outputs, clues_, size[0], size[1], last_options_.input ? ShiftedRun(shifted) : ShiftedRun());
     if (!clues_.label || (clues_.picture && (!guess || guess->finds_boxes))) return guess;
     const auto label = run_for_label();
     if (label) return guess_by_label(outputs, *label, clues_);

@@ -59,10 +59,7 @@ Evidence mask_task(const Match& match) {
 Evidence target_sizes(const Match& match) { return declared_if(match.trial.clues.takes("orig_target_sizes")); }
 Evidence scale_factor(const Match& match) { return declared_if(match.trial.clues.takes("scale_factor"), kValues); }
 Evidence torchvision(const Match& match) { return declared_if(match.trial.clues.says("torchvision"), kLayout); }
-// With a batch dimension, these columns are EfficientDet's, which puts y before x.
-Evidence flat_name(const Match& match) {
-  return declared_if(match.read[0]->is_named({"flat_predictions"}), values_if(match.read[0]->rank() == 2));
-}
+Evidence flat_name(const Match& match) { return declared_if(match.read[0]->is_named({"flat_predictions"}), kValues); }
 Evidence float_count(const Match& match) {
   // Its converter gives the outputs no telling names. Other exporters put x before y.
   if (match.read[0]->is_named({"box"}) && match.trial.clues.layout == ImageLayout::kNchw) return kNone;
@@ -175,20 +172,50 @@ struct CheckedDecoding {
   std::int64_t classes = 0;  // 0: the shapes do not say
 };
 
+// Of the outputs that the match reads. `outputs` are those of any run of the model.
+std::vector<TensorView> views_of(const Match& match, const std::vector<Tensor>& outputs) {
+  std::vector<TensorView> views;
+  views.reserve(match.read.size());
+  for (const Numbers* output : match.read)
+    views.push_back(view(outputs[static_cast<std::size_t>(output - match.trial.outputs.data())]));
+  return views;
+}
+
 // Runs the step that will later read these outputs.
 CheckedDecoding check_decoding(const OutputStep& step, const Match& match, const std::vector<Tensor>& outputs) {
   const TrialOutputs& trial = match.trial;
-  std::vector<TensorView> views;
   std::vector<TensorSpec> specs;
-  for (const Numbers* output : match.read) {
-    views.push_back(view(outputs[static_cast<std::size_t>(output - trial.outputs.data())]));
-    specs.push_back(output->spec);
-  }
+  specs.reserve(match.read.size());
+  for (const Numbers* output : match.read) specs.push_back(output->spec);
   if (!output_step_specs(step, specs, OpenSizes::kLargest)) return {};
   const auto count = class_count(step, specs);
   const std::int64_t classes = count && *count != kUnknownDim ? *count : 0;
   if (!trial.clues.labels.empty() && classes > 0 && std::cmp_not_equal(classes, trial.clues.labels.size())) return {};
-  return {fit_of_boxes(step, views, trial.width, trial.height), classes};
+  return {fit_of_boxes(step, views_of(match, outputs), trial.width, trial.height), classes};
+}
+
+// Plausible boxes do not prove a layout: other orders of the columns give them too. Empty if nothing speaks against this one.
+std::string_view objection_to(const ExportSignature& row, const Match& match, const layouts::Decoding& decoding,
+                              const std::vector<Tensor>& outputs) {
+  // A whole cell of the coarsest grid, so that a convolutional network finds the same boxes again.
+  constexpr std::uint32_t kShiftPixels = 32;
+  const TrialOutputs& trial = match.trial;
+  if (layouts::misreads_whole_numbers(match, decoding.step))
+    return "a column of scores or coordinates has only whole numbers, so it may hold classes";
+  if (!trial.shifted) return {};
+  const std::uint32_t pixels = std::clamp(trial.width / 8, 1U, kShiftPixels);
+  const std::vector<Tensor>& shifted = trial.shifted(pixels);
+  const BoxMotion motion = shifted.size() == outputs.size()
+                               ? motion_of_boxes(decoding.step, views_of(match, outputs), views_of(match, shifted), pixels)
+                               : BoxMotion::kUnknown;
+  if (motion == BoxMotion::kVertical)
+    return "x and y are in another order: the boxes move down when the image moves to the right";
+  const bool is_from_tensorflow = trial.clues.layout == ImageLayout::kNhwc || trial.clues.facts.producer == "tf2onnx";
+  const bool is_plain_list =
+      row.family == Family::kOther && decoding.step.format == BoxFormat::kDetections && !decoding.needs_nms;
+  if (motion == BoxMotion::kUnknown && is_from_tensorflow && is_plain_list)
+    return "models from TensorFlow often put y before x, and the trial run did not show the order";
+  return {};
 }
 
 // 0 rejects the row. A declaration outlasts implausible boxes, which untrained weights give.
@@ -239,13 +266,18 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
     for (const Match& match : matches_of(row, trial)) {
       const Evidence evidence = model_type.empty() ? row.evidence(match) : Evidence::kLayout;
       if (evidence == Evidence::kNone || strength_of(evidence, BoxFit::kExplains) <= strongest) continue;
-      // Values cannot tell y from x, and only TensorFlow's rows have y first.
+      // Only TensorFlow's rows have y first.
       if (row.family != Family::kTensorflow && match.read[0]->is_named({"y1x1", "yxyx"})) continue;
       const std::optional<layouts::Decoding> decoding = row.decoding(match);
       if (!decoding) continue;
       // An unknown input may be a size that scales the boxes. Its synthetic value, at most 1, would make them look relative.
       if (!trial.clues.unknown_inputs.empty() && decoding->step.is_relative && evidence != Evidence::kDeclared) continue;
       const CheckedDecoding checked = check_decoding(decoding->step, match, outputs);
+      if (evidence == Evidence::kValues && checked.fit == BoxFit::kExplains)
+        if (const std::string_view objection = objection_to(row, match, *decoding, outputs); !objection.empty()) {
+          if (found.objection.empty()) found.objection = objection;
+          continue;
+        }
       found.best_fit = std::max(found.best_fit, checked.fit);
       if (strength_of(evidence, checked.fit) <= strongest) continue;
       strongest = strength_of(evidence, checked.fit);

@@ -17,6 +17,7 @@ struct Recognition {
   std::optional<OutputGuess> detector = {};
   std::string_view model_type = {};    // Frigate's name for the layout, if it has one
   BoxFit best_fit = BoxFit::kRefused;  // without a detector: how far the best row came
+  std::string_view objection = {};     // without a detector: what speaks against a row whose boxes looked plausible
 };
 
 // `outputs` are the tensors of `trial`. A `model_type` is the user's statement of the layout: only its rows are tried, and they

@@ -85,16 +85,62 @@ TEST_F(SignaturesTest, AHeadForTheSceneLeavesItADetector) {
   }
 }
 
-TEST_F(SignaturesTest, KnownShapesWithOtherColumnsGiveNoBoxes) {
-  test::Fixed class_first = scattered("class, relative corners, score", {1, 300, 6}, 0.1F, 0.9F);
-  for (std::size_t row = 0; row < 300; ++row) class_first.values[6 * row] = static_cast<float>(row % 2);
-  const test::Fixed y_first{
-      "image, y before x, score, class", {1, 2, 7}, {0, 8, 20, 40, 50, 0.9F, 3, 0, 30, 10, 60, 30, 0.8F, 17}};
-  const test::Fixed named{"image_y1x1y2x2_score_class", {2, 7}, y_first.values};
-  for (const test::Fixed& output : {class_first, y_first, named}) {
-    const auto reading = read(test::answering({output}));
-    EXPECT_FALSE(reading && reading->config.output) << output.name;
+TEST_F(SignaturesTest, AColumnOfClassesIsNeitherAScoreNorACoordinate) {
+  // `at`: the column of the classes, which are 0 or alternate. The others are relative corners and then a score.
+  for (const std::size_t at : {0U, 4U})
+    for (const std::size_t classes : {1U, 2U})
+      for (const float score : {0.0F, 0.02F}) {
+        std::vector<float> values;
+        for (std::size_t i = 0; i < 300; ++i) {
+          const float place = 0.1F + static_cast<float>(i % 40) / 100;
+          std::vector<float> row{place, 0.6F - place, place + 0.3F, 0.9F - place, score};
+          row.insert(row.begin() + static_cast<std::ptrdiff_t>(at), static_cast<float>(i % classes));
+          values.insert(values.end(), row.begin(), row.end());
+        }
+        const auto reading = read(test::answering({{"output", {1, 300, 6}, values}}));
+        EXPECT_FALSE(reading && reading->config.output) << "column " << at << ", " << classes << " classes, score " << score;
+      }
+}
+
+// One final box in a row of 7 values. The columns `first` and `first` + 2 follow the darkest column of the image.
+onnx::ModelProto following_detector(std::size_t first, bool is_channels_last) {
+  onnx::ModelProto proto = test::empty_model();
+  test::add_input(proto, "images", is_channels_last ? test::Dims{1, 64, 64, 3} : test::Dims{1, 3, 64, 64});
+  const auto set = [](onnx::NodeProto* node, const char* name, std::int64_t value) {
+    test::add_attribute(node, name, onnx::AttributeProto::INT)->set_i(value);
+  };
+  auto* mean = test::add_node(proto, "ReduceMean", {"images"}, {"columns"});
+  test::set_ints(mean, "axes", {0, 1, is_channels_last ? 3 : 2});
+  set(mean, "keepdims", 0);
+  test::add_node(proto, "ArgMin", {"columns"}, {"darkest"});
+  set(test::add_node(proto, "Cast", {"darkest"}, {"x"}), "to", onnx::TensorProto::FLOAT);
+  std::vector<float> follows(14, 0);
+  follows[first] = follows[first + 2] = 1;
+  const std::vector<float> rows{0, 12, 12, 36, 36, 0.9F, 3, 0, 0, 0, 0, 0, 0, 0};
+  test::add_weight(proto, "follows", {1, 2, 7})->set_raw_data(follows.data(), follows.size() * sizeof(float));
+  test::add_weight(proto, "rows", {1, 2, 7})->set_raw_data(rows.data(), rows.size() * sizeof(float));
+  test::add_node(proto, "Mul", {"x", "follows"}, {"shift"});
+  test::add_node(proto, "Add", {"rows", "shift"}, {"output"});
+  test::add_output(proto, "output", {1, 2, 7});
+  return proto;
+}
+
+TEST_F(SignaturesTest, AShiftedImageTellsXFromY) {
+  for (const bool is_channels_last : {false, true}) {
+    EXPECT_EQ(read(following_detector(1, is_channels_last)).value().config.output.value().steps[0].columns.at(1), BoxColumn::kX1);
+    const Reading y_first = read(following_detector(2, is_channels_last)).value();
+    EXPECT_FALSE(y_first.config.output);
+    EXPECT_THAT(y_first.notes, Contains(HasSubstr("x and y are in another order")));
+    EXPECT_THAT(y_first.notes, Contains(HasSubstr("#other-layouts")));
   }
+}
+
+TEST_F(SignaturesTest, WithoutMotionTheFileDecidesTheOrderOfTheAxes) {
+  const test::Fixed list{"output", {1, 2, 7}, {0, 8, 20, 40, 50, 0.9F, 3, 0, 30, 10, 60, 30, 0.8F, 17}};
+  EXPECT_TRUE(read(test::answering({list})).value().config.output);
+  EXPECT_THAT(read(test::answering({list}, {1, 64, 64, 3})).value().notes, Contains(HasSubstr("y before x")));
+  const auto named = read(test::answering({{"image_y1x1y2x2_score_class", {2, 7}, list.values}}));
+  EXPECT_FALSE(named && named->config.output);
 }
 
 TEST_F(SignaturesTest, SizesHaveTheOrderOfTheirExporter) {
@@ -152,12 +198,25 @@ TEST_F(SignaturesTest, ReadingsGiveClassesOnlyOnEvidence) {
   activated.mutable_graph()->mutable_output(0)->set_name("y");
   for (const onnx::ModelProto& proto : {series("logits"), labelled, activated})
     EXPECT_EQ(read(proto).value().what, "a classifier of 3 classes");
-  activated.mutable_graph()->mutable_node()->rbegin()->set_op_type("Sigmoid");
-  EXPECT_THAT(read(activated).value().notes, Contains(HasSubstr("only a final sigmoid suggests classes")));
-  onnx::ModelProto autoencoder = test::answering({scattered("output", {1, 8}, -1, 1)}, {1, 8});
-  test::add_node(autoencoder, "Sigmoid", {"output"}, {"y"});
-  autoencoder.mutable_graph()->mutable_output(0)->set_name("y");
-  EXPECT_FALSE(read(autoencoder).value().config.output);
+}
+
+TEST_F(SignaturesTest, AFinalSigmoidGivesClassesUnlessItMayRestoreReadings) {
+  const auto has_classes = [&](const test::Dims& input, std::int64_t hidden, std::int64_t outputs) {
+    onnx::ModelProto proto = test::empty_model();
+    test::add_input(proto, "x", input);
+    test::add_weight(proto, "first", {8, hidden}, 0.1F);
+    test::add_weight(proto, "second", {hidden, outputs}, 0.1F);
+    test::add_node(proto, "Flatten", {"x"}, {"row"});
+    test::add_node(proto, "MatMul", {"row", "first"}, {"hidden"});
+    test::add_node(proto, "MatMul", {"hidden", "second"}, {"sums"});
+    test::add_node(proto, "Sigmoid", {"sums"}, {"y"});
+    test::add_output(proto, "y", {1, outputs});
+    return read(proto).value().config.output.has_value();
+  };
+  EXPECT_TRUE(has_classes({1, 8}, 4, 3));
+  EXPECT_TRUE(has_classes({1, 8}, 16, 8)) << "as many labels as features";
+  EXPECT_FALSE(has_classes({1, 8}, 4, 8)) << "an autoencoder";
+  EXPECT_FALSE(has_classes({1, 8, 1}, 16, 3)) << "a forecast";
 }
 
 TEST_F(SignaturesTest, ImportedWeightsTakeAnyPhotoUpright) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <string_view>
 #include <vector>
@@ -24,12 +25,16 @@ struct Numbers {
 };
 std::vector<Numbers> numbers_of(const std::vector<Tensor>& outputs);
 
+// The outputs of another run, with the image shifted to the right by so many pixels. Empty if that run fails.
+using ShiftedRun = std::function<const std::vector<Tensor>&(std::uint32_t pixels)>;
+
 // A run on one image of width x height pixels. The clues must outlive it.
 struct TrialOutputs {
   std::vector<Numbers> outputs;
   const Clues& clues;
   std::uint32_t width = 0;
   std::uint32_t height = 0;
+  ShiftedRun shifted = {};  // may be empty
 
   // The number of cells in the grids of the strides 8, 16 and 32.
   std::int64_t cells() const;
