@@ -73,8 +73,9 @@ struct PrivatePrediction {
 
 void print_private_plan(const Context& context, const PrivateModel& parts, const std::optional<PrivatePrediction>& prediction) {
   const PublicModel& model = parts.device;
-  std::optional<double> safe;
-  if (model.scales) safe = twoparty::input_limit(*model.scales);
+  const std::optional<double>& safe = parts.safe_magnitude;
+  std::optional<double> most;
+  if (model.scales) most = twoparty::input_limit(*model.scales);
   const twoparty::Cost cost = twoparty::cost_of(model.circuit);
   const PrivateTraffic traffic = traffic_of(cost);
   std::vector<std::string> cut;
@@ -84,6 +85,7 @@ void print_private_plan(const Context& context, const PrivateModel& parts, const
     json["cut"] = cut;
     json["hidden_weights"] = cost.weights;
     json["safe_magnitude"] = safe ? nlohmann::json(*safe) : nlohmann::json(nullptr);
+    json["max_magnitude"] = most ? nlohmann::json(*most) : nlohmann::json(nullptr);
     json["approximations"] = model.approximations;
     json["latency_ms"] = prediction ? nlohmann::json(prediction->times.total().count()) : nlohmann::json(nullptr);
     fmt::print("{}\n", nlohmann::json{{"private", json}}.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
@@ -92,8 +94,9 @@ void print_private_plan(const Context& context, const PrivateModel& parts, const
   if (is_prose(context))
     fmt::print("private from '{}' on, with {} hidden weights; the device has {}\n{}\n", fmt::join(cut, "', '"), cost.weights,
                model.head.empty() ? "no layers" : "the layers before it", describe(traffic));
-  if (is_prose(context) && safe)
-    fmt::print("values at the cut may be within +-{}; a request that would overflow is refused\n", *safe);
+  if (is_prose(context) && most)
+    fmt::print("values at the cut must be within +-{}; a request whose hidden values would overflow is refused{}\n", *most,
+               safe ? fmt::format(", which none within +-{} is", *safe) : "");
   if (!prediction) return;
   const PrivateRoles& roles = prediction->roles;
   report::Table table({{"one request", "what", report::Table::kLeft}, {"predicted", "predicted_ms"}});

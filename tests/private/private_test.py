@@ -449,12 +449,25 @@ class Private(unittest.TestCase):
 
     def test_plan_states_the_inputs_that_cannot_overflow(self):
         gain = max(np.abs(WEIGHTS["conv"]).sum((1, 2, 3)).max(), *(np.abs(WEIGHTS[name]).sum(0).max() for name in ("hidden", "last")))
-        self.assertEqual(self.plan["safe_magnitude"], 2 ** np.floor(np.log2(2**22 / gain)))
+        self.assertEqual(self.plan["max_magnitude"], 2 ** np.floor(np.log2(2**22 / gain)))
         for model in ("net.onnx", "net.public"):
-            self.assertIn(f"within +-{self.plan['safe_magnitude']:.0f};", self.tideline("plan", model, "--private").stdout)
+            self.assertIn(f"within +-{self.plan['max_magnitude']:.0f};", self.tideline("plan", model, "--private").stdout)
         for factor, text in ((2, "has an element that is not finite or too large"), (1, "a hidden value of this request")):
-            np.save(self.folder / "large.npy", (factor * self.plan["safe_magnitude"] * np.sign(SAMPLES[:1, None] - 0.5)).astype("f"))
+            np.save(self.folder / "large.npy", (factor * self.plan["max_magnitude"] * np.sign(SAMPLES[:1, None] - 0.5)).astype("f"))
             self.refused(text, *self.run_arguments(inputs="large.npy"))
+
+    def test_the_worst_input_at_the_safe_magnitude_has_its_result(self):
+        random, node = np.random.default_rng(204), helper.make_node
+        a, b = (random.normal(size=shape).astype("f") for shape in ((256, 64), (64, 5)))
+        save_model(self.folder / "worst.onnx", [node("MatMul", ["x", "a"], ["h"]), node("Relu", ["h"], ["r"]),
+                                                node("MatMul", ["r", "b"], ["y"])], {"a": a, "b": b}, [1, 256], [1, 5])
+        safe = self.export("worst", "worst.onnx")["safe_magnitude"]
+        worst = safe * np.sign(a[None, :, np.abs(a).sum(0).argmax()])
+        np.save(self.folder / "worst.npy", worst)
+        self.run_private(model="worst.public", inputs="worst.npy")
+        np.testing.assert_allclose(np.load(self.folder / "out/output0.npy"), np.maximum(worst @ a, 0) @ b, rtol=1e-3)
+        np.save(self.folder / "worst.npy", 2 * worst)
+        self.refused("a hidden value of this request", *self.run_arguments("worst.public", inputs="worst.npy"))
 
     def test_small_readings_that_the_graph_standardises(self):
         node, unit = helper.make_node, np.float32(2e-6)

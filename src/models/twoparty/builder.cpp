@@ -23,6 +23,12 @@ constexpr std::uint32_t kCheckedBlockMax = 32, kCheckedBlocksMin = 64;
 // A size above the limit stays above it, for validate() to report.
 std::uint32_t narrow_size(std::uint64_t size) { return static_cast<std::uint32_t>(std::min<std::uint64_t>(size, UINT32_MAX)); }
 
+// How many elements share one comparison, of their sum with the limit.
+std::uint32_t checked_block(const Circuit& circuit, const CheckedValue& value) {
+  const std::uint32_t size = circuit.gates[value.gate].size;
+  return value.is_signed ? 1 : std::clamp(std::bit_floor(size / kCheckedBlocksMin), 1U, kCheckedBlockMax);
+}
+
 }  // namespace
 
 GateId CircuitBuilder::append(Gate gate, std::vector<double> secrets) {
@@ -184,8 +190,7 @@ void CircuitBuilder::add_range_check(std::span<const CheckedValue> checked, int 
   // Positive where an element is too large. The limit depends on the weights, so it is one of them.
   std::vector<GateId> excesses;
   for (const CheckedValue& value : checked) {
-    const std::uint32_t size = circuit_.gates[value.gate].size;
-    const std::uint32_t block = value.is_signed ? 1 : std::clamp(std::bit_floor(size / kCheckedBlocksMin), 1U, kCheckedBlockMax);
+    const std::uint32_t block = checked_block(circuit_, value);
     const GateId x = means_of(value.gate, block);
     const GateId above = add_constant(x, {{-std::ldexp(1.0, exponent) / block}}, false);
     excesses.push_back(above);
@@ -238,6 +243,11 @@ Result<Lowered> CircuitBuilder::finish() && {
   // The decoder refuses exponents that no float32 needs.
   if (!exponent || !decode_scales(encode_scales(lowered.scales), circuit_))
     return Error{ErrorCode::kUnsupported, "[two-party] no scales keep the values of these layers within the fixed-point range"};
+  std::vector<double> limits;
+  limits.reserve(checked.size());
+  for (const CheckedValue& value : checked) limits.push_back(std::ldexp(1.0, *exponent) / checked_block(circuit_, value));
+  if (const auto passing = passing_exponent(circuit_, lowered.weights, checked, limits, *exponent))
+    lowered.safe_magnitude = std::ldexp(input_limit(lowered.scales), *passing - *exponent);
   if (!checked.empty()) {
     add_range_check(checked, *exponent);
     TIDELINE_CHECK_OK(validate(circuit_));

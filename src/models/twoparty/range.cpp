@@ -37,6 +37,14 @@ Growth growth_by_secrets(const Gate& gate, std::span<const Word> secrets) {
   return growth;
 }
 
+std::vector<Growth> growths_of(const Circuit& circuit, const Weights& weights) {
+  std::vector<Growth> growths;
+  growths.reserve(weights.of_gate.size());
+  for (std::size_t index = 0; index < weights.of_gate.size(); ++index)
+    growths.push_back(growth_by_secrets(circuit.gates[index], weights.of_gate[index]));
+  return growths;
+}
+
 // The extremes lie at the ends of the interval, or at a knot.
 double piecewise_bound(const Gate& gate, double bound) {
   const auto at = [&](double x) {
@@ -128,9 +136,7 @@ std::vector<CheckedValue> values_to_check(const Circuit& circuit) {
 }
 
 std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked) {
-  std::vector<Growth> growths;
-  for (std::size_t index = 0; index < weights.of_gate.size(); ++index)
-    growths.push_back(growth_by_secrets(circuit.gates[index], weights.of_gate[index]));
+  const std::vector<Growth> growths = growths_of(circuit, weights);
   std::vector<bool> is_checked(growths.size());
   for (const CheckedValue& value : checked) {
     const Gate& gate = circuit.gates[value.gate];
@@ -140,6 +146,23 @@ std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights,
   // Below 1, no model has room for its values.
   for (int exponent = std::ilogb(kMagnitudeLimit) - 1; exponent >= 0; --exponent)
     if (stays_in_range(circuit, growths, is_checked, std::ldexp(1.0, exponent))) return exponent;
+  return std::nullopt;
+}
+
+std::optional<int> passing_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked,
+                                    std::span<const double> limits, int most) {
+  const std::vector<Growth> growths = growths_of(circuit, weights);
+  // Smaller inputs are 0 in fixed point.
+  for (int exponent = most; exponent >= -static_cast<int>(kValueFraction); --exponent) {
+    std::vector<double> bounds(circuit.inputs.size(), std::ldexp(1.0, exponent + static_cast<int>(kValueFraction)));
+    for (std::size_t index = bounds.size(); index < growths.size(); ++index)
+      bounds.push_back(gate_bound(circuit, circuit.gates[index], growths[index], bounds));
+    bool passes = true;
+    for (std::size_t i = 0; i < checked.size(); ++i)
+      passes =
+          passes && bounds[checked[i].gate] < std::ldexp(limits[i], static_cast<int>(circuit.gates[checked[i].gate].fraction));
+    if (passes) return exponent;
+  }
   return std::nullopt;
 }
 

@@ -23,4 +23,9 @@ std::vector<CheckedValue> values_to_check(const Circuit& circuit);
 // It takes the worst case of every gate. REQUIRES: the weights are the circuit's.
 std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked);
 
+// The largest e such that inputs up to 2^e in magnitude keep every checked value within its element of `limits`, and so always
+// pass the check. Nothing if the biases alone may exceed a limit. `most` is the result of safe_exponent().
+std::optional<int> passing_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked,
+                                    std::span<const double> limits, int most);
+
 }  // namespace tideline::twoparty
