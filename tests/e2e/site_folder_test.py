@@ -10,6 +10,7 @@ import socket
 import sqlite3
 import subprocess
 import sys
+import time
 import unittest
 import urllib.error
 import urllib.request
@@ -238,16 +239,29 @@ class Sites(Commands):
             (self.folder / "token").write_text(token)
             self.tideline("trust", "join", issuer, "--token-file", "token", "--out", token[-8:], exit_code=exit_code)
 
+        def warnings():
+            done = subprocess.run([BINARY, "doctor", "home", "--no-links", "-o", "json"], cwd=self.folder, capture_output=True,
+                                  text=True, timeout=120, check=False)
+            return [each["fix"] for each in json.loads(done.stdout)["findings"] if "nor invited" in each["message"]]
+
         def in_ledger(statement):
             with contextlib.closing(sqlite3.connect(self.folder / "home/trust/authority/ledger.sqlite")) as ledger:
                 return ledger.execute(statement).fetchall()
 
         kept, deleted = invite("kept"), invite("deleted")
-        # As 1.0.0 leaves it.
-        in_ledger("DROP TABLE invitations")
-        (invited / "deleted.txt").unlink()
+        invite("old", "--out", "old-trust")
+        for name in ("deleted", "old"):
+            (invited / f"{name}.txt").unlink()
+        # Times of tokens are whole seconds.
+        time.sleep(1.1)
         manual = json.loads(self.tideline("trust", "token", "home/trust/authority", "manual", "--role", "node",
                                           "-o", "json"))["token"]
+        # As 1.0.0 leaves it.
+        in_ledger("DROP TABLE invitations")
+        (fix,) = warnings()
+        self.assertRegex(fix, "tideline trust revoke .*home/trust/authority old`")
+        self.tideline(*shlex.split(fix.split("`")[1])[1:])
+        self.assertEqual(warnings(), [])
         watch = self.start(*command)
         self.logged(watch, "(invited nodes join)")
         join(kept, 0)
@@ -266,7 +280,7 @@ class Sites(Commands):
         join(first, 6)
         join(second, 0)
         self.stop(watch)
-        self.assertEqual(in_ledger("SELECT name FROM certificates WHERE revoked ORDER BY name"), [("far",), ("kept",)])
+        self.assertEqual(in_ledger("SELECT name FROM certificates WHERE revoked ORDER BY name"), [("far",), ("kept",), ("old",)])
 
     def test_a_saved_site_uses_the_node_that_listens_at_its_address(self):
         # The address is fixed, so this needs a network of its own.

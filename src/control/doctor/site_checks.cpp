@@ -14,10 +14,12 @@
 #include "control/coordinator/control.h"
 #include "control/doctor/checks.h"
 #include "control/site/folder.h"
+#include "control/site/invitation_ledger.h"
 #include "control/site/invitations.h"
 #include "control/tasks/fleet_models.h"
 #include "control/watch/model_choice.h"
 #include "core/base/limits.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/local_socket.h"
 #include "core/platform/thread_pool.h"
 #include "models/hub/resolve.h"
@@ -217,6 +219,23 @@ void check_unused_nodes(const std::string& file, const fleet::Fleet& fleet, Repo
                                            invited.address.port)});
 }
 
+// Release 1.0.0 revoked nothing when an invitation's file was deleted, and no release does when a node leaves the cluster file.
+void check_unused_certificates(const std::string& file, const Cluster& cluster, Report& report) {
+  const auto folder = site::folder_of(file);
+  if (!folder || !site::has(*folder, site::kAuthorityFolder)) return;
+  const std::string root = site::path_in(*folder, site::kAuthorityFolder);
+  const auto names = site::names_without_invitation(*folder, cluster);
+  if (!names) {
+    report.findings.push_back({Severity::kNote, Check::kCertificate, root,
+                               "its certificates were not checked: " + cause_of(names.error()), "run as the site's user"});
+    return;
+  }
+  for (const std::string& name : *names)
+    report.findings.push_back(
+        {Severity::kWarning, Check::kCertificate, name, "has a valid certificate, but is neither a node of this site nor invited",
+         fmt::format("unless you still need it, run `tideline trust revoke {} {}`", shell_word(root), name)});
+}
+
 }  // namespace
 
 Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fleet, Report& report, const Control& control) {
@@ -248,6 +267,7 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
     if (!probe.finding.message.empty()) report.findings.push_back(std::move(probe.finding));
   if (status.is_object()) check_running(status, report);
   check_unused_nodes(file, fleet, report);
+  check_unused_certificates(file, fleet.cluster, report);
   std::ranges::stable_sort(report.findings, std::greater(), &Finding::severity);
   return SiteSummary{
       .models = fleet.models.size(), .sources = fleet.tasks.size(), .sinks = sinks.size(), .is_running = status.is_object()};

@@ -1,5 +1,8 @@
 #include "control/site/invitation_ledger.h"
 
+#include <chrono>
+#include <filesystem>
+#include <utility>
 #include <vector>
 
 #include "control/site/folder.h"
@@ -15,6 +18,16 @@ std::string invitation_file(const std::string& name) { return "../invited/" + na
 
 bool is_member(const Cluster& cluster, const std::string& name) { return node_index(cluster, name) < cluster.nodes.size(); }
 
+// `fleet invite` writes a file after it has made its token, so a token that is newer than the folder's last change is not from
+// it.
+bool may_be_of_deleted_invitation(const authority::TokenRecord& token, const std::string& root) {
+  std::error_code missing;
+  const auto changed = std::filesystem::last_write_time(path_in(root, "../invited"), missing);
+  return !missing && token.serial.empty() && token.grant.subject.hosts.empty() &&
+         token.grant.lifetime == authority::kRenewedLifetime &&
+         token.expires - authority::kTokenLifetime <= std::chrono::file_clock::to_sys(changed);
+}
+
 // Releases up to 1.0.0 bound nothing. Their invitations are known by their files, and by unused tokens with the settings of
 // `fleet invite`.
 Status bind_earlier_invitations(Ledger& ledger, const std::string& root, const Cluster& cluster) {
@@ -25,10 +38,7 @@ Status bind_earlier_invitations(Ledger& ledger, const std::string& root, const C
   };
   TIDELINE_TRY(const auto tokens, ledger.tokens());
   for (const authority::TokenRecord& token : tokens) {
-    const bool is_like_invitation = has(root, "../invited") && token.serial.empty() && token.grant.subject.hosts.empty() &&
-                                    token.grant.lifetime == authority::kRenewedLifetime &&
-                                    token.expires <= trust::wall_now() + authority::kTokenLifetime;
-    if (is_like_invitation || has(root, invitation_file(token.grant.subject.name)))
+    if (may_be_of_deleted_invitation(token, root) || has(root, invitation_file(token.grant.subject.name)))
       TIDELINE_CHECK_OK(bind(token.hash, token.grant.subject));
     else if (!files.contains(token.hash))
       TIDELINE_CHECK_OK(ledger.set_invitation_file(token.hash, ""));
@@ -50,8 +60,9 @@ Result<std::vector<std::string>> revoke_tokens_without_invitation(const std::str
     if (file.empty() || has(root, file)) continue;
     TIDELINE_TRY(auto tokens, ledger.tokens(credential));
     if (!tokens.empty() && tokens.front().serial.empty()) {
-      tokens.front().revoked = true;
-      TIDELINE_CHECK_OK(ledger.add(tokens.front()));
+      // Its entry stays, so that a refusal can give the reason.
+      if (!std::exchange(tokens.front().revoked, true)) TIDELINE_CHECK_OK(ledger.add(tokens.front()));
+      continue;
     }
     TIDELINE_TRY(const auto issued,
                  ledger.certificates(Ledger::By::kSerial, tokens.empty() ? credential : tokens.front().serial));
@@ -87,6 +98,21 @@ Status revoke_without_invitation(const std::string& folder, const Cluster& clust
     TIDELINE_CHECK_OK(opened.revoke_serial(serial));
   }
   return {};
+}
+
+Result<std::set<std::string>> names_without_invitation(const std::string& folder, const Cluster& cluster) {
+  const std::string root = path_in(folder, kAuthorityFolder);
+  TIDELINE_TRY(Ledger ledger, Ledger::open(root));
+  TIDELINE_TRY(const auto certificates, ledger.certificates(Ledger::By::kAll));
+  std::set<std::string> names;
+  for (const authority::CertificateRecord& certificate : certificates) {
+    const trust::Identity& identity = certificate.identity;
+    const bool is_valid = !certificate.revoked && identity.not_after > trust::wall_now();
+    if (is_valid && certificate.grant.subject.role == trust::Role::kNode && !is_member(cluster, identity.name) &&
+        !has(root, invitation_file(identity.name)))
+      names.insert(identity.name);
+  }
+  return names;
 }
 
 }  // namespace tideline::site

@@ -1,7 +1,8 @@
-// Ties tokens and certificates to the file of their invitation, so that they are worthless once it is deleted. Internal to site/.
-// `folder` is the site's. REQUIRES: the lock of its trust folder.
+// Ties tokens and certificates to the file of their invitation, so that they are worthless once it is deleted. `folder` is the
+// site's. REQUIRES, to change something: the lock of its trust folder.
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "core/base/result.h"
@@ -15,5 +16,7 @@ Status bind_to_invitation(const std::string& folder, const std::string& name, co
 Status release_from_invitation(const std::string& folder, const std::string& name);
 // Revokes what is bound to a missing file, except the certificates of the cluster's nodes.
 Status revoke_without_invitation(const std::string& folder, const Cluster& cluster);
+// The names with a valid node certificate that are neither in the cluster nor invited.
+Result<std::set<std::string>> names_without_invitation(const std::string& folder, const Cluster& cluster);
 
 }  // namespace tideline::site

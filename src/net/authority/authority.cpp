@@ -275,10 +275,12 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
   if (tokens.empty()) return bad_token("is unknown");
   const TokenRecord& token = tokens.front();
   const Subject& subject = token.grant.subject;
-  if (token.revoked) return bad_token("was revoked");
   TIDELINE_TRY(auto invitations, ledger.invitation_files());
   if (const std::string& file = invitations[token.hash]; !file.empty() && !has_file(folder_, file))
-    return bad_token("belongs to an invitation that was withdrawn");
+    return bad_token(
+        "was revoked: its invitation was withdrawn, or it is from `trust token` of release 1.0.0 and cannot be told from a "
+        "withdrawn invitation");
+  if (token.revoked) return bad_token("was revoked");
   if ((!application.name.empty() && application.name != subject.name) || application.role.value_or(subject.role) != subject.role)
     return Error{ErrorCode::kPermissionDenied,
                  fmt::format("[trust] the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),
