@@ -115,6 +115,15 @@ class StoredSiteTrust(release_test.Case):
         write_json(site.folder / "member.yaml", {"nodes": [{"name": "server", "tier": "edge", "address": NODES["server"]}]})
         self.assertTrue(site.json("status", "member.yaml", "--trust", "home/trust/coordinator")["nodes"][0]["up"])
 
+    def test_a_stored_ledger_ties_credentials_to_their_invitations(self):
+        site = self.open_site(600)
+        # It adds `guest` and `remote`, whose files the site lacks.
+        shutil.copyfile(SAMPLE.parent / "ledger-1-invitations.sqlite", site.folder / "home/trust/authority/ledger.sqlite")
+        site.run("fleet", "invite", "home", "next", "--address", f"{HOST}:27437", "--out", "next-trust")
+        shown = site.json("trust", "show", "home/trust/authority", "--all")
+        revoked = {each["name"] for each in shown["certificates"] + shown["tokens"] if each["state"] == "revoked"}
+        self.assertEqual(revoked, {"gone", "guest", "remote"})
+
     def test_the_member_renews_its_certificate_at_the_stored_address(self):
         site = self.open_site(70 * DAY_S)
         site.start_site("watch", "--site", "home")

@@ -41,6 +41,18 @@ TEST(VisitStore, StoredBoxesStillOpen) {
   EXPECT_THAT(visits[0].box.value(), testing::Pointwise(testing::DoubleNear(1e-3), {0.4, 0.375, 0.45, 0.4375}));
 }
 
+TEST(VisitStore, AStoredClockGivesTheAgeOfItsVisits) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  std::filesystem::copy(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/visits-1-clock.sqlite", folder.path());
+  VisitStore store = VisitStore::open(folder.path() + "/visits-1-clock.sqlite").value();
+  // By the stored clock the visit was 1.4 days old, and the time since then counts for 1.4 days.
+  const std::int64_t now_ms = 1'798'667'522'029 + 100 * kDayMs;
+  const VisitRetention retention{.age = std::chrono::days(14)};
+  ASSERT_TRUE(store.follow_clock(retention, now_ms, {}));
+  EXPECT_EQ(store.prune(retention, now_ms + 11 * kDayMs).value(), 0U);
+  EXPECT_EQ(store.prune(retention, now_ms + 12 * kDayMs).value(), 1U);
+}
+
 TEST(VisitStore, AnEnterThatIsSentAgainKeepsTheEndAndTheSnapshot) {
   VisitStore store = VisitStore::open("").value();
   const VisitRecord enter{.id = "a", .label = "person", .start_ms = 100, .snapshot_ms = 100};
