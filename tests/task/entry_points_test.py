@@ -106,6 +106,14 @@ class FurtherInputs(Task):
                 self.assertIn(f"the model also takes '{name}', and synthetic", done.stdout + done.stderr)
         self.assertIn("'gain' has no value", self.library({}, "gain").stderr)
 
+    def test_an_input_with_an_open_batch_is_asked_for_its_value(self):
+        self.model("open", """(float[1, 3, 8, 8] x, float[n, 3] gain) => (float[n, 3] y) {
+            m = ReduceMean<axes = [2, 3], keepdims = 0>(x)  y = Mul(m, gain) }""", self.config)
+        done = subprocess.run([BINARY, "run", "open.onnx", "--input", "both.png"], cwd=self.folder, capture_output=True, text=True,
+                              timeout=120)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("`constants: {gain: VALUE}`", done.stderr)
+
     def test_given_values_and_runs_without_data_are_accepted(self):
         self.tideline("run", "gain.onnx", "-n", 1)
         run = ("run", "gain.onnx", "--input", "both.png", "-n", 1, "--events", "events.jsonl")

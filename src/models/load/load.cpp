@@ -214,9 +214,16 @@ Result<std::vector<Tensor>> sample_of(const Chain& chain, const std::vector<Tens
 }
 
 // The values that the user gave for inputs with defaults, and the sizes of the others where the model leaves them open. What
-// requests differ in stays open, by what they are or by --shape.
-Status settle(Model& model, const GivenInputs& given, const Shapes& asked) {
+// requests differ in stays open, by what they are or by --shape. Beside an image, an input without a value gets the image's
+// batch.
+Status settle(Model& model, const GivenInputs& given, const Shapes& asked, const std::optional<InputSection>& section) {
   std::map<std::string, std::vector<std::int64_t>> shapes;
+  for (const TensorId id : model.graph().inputs) {
+    const TensorSpec& spec = model.graph().tensor(id).spec;
+    if (!section || spec.name == section->tensor || given.values.contains(spec.name) || asked.contains(spec.name)) continue;
+    if (std::ranges::count(spec.shape, kUnknownDim) == 1 && spec.shape.front() == kUnknownDim)
+      (shapes[spec.name] = spec.shape).front() = section->batch;
+  }
   for (const auto& [name, value] : given.values) {
     const Graph& graph = model.graph();
     const bool has_default = std::any_of(graph.default_inputs.begin(), graph.default_inputs.end(),
@@ -447,7 +454,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
     given.values.emplace(options.signal->tensor, std::move(window->prepared));
     if (given.pictures.empty()) made_up.push_back(options.signal->tensor);
   }
-  TIDELINE_CHECK_OK(settle(model, given, configured.shapes));
+  TIDELINE_CHECK_OK(settle(model, given, configured.shapes, section));
   std::optional<Sample> image;
   // Before anything is run: what the model sees has no size yet.
   if (section && section->follow && given.picture.empty() && !given.values.contains(section->tensor))
