@@ -96,12 +96,20 @@ class Arrays(Site):
         self.assertEqual(self.kept_blocks("--cut-width 2 --keep-on-source 5"), 5)
         write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "y")], [1, 64], {})
         self.assertEqual(self.kept_blocks("--keep-on-source front"), 2)
+        done = self.tideline(f"run m.onnx --cluster site.yaml {QUICK} -n 1 --split --keep-on-source input", 4)
+        self.assertIn("no cut is left for a split", done.stderr)
 
-    def test_a_convolution_that_blurs_or_rearranges_the_picture_is_no_learned_layer(self):
-        for fixed in (numpy.eye(12).reshape(12, 3, 2, 2), numpy.ones((3, 3, 2, 2))):
+    def test_a_convolution_with_a_fixed_filter_is_no_learned_layer(self):
+        haar = numpy.kron(numpy.eye(3), numpy.kron([[1, 1], [1, -1]], [[1, 1], [1, -1]])) / 2
+        waves = numpy.cos(numpy.pi * numpy.outer(range(4), numpy.arange(4) + 0.5) / 4)
+        cosines = numpy.kron(waves, waves).reshape(16, 1, 4, 4) * numpy.reshape([0.299, 0.587, 0.114], (3, 1, 1))
+        sobel = numpy.outer([1, 2, 1], [1, 0, -1])
+        edges = numpy.stack([[each] * 3 for each in (sobel, sobel.T, -sobel, -sobel.T)])
+        for kept, fixed in ((2, numpy.eye(12).reshape(12, 3, 2, 2)), (2, RANDOM.normal(size=(3, 3, 2, 2))), (2, edges), (2, cosines),
+                            (2, numpy.tile(haar, (2, 1)).reshape(24, 3, 2, 2)), (1, RANDOM.normal(size=(12, 3, 2, 2)))):
             nodes = [("Conv", ["x", "fixed"], "pixels", {"strides": [2, 2]}), ("Conv", ["pixels", "w"], "front"), ("Cos", ["front"], "y")]
             write_model(self.folder / "m.onnx", nodes, [1, 3, 8, 8], {"fixed": fixed, "w": RANDOM.normal(size=(8, len(fixed), 1, 1))})
-            self.assertEqual(self.kept_blocks("--keep-on-source input"), 2)
+            self.assertEqual(self.kept_blocks("--keep-on-source input"), kept, fixed.shape)
 
     def test_a_second_input_stays_until_a_learned_layer_has_read_it(self):
         nodes = [("MatMul", ["x", "w"], "front"), ("Mul", ["front", "z"], "both"), ("MatMul", ["both", "w"], "mid"),
@@ -218,7 +226,7 @@ class Recordings(Site):
     def setUp(self):
         super().setUp()
         write_model(self.folder / "m.onnx", [("Conv", ["x", "mean"], "front"), ("Flatten", ["front"], "flat"), ("Abs", ["flat"], "y")],
-                    [1, 1, 32, 32], {"mean": numpy.full((4, 1, 32, 32), 1 / 1024)})
+                    [1, 1, 32, 32], {"mean": RANDOM.normal(1, 0.01, (4, 1, 32, 32)) / 1024})
         self.write("m.yaml", {"input": {"size": [32, 32], "channels": "grey"}})
         texture = RANDOM.integers(-20, 21, (48, 64))
         for k in range(FRAMES):

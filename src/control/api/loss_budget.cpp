@@ -47,7 +47,7 @@ Result<LossBudget> make_budget(ModelArguments arguments, const LoadedModel& load
   TIDELINE_CHECK_OK(keep_blocks(choice.keep_on_source, blocks, question));
   std::uint32_t kept = question.keep_on_source.value_or(0);
   if (kept > 0) {
-    TIDELINE_TRY(const std::uint32_t least, first_feature_cut(loaded.model.graph(), loaded.chain, arguments));
+    TIDELINE_TRY(const std::uint32_t least, first_feature_cut(loaded.model, loaded.chain, arguments));
     kept = std::max(kept, least);
   }
   return LossBudget{.arguments = std::move(arguments),

@@ -176,7 +176,7 @@ Status plan_second(Task& first, const TaskCaller& caller) {
   TIDELINE_CHECK_OK(plan_model(second, caller));
   if (!has_cuts || !features.has(kKeepOnSource)) return {};
   // Cuts of the user's own may send the crops' features.
-  TIDELINE_TRY(const std::uint32_t kept, first_feature_cut(second.loaded.model.graph(), chain, second.spec.inputs.model));
+  TIDELINE_TRY(const std::uint32_t kept, first_feature_cut(second.loaded.model, chain, second.spec.inputs.model));
   second.chosen.question.keep_on_source = kept;
   const Status stays = SourcePolicy{.kept_blocks = kept}.check_plan(second.chosen.plan, second.cluster, chain);
   return stays ? stays : with_context(stays.error(), "--then-cuts would send the crops despite --keep-on-source");

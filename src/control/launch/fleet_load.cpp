@@ -105,7 +105,7 @@ Status keep_raw_inputs(Fleet& fleet, std::size_t model, const LoadedModel& loade
   const FleetModel& listed = fleet.models[model];
   if (listed.is_private) return {};
   TIDELINE_TRY(const Chain* chain, chain_to(loaded, listed.exit));
-  TIDELINE_TRY(const std::uint32_t cut, first_feature_cut(loaded.model.graph(), *chain, arguments_of(listed)));
+  TIDELINE_TRY(const std::uint32_t cut, first_feature_cut(loaded.model, *chain, arguments_of(listed)));
   set_feature_cut(fleet, model, cut);
   return {};
 }

@@ -13,6 +13,7 @@
 #include "core/platform/source.h"
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
+#include "models/model/fixed_filter.h"
 
 namespace tideline {
 namespace {
@@ -26,22 +27,21 @@ constexpr std::uint64_t kColourWeightsMax = 12;
 // A table with rows up to this length is a palette, and not an embedding.
 constexpr std::int64_t kPaletteWidthMax = 4;
 
-// Exports for accelerators write blurring, scaling and space-to-depth as convolutions. The result is still the picture: it has no
-// more than three channels, or each patch of up to 4 x 4 pixels as channels.
-bool may_output_pixels(const Graph& graph, const Op& op) {
-  constexpr std::int64_t kColours = 3, kPatchValuesMax = 48;
+// Exports write blurring, scaling, edge filters and space-to-depth as convolutions. Their result is still the picture, and so is
+// that of any convolution from three channels to three.
+bool may_output_pixels(const Model& model, const Op& op) {
   if (op.type.find("Conv") == std::string::npos || op.inputs.empty() || op.outputs.empty()) return false;
-  const std::vector<std::int64_t>& in = graph.tensor(op.inputs.front()).measured_shape;
-  const std::vector<std::int64_t>& out = graph.tensor(op.outputs.front()).measured_shape;
-  if (in.size() != 4 || out.size() != 4 || in[1] > kColours) return false;
-  if (out[1] <= kColours) return true;
-  // Patches do not overlap, so their weights are a square matrix and perhaps a bias.
-  return out[1] <= kPatchValuesMax && out[1] * out[2] * out[3] == in[1] * in[2] * in[3] &&
-         std::cmp_less_equal(op.parameters, out[1] * (out[1] + 1));
+  const auto is_image = [&](TensorId id) {
+    constexpr std::int64_t kColours = 3;
+    const std::vector<std::int64_t>& shape = model.graph().tensor(id).measured_shape;
+    return shape.size() == 4 && shape[1] <= kColours;
+  };
+  return (is_image(op.inputs.front()) && is_image(op.outputs.front())) || has_fixed_filter(model, op);
 }
 
-bool is_learned_layer(const Graph& graph, const Op& op) {
-  if (may_output_pixels(graph, op)) return false;
+bool is_learned_layer(const Model& model, const Op& op) {
+  if (may_output_pixels(model, op)) return false;
+  const Graph& graph = model.graph();
   if (op.type == "Gather") {
     const GraphTensor& table = graph.tensor(op.inputs.front());
     const std::vector<std::int64_t>& shape = table.is_measured ? table.measured_shape : table.spec.shape;
@@ -101,7 +101,8 @@ std::map<std::string, std::string> replaced_defaults(const Graph& graph, const M
   return files;
 }
 
-Result<std::uint32_t> first_feature_cut(const Graph& graph, const Chain& chain, const ModelArguments& arguments) {
+Result<std::uint32_t> first_feature_cut(const Model& model, const Chain& chain, const ModelArguments& arguments) {
+  const Graph& graph = model.graph();
   std::vector<std::string> fixed;
   // Standard input has been read already.
   if (graph.inputs.size() + graph.default_inputs.size() > 1 && arguments.config != kStandardInput) {
@@ -122,8 +123,9 @@ Result<std::uint32_t> first_feature_cut(const Graph& graph, const Chain& chain, 
     for (const OpId id : chain.blocks[k].ops) {
       const Op& op = graph.op(id);
       const bool reads_default = default_readers.contains(id);
-      if (!has_learned_layer || reads_default || std::ranges::any_of(op.inputs, is_raw)) cut = k + 1;
-      if (is_learned_layer(graph, op))
+      if (has_learned_layer && !reads_default && std::ranges::none_of(op.inputs, is_raw)) continue;
+      cut = k + 1;
+      if (is_learned_layer(model, op))
         has_learned_layer = true;
       else if (op.type != "Shape" && (reads_default || std::ranges::any_of(op.inputs, spreads)))
         raw.insert(op.outputs.begin(), op.outputs.end());

@@ -298,6 +298,8 @@ Status look_beside(PlanAnswer& answer, const PlanChoice& choice, const Cluster& 
     std::move(routes.begin(), routes.end(), std::back_inserter(answer.candidates));
   }
   TIDELINE_CHECK_OK(marked(answer.candidates));
+  for (Candidate& candidate : answer.candidates)
+    if (is_second_split(answer, candidate)) candidate.where = "best " + candidate.where;
   const bool is_best = choice.planner == "auto" && !choice.split && choice.plan.empty() && choice.cuts.empty() &&
                        choice.codecs.empty() && choice.exit.empty();
   if (choice.with_changes && is_best) {
@@ -384,7 +386,7 @@ Status keep_inputs_on_source(ModelArguments model, const LoadedModel* loaded, co
   }
   std::uint32_t kept = network_blocks(profile).first + 1;
   if (loaded != nullptr) {
-    TIDELINE_TRY(kept, first_feature_cut(loaded->model.graph(), loaded->chain, model));
+    TIDELINE_TRY(kept, first_feature_cut(loaded->model, loaded->chain, model));
   }
   answer.question.keep_on_source = std::max(asked, kept);
   if (kept > asked)

@@ -160,10 +160,7 @@ Json would_win_json(const PlanAnswer& answer, std::size_t candidate) {
 // `split` is the best plan on several nodes, whether or not it cuts the network.
 const char* kind_name(const PlanAnswer& answer, const Candidate& one) {
   if (one.plan.tiling) return "tiles";
-  const auto is_its_split = [&](const Candidate& other) {
-    return other.kind == Candidate::Kind::kSplit && other.plan.exit == one.plan.exit && other.plan.variant == one.plan.variant;
-  };
-  if (one.kind == Candidate::Kind::kCut && std::ranges::none_of(answer.candidates, is_its_split)) return "split";
+  if (one.kind == Candidate::Kind::kCut && !is_second_split(answer, one)) return "split";
   return kKinds[static_cast<std::size_t>(one.kind)];
 }
 

@@ -660,7 +660,13 @@ Result<std::vector<LimitReport>> why_not(const PlanRequest& request) {
 Result<PlanResult> plan_best_split(const PlanRequest& request) {
   TIDELINE_TRY(const ModelProblem model, ModelProblem::make(request));
   // The search below knows nothing of kept blocks.
-  if (request.question.keep_on_source.value_or(0) > 0) return model.best_split();
+  if (const std::uint32_t kept = request.question.keep_on_source.value_or(0); kept > 0) {
+    auto split = model.best_split();
+    if (split || split.error().code != ErrorCode::kInfeasible || kept < request.cost.profiles[0]->blocks.size()) return split;
+    return Error{
+        ErrorCode::kInfeasible,
+        "[plan] no cut is left for a split: all blocks must stay on the source to keep its input there. Leave out --split"};
+  }
   if (model.has_codecs()) {
     auto coded = model.best_split();
     if (coded || coded.error().code != ErrorCode::kUnsupported) return coded;

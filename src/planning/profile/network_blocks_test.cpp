@@ -19,5 +19,17 @@ TEST(NetworkBlocks, LeaveOutMeansAndTheAnchorsOfADetector) {
   EXPECT_EQ(network_blocks(profile).last, 4U);
 }
 
+TEST(NetworkBlocks, EndBeforeAHeadThatIsTooSmallToOffload) {
+  Profile profile;
+  for (const Bytes bytes : {1'800, 3'000'000, 600'000, 20'000})
+    profile.blocks.push_back({.name = "block", .parameter_bytes = bytes});
+  for (BlockProfile& block : profile.blocks) block.time = Millis(10);
+  profile.blocks[3].time = Millis(0.01);
+  EXPECT_EQ(network_blocks(profile).last, 2U);
+
+  profile.blocks[3] = profile.blocks[2];
+  EXPECT_EQ(network_blocks(profile).last, 3U);
+}
+
 }  // namespace
 }  // namespace tideline
