@@ -13,6 +13,7 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "model_options.h"
+#include "models/twoparty/range.h"
 #include "planning/choose/read_inputs.h"
 #include "private_report.h"
 
@@ -73,8 +74,8 @@ struct PrivatePrediction {
 
 void print_private_plan(const Context& context, const PrivateModel& parts, const std::optional<PrivatePrediction>& prediction) {
   const PublicModel& model = parts.device;
-  const std::optional<double>& safe = parts.safe_magnitude;
-  std::optional<double> most;
+  std::optional<double> safe, most;
+  if (model.scales && parts.server) safe = twoparty::safe_magnitude(parts.server->circuit, parts.server->weights, *model.scales);
   if (model.scales) most = twoparty::input_limit(*model.scales);
   const twoparty::Cost cost = twoparty::cost_of(model.circuit);
   const PrivateTraffic traffic = traffic_of(cost);

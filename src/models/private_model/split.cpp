@@ -163,7 +163,6 @@ Result<PrivateModel> split_for_private(const LoadedModel& loaded, std::optional<
   }
   PrivateModel model;
   model.device.id = random_model_id();
-  model.safe_magnitude = lowered->safe_magnitude;
   model.device.circuit = lowered->circuit;
   model.device.scales = std::move(lowered->scales);
   model.device.stand_in = stand_in_for(chain);

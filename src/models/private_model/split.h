@@ -12,8 +12,7 @@ namespace tideline {
 
 struct PrivateModel {
   PublicModel device;
-  std::optional<ServerModel> server;          // absent for a public file
-  std::optional<double> safe_magnitude = {};  // of twoparty::Lowered; a public file does not reveal it
+  std::optional<ServerModel> server;  // absent for a public file
 };
 
 // `cut` is the first private block; nothing: the first behind the casts, pads and transposes of the input. Each call draws a new

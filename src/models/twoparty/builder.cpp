@@ -16,18 +16,8 @@ namespace {
 // Of slopes that are not whole. With 20, a pool over 2 x 2 can follow without a truncation in between.
 constexpr std::uint32_t kSlopeFraction = 20;
 
-// A value without negative elements is checked by the means of blocks, which need no messages: a block costs one comparison, and
-// takes its length from the range. Small values are checked element by element.
-constexpr std::uint32_t kCheckedBlockMax = 32, kCheckedBlocksMin = 64;
-
 // A size above the limit stays above it, for validate() to report.
 std::uint32_t narrow_size(std::uint64_t size) { return static_cast<std::uint32_t>(std::min<std::uint64_t>(size, UINT32_MAX)); }
-
-// How many elements share one comparison, of their sum with the limit.
-std::uint32_t checked_block(const Circuit& circuit, const CheckedValue& value) {
-  const std::uint32_t size = circuit.gates[value.gate].size;
-  return value.is_signed ? 1 : std::clamp(std::bit_floor(size / kCheckedBlocksMin), 1U, kCheckedBlockMax);
-}
 
 }  // namespace
 
@@ -243,11 +233,6 @@ Result<Lowered> CircuitBuilder::finish() && {
   // The decoder refuses exponents that no float32 needs.
   if (!exponent || !decode_scales(encode_scales(lowered.scales), circuit_))
     return Error{ErrorCode::kUnsupported, "[two-party] no scales keep the values of these layers within the fixed-point range"};
-  std::vector<double> limits;
-  limits.reserve(checked.size());
-  for (const CheckedValue& value : checked) limits.push_back(std::ldexp(1.0, *exponent) / checked_block(circuit_, value));
-  if (const auto passing = passing_exponent(circuit_, lowered.weights, checked, limits, *exponent))
-    lowered.safe_magnitude = std::ldexp(input_limit(lowered.scales), *passing - *exponent);
   if (!checked.empty()) {
     add_range_check(checked, *exponent);
     TIDELINE_CHECK_OK(validate(circuit_));

@@ -1,7 +1,6 @@
 // From an ONNX graph to a public circuit and the server's weights. A function without state.
 #pragma once
 
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,8 +18,6 @@ struct Lowered {
   Scales scales;
   // One sentence for each kind of operator that is approximated (Tanh, Sigmoid), with its largest error.
   std::vector<std::string> approximations;
-  // No input up to this magnitude fails the range check. It takes the worst case, which may leave no such magnitude.
-  std::optional<double> safe_magnitude = {};
 };
 
 // `onnx` is a model with its weights inside: extract_onnx(), or SegmentParts::onnx. Safe on any bytes. `inputs` gives, by name,

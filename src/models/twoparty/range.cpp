@@ -1,6 +1,7 @@
 #include "models/twoparty/range.h"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 #include <span>
 #include <utility>
@@ -149,19 +150,27 @@ std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights,
   return std::nullopt;
 }
 
-std::optional<int> passing_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked,
-                                    std::span<const double> limits, int most) {
+std::uint32_t checked_block(const Circuit& circuit, const CheckedValue& value) {
+  // A value without negative elements is checked by the means of blocks, which need no messages: a block costs one comparison,
+  // and takes its length from the range. Small values are checked element by element.
+  constexpr std::uint32_t kBlockMax = 32, kBlocksMin = 64;
+  return value.is_signed ? 1 : std::clamp(std::bit_floor(circuit.gates[value.gate].size / kBlocksMin), 1U, kBlockMax);
+}
+
+std::optional<double> safe_magnitude(const Circuit& circuit, const Weights& weights, const Scales& scales) {
   const std::vector<Growth> growths = growths_of(circuit, weights);
+  const std::vector<CheckedValue> checked = values_to_check(circuit);
+  constexpr auto kFraction = static_cast<int>(kValueFraction);
   // Smaller inputs are 0 in fixed point.
-  for (int exponent = most; exponent >= -static_cast<int>(kValueFraction); --exponent) {
-    std::vector<double> bounds(circuit.inputs.size(), std::ldexp(1.0, exponent + static_cast<int>(kValueFraction)));
+  for (int exponent = scales.limit; exponent >= -kFraction; --exponent) {
+    std::vector<double> bounds(circuit.inputs.size(), std::ldexp(1.0, exponent + kFraction));
     for (std::size_t index = bounds.size(); index < growths.size(); ++index)
       bounds.push_back(gate_bound(circuit, circuit.gates[index], growths[index], bounds));
-    bool passes = true;
-    for (std::size_t i = 0; i < checked.size(); ++i)
-      passes =
-          passes && bounds[checked[i].gate] < std::ldexp(limits[i], static_cast<int>(circuit.gates[checked[i].gate].fraction));
-    if (passes) return exponent;
+    const auto passes = [&](const CheckedValue& value) {
+      return bounds[value.gate] * checked_block(circuit, value) <
+             std::ldexp(1.0, scales.limit + static_cast<int>(circuit.gates[value.gate].fraction));
+    };
+    if (std::ranges::all_of(checked, passes)) return std::ldexp(input_limit(scales), exponent - scales.limit);
   }
   return std::nullopt;
 }

@@ -1,5 +1,4 @@
-// Rules out an overflow: which values the parties check during a request, and against which limit. Internal to twoparty/.
-// Functions without state.
+// Rules out an overflow: which values the parties check during a request, and against which limit. Functions without state.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +7,7 @@
 #include <vector>
 
 #include "models/twoparty/circuit.h"
+#include "models/twoparty/scales.h"
 
 namespace tideline::twoparty {
 
@@ -19,13 +19,15 @@ struct CheckedValue {
 // The inputs of linear gates that have passed a weighted sum since they were last bounded. Depends on no weight.
 std::vector<CheckedValue> values_to_check(const Circuit& circuit);
 
+// How many of its elements share one comparison, of their sum with the limit.
+std::uint32_t checked_block(const Circuit& circuit, const CheckedValue& value);
+
 // The largest e such that no value reaches kMagnitudeLimit while the inputs and the checked values are at most 2^e in magnitude.
 // It takes the worst case of every gate. REQUIRES: the weights are the circuit's.
 std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked);
 
-// The largest e such that inputs up to 2^e in magnitude keep every checked value within its element of `limits`, and so always
-// pass the check. Nothing if the biases alone may exceed a limit. `most` is the result of safe_exponent().
-std::optional<int> passing_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked,
-                                    std::span<const double> limits, int most);
+// The largest power of two such that no input up to that magnitude fails the range check, in the worst case of every gate.
+// Nothing if the biases alone may fail it. REQUIRES: the three are from lower().
+std::optional<double> safe_magnitude(const Circuit& circuit, const Weights& weights, const Scales& scales);
 
 }  // namespace tideline::twoparty

@@ -1,4 +1,5 @@
 #include "planning/choose/choose.h"
+#include "planning/choose/second_split.h"
 
 #include <algorithm>
 #include <charconv>

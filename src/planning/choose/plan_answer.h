@@ -61,8 +61,6 @@ struct PlanAnswer : Candidate {
 
 // Sets name, where and sends of a plan of the answer's model.
 void name_plan(const PlanAnswer& answer, Candidate& candidate);
-// Whether it is the best split, and the best plan on several nodes is another candidate.
-bool is_second_split(const PlanAnswer& answer, const Candidate& candidate);
 // "split camera 0-3 | server 4-30: sends 25.1 kB after relu4".
 std::string description_of(const Candidate& candidate);
 // Whose energy is counted.

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "planning/choose/plan_answer.h"
+#include "planning/choose/second_split.h"
 
 namespace tideline {
 namespace {

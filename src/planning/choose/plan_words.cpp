@@ -288,13 +288,6 @@ std::vector<std::string> changes_of(const PlanAnswer& answer) {
   return lines;
 }
 
-bool is_second_split(const PlanAnswer& answer, const Candidate& candidate) {
-  return candidate.kind == Kind::kCut && std::ranges::any_of(answer.candidates, [&](const Candidate& other) {
-           return other.kind == Kind::kSplit && other.plan.exit == candidate.plan.exit &&
-                  other.plan.variant == candidate.plan.variant;
-         });
-}
-
 const Candidate* best_split_of(const PlanAnswer& answer) {
   const auto found = std::ranges::find_if(answer.candidates, [&](const Candidate& one) {
     return one.kind == Kind::kCut && one.plan.exit == answer.plan.exit && one.plan.variant == answer.plan.variant;
