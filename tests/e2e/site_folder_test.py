@@ -259,7 +259,7 @@ class Sites(Commands):
         # As 1.0.0 leaves it.
         in_ledger("DROP TABLE invitations")
         (fix,) = warnings()
-        self.assertRegex(fix, "tideline trust revoke .*home/trust/authority old`")
+        self.assertRegex(fix, "tideline trust revoke .*home/trust/authority'? old`")
         self.tideline(*shlex.split(fix.split("`")[1])[1:])
         self.assertEqual(warnings(), [])
         watch = self.start(*command)

@@ -103,7 +103,7 @@ class Arrays(Site):
         haar = numpy.kron(numpy.eye(3), numpy.kron([[1, 1], [1, -1]], [[1, 1], [1, -1]])) / 2
         waves = numpy.cos(numpy.pi * numpy.outer(range(4), numpy.arange(4) + 0.5) / 4)
         cosines = numpy.kron(waves, waves).reshape(16, 1, 4, 4) * numpy.reshape([0.299, 0.587, 0.114], (3, 1, 1))
-        sobel = numpy.outer([1, 2, 1], [1, 0, -1])
+        sobel = numpy.outer([1.0, 2, 1], [1, 0, -1])
         edges = numpy.stack([[each] * 3 for each in (sobel, sobel.T, -sobel, -sobel.T)])
         for kept, fixed in ((2, numpy.eye(12).reshape(12, 3, 2, 2)), (2, RANDOM.normal(size=(3, 3, 2, 2))), (2, edges), (2, cosines),
                             (2, numpy.tile(haar, (2, 1)).reshape(24, 3, 2, 2)), (1, RANDOM.normal(size=(12, 3, 2, 2)))):

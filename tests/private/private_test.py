@@ -461,12 +461,12 @@ class Private(unittest.TestCase):
         a, b = (random.normal(size=shape).astype("f") for shape in ((256, 64), (64, 5)))
         save_model(self.folder / "worst.onnx", [node("MatMul", ["x", "a"], ["h"]), node("Relu", ["h"], ["r"]),
                                                 node("MatMul", ["r", "b"], ["y"])], {"a": a, "b": b}, [1, 256], [1, 5])
-        safe = self.export("worst", "worst.onnx")["safe_magnitude"]
-        worst = safe * np.sign(a[None, :, np.abs(a).sum(0).argmax()])
+        plan, signs = self.export("worst", "worst.onnx"), np.sign(a[None, :, np.abs(a).sum(0).argmax()])
+        worst = plan["safe_magnitude"] * signs
         np.save(self.folder / "worst.npy", worst)
         self.run_private(model="worst.public", inputs="worst.npy")
         np.testing.assert_allclose(np.load(self.folder / "out/output0.npy"), np.maximum(worst @ a, 0) @ b, rtol=1e-3)
-        np.save(self.folder / "worst.npy", 2 * worst)
+        np.save(self.folder / "worst.npy", plan["max_magnitude"] * signs)
         self.refused("a hidden value of this request", *self.run_arguments("worst.public", inputs="worst.npy"))
 
     def test_small_readings_that_the_graph_standardises(self):
