@@ -78,8 +78,8 @@ BoxMotion motion_of_boxes(const OutputStep& step, std::span<const TensorView> be
     horizontal += across(nearest) > 2 * down(nearest) ? 1U : 0U;
     vertical += down(nearest) > 2 * across(nearest) ? 1U : 0U;
   }
-  if (2 * vertical > boxes->size()) return BoxMotion::kVertical;
-  return horizontal > vertical ? BoxMotion::kHorizontal : BoxMotion::kUnknown;
+  if (horizontal > vertical) return BoxMotion::kHorizontal;
+  return vertical > 0 ? BoxMotion::kVertical : BoxMotion::kUnknown;
 }
 
 }  // namespace tideline

@@ -11,6 +11,7 @@
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "models/autoconfig/box_fit.h"
 #include "models/autoconfig/reading.h"
 #include "models/autoconfig/test_answers.h"
 
@@ -133,6 +134,20 @@ TEST_F(SignaturesTest, AShiftedImageTellsXFromY) {
     EXPECT_THAT(y_first.notes, Contains(HasSubstr("x and y are in another order")));
     EXPECT_THAT(y_first.notes, Contains(HasSubstr("#other-layouts")));
   }
+}
+
+TEST_F(SignaturesTest, BoxesThatCannotBeFollowedDoNotOutvoteThoseThatMove) {
+  const OutputStep step = read(following_detector(1, false)).value().config.output.value().steps[0];
+  const TensorSpec spec{"output", DType::kFloat32, {1, 2, 7}};
+  const std::vector<float> before{0, 2, 2, 12, 12, 0.9F, 3, 0, 40, 40, 60, 60, 0.9F, 3};
+  const auto motion = [&](float right, float down) {
+    // The second box has fallen below the threshold.
+    const std::vector<float> after{0, 2 + right, 2 + down, 12 + right, 12 + down, 0.9F, 3, 0, 40, 40, 60, 60, 0, 3};
+    const TensorView was{&spec, std::as_bytes(std::span(before))}, is{&spec, std::as_bytes(std::span(after))};
+    return motion_of_boxes(step, {&was, 1}, {&is, 1}, 4);
+  };
+  EXPECT_EQ(motion(0, 4), BoxMotion::kVertical);
+  EXPECT_EQ(motion(4, 0), BoxMotion::kHorizontal);
 }
 
 TEST_F(SignaturesTest, WithoutMotionTheFileDecidesTheOrderOfTheAxes) {

@@ -277,9 +277,9 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
   const Subject& subject = token.grant.subject;
   TIDELINE_TRY(auto invitations, ledger.invitation_files());
   if (const std::string& file = invitations[token.hash]; !file.empty() && !has_file(folder_, file))
-    return bad_token(
-        "was revoked: its invitation was withdrawn, or it is from `trust token` of release 1.0.0 and cannot be told from a "
-        "withdrawn invitation");
+    return not_accepted(
+        "the join token was revoked: its invitation was withdrawn; ask for a new one from `tideline fleet invite`. If it is from "
+        "`trust token` of release 1.0.0, it cannot be told from a withdrawn invitation; create it again");
   if (token.revoked) return bad_token("was revoked");
   if ((!application.name.empty() && application.name != subject.name) || application.role.value_or(subject.role) != subject.role)
     return Error{ErrorCode::kPermissionDenied,
