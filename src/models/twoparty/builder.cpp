@@ -16,10 +16,6 @@ namespace {
 // Of slopes that are not whole. With 20, a pool over 2 x 2 can follow without a truncation in between.
 constexpr std::uint32_t kSlopeFraction = 20;
 
-// A value without negative elements is checked by the means of blocks, which need no messages: a block costs one comparison, and
-// takes its length from the range. Small values are checked element by element.
-constexpr std::uint32_t kCheckedBlockMax = 32, kCheckedBlocksMin = 64;
-
 // A size above the limit stays above it, for validate() to report.
 std::uint32_t narrow_size(std::uint64_t size) { return static_cast<std::uint32_t>(std::min<std::uint64_t>(size, UINT32_MAX)); }
 
@@ -184,8 +180,7 @@ void CircuitBuilder::add_range_check(std::span<const CheckedValue> checked, int 
   // Positive where an element is too large. The limit depends on the weights, so it is one of them.
   std::vector<GateId> excesses;
   for (const CheckedValue& value : checked) {
-    const std::uint32_t size = circuit_.gates[value.gate].size;
-    const std::uint32_t block = value.is_signed ? 1 : std::clamp(std::bit_floor(size / kCheckedBlocksMin), 1U, kCheckedBlockMax);
+    const std::uint32_t block = checked_block(circuit_, value);
     const GateId x = means_of(value.gate, block);
     const GateId above = add_constant(x, {{-std::ldexp(1.0, exponent) / block}}, false);
     excesses.push_back(above);

@@ -1,6 +1,7 @@
 #include "models/twoparty/range.h"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 #include <span>
 #include <utility>
@@ -35,6 +36,14 @@ Growth growth_by_secrets(const Gate& gate, std::span<const Word> secrets) {
   }
   for (const Word bias : secrets) growth.term = std::max(growth.term, magnitude_of(bias));
   return growth;
+}
+
+std::vector<Growth> growths_of(const Circuit& circuit, const Weights& weights) {
+  std::vector<Growth> growths;
+  growths.reserve(weights.of_gate.size());
+  for (std::size_t index = 0; index < weights.of_gate.size(); ++index)
+    growths.push_back(growth_by_secrets(circuit.gates[index], weights.of_gate[index]));
+  return growths;
 }
 
 // The extremes lie at the ends of the interval, or at a knot.
@@ -128,9 +137,7 @@ std::vector<CheckedValue> values_to_check(const Circuit& circuit) {
 }
 
 std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked) {
-  std::vector<Growth> growths;
-  for (std::size_t index = 0; index < weights.of_gate.size(); ++index)
-    growths.push_back(growth_by_secrets(circuit.gates[index], weights.of_gate[index]));
+  const std::vector<Growth> growths = growths_of(circuit, weights);
   std::vector<bool> is_checked(growths.size());
   for (const CheckedValue& value : checked) {
     const Gate& gate = circuit.gates[value.gate];
@@ -140,6 +147,31 @@ std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights,
   // Below 1, no model has room for its values.
   for (int exponent = std::ilogb(kMagnitudeLimit) - 1; exponent >= 0; --exponent)
     if (stays_in_range(circuit, growths, is_checked, std::ldexp(1.0, exponent))) return exponent;
+  return std::nullopt;
+}
+
+std::uint32_t checked_block(const Circuit& circuit, const CheckedValue& value) {
+  // A value without negative elements is checked by the means of blocks, which need no messages: a block costs one comparison,
+  // and takes its length from the range. Small values are checked element by element.
+  constexpr std::uint32_t kBlockMax = 32, kBlocksMin = 64;
+  return value.is_signed ? 1 : std::clamp(std::bit_floor(circuit.gates[value.gate].size / kBlocksMin), 1U, kBlockMax);
+}
+
+std::optional<double> safe_magnitude(const Circuit& circuit, const Weights& weights, const Scales& scales) {
+  const std::vector<Growth> growths = growths_of(circuit, weights);
+  const std::vector<CheckedValue> checked = values_to_check(circuit);
+  constexpr auto kFraction = static_cast<int>(kValueFraction);
+  // Smaller inputs are 0 in fixed point.
+  for (int exponent = scales.limit; exponent >= -kFraction; --exponent) {
+    std::vector<double> bounds(circuit.inputs.size(), std::ldexp(1.0, exponent + kFraction));
+    for (std::size_t index = bounds.size(); index < growths.size(); ++index)
+      bounds.push_back(gate_bound(circuit, circuit.gates[index], growths[index], bounds));
+    const auto passes = [&](const CheckedValue& value) {
+      return bounds[value.gate] * checked_block(circuit, value) <
+             std::ldexp(1.0, scales.limit + static_cast<int>(circuit.gates[value.gate].fraction));
+    };
+    if (std::ranges::all_of(checked, passes)) return std::ldexp(input_limit(scales), exponent - scales.limit);
+  }
   return std::nullopt;
 }
 
