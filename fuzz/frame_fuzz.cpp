@@ -6,6 +6,7 @@
 #include "net/transport/channel.h"
 #include "net/wire/codec.h"
 #include "net/wire/link_messages.h"
+#include "net/wire/piece_messages.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/stream_messages.h"
 #include "stranger.h"
@@ -65,6 +66,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check_all<PrivateOpen, PrivateCircuit, PrivateReady, PrivateDeal, PrivateFetch, PrivateMaterial, PrivateBegin, PrivateRound>(
         *frame);
     check_all<SessionControl, WatchStatus>(*frame);
+    check_all<OfferPieces, PiecesHeld>(*frame);
     const auto run = decode<Run>(*frame);
     if (run) {
       std::size_t used = 0;

@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "net/wire/link_messages.h"
+#include "net/wire/piece_messages.h"
 #include "net/wire/samples.h"
 
 using namespace tideline;
@@ -96,6 +97,8 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/RESULT-cached", result);
   result.absent = {{.gate = 0, .node = "camera", .message = "did not answer in time"}};
   write_message(folder + "/frame/RESULT-absent", result);
+  write_message(folder + "/frame/OFFER_PIECES", OfferPieces{sha256("segment"), 100, 10, {{40, sha256("piece")}}});
+  write_message(folder + "/frame/PIECES_HELD", PiecesHeld{10, false, {0, 1}});
   write_message(folder + "/frame/SESSION", SessionControl{});
   write_message(folder + "/frame/WATCH_STATUS", WatchStatus{250});
   NodeStatus status{.name = "server", .version = "0.1.0", .engine = "ONNX Runtime"};

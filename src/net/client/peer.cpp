@@ -17,6 +17,7 @@
 #include "net/trust/names.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/denials.h"
+#include "net/wire/piece_messages.h"
 
 namespace tideline {
 namespace {
@@ -302,7 +303,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
 
 Result<Peer::Answer> Peer::relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience) {
   // Who does not know these messages does not pass them on either.
-  if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl)))
+  if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces)))
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[peer] node '{}' is too old {}; update it", name_, what_for(forward.inner))};
   std::vector<std::byte> meta;

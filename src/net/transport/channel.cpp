@@ -7,6 +7,7 @@
 #include "core/base/check.h"
 #include "net/transport/tls/session.h"
 #include "net/wire/link_messages.h"
+#include "net/wire/piece_messages.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
@@ -309,6 +310,8 @@ TIDELINE_CHANNEL_MESSAGE(HasSegments);
 TIDELINE_CHANNEL_MESSAGE(SegmentsMissing);
 TIDELINE_CHANNEL_MESSAGE(PutSegment);
 TIDELINE_CHANNEL_MESSAGE(SegmentProgress);
+TIDELINE_CHANNEL_MESSAGE(OfferPieces);
+TIDELINE_CHANNEL_MESSAGE(PiecesHeld);
 TIDELINE_CHANNEL_MESSAGE(Install);
 TIDELINE_CHANNEL_MESSAGE(Installed);
 TIDELINE_CHANNEL_MESSAGE(Uninstall);

@@ -124,6 +124,8 @@ std::string_view to_string(FrameType type) {
     case FrameType::kSegmentsMissing: return "SEGMENTS_MISSING";
     case FrameType::kPutSegment: return "PUT_SEGMENT";
     case FrameType::kSegmentProgress: return "SEGMENT_PROGRESS";
+    case FrameType::kOfferPieces: return "OFFER_PIECES";
+    case FrameType::kPiecesHeld: return "PIECES_HELD";
     case FrameType::kInstall: return "INSTALL";
     case FrameType::kInstalled: return "INSTALLED";
     case FrameType::kUninstall: return "UNINSTALL";

@@ -8,6 +8,7 @@
 #include "core/base/name.h"
 #include "net/wire/coding.h"
 #include "net/wire/link_messages.h"
+#include "net/wire/piece_messages.h"
 
 namespace tideline::wire {
 
@@ -370,6 +371,7 @@ bool is_forwardable(FrameType type) {
   switch (type) {
     case FrameType::kHasSegments:
     case FrameType::kPutSegment:
+    case FrameType::kOfferPieces:
     case FrameType::kInstall:
     case FrameType::kInstallProgram:
     case FrameType::kUninstall:
@@ -390,6 +392,7 @@ std::uint64_t capabilities_for(FrameType type) {
     case FrameType::kCredit:
     case FrameType::kHireWorkers: return kCapFlow;  // HIRE_WORKERS came with it and has no bit of its own
     case FrameType::kGetAnswer: return kCapAnswers;
+    case FrameType::kOfferPieces: return kCapPieces;
     case FrameType::kSession:
     case FrameType::kWatchStatus: return kCapSharedControl;
     case FrameType::kMeasureModel:
