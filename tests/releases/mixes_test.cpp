@@ -112,6 +112,26 @@ class Mixes : public NodesTest {
   std::optional<Tensor> whole_;
 };
 
+TEST_F(Mixes, AnOldNodeOnTheRouteMeansWholeSegments) {
+  for (const Kind old : {&k443ff72, &k107fa32, &k9ef209c})
+    for (std::size_t place = 0; place <= kNames.size(); ++place) {
+      std::array<Kind, 3> kinds{};
+      if (place < kinds.size()) kinds[place] = old;
+      SCOPED_TRACE("nodes: " + describe(kinds));
+      std::filesystem::remove_all(options_[2].store_folder);
+      mix(kinds);
+      ClusterClient client(*transport_, cluster_);
+      const auto deployed = deploy(client, all_on("server"));
+      ASSERT_TRUE(deployed) << deployed.error().message;
+      expect_right(client.run(views(), {}));
+      expect_known_frames_only();
+      // The caller connects past a node that forwards nothing.
+      const bool is_offered = kinds[2] == kToday && has(kinds[0], wire::kCapFlow) == (kinds[0] == kToday) &&
+                              has(kinds[1], wire::kCapFlow) == (kinds[1] == kToday);
+      EXPECT_EQ(std::filesystem::exists(options_[2].store_folder + "/pieces"), is_offered);
+    }
+}
+
 TEST_F(Mixes, EveryCallerRunsOverEveryRouteOfThreeAndSeesEachNode) {
   for (const Kind caller : kKinds) {
     SCOPED_TRACE(std::string("caller: ") + (caller == kToday ? "today" : caller->commit));

@@ -286,6 +286,18 @@ TEST(StoredSegment, IsInItsStore) {
   expect_store("store-1-a3fde85", 5);
 }
 
+TEST(StoredSegment, ListsItsPieces) {
+  const auto folder = TempFolder::make("stored-test");
+  ASSERT_TRUE(folder);
+  const std::string store_folder = folder->path() + "/store";
+  std::filesystem::copy(stored("piece-list-1"), store_folder, std::filesystem::copy_options::recursive);
+  const auto store = SegmentStore::open(store_folder, 1'000'000);
+  ASSERT_TRUE(store) << store.error().message;
+  const wire::OfferPieces offer{sha256("weightshead"), 11, 0, {{7, sha256("weights")}, {4, sha256("head")}}};
+  EXPECT_EQ(good((*store)->offer(wire::SessionId{1}, offer, "bob")).have_bytes, 0U);
+  EXPECT_TRUE(good((*store)->offer(wire::SessionId{2}, offer, "alice")).complete);
+}
+
 // Three tables of 720 MB end with 1, 10 and 100, the last beyond 2 GiB. Their zeros become holes in the file.
 TEST(StoredSegment, Version2) {
   const auto folder = TempFolder::make("stored-test");

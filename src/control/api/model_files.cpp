@@ -42,12 +42,13 @@ void overwrite_values(DType dtype, Buffer& data) {
   }
 }
 
-Status add_file(ModelFiles& files, FileKind kind, std::string name, const ByteSource& bytes) {
+Status add_file(ModelFiles& files, FileKind kind, std::string name, const ByteSource& bytes,
+                std::vector<ByteRange> tensors = {}) {
   // An empty file cannot be uploaded, and holds no data.
   if (bytes.size() == 0) return {};
   TIDELINE_TRY(const Sha256 hash, bytes.hash());
   files.question.files.push_back({kind, std::move(name), hash});
-  files.bytes.try_emplace(hash, bytes);
+  files.contents.try_emplace(hash, ModelFiles::Content{bytes, std::move(tensors)});
   return {};
 }
 
@@ -70,7 +71,7 @@ class Collecting {
     TIDELINE_TRY(const std::vector<DataFile> data, data_files(arguments_.model));
     for (const DataFile& file : data) {
       TIDELINE_TRY(const ByteSource bytes, ByteSource::open(file.path, limits::kSegmentBytesMax));
-      TIDELINE_CHECK_OK(add_file(files_, FileKind::kData, file.name, bytes));
+      TIDELINE_CHECK_OK(add_file(files_, FileKind::kData, file.name, bytes, file.tensors));
     }
     if (!arguments_.config.empty()) {
       TIDELINE_TRY(std::string config, read_file(arguments_.config, limits::kYamlFileBytesMax));

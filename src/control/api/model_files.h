@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "core/base/byte_range.h"
 #include "core/base/hash.h"
 #include "core/base/result.h"
 #include "core/platform/byte_source.h"
@@ -15,7 +16,11 @@ namespace tideline {
 
 struct ModelFiles {
   wire::MeasureModel question;  // without codecs and time
-  std::map<Sha256, ByteSource> bytes;
+  struct Content {
+    ByteSource bytes;
+    std::vector<ByteRange> tensors;  // of external data
+  };
+  std::map<Sha256, Content> contents;
 };
 
 // kSynthetic has the sizes of the loaded model's sample, and of its values only the `constants` of model.yaml.

@@ -255,8 +255,8 @@ class Asking {
     ThreadPool timer(1);
     if (const auto most = options_.upload_time_max.find(nodes_[i]); most != options_.upload_time_max.end())
       (void)timer.post([&] { over.cancel(); }, deadline_in(std::chrono::duration_cast<Nanos>(most->second)));
-    for (const auto& [hash, bytes] : files.bytes)
-      if (Status sent = client_.push(nodes_[i], hash, bytes, over, {}, is_direct_[i] != 0); !sent)
+    for (const auto& [hash, file] : files.contents)
+      if (Status sent = client_.push(nodes_[i], hash, file.bytes, over, {}, is_direct_[i] != 0, file.tensors); !sent)
         return over.cancelled() && !cancel_.cancelled() ? defer(i) : sent;
     return {};
   }

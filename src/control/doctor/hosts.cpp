@@ -12,6 +12,7 @@
 #include "core/version/version.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/link_messages.h"
+#include "net/wire/piece_messages.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
@@ -35,7 +36,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
+    std::to_array<Feature>({{wire::kCapPieces, "uploads without the weights that it holds"},
+                            {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
                             {wire::kCapHedges, "hedging on spare capacity"},
                             {wire::kCapSharedControl, "shared heartbeats"},
                             {wire::kCapStrings, "string tensors"},

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/byte_range.h"
 #include "core/base/result.h"
 
 namespace tideline {
@@ -11,6 +12,7 @@ namespace tideline {
 struct DataFile {
   std::string name;  // as the model has it, relative to its folder
   std::string path;  // where it is read
+  std::vector<ByteRange> tensors = {};
 };
 // Each file once, sorted by name; none of most models. Errors as of Model::load.
 Result<std::vector<DataFile>> data_files(const std::string& model);

@@ -364,27 +364,39 @@ Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& fo
   return model;
 }
 
-Result<std::vector<std::string>> data_file_names(const std::string& model) {
+namespace {
+
+// By the name of their file.
+Result<std::map<std::string, std::vector<ByteRange>>> external_tensors(const std::string& model) {
   TIDELINE_TRY(const ByteSource file, ByteSource::open(model, limits::kModelFileBytesMax));
   TIDELINE_TRY(onnx::ModelProto proto, parse_without_weights(file));
-  std::set<std::string> locations;
+  std::map<std::string, std::vector<ByteRange>> tensors;
   TIDELINE_CHECK_OK(for_each_tensor(proto, [&](onnx::TensorProto& tensor) -> Status {
     if (tensor.data_location() != onnx::TensorProto::EXTERNAL) return {};
-    TIDELINE_TRY(ExternalRange range, external_range(tensor));
-    locations.insert(std::move(range.location));
+    TIDELINE_TRY(const ExternalRange range, external_range(tensor));
+    tensors[range.location].push_back({range.offset, range.length});
     return {};
   }));
-  return std::vector<std::string>(locations.begin(), locations.end());
+  return tensors;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> data_file_names(const std::string& model) {
+  TIDELINE_TRY(const auto tensors, external_tensors(model));
+  std::vector<std::string> names;
+  for (const auto& [location, ranges] : tensors) names.push_back(location);
+  return names;
 }
 
 Result<std::vector<DataFile>> data_files(const std::string& model) {
-  TIDELINE_TRY(const std::vector<std::string> locations, data_file_names(model));
+  TIDELINE_TRY(const auto tensors, external_tensors(model));
   const std::string parent = std::filesystem::path(model).parent_path().string();
   const DataFolders folders{.folder = parent.empty() ? "." : parent, .behind_link = folder_behind_link(model)};
   std::vector<DataFile> files;
-  for (const std::string& location : locations) {
+  for (const auto& [location, ranges] : tensors) {
     TIDELINE_TRY(const FoundData file, find_data(folders, location));
-    files.push_back({location, file.folder + "/" + file.name});
+    files.push_back({location, file.folder + "/" + file.name, ranges});
   }
   return files;
 }

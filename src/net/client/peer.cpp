@@ -13,7 +13,6 @@
 #include "core/base/units.h"
 #include "net/client/control_link.h"
 #include "net/client/stage_cache.h"
-#include "net/client/uploads.h"
 #include "net/trust/names.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/denials.h"
@@ -340,33 +339,6 @@ Result<Peer::Measured> Peer::profile(const wire::GetProfile& question, const Pat
   Measured measured;
   TIDELINE_TRY(measured.piece, ask<wire::ProfilePiece>(question, {}, patience, via, &measured.bytes));
   return measured;
-}
-
-Status Peer::push_segment(const Sha256& hash, const ByteSource& bytes, std::uint64_t from_byte, const CancelToken& cancel,
-                          const std::function<void(std::uint64_t)>& progress, const Path& via) {
-  std::uint64_t offset = from_byte;
-  int restarts = 0;
-  Uploads::Transfer transfer(options_.transport->shared<Uploads>(), via.empty() ? name_ : via.back().node, offset, bytes.size());
-  while (true) {
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
-    if (offset >= bytes.size())
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' reports more bytes than the segment has", name_)};
-    TIDELINE_TRY(const std::string piece, bytes.slice(offset, transfer.begin_piece(cancel)).read());
-    const std::span<const std::byte> payload[] = {std::as_bytes(std::span(piece.data(), piece.size()))};
-    auto answer = ask<wire::SegmentProgress>(wire::PutSegment{hash, bytes.size(), offset}, payload,
-                                             Patience(transfer_deadline(piece.size()), cancel), via);
-    if (!answer) return std::move(answer).error();
-    if (answer->complete) {
-      if (progress) progress(bytes.size());
-      return {};
-    }
-    // A peer that keeps sending us back would never let this end.
-    if (answer->have_bytes <= offset && ++restarts > 3)
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' does not store the chunks of a segment", name_)};
-    offset = answer->have_bytes;
-    transfer.advance(offset);
-    if (progress) progress(offset);
-  }
 }
 
 Result<wire::Installed> Peer::install(const wire::Install& install, const Patience& patience, const Path& via) {

@@ -22,6 +22,7 @@
 #include <thread>
 #include <vector>
 
+#include "core/base/byte_range.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/platform/byte_source.h"
@@ -78,9 +79,11 @@ class Peer {
   using Path = std::vector<wire::Forward::Hop>;
   Result<std::vector<wire::SegmentsMissing::Entry>> missing_segments(const std::vector<Sha256>& hashes, const Patience& patience,
                                                                      const Path& via = {});
-  // In pieces, from `from_byte` on; calls `progress`, which may be empty, with the bytes that have arrived.
+  // From `from_byte` on, without the pieces that the node holds; calls `progress`, which may be empty, with the bytes that it
+  // has. `tensors`: where they lie in a file of external data.
   Status push_segment(const Sha256& hash, const ByteSource& bytes, std::uint64_t from_byte, const CancelToken& cancel,
-                      const std::function<void(std::uint64_t)>& progress, const Path& via = {});
+                      const std::function<void(std::uint64_t)>& progress, const Path& via = {},
+                      const std::vector<ByteRange>& tensors = {});
   Result<wire::Installed> install(const wire::Install& install, const Patience& patience, const Path& via = {});
   Result<wire::ProgramInstalled> install(const wire::InstallProgram& program, const Patience& patience, const Path& via = {});
   // Forgets the session's stages there up to and with `epoch`.

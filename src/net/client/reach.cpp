@@ -190,13 +190,13 @@ Result<Peer::Measured> ClusterClient::profile(std::size_t node, const wire::GetP
 }
 
 Status ClusterClient::push(std::size_t node, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
-                           const Progress& progress, bool is_direct) {
-  const auto brought = bring(is_direct ? Way{node, {}, {}} : ways_[node], hash, bytes, cancel, progress);
+                           const Progress& progress, bool is_direct, const std::vector<ByteRange>& tensors) {
+  const auto brought = bring(is_direct ? Way{node, {}, {}} : ways_[node], hash, bytes, cancel, progress, tensors);
   return brought ? Status() : brought.error();
 }
 
 Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
-                                   const Progress& progress) {
+                                   const Progress& progress, const std::vector<ByteRange>& tensors) {
   const std::string& name = cluster_.nodes[route.destination()].name;
   bool is_behind_others = false;
   const auto missing = reach(route, {kNoDeadline, cancel}, [&](Peer& target, const Peer::Path& via) {
@@ -222,7 +222,7 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const B
   };
   while (true) {
     const Status sent = reach(route, {kNoDeadline, cancel}, [&](Peer& target, const Peer::Path& via) {
-      return target.push_segment(hash, bytes, done, cancel, pushed, via);
+      return target.push_segment(hash, bytes, done, cancel, pushed, via, tensors);
     });
     if (sent) break;
     if (sent.error().code != ErrorCode::kDisconnected && sent.error().code != ErrorCode::kDeadlineExceeded) return sent.error();

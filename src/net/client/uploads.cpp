@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/limits.h"
 #include "core/base/log.h"
 
 namespace tideline {
@@ -13,11 +12,10 @@ namespace {
 
 // About what it takes to load a model on the gateway instead.
 constexpr double kSlowUploadSeconds = 2;
-// A piece may fill the link for two round trips, which uses two thirds of it, within these bounds.
-constexpr Millis kPieceQueueMin{50}, kPieceQueueMax{200};
+// While others wait. Each change of turns costs an offer and leaves the link idle for a round trip.
+constexpr std::chrono::seconds kTurnTime{10};
 // An upload whose connection hangs holds the others up for no longer.
-constexpr std::chrono::seconds kTurnWaitMax{2};
-constexpr std::chrono::milliseconds kThrottledPause{500};
+constexpr std::chrono::seconds kTurnSilenceMax{5};
 constexpr std::chrono::seconds kFirstProgressLine{2}, kProgressLinePeriod{15};
 // An entry has some hundred bytes, and a forgotten one costs one extraction.
 constexpr std::size_t kExtractedMax = 4096;
@@ -27,14 +25,6 @@ constexpr std::size_t kExtractedMax = 4096;
 bool is_slow_upload(const Cluster& cluster, const Link& link, Bytes bytes) {
   return cluster.nodes[static_cast<std::size_t>(link.from)].host != cluster.nodes[static_cast<std::size_t>(link.to)].host &&
          static_cast<double>(bytes) > kSlowUploadSeconds * link.bytes_per_s;
-}
-
-void PieceSizer::observe(Millis took) {
-  // A round trip that has grown for good must not keep the pieces at their minimum.
-  round_trip_ = bytes_ == kBytesMin ? took : std::min(round_trip_, took);
-  const Millis allowed = std::clamp(2 * round_trip_, kPieceQueueMin, std::max(kPieceQueueMax, round_trip_));
-  const double factor = allowed / std::clamp(took - round_trip_, allowed / 2, allowed * 4);
-  bytes_ = std::clamp<Bytes>(static_cast<Bytes>(factor * static_cast<double>(bytes_)), kBytesMin, limits::kSegmentPieceBytes);
 }
 
 std::optional<Uploads::Extracted> Uploads::find(const std::string& key) const {
@@ -64,11 +54,6 @@ std::shared_ptr<void> Uploads::claim_or_wait(const std::string& key, const Cance
           }};
 }
 
-void Uploads::throttle(const std::string& node, SteadyTime until) {
-  const std::lock_guard lock(mutex_);
-  throttled_until_[node] = until;
-}
-
 std::vector<std::string> Uploads::progress(const std::string& node) const {
   std::vector<std::string> lines;
   const std::lock_guard lock(mutex_);
@@ -77,39 +62,78 @@ std::vector<std::string> Uploads::progress(const std::string& node) const {
   return lines;
 }
 
-Uploads::Transfer::Transfer(Uploads& uploads, std::string node, Bytes done, Bytes total)
-    : uploads_(uploads), node_(std::move(node)), total_(total), done_(done), log_at_(began_ + kFirstProgressLine) {
+Uploads::Transfer::Transfer(Uploads& uploads, std::string node, std::string route, Bytes done, Bytes total)
+    : uploads_(uploads),
+      node_(std::move(node)),
+      route_(std::move(route)),
+      total_(total),
+      done_(done),
+      log_at_(std::chrono::steady_clock::now() + kFirstProgressLine) {
   const std::lock_guard lock(uploads_.mutex_);
+  // Here, so that the destructor allocates nothing.
+  uploads_.lines_.try_emplace(node_);
+  uploads_.windows_.try_emplace(route_);
   uploads_.transfers_.insert(this);
 }
 
 Uploads::Transfer::~Transfer() {
   const std::lock_guard lock(uploads_.mutex_);
   uploads_.transfers_.erase(this);
+  leave_line();
+}
+
+void Uploads::Transfer::leave_line() {
+  Line& line = uploads_.lines_[node_];
+  if (!line.transfers.empty() && line.transfers.front() == this) {
+    if (turn_began_ != SteadyTime()) uploads_.windows_[route_] = window_;
+    line.moved_at = std::chrono::steady_clock::now();
+  }
+  turn_began_ = {};
+  std::erase(line.transfers, this);
   uploads_.released_.notify_all();
 }
 
-Bytes Uploads::Transfer::begin_piece(const CancelToken& cancel) {
-  if (!uploads_.is_background_) return limits::kSegmentPieceBytes;
+bool Uploads::Transfer::has_used_up_turn(SteadyTime now) const {
+  const auto& transfers = uploads_.lines_[node_].transfers;
+  return transfers.empty() || transfers.front() != this || (transfers.size() > 1 && now - turn_began_ >= kTurnTime);
+}
+
+bool Uploads::Transfer::is_turn_over() const {
+  const SteadyTime now = std::chrono::steady_clock::now();
+  const std::lock_guard lock(uploads_.mutex_);
+  return window_.needs_drain(now) || (total_ > kSmallFileBytes && has_used_up_turn(now));
+}
+
+void Uploads::Transfer::await_turn(const CancelToken& cancel) {
+  using std::chrono::steady_clock;
   std::unique_lock lock(uploads_.mutex_);
-  asked_ = std::chrono::steady_clock::now();
-  uploads_.released_.notify_all();
-  const auto is_ahead = [&](const Transfer* other) {
-    return other->node_ == node_ && other->asked_ < asked_ && other->asked_ > asked_ - kTurnWaitMax;
-  };
-  uploads_.released_.wait_for(lock, cancel.source().get_token(), kTurnWaitMax,
-                              [&] { return std::ranges::none_of(uploads_.transfers_, is_ahead); });
-  const bool is_throttled = std::chrono::steady_clock::now() < uploads_.throttled_until_[node_];
-  lock.unlock();
-  if (is_throttled) (void)cancel.wait_for(kThrottledPause);
-  began_ = std::chrono::steady_clock::now();
-  return sizer_.bytes();
+  if (total_ > kSmallFileBytes && has_used_up_turn(steady_clock::now())) {
+    leave_line();
+    Line& line = uploads_.lines_[node_];
+    if (line.transfers.empty()) line.moved_at = steady_clock::now();
+    line.transfers.push_back(this);
+    const auto is_first = [&] { return line.transfers.empty() || line.transfers.front() == this; };
+    while (!uploads_.released_.wait_until(lock, cancel.source().get_token(), SteadyTime(line.moved_at + kTurnSilenceMax),
+                                          is_first) &&
+           !cancel.cancelled()) {
+      if (steady_clock::now() < line.moved_at + kTurnSilenceMax) continue;
+      line.transfers.pop_front();
+      line.moved_at = steady_clock::now();
+      uploads_.released_.notify_all();
+    }
+    window_ = uploads_.windows_[route_];
+    turn_began_ = steady_clock::now();
+  }
+  window_.resume(steady_clock::now());
 }
 
 void Uploads::Transfer::advance(Bytes done) {
   const SteadyTime now = std::chrono::steady_clock::now();
   done_ = std::min(done, total_);
-  sizer_.observe(now - began_);
+  {
+    const std::lock_guard lock(uploads_.mutex_);
+    if (Line& line = uploads_.lines_[node_]; !line.transfers.empty() && line.transfers.front() == this) line.moved_at = now;
+  }
   if (!uploads_.is_background_ || now < log_at_) return;
   log_at_ = now + kProgressLinePeriod;
   log(LogLevel::kInfo, text());

@@ -149,6 +149,7 @@ Status NodeConnection::greet() {
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms;
   ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges;
   ours.role = wire::Role::kNode;
+  ours.capabilities |= wire::kCapPieces;
   ours.capabilities |=
       wire::kCapStrings |
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);

@@ -80,6 +80,7 @@ class NodeConnection {
   // `pipelined`: the frame had come before the one before it was done with.
   Status handle(const Frame& frame, SteadyTime arrived, bool pipelined);
   Status handle_put(const Frame& frame);
+  Status handle_offer(const Frame& frame);
   Status handle_run(const Frame& frame, SteadyTime arrived, bool pipelined);
   Status handle_forward(const Frame& frame);
   Status handle_ping(const Frame& frame);

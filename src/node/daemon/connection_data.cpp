@@ -109,6 +109,7 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
   switch (frame.header.type) {
     case wire::FrameType::kRun: return handle_run(frame, arrived, pipelined);
     case wire::FrameType::kPutSegment: return handle_put(frame);
+    case wire::FrameType::kOfferPieces: return handle_offer(frame);
     case wire::FrameType::kForward: return handle_forward(frame);
     case wire::FrameType::kPing: return handle_ping(frame);
     case wire::FrameType::kGetAnswer: return handle_get_answer(frame);
@@ -270,11 +271,21 @@ Status NodeConnection::handle_put(const Frame& frame) {
   const std::span<std::byte> piece = lent.bytes;
   const std::span<std::byte> pieces[] = {piece};
   TIDELINE_CHECK_OK(channel_.receive_payload(frame, pieces, transfer_deadline(frame.header.payload_bytes)));
+  core_.store->await_offset(caller_->session(), request->hash, request->offset,
+                            [this] { return core_.stopping || channel_.connection().ended(); });
   const auto stored = core_.store->put(caller_->session(), request->hash, request->total_bytes, request->offset, piece, owner());
   if (!stored) return refuse(frame.header.request_id, stored.error());
   // Also the answer to a piece from the wrong place: where the upload stands.
   return send(frame.header.request_id, wire::SegmentProgress{request->hash, stored->have_bytes, stored->complete}, {},
               transfer_deadline(0));
+}
+
+Status NodeConnection::handle_offer(const Frame& frame) {
+  const auto offer = decode<wire::OfferPieces>(frame);
+  if (!offer) return refuse(frame, offer.error());
+  const auto held = core_.store->offer(caller_->session(), *offer, owner());
+  if (!held) return refuse(frame.header.request_id, held.error());
+  return send(frame.header.request_id, *held, {}, transfer_deadline(0));
 }
 
 Status NodeConnection::handle_forward(const Frame& frame) {

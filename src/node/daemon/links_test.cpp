@@ -4,7 +4,6 @@
 
 #include "core/platform/batch_scope.h"
 #include "models/model/test_models.h"
-#include "net/client/uploads.h"
 #include "net/wire/link_messages.h"
 #include "node/daemon/nodes_fixture.h"
 
@@ -133,16 +132,6 @@ TEST_F(SharedLinks, CorkedFramesLeaveInOneWrite) {
   }
   EXPECT_EQ(data.channel().connection().counters().send_calls, writes + 1);
   for (std::uint64_t id = 1; id <= 5; ++id) EXPECT_TRUE(data.receive<wire::Pong>() && data.last_id() == id);
-}
-
-// On a link with a round trip of 50 ms, a piece should take 100 ms or a little more, also after the link has narrowed.
-TEST(PieceSizer, KeepsTheQueueShortAndTheLinkBusy) {
-  PieceSizer sizer;
-  for (const double bytes_per_ms : {1250.0, 125.0, 5000.0}) {
-    const auto queue_ms = [&] { return static_cast<double>(sizer.bytes()) / bytes_per_ms; };
-    for (int piece = 0; piece < 12; ++piece) sizer.observe(Millis(50 + queue_ms()));
-    EXPECT_NEAR(queue_ms(), 105, 10) << bytes_per_ms;
-  }
 }
 
 }  // namespace

@@ -1,8 +1,11 @@
 #include "node/daemon/segment_store.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
+#include <condition_variable>
 #include <cstring>
+#include <deque>
 #include <filesystem>
 #include <optional>
 #include <set>
@@ -28,6 +31,9 @@ constexpr std::string_view kPartialEnd = ".partial";
 constexpr std::uint64_t kWriteBehindBytes = std::uint64_t{8} << 20;
 // Whoever has just pushed a segment, or heard that it is here, has this long to install it.
 constexpr std::chrono::milliseconds kSpared = limits::kUploadExpiry;
+// For a chunk that another has overtaken. Within limits::kTransferTimeout, so that the sender hears where the upload stands.
+constexpr std::chrono::seconds kOvertakenWaitMax{20};
+constexpr std::chrono::milliseconds kOvertakenPoll{100};
 
 // Whose upload the file of that name is: 64 hexadecimal digits, then, in all stores but the first release's, a process and a
 // number, then ".partial". Nothing for other people's files, which may end so too.
@@ -130,7 +136,14 @@ struct SegmentStore::Partial {
   std::uint64_t total = 0;                 // of an orphan: its size
   std::string owner;                       // also of an orphan, unless it was found at the start
   SteadyTime touched{};
+  // So many at its start may be another identity's, which no hash of a piece may be tested against.
+  std::atomic<std::uint64_t> foreign_bytes{0};
 
+  struct Offered {
+    PieceLists::Entry entry;
+    std::optional<PieceLists::Place> source;
+    std::uint64_t end() const { return entry.offset + entry.piece.bytes; }
+  };
   std::mutex mutex;
   // Guarded by mutex, which is never waited for with the store's mutex_ held:
   Descriptor file;
@@ -138,6 +151,8 @@ struct SegmentStore::Partial {
   std::uint64_t bytes = 0;
   bool adopted = false;  // others have written a part of it
   bool dropped = false;
+  std::deque<Offered> offered;  // that are not complete yet
+  std::condition_variable grown;
 };
 
 SegmentStore::SegmentStore(std::string folder, Bytes bytes_max, Bytes quota, const MonotonicClock& clock)
@@ -145,6 +160,7 @@ SegmentStore::SegmentStore(std::string folder, Bytes bytes_max, Bytes quota, con
       bytes_max_(bytes_max),
       quota_(quota),
       clock_(clock),
+      lists_(folder_),
       users_(::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)),
       owners_(folder_) {
   if (users_) ::flock(users_.get(), LOCK_SH);
@@ -269,6 +285,7 @@ Status SegmentStore::copy_to(const Sha256& hash, const std::string& file) const 
 
 void SegmentStore::drop(const std::shared_ptr<Partial>& partial) {
   ::unlink(partial->path.c_str());
+  lists_.remove(partial->path);
   std::erase(partials_, partial);
 }
 
@@ -298,6 +315,7 @@ SegmentStore::Use SegmentStore::drop_segments(const Use& wanted, const std::stri
     if (gone.bytes >= wanted.bytes && gone.segments >= wanted.segments) break;
     if (::unlink(path(segment.hash).c_str()) != 0) continue;
     owners_.set(segment.hash, {});
+    lists_.remove(path(segment.hash));
     gone.bytes += segment.bytes;
     ++gone.segments;
   }
@@ -487,6 +505,8 @@ Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::S
   partial->owner = owner;
   partial->total = total;
   partial->stream = std::make_unique<Sha256Stream>();
+  // An earlier process with the same id may have left one.
+  lists_.remove(partial->path);
   partial->file = create(partial->path);
   // Somebody may have deleted the folder.
   if (!partial->file && errno == ENOENT && make_folders(folder_)) partial->file = create(partial->path);
@@ -517,14 +537,26 @@ Status SegmentStore::append(Partial& partial, std::span<const std::byte> piece) 
   return {};
 }
 
-Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, const Sha256& hash, std::uint64_t total,
-                                               std::uint64_t offset, std::span<const std::byte> piece, const std::string& owner) {
+void SegmentStore::forget(const std::shared_ptr<Partial>& partial) {
+  partial->dropped = true;
+  const std::lock_guard lock(mutex_);
+  drop(partial);
+}
+
+Status SegmentStore::append_or_evict(const std::shared_ptr<Partial>& partial, std::span<const std::byte> piece) {
+  Status appended = append(*partial, piece);
+  while (!appended && !partial->dropped && free_disk(*partial)) appended = append(*partial, piece);
+  if (!appended && (partial->bytes == 0 || partial->dropped)) forget(partial);
+  return appended;
+}
+
+Result<SegmentStore::Upload> SegmentStore::with_upload(const wire::SessionId& session, const std::string& owner,
+                                                       const Sha256& hash, std::uint64_t total, bool may_begin,
+                                                       const Step& step) {
   if (has(hash)) return Upload{total, true};
   if (total == 0 || total > limits::kSegmentBytesMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("[store] a segment of {} is outside 1 B to {}", format_bytes(total),
                                                           format_bytes(limits::kSegmentBytesMax))};
-  if (offset > total || piece.size() > total - offset)
-    return Error{ErrorCode::kCorrupt, "[store] a chunk extends past the end of its segment"};
 
   std::shared_ptr<Partial> partial;
   bool adopt = false;
@@ -532,7 +564,7 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
     const std::lock_guard lock(mutex_);
     drop_expired();
     partial = find(session, owner, hash);
-    if (!partial && offset == 0) {
+    if (!partial && may_begin) {
       TIDELINE_TRY(partial, begin(session, owner, hash, total));
     }
     if (!partial) return Upload{0, false};
@@ -543,6 +575,7 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
       const Status room = total >= partial->total ? make_room(session, owner, total) : Status();
       partials_.push_back(partial);
       TIDELINE_CHECK_OK(room);
+      if (partial->owner != owner) partial->foreign_bytes = partial->total;
       partial->session = session;
       partial->owner = owner;
       partial->total = total;
@@ -554,11 +587,6 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
   }
 
   const std::unique_lock own(partial->mutex);
-  const auto forget = [&] {
-    partial->dropped = true;
-    const std::lock_guard lock(mutex_);
-    drop(partial);
-  };
   if (partial->dropped) return Upload{0, false};
   if (adopt && !partial->file) {
     partial->file = open_regular(partial->path, O_RDWR | O_APPEND);
@@ -568,24 +596,101 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
   // Deleted, or changed by somebody else: begin anew.
   if (!partial->file || ::fstat(partial->file.get(), &status) != 0 || status.st_nlink == 0 ||
       static_cast<std::uint64_t>(status.st_size) != partial->bytes || partial->bytes > total) {
-    forget();
+    forget(partial);
     return Upload{0, false};
   }
-  if (offset != partial->bytes) return Upload{partial->bytes, false};
   if (!partial->stream) {
     partial->stream = std::make_unique<Sha256Stream>();
     const auto before = hash_file(partial->file.get(), *partial->stream);
     if (!before || *before != partial->bytes) {
-      forget();
+      forget(partial);
       return Upload{0, false};
     }
   }
-  Status appended = append(*partial, piece);
-  while (!appended && !partial->dropped && free_disk(*partial)) appended = append(*partial, piece);
-  if (!appended) {
-    if (partial->bytes == 0 || partial->dropped) forget();
-    return appended.error();
+  auto result = step(partial);
+  partial->grown.notify_all();
+  return result;
+}
+
+Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, const Sha256& hash, std::uint64_t total,
+                                               std::uint64_t offset, std::span<const std::byte> piece, const std::string& owner) {
+  if (total > 0 && (offset > total || piece.size() > total - offset))
+    return Error{ErrorCode::kCorrupt, "[store] a chunk extends past the end of its segment"};
+  return with_upload(session, owner, hash, total, offset == 0, [&](const std::shared_ptr<Partial>& partial) -> Result<Upload> {
+    if (offset != partial->bytes) return Upload{partial->bytes, false};
+    TIDELINE_CHECK_OK(append_or_evict(partial, piece));
+    return advance(partial, total, owner);
+  });
+}
+
+Result<wire::PiecesHeld> SegmentStore::offer(const wire::SessionId& session, const wire::OfferPieces& offer,
+                                             const std::string& owner) {
+  wire::PiecesHeld reply;
+  const auto step = [&](const std::shared_ptr<Partial>& partial) -> Result<Upload> {
+    partial->offered.clear();
+    if (offer.offset > partial->bytes) return Upload{partial->bytes, false};
+    auto sources = lists_.find(owner, offer.pieces);
+    std::uint64_t offset = offer.offset;
+    for (std::size_t i = 0; i < offer.pieces.size(); offset += offer.pieces[i++].bytes)
+      if (offset + offer.pieces[i].bytes > partial->bytes)
+        partial->offered.push_back({{offset, offer.pieces[i]}, std::move(sources[i])});
+    TIDELINE_TRY(const Upload upload, advance(partial, offer.total_bytes, owner));
+    if (partial->dropped || partial->offered.empty()) return upload;
+    reply.held.assign(offer.pieces.size() - partial->offered.size(), 1);
+    for (const Partial::Offered& piece : partial->offered) reply.held.push_back(piece.source ? 1 : 0);
+    return upload;
+  };
+  TIDELINE_TRY(const Upload upload, with_upload(session, owner, offer.hash, offer.total_bytes, offer.offset == 0, step));
+  reply.have_bytes = upload.have_bytes;
+  reply.complete = upload.complete;
+  return reply;
+}
+
+void SegmentStore::await_offset(const wire::SessionId& session, const Sha256& hash, std::uint64_t offset,
+                                const std::function<bool()>& gives_up) {
+  std::shared_ptr<Partial> partial;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto own =
+        std::ranges::find_if(partials_, [&](const auto& one) { return one->session == session && one->hash == hash; });
+    if (own == partials_.end()) return;
+    partial = *own;
   }
+  const SteadyTime until = std::chrono::steady_clock::now() + kOvertakenWaitMax;
+  std::unique_lock own(partial->mutex);
+  while (!partial->dropped && partial->bytes < offset && !partial->offered.empty() && offset < partial->offered.back().end() &&
+         std::chrono::steady_clock::now() < until && !gives_up())
+    partial->grown.wait_for(own, kOvertakenPoll);
+}
+
+Result<SegmentStore::Upload> SegmentStore::advance(const std::shared_ptr<Partial>& partial, std::uint64_t total,
+                                                   const std::string& owner) {
+  std::vector<PieceLists::Entry> verified;
+  for (auto& offered = partial->offered; !offered.empty(); offered.pop_front()) {
+    const Partial::Offered& next = offered.front();
+    bool is_verified = false;
+    if (next.source && partial->bytes < next.end()) {
+      const auto held = lists_.read(*next.source, next.entry.piece);
+      if (!held) {
+        // The chunks that are in flight behind it need not wait: the sender offers again.
+        offered.clear();
+        break;
+      }
+      is_verified = partial->bytes == next.entry.offset;
+      TIDELINE_CHECK_OK(append_or_evict(partial, std::as_bytes(std::span(*held)).subspan(partial->bytes - next.entry.offset)));
+    }
+    if (partial->bytes < next.end()) break;
+    if (next.entry.offset < partial->foreign_bytes) continue;
+    if (!is_verified && !lists_.read({partial->path, next.entry.offset}, next.entry.piece)) {
+      struct stat status {};
+      const bool is_deleted = ::fstat(partial->file.get(), &status) == 0 && status.st_nlink == 0;
+      forget(partial);
+      if (partial->adopted || is_deleted) return Upload{0, false};
+      return Error{ErrorCode::kCorrupt, "[store] a piece does not have the hash that was offered; the upload was dropped"};
+    }
+    verified.push_back(next.entry);
+  }
+  lists_.add(partial->path, owner, verified);
   if (partial->bytes < total) return Upload{partial->bytes, false};
   return finish(partial, total);
 }
@@ -611,6 +716,7 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
     } else if (renamed != 0) {
       stored = Error{ErrorCode::kOverloaded, fmt::format("[store] cannot rename the finished segment: {}", std::strerror(errno))};
     } else {
+      lists_.rename(partial->path, name);
       stored = sync_folder(folder_);
     }
   }
@@ -638,6 +744,7 @@ void SegmentStore::leave(const wire::SessionId& session) {
   for (const auto& partial : left) {
     const std::lock_guard own(partial->mutex);
     partial->adopted = true;
+    partial->offered.clear();
     const std::lock_guard lock(mutex_);
     partial->session.reset();
     partial->total = std::max<std::uint64_t>(1, partial->bytes);

@@ -1,4 +1,4 @@
-// SegmentStore: the node's segments on disk, named by their SHA-256. A segment arrives in pieces, is resumed where a broken
+// SegmentStore: the node's segments on disk, named by their SHA-256. A segment arrives in chunks, is resumed where a broken
 // upload stopped, is checked against its name before it is anybody's, and is on the disk before its name counts.
 //
 // An upload belongs to the session that sends it, so that nobody can spoil another's. When its session has left, whoever pushes
@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -28,6 +29,7 @@
 #include "core/platform/clock.h"
 #include "core/platform/descriptor.h"
 #include "net/wire/messages.h"
+#include "node/daemon/piece_lists.h"
 #include "node/daemon/segment_owners.h"
 
 namespace tideline {
@@ -74,6 +76,12 @@ class SegmentStore {
   // for another `total` than before or outside the limits; kOverloaded when it does not fit or the disk takes no more.
   Result<Upload> put(const wire::SessionId& session, const Sha256& hash, std::uint64_t total, std::uint64_t offset,
                      std::span<const std::byte> piece, const std::string& owner = {});
+  // Replaces the upload's previous offer. Whenever the upload reaches a piece that `owner` has supplied to any file of the store,
+  // the store adds it by itself, and put() reports the bytes behind it. Errors as of put(), which also verifies offered pieces.
+  Result<wire::PiecesHeld> offer(const wire::SessionId& session, const wire::OfferPieces& offer, const std::string& owner = {});
+  // The chunks of an offer may overtake each other. Waits a limited time for those before `offset`, or until `gives_up`.
+  void await_offset(const wire::SessionId& session, const Sha256& hash, std::uint64_t offset,
+                    const std::function<bool()>& gives_up);
   // The session is gone: others may go on with its uploads.
   void leave(const wire::SessionId& session);
 
@@ -104,13 +112,23 @@ class SegmentStore {
   // Ends one upload that nobody owns or that has been silent, or deletes a segment, for an upload that the disk has no room for.
   // False when there is none. Takes mutex_.
   bool free_disk(const Partial& for_this);
+  // Finds, adopts or begins the upload, and calls `step` with its mutex held, unless the segment is complete or must begin anew.
+  using Step = std::function<Result<Upload>(const std::shared_ptr<Partial>&)>;
+  Result<Upload> with_upload(const wire::SessionId& session, const std::string& owner, const Sha256& hash, std::uint64_t total,
+                             bool may_begin, const Step& step);
+  // These REQUIRE the upload's mutex.
+  void forget(const std::shared_ptr<Partial>& partial);
   Status append(Partial& partial, std::span<const std::byte> piece);
+  Status append_or_evict(const std::shared_ptr<Partial>& partial, std::span<const std::byte> piece);
+  // Verifies and lists the offered pieces that have arrived, adds the held ones that follow, and finishes a complete upload.
+  Result<Upload> advance(const std::shared_ptr<Partial>& partial, std::uint64_t total, const std::string& owner);
   Result<Upload> finish(const std::shared_ptr<Partial>& partial, std::uint64_t total);
 
   const std::string folder_;
   const Bytes bytes_max_;
   const Bytes quota_;
   const MonotonicClock& clock_;
+  const PieceLists lists_;
   const Descriptor users_;  // the folder, locked by every store that uses it
 
   std::mutex mutex_;
