@@ -4,7 +4,7 @@ import itertools
 import json
 from collections.abc import Callable
 
-from report import render, table
+from report import site_tables, table
 
 Row = dict[str, str]
 SHOWN_CODECS = ("raw", "raw+lz4", "raw+zstd", "fp16", "int8", "int8+zstd")
@@ -69,8 +69,9 @@ STARTUP = '"$PYTHON" bench/camera/startup.py --header --rounds 2 --seconds 6'
 LARGE = '"$PYTHON" bench/large/goals.py --exit-zero --only'
 DETECTOR = '--model "$YOLOX_NANO" --format yolox --side 416'
 BENCHMARKS = {
-    "site": Benchmark(['"$PYTHON" bench/site/goals.py "$SITE_DATA" grid real'],
-                      "The raw rows are in `bench/results/site.jsonl`.", lambda _: render()[0]),
+    "site": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" --repeat 3'],
+                      "Medians of the valid runs among three, and one cold start.",
+                      lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),
     "fifty": Benchmark(["MINUTES=2 bench/fleet/cameras"],
                        "Memory and descriptors at the start, middle and end of one run. The gateway's row leaves out its 50 "
                        "camera processes; `cameras` is the test server.",

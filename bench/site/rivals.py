@@ -1,121 +1,159 @@
-"""What a script can do with onnxruntime, Pillow and ffmpeg. Each rival is tuned with hindsight, on the frames that judge it."""
-import io
-import pathlib
-import statistics
+"""The hand-written scripts: a gateway that sends H.264 and skips frames, and its server."""
+import contextlib
+import dataclasses
+import datetime
+import fcntl
+import itertools
+import json
+import os
+import queue
+import socket
+import struct
+import termios
+import threading
 import time
+import urllib.request
+from fractions import Fraction
+from typing import Any
 
-import numpy
-import onnx
-from onnxruntime import quantization
-from PIL import Image
-from scene import CAMERA_HZ, Array, Json, Scene, agreement, cached, ffmpeg
+import av
+import numpy as np
+from cameras import camera_url
+from judge import Detector, Pixels, pixels_of
+from setting import CAMERA_HZ, DEADLINE_S, PORT, SERVER_IP, SERVER_WORKERS, Json, Options, background, sleep_until
 
-# By falling quality.
-LADDERS = ([f"jpeg:{quality}" for quality in (98, 95, 90, 85, 75, 60, 50, 40, 30, 20, 10)],
-           [f"h264:{factor}" for factor in range(11, 42)], ["png:1"])
-# The settings of Tideline's encoder.
-X264 = "-c:v libx264 -preset veryfast -tune zerolatency -x264-params keyint=infinite:psy=0 -pix_fmt yuv420p -sws_flags bilinear"
-TIMED_FRAMES = 30
-# The TCP and IP headers, which every side is charged once for a frame.
-PACKET_BYTES = 52
+BACKED_UP_S = 0.3  # The scripts skip frames above so much unacknowledged data, at the mean rate.
+PACKET_HEAD = struct.Struct("!BII")  # camera, request, bytes
 
 
-def through_pillow(frames: Array, kind: str, level: int) -> tuple[Array, Json]:
-    files = [io.BytesIO() for _ in frames]
-    start = time.process_time()
-    for frame, file in zip(frames, files, strict=True):
-        Image.fromarray(frame).save(file, kind, quality=level, compress_level=level, optimize=kind == "jpeg")
-    middle = time.process_time()
-    decoded = [numpy.asarray(Image.open(file)) for file in files]
-    costs = {"encode_ms": 1e3 * (middle - start) / len(frames), "decode_ms": 1e3 * (time.process_time() - middle) / len(frames)}
-    return numpy.stack(decoded), costs | {"bytes": statistics.mean(len(file.getvalue()) for file in files)}
+class Video:
+    """One camera's H.264 stream, with the settings of Tideline's encoder."""
+
+    def __init__(self, crf: int = 0, extra: str = "") -> None:
+        self.encoder: Any = av.CodecContext.create("libx264", "w")
+        self.decoder: Any = av.CodecContext.create("h264", "r")
+        self.encoder.thread_count = self.decoder.thread_count = 1
+        self.encoder.pix_fmt, self.encoder.time_base, self.encoder.framerate = "yuv420p", Fraction(1, CAMERA_HZ), CAMERA_HZ
+        self.encoder.options = {"preset": "veryfast", "tune": "zerolatency", "crf": str(crf),
+                                "x264-params": "keyint=infinite:psy=0" + extra}
+        self.to_yuv, self.to_rgb = av.video.reformatter.VideoReformatter(), av.video.reformatter.VideoReformatter()
+
+    def encode(self, pixels: Pixels) -> bytes:
+        if not self.encoder.is_open:
+            self.encoder.height, self.encoder.width = pixels.shape[:2]
+        frame = self.to_yuv.reformat(av.VideoFrame.from_ndarray(pixels, "rgb24"), format="yuv420p", threads=1)
+        return b"".join(map(bytes, self.encoder.encode(frame)))
+
+    def decode(self, packet: bytes) -> Pixels:
+        flags = av.video.reformatter.Interpolation
+        exact = flags.BILINEAR | flags.ACCURATE_RND | flags.FULL_CHR_H_INT
+        (frame,) = self.decoder.decode(av.Packet(packet))
+        return np.asarray(self.to_rgb.reformat(frame, format="rgb24", interpolation=exact, threads=1).to_ndarray(), np.uint8)
 
 
-def through_h264(frames: Array, factor: int) -> tuple[Array, Json]:
-    count, height, width, _ = frames.shape
-    encode = f"-f rawvideo -pix_fmt rgb24 -s {width}x{height} -r {CAMERA_HZ} -i - {X264} -crf {factor} -f h264"
-    decode = "-f h264 -i - -sws_flags bilinear+accurate_rnd+full_chroma_int -f rawvideo -pix_fmt rgb24"
-    stream, encode_ms = ffmpeg(encode.split(), frames.tobytes())
-    pixels, decode_ms = ffmpeg(decode.split(), stream)
-    # A stream has only one key frame, so the count begins at the first other slice.
-    size = (len(stream) - stream.index(b"\0\0\0\1\x41")) / (count - 1)
-    costs = {"encode_ms": encode_ms / count, "decode_ms": decode_ms / count, "bytes": size}
-    return numpy.frombuffer(pixels, numpy.uint8).reshape(frames.shape), costs
+def script_server(options: Options) -> None:
+    detect, videos = Detector(options.model), [Video() for _ in range(options.cameras)]
+    listener, waiting = socket.create_server((SERVER_IP, PORT)), queue.Queue[tuple[int, Pixels, float]]()
+    print("listening on", SERVER_IP, flush=True)
+    connection = listener.accept()[0]
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def work() -> None:
+        while True:
+            number, pixels, arrived = waiting.get()
+            if time.time() - arrived < DEADLINE_S / 2:
+                connection.sendall(json.dumps([number, detect(pixels)]).encode() + b"\n")
+
+    for _ in range(SERVER_WORKERS):
+        background(work)
+    stream = connection.makefile("rb")
+    while head := stream.read(PACKET_HEAD.size):
+        camera, number, size = PACKET_HEAD.unpack(head)
+        waiting.put((number, videos[camera].decode(stream.read(size)), time.time()))
 
 
-def judge(scene: Scene, model: pathlib.Path, codec: str = "", view: str = "later") -> Json:
-    """The agreement of a model file behind a codec, and the codec's costs."""
-    def measure() -> Json:
-        frames, costs = scene.frames(view), {"encode_ms": 0, "decode_ms": 0, "bytes": 0}
-        if codec:
-            kind, level = codec.split(":")
-            frames, costs = through_h264(frames, int(level)) if kind == "h264" else through_pillow(frames, kind, int(level))
-        both = scene.truth(view), list(map(scene.network.load(model), frames))
-        people = [[[box for box in boxes if box[4] == 0] for boxes in side] for side in both]
-        return {**costs, "codec": codec, "agreement": agreement(*both), "people": agreement(*people) if any(people[0]) else None}
-    return cached(scene.folder / f"judged/{view}-{model.stem}-{codec}.json", measure)
+@dataclasses.dataclass
+class Request:
+    arrived: float
+    jpeg: bytes
+    variant: str = "exact"
+    boxes: queue.Queue[list[Json]] = dataclasses.field(default_factory=queue.Queue)
 
 
-def tune(scene: Scene, model: pathlib.Path, ladder: list[str], least: float) -> list[Json]:
-    """The lowest quality with that agreement that bisection finds, if any."""
-    low, high = 0, len(ladder)
-    while low < high:
-        middle = (low + high) // 2
-        low, high = (middle + 1, high) if judge(scene, model, ladder[middle])["agreement"] >= least else (low, middle)
-    return [judge(scene, model, ladder[low - 1])] if low else []
+class ScriptGateway:
+    """Prints events as Tideline does, in each camera's order. Coding interrupts the model on the one slow core."""
 
+    def __init__(self, options: Options) -> None:
+        self.options, self.detect = options, Detector(options.model)
+        self.socket = socket.create_connection((SERVER_IP, PORT))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.sent, self.numbers = dict[int, Request](), itertools.count()
+        self.engine, self.coder = threading.Lock(), threading.Lock()
+        self.unsent = queue.Queue[tuple[int, Request]](options.cameras)
+        self.coding_s = 0.0
+        self.model_s = self.jpeg_s = float("inf")  # A node stretches the fastest run of these, and each run of its encoder.
 
-class Calibration:
-    def __init__(self, scene: Scene) -> None:
-        name = onnx.load(scene.model).graph.input[0].name
-        self.inputs = ({name: scene.network.prepare(frame)} for frame in scene.frames("sampled")[::8])
+    def run(self) -> None:
+        background(self.send_all)
+        for camera in range(self.options.cameras):
+            background(self.read_camera, camera)
+        for line in self.socket.makefile():
+            number, boxes = json.loads(line)
+            self.sent.pop(number).boxes.put(boxes)
 
-    def get_next(self) -> Json | None:
-        return next(self.inputs, None)
+    def read_camera(self, camera: int) -> None:
+        started = queue.Queue[Request]()
+        background(self.publish, camera, started)
+        stream = urllib.request.urlopen(camera_url(camera))
+        for line in stream:
+            if not line.startswith(b"Content-Length"):
+                continue
+            stream.readline()
+            request = Request(time.time(), stream.read(int(line.split()[1])))
+            if self.options.role == "hybrid" and self.engine.acquire(blocking=False):
+                background(self.run_locally, request)
+            elif self.is_backed_up() or self.unsent.full():
+                continue
+            else:
+                self.unsent.put((camera, request))
+            started.put(request)
 
+    def is_backed_up(self) -> bool:
+        (unacknowledged,) = struct.unpack("i", fcntl.ioctl(self.socket, termios.TIOCOUTQ, bytes(4)))
+        return bool(unacknowledged > BACKED_UP_S * self.options.kbit * 125)
 
-def quantised(scene: Scene) -> pathlib.Path:
-    """By onnxruntime's own quantiser, with the weight range that is exact without VNNI."""
-    file = scene.folder / "onnxruntime-int8.onnx"
-    if not file.exists():
-        model = onnx.load(scene.model)
-        if any(not entry.domain and entry.version < 13 for entry in model.opset_import):
-            model = onnx.version_converter.convert_version(model, 13)
-        onnx.save(model, source := scene.folder / "opset13.onnx")
-        quantization.quantize_static(source, file, Calibration(scene), per_channel=True, reduce_range=True,
-                                     activation_type=quantization.QuantType.QUInt8,
-                                     op_types_to_quantize=["Conv", "Relu", "Clip", "MaxPool", "Gemm"])
-    return file
+    def send_all(self) -> None:
+        videos = [Video(self.options.crf) for _ in range(self.options.cameras)]
+        while True:
+            camera, request = self.unsent.get()
+            self.send(camera, videos[camera], request)
 
+    def send(self, camera: int, video: Video, request: Request) -> None:
+        with self.coder:
+            began, before = time.time(), time.thread_time()
+            pixels, between = pixels_of(request.jpeg), time.thread_time()
+            packet, self.jpeg_s = video.encode(pixels), min(self.jpeg_s, between - before)
+            took = self.options.slowdown * (self.jpeg_s + time.thread_time() - between)
+            self.coding_s += took
+            sleep_until(began + took)
+            request.variant, number = f"h264:{self.options.crf}", next(self.numbers)
+            self.sent[number] = request
+            self.socket.sendall(PACKET_HEAD.pack(camera, number, len(packet)) + packet)
 
-def timed(scene: Scene, model: pathlib.Path) -> Json:
-    """Median processor times of that file and the original, which take turns."""
-    def measure() -> Json:
-        runs = {"original_ms": scene.network.load(scene.model), "ms": scene.network.load(model)}
-        times: dict[str, list[float]] = {key: [] for key in runs}
-        for frame in scene.frames("later")[:TIMED_FRAMES]:
-            for key, run in runs.items():
-                start = time.thread_time()
-                run(frame)
-                times[key].append(1e3 * (time.thread_time() - start))
-        return {key: statistics.median(values) for key, values in times.items()}
-    return cached(scene.folder / f"times/{model.stem}.json", measure)
+    def run_locally(self, request: Request) -> None:
+        with self.coder:
+            began, before, coded = time.time(), time.thread_time(), self.coding_s
+        boxes = self.detect(pixels_of(request.jpeg))
+        self.model_s = min(self.model_s, time.thread_time() - before)
+        while time.time() < (end := began + self.options.slowdown * self.model_s + self.coding_s - coded):
+            sleep_until(end)
+        request.boxes.put(boxes)
+        self.engine.release()
 
-
-def routes(scene: Scene, least: float, whole_ms: float, other_int8: list[pathlib.Path]) -> list[Json]:
-    """The single routes with that agreement. The original takes `whole_ms`, as in Tideline's profile, so that a drift of the
-    host's speed favours neither side. int8 is the fastest of onnxruntime's file and the others."""
-    files = [("", scene.model, 1.0)]
-    int8 = [(timed(scene, file)["ms"] / timed(scene, file)["original_ms"], file) for file in (quantised(scene), *other_int8)
-            if judge(scene, file)["agreement"] >= least]
-    if int8 and min(int8)[0] < 1:
-        files.append(("int8", min(int8)[1], min(int8)[0]))
-    found = []
-    for variant, file, factor in files:
-        found.append({"name": variant or "local", "is_usual": True, "gateway_ms": factor * whole_ms, "server_ms": 0, "bytes": 0,
-                      "agreement": judge(scene, file)["agreement"] if variant else 1})
-        found += [{"name": f"{variant}+{each['codec']}".lstrip("+"), "is_usual": not variant and "jpeg" in each["codec"],
-                   "gateway_ms": each["encode_ms"], "server_ms": each["decode_ms"] + factor * whole_ms,
-                   "bytes": each["bytes"] + PACKET_BYTES, "agreement": each["agreement"], "people": each["people"]}
-                  for ladder in LADDERS for each in tune(scene, file, ladder, least)]
-    return found
+    def publish(self, camera: int, started: queue.Queue[Request]) -> None:
+        while request := started.get():
+            with contextlib.suppress(queue.Empty):
+                boxes = request.boxes.get(timeout=max(0, request.arrived + DEADLINE_S - time.time()))
+                taken = datetime.datetime.fromtimestamp(request.arrived, datetime.UTC).isoformat()
+                event = {"task": f"camera{camera}", "time": taken, "variant": request.variant, "answer": {"boxes": boxes}}
+                os.write(1, json.dumps(event).encode() + b"\n")

@@ -6,7 +6,7 @@
 namespace tideline {
 namespace {
 
-// `bench/site/goals.py DATA replay` shows the effect of these.
+// `bench/drift/replay.py` shows the effect of these.
 // The checked share without evidence. It rises geometrically, to all results at kFullCheckEvidence.
 constexpr double kCheckedShareMin = 0.03;
 constexpr double kFullCheckEvidence = 1, kBreachEvidence = 3;

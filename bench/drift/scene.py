@@ -13,12 +13,13 @@ from numpy.typing import NDArray
 
 Array: TypeAlias = NDArray[Any]
 Json = dict[str, Any]
-# x1, y1, x2, y2, the class and, from the judge, the score. A classifier's top class is one box of a fixed size.
+# x1, y1, x2, y2, the class and, from the judge, the score.
 Box = list[float]
 
 CAMERA_HZ = 5
 SAMPLED, JUDGED = 160, 200
 SCORE_MIN = 0.5
+X264 = "-c:v libx264 -preset veryfast -tune zerolatency -x264-params keyint=infinite:psy=0 -pix_fmt yuv420p -sws_flags bilinear"
 YOLOX_CELLS = numpy.array([(x, y, stride) for stride in (8, 16, 32) for y in range(416 // stride) for x in range(416 // stride)])
 
 
@@ -29,11 +30,17 @@ def cached(file: pathlib.Path, compute: Callable[[], Any]) -> Any:
     return json.loads(file.read_text())
 
 
-def ffmpeg(words: list[str], data: bytes = b"") -> tuple[bytes, float]:
-    """Its output, and its milliseconds in user mode after start-up."""
-    done = subprocess.run(["ffmpeg", "-benchmark", "-filter_threads", "1", "-threads", "1", *words, "-threads", "1", "-"],
-                          input=data, capture_output=True, check=True)
-    return done.stdout, 1e3 * float(done.stderr.split(b"utime=")[1].split(b"s")[0])
+def ffmpeg(words: list[str], data: bytes = b"") -> bytes:
+    return subprocess.run(["ffmpeg", "-filter_threads", "1", "-threads", "1", *words, "-threads", "1", "-"], input=data,
+                          capture_output=True, check=True).stdout
+
+
+def through_h264(frames: Array, factor: int) -> Array:
+    _, height, width, _ = frames.shape
+    encode = f"-f rawvideo -pix_fmt rgb24 -s {width}x{height} -r {CAMERA_HZ} -i - {X264} -crf {factor} -f h264"
+    decode = "-f h264 -i - -sws_flags bilinear+accurate_rnd+full_chroma_int -f rawvideo -pix_fmt rgb24"
+    pixels = ffmpeg(decode.split(), ffmpeg(encode.split(), frames.tobytes()))
+    return numpy.frombuffer(pixels, numpy.uint8).reshape(frames.shape)
 
 
 def overlap(a: Box, b: Box) -> float:
@@ -81,15 +88,6 @@ def ssd_boxes(outputs: Json) -> list[Box]:
             for box, score, label in zip(*columns, strict=True) if score >= SCORE_MIN]
 
 
-def imagenet_input(frame: Array) -> Array:
-    mean, deviation = numpy.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]], numpy.float32)[..., None, None] * 255
-    return numpy.ascontiguousarray((frame.transpose(2, 0, 1).copy() - mean) / deviation)[None]
-
-
-def top_class(outputs: Json) -> list[Box]:
-    return [[0, 0, 1, 1, float(outputs["logits"].argmax()), 1]]
-
-
 @dataclasses.dataclass(frozen=True)
 class Network:
     width: int
@@ -106,8 +104,7 @@ class Network:
 
 
 NETWORKS = {"yolox_nano": Network(416, 312, yolox_input, yolox_boxes),
-            "ssdlite": Network(300, 300, lambda frame: frame[None], ssd_boxes),
-            "resnet18": Network(224, 224, imagenet_input, top_class)}
+            "ssdlite": Network(300, 300, lambda frame: frame[None], ssd_boxes)}
 
 
 class Scene:
@@ -119,22 +116,21 @@ class Scene:
         self.model, self.config, self.video = data / f"{name}.onnx", data / f"{name}.yaml", data / "vtest.avi"
         self.folder.mkdir(parents=True, exist_ok=True)
 
-    def decode(self, video: pathlib.Path, rate_hz: int, count: int) -> tuple[Array, float]:
-        """The frames, and the milliseconds that decoding and scaling took for each."""
+    def decode(self, video: pathlib.Path, rate_hz: int, count: int) -> Array:
         width, height = self.network.width, self.network.height
-        pixels, ms = ffmpeg(["-i", str(video), "-vf", f"fps={rate_hz},scale={width}:{height}:flags=bilinear", "-frames:v",
-                             str(count), "-f", "rawvideo", "-pix_fmt", "rgb24"])
-        return numpy.frombuffer(pixels, numpy.uint8).reshape(count, height, width, 3), ms / count
+        pixels = ffmpeg(["-i", str(video), "-vf", f"fps={rate_hz},scale={width}:{height}:flags=bilinear", "-frames:v",
+                         str(count), "-f", "rawvideo", "-pix_fmt", "rgb24"])
+        return numpy.frombuffer(pixels, numpy.uint8).reshape(count, height, width, 3)
 
     @functools.cached_property
-    def decoded(self) -> tuple[Array, float]:
+    def decoded(self) -> Array:
         return self.decode(self.video, CAMERA_HZ, SAMPLED + JUDGED)
 
     def frames(self, view: str) -> Array:
         if view == "turned":
             # It lasts 11 s.
-            return self.decode(self.video.with_name("Megamind.avi"), JUDGED // 10, JUDGED)[0]
-        sampled, later = numpy.split(self.decoded[0], [SAMPLED])
+            return self.decode(self.video.with_name("Megamind.avi"), JUDGED // 10, JUDGED)
+        sampled, later = numpy.split(self.decoded, [SAMPLED])
         if view == "dusk":
             random = numpy.random.default_rng(1)
             return numpy.stack([(frame / 2 + random.normal(0, 2, frame.shape)).clip(0).astype(numpy.uint8) for frame in later])
