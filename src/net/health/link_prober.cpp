@@ -71,6 +71,7 @@ void LinkProber::measure_bandwidth(const LinkProbe& asked, Millis near_empty, Mi
   for (bytes = std::min(aim, bytes > 0 ? bytes : kProbeBytesFirst);; bytes = std::min(kProbeGrowth * bytes, kProbeBytesMax)) {
     const auto near = echo(asked, false, bytes);
     const auto far = near ? echo(asked, true, bytes) : near;
+    if (near) reading.bytes += 2 * bytes;
     if (!far) {
       if (near && far.error().code == ErrorCode::kDeadlineExceeded)
         reading.bytes_per_s = 1e3 * bytes / Millis(asked.timeout).count();

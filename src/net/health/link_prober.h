@@ -27,7 +27,8 @@ struct LinkReading {
   bool is_up = true;  // also where a node is too old for echoes over its links: requests find out then
   std::optional<double> bytes_per_s = {};
   std::optional<Millis> rtt = {};
-  Millis busy{0};  // for how long the echoes' bytes occupied links
+  Millis busy{0};    // for how long the echoes' bytes occupied links
+  double bytes = 0;  // that the echoes sent over this link, without headers
 };
 
 class LinkProber {

@@ -253,7 +253,7 @@ void AdaptiveExecutor::probe(const Action& action, const Conditions& conditions)
                      .timeout = nanos_of(action.timeout),
                      .cancel = stop_});
   notify([&](Observation& seen) {
-    seen.links.push_back({action.link, reading.is_up, reading.busy});
+    seen.links.push_back({action.link, reading.is_up, reading.busy, reading.bytes});
     for (const Sample& sample : samples_of(options_.cluster.links[action.link], action.link, reading))
       seen.samples.push_back(sample);
   });

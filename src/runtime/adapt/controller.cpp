@@ -28,6 +28,15 @@ constexpr Millis kRoundTripSlack{5};
 constexpr Millis kProbeTimeout{2000};
 // An echo may wait in the queue of a slow link. Heartbeats end it earlier if the node is dead or frozen.
 constexpr Millis kQueuedProbeTimeout{8000};
+// The long-run budget for measuring an unused link, which may be metered: 0.26 GB a month. Each measurement also has empty
+// echoes, headers and acknowledgements.
+constexpr double kIdleLinkBytesPerS = 100;
+constexpr double kMeasurementOverheadBytes = 2000;
+// A recovery is noticed within this share of the time for which nothing has changed.
+constexpr double kBackOffShare = 0.1;
+constexpr Millis kTrialBackOffMax = std::chrono::minutes(10);
+// As a factor on the cluster file's: so fast that transfers take no time to speak of.
+constexpr double kIdealBandwidth = 1000;
 // Retries while no plan is ready.
 constexpr Millis kUrgentRetry{50};
 constexpr Millis kUrgentRetryMax{1000};
@@ -82,6 +91,8 @@ class Step {
  private:
   Millis intervals(double count) const { return count * state_.settings.switch_interval; }
 
+  Millis back_off() const { return kBackOffShare * (now_ - *state_.steady_since); }
+
   const std::optional<Outlook>& outlook(PlanId plan) {
     const auto [known, is_new] = outlooks_.try_emplace(plan);
     if (is_new) known->second = planner_.outlook(plan, state_.conditions);
@@ -112,6 +123,7 @@ class Step {
   }
 
   void observe(const Observation& seen) {
+    if (!state_.steady_since) state_.steady_since = now_;
     state_.estimator.add(seen.samples);
     for (const Sample& sample : seen.samples) note_traffic(sample, seen);
     for (const Observation::Health& node : seen.nodes) {
@@ -121,7 +133,9 @@ class Step {
     }
     for (const Observation::Health& health : seen.links) {
       Resource& link = state_.links.at(health.index);
+      if (health.is_up != link.is_up) state_.steady_since = now_;
       note_health(link, health.is_up);
+      if (health.bytes > 0) link.measured_bytes = health.bytes;
       link.is_in_probe = false;
       link.is_probed = true;
       const Millis rest = health.is_up ? kRestFactor * health.took : Millis(0);
@@ -170,7 +184,7 @@ class Step {
     retry.failed_at = now_;
     // Probes find out which part has failed.
     if (const auto used = planner_.outlook(failed->plan, state_.estimator.conditions()))
-      for (const std::uint32_t link : used->links) state_.links[link].probe_at = kNever;
+      for (const std::uint32_t link : used->links) state_.links[link].probe_at = state_.links[link].probed_at = kNever;
     remove(*failed, Action::Kind::kAbort, failure.why);
   }
 
@@ -207,6 +221,7 @@ class Step {
 
   void propose() {
     state_.planned_for = state_.conditions;
+    state_.wants_links.reset();
     state_.proposed = planner_.propose(state_.conditions);
     plan_recovery();
   }
@@ -268,6 +283,8 @@ class Step {
     }
     decision_.actions.push_back(std::move(action));
     state_.active = next.id;
+    state_.steady_since = now_;
+    state_.wants_links.reset();
     state_.lost.reset();
     state_.candidate.reset();
     state_.candidate_since.reset();
@@ -379,7 +396,9 @@ class Step {
   void try_recovery() {
     Installation* const plan = by_plan(state_.recovery);
     if (plan == nullptr || !plan->is_ready || plan->id == state_.active || !outlook(plan->plan)) return;
-    const Millis period = std::clamp(kRestFactor * outlook(plan->plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax));
+    const Millis period =
+        std::max(std::clamp(kRestFactor * outlook(plan->plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax)),
+                 std::min(back_off(), kTrialBackOffMax));
     if (now_ - plan->tried_at < period) return;
     for (std::size_t i = 0; i < state_.nodes.size(); ++i)
       if (state_.conditions.nodes[i].slowdown > kSlow && now_ - state_.nodes[i].sampled_at >= period) return start_trial(*plan);
@@ -398,12 +417,46 @@ class Step {
     return then.empty() || then.front() != active->plan;
   }
 
+  // Whether any speed of the links that the active plan avoids, and of the nodes behind them, would make another plan better.
+  bool wants_links(const Outlook& in_use) {
+    const Installation* const active = by_id(state_.active);
+    if (active == nullptr || state_.settings.keeps_all) return true;
+    if (state_.wants_links) return *state_.wants_links;
+    Conditions ideal = state_.conditions;
+    for (std::uint32_t i = 0; i < ideal.links.size(); ++i) {
+      if (std::ranges::binary_search(in_use.links, i)) continue;
+      const Link& link = state_.cluster.links[i];
+      ideal.links[i].bandwidth = kIdealBandwidth;
+      ideal.links[i].rtt = std::min(link.rtt, ideal.links[i].rtt);
+      double& slowdown = ideal.nodes[static_cast<std::size_t>(link.to)].slowdown;
+      slowdown = std::min(1.0, slowdown);
+    }
+    const std::vector<PlanId> then = planner_.propose(ideal);
+    return state_.wants_links.emplace(then.empty() || then.front() != active->plan);
+  }
+
+  // The least times between two probes of a link, and between two measurements.
+  struct Rest {
+    Millis probes{0};
+    Millis measurements{0};
+  };
+  // Unused links back off to their budget; at once, if no result could change the plan.
+  Rest rest_of(std::uint32_t index, const Outlook& in_use) {
+    const Resource& link = state_.links[index];
+    if (!state_.active || !link.is_up || !link.is_probed || std::ranges::binary_search(in_use.links, index)) return {};
+    const Millis budgeted(1e3 * (link.measured_bytes + kMeasurementOverheadBytes) / kIdleLinkBytesPerS);
+    const Millis rest = wants_links(in_use) ? std::min(back_off(), budgeted) : budgeted;
+    return {std::min(rest, intervals(kProbePeriodMax)), rest};
+  }
+
   void probe() {
     const Installation* const active = by_id(state_.active);
     const Outlook in_use = active != nullptr ? outlook(active->plan).value_or(Outlook()) : Outlook();
     std::vector<std::uint32_t> due;
     for (std::uint32_t i = 0; i < state_.links.size(); ++i)
-      if (!state_.links[i].is_in_probe && now_ >= state_.links[i].probe_at) due.push_back(i);
+      if (const Resource& link = state_.links[i];
+          !link.is_in_probe && now_ >= link.probe_at && now_ - link.probed_at >= rest_of(i, in_use).probes)
+        due.push_back(i);
     const auto is_used = [&](std::uint32_t link) { return std::ranges::binary_search(in_use.links, link); };
     std::ranges::sort(due, {}, [&](std::uint32_t i) { return std::tuple(!is_used(i), state_.links[i].probe_at, i); });
     auto running = static_cast<std::size_t>(std::ranges::count_if(state_.links, &Resource::is_in_probe));
@@ -411,6 +464,7 @@ class Step {
       if (running++ >= kProbesMax && !is_used(i)) break;
       Resource& link = state_.links[i];
       link.is_in_probe = true;
+      link.probed_at = now_;
       Action action{.kind = Action::Kind::kProbe};
       action.link = i;
       // A slow request is probably crossing it: echoes would measure what that one leaves, and wait behind it.
@@ -419,7 +473,8 @@ class Step {
       const bool is_slow = state_.conditions.links[i].bandwidth < 1 / kSlow ||
                            state_.conditions.links[i].rtt > kSlow * state_.cluster.links[i].rtt + kRoundTripSlack;
       action.measures =
-          !is_busy && (now_ - link.measured_at >= intervals(kProbePeriodMax) || (is_slow && (!is_used(i) || waits_for_links())));
+          !is_busy && now_ - link.measured_at >= rest_of(i, in_use).measurements &&
+          (now_ - link.measured_at >= intervals(kProbePeriodMax) || (is_slow && (!is_used(i) || waits_for_links())));
       // Plans return to a link at the speed that it has now.
       action.measures = action.measures || !link.is_up;
       if (action.measures) link.measured_at = now_;

@@ -49,7 +49,8 @@ struct Observation {
   struct Health {
     std::uint32_t index = 0;
     bool is_up = true;
-    Millis took{0};  // by the probe that says so
+    Millis took{0};    // by the probe that says so
+    double bytes = 0;  // that it sent
   };
   struct Failure {
     InstallId installation = 0;
@@ -103,6 +104,8 @@ struct ControlState {
     Millis usable_at = kNever;    // after an outage
     Millis sampled_at = kNever;   // by a request
     Millis measured_at = kNever;  // by a probe
+    double measured_bytes = 0;    // that this probe sent
+    Millis probed_at = kNever;    // when the last probe of any kind began
     Millis probe_at = kNever;
     bool is_in_probe = false;
     bool is_probed = false;
@@ -135,6 +138,9 @@ struct ControlState {
   std::optional<PlanId> candidate = {};  // better than the active plan
   std::optional<Millis> candidate_since = {};
   std::optional<PlanId> recovery = {};  // the best plan if slow, idle nodes have recovered
+  // Whether another plan would be better if the unused links were fast. Nothing: not known for these conditions.
+  std::optional<bool> wants_links = {};
+  std::optional<Millis> steady_since = {};  // the first step, the last switch, or the last time a link went up or down
 
   std::vector<Installation> installations = {};
   std::map<PlanId, Retry> retries = {};

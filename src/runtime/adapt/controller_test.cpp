@@ -9,6 +9,7 @@ namespace tideline::adapt {
 namespace {
 
 constexpr PlanId kRemote = 0, kLocal = 1;
+constexpr double kMeasurementBytes = 30'000;
 
 // The remote plan takes 10 ms on the server and 10 ms on the link, the local one 100 ms.
 class TwoPlans final : public Replanner {
@@ -21,11 +22,12 @@ class TwoPlans final : public Replanner {
   std::optional<Outlook> outlook(PlanId plan, const Conditions& conditions) override {
     if (plan == kLocal) return Outlook{.cost = 100, .latency = Millis(100)};
     if (!conditions.links[0].is_up) return std::nullopt;
-    const double latency = 10 * conditions.nodes[1].slowdown + 10 / conditions.links[0].bandwidth;
+    const double latency = server_ms * conditions.nodes[1].slowdown + 10 / conditions.links[0].bandwidth;
     return Outlook{.cost = latency, .latency = Millis(latency), .links = {0}};
   }
   std::string name(PlanId plan) const override { return plan == kRemote ? "remote" : "local"; }
   bool finds_nothing = false;
+  double server_ms = 10;
 };
 
 class Controller : public testing::Test {
@@ -66,7 +68,7 @@ class Controller : public testing::Test {
     if (action.kind != Action::Kind::kProbe) return;
     ++probes_;
     if (action.measures) ++measurements_;
-    seen_.links.push_back({0, is_up_});
+    seen_.links.push_back({.is_up = is_up_, .bytes = action.measures ? kMeasurementBytes : 0});
     if (is_up_ && action.measures) seen_.samples.push_back({Sample::Kind::kBandwidth, 0, bandwidth_});
   }
 
@@ -119,6 +121,34 @@ TEST_F(Controller, RarelyMeasuresASlowLinkWhoseRecoveryWouldChangeNothing) {
   measurements_ = 0;
   run_for(Millis(60'000));
   EXPECT_THAT(measurements_, testing::AnyOf(5, 6));
+}
+
+TEST_F(Controller, AnUnusedLinkBacksOffToItsBudgetAndIsStillTakenBack) {
+  bandwidth_ = 0.02;
+  run_for(std::chrono::hours(1));
+  ASSERT_EQ(active_, kLocal);
+  probes_ = measurements_ = 0;
+  run_for(std::chrono::hours(1));
+  EXPECT_LE(measurements_ * kMeasurementBytes, 100 * 3600);
+  EXPECT_THAT(probes_, testing::AnyOf(359, 360, 361));
+  bandwidth_ = 1;
+  run_for(std::chrono::minutes(6));
+  EXPECT_EQ(active_, kRemote);
+}
+
+TEST_F(Controller, ALinkThatCannotHelpIsMeasuredOnlyWhenItCan) {
+  planner_.server_ms = 500;
+  seen_.has_new_demand = true;
+  bandwidth_ = 0.7;
+  run_for(Millis(15'000));
+  ASSERT_EQ(active_, kLocal);
+  measurements_ = 0;
+  run_for(Millis(60'000));
+  EXPECT_EQ(measurements_, 0);
+  planner_.server_ms = 89;  // 103 ms with the link as it is, against 100
+  seen_.has_new_demand = true;
+  run_for(Millis(10'000));
+  EXPECT_GE(measurements_, 1);
 }
 
 TEST_F(Controller, NoticesTheRecoveryOfAnIdleNode) {

@@ -402,7 +402,9 @@ class Simulation {
     const auto done = [this, action, link = truth.links[action.link]](Outcome outcome) {
       --probes_;
       const bool is_up = outcome == Outcome::kDone;
-      seen_.links.push_back({action.link, is_up, Millis(action.measures ? 15 : 0)});
+      const Millis took(action.measures ? 15 : 0);
+      const double bytes_per_ms = scenario_.cluster.links[action.link].bytes_per_s * link.bandwidth / 1e3;
+      seen_.links.push_back({action.link, is_up, took, 2 * took.count() * bytes_per_ms});
       if (is_up && action.measures) {
         seen_.samples.push_back({Sample::Kind::kBandwidth, action.link, noisy(link.bandwidth)});
         seen_.samples.push_back({Sample::Kind::kRoundTrip, action.link, noisy(link.rtt.count())});
