@@ -39,6 +39,7 @@ tideline_fuzz(yaml SOURCES yaml_fuzz.cpp DEPENDS tideline_model tideline_cluster
 tideline_fuzz(yaml_edit SOURCES yaml_edit_fuzz.cpp DEPENDS tideline_yaml_edit)
 tideline_fuzz(sensor_record SOURCES sensor_record_fuzz.cpp DEPENDS tideline_dashboard nlohmann_json::nlohmann_json)
 tideline_fuzz(frame SOURCES frame_fuzz.cpp DEPENDS tideline_transport)
+tideline_fuzz(compact_frame SOURCES compact_frame_fuzz.cpp DEPENDS tideline_transport)
 tideline_fuzz(codec SOURCES codec_fuzz.cpp DEPENDS tideline_codec)
 tideline_fuzz(handshake SOURCES handshake_fuzz.cpp DEPENDS tideline_node)
 
@@ -47,7 +48,7 @@ tideline_fuzz(compress SOURCES compress_fuzz.cpp DEPENDS tideline_train_compress
 add_executable(write_compress_seeds EXCLUDE_FROM_ALL write_compress_seeds.cpp)
 target_link_libraries(write_compress_seeds PRIVATE tideline_flags tideline_train_compress)
 
-# Writes seeds/frame, seeds/handshake and seeds/codec anew: one file per message or codec.
+# Writes seeds/frame, seeds/compact_frame, seeds/handshake and seeds/codec anew: one file per message or codec.
 add_executable(write_wire_seeds EXCLUDE_FROM_ALL write_wire_seeds.cpp)
 target_link_libraries(write_wire_seeds PRIVATE tideline_flags tideline_wire)
 tideline_fuzz(train SOURCES train_fuzz.cpp DEPENDS tideline_train_graph)

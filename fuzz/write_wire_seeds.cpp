@@ -1,10 +1,11 @@
-// write_wire_seeds DIR: one file per message under DIR/frame and DIR/handshake, and one per codec under DIR/codec, as the fuzz
-// targets read them.
+// write_wire_seeds DIR: one file per message under DIR/frame and DIR/handshake, and one per codec under DIR/codec, and streams
+// under DIR/compact_frame, as the fuzz targets read them.
 #include <array>
 #include <cstdio>
 #include <cstring>
 #include <fstream>
 
+#include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
 #include "net/wire/samples.h"
@@ -139,6 +140,26 @@ void write_codecs(const std::string& folder) {
   }
 }
 
+// Several of one type, so that all but the first refer to their predecessor.
+template <class Message>
+void write_compact_frames(const std::string& folder) {
+  CompactHeads heads;
+  std::vector<std::byte> bytes;
+  for (unsigned seed = 0; bytes.size() < 300; ++seed) {
+    Samples samples(seed);
+    std::vector<std::byte> meta;
+    if (!encode(samples.make<Message>(), meta) || meta.size() > 300) continue;
+    const FrameHeader header{.type = Message::kType,
+                             .request_id = seed,
+                             .payload_bytes = seed % 5,
+                             .meta_bytes = static_cast<std::uint32_t>(meta.size())};
+    heads.encode(header, meta, bytes);
+    heads.commit();
+    bytes.resize(bytes.size() + header.payload_bytes);
+  }
+  write(folder + "/compact_frame/" + std::string(to_string(Message::kType)), bytes);
+}
+
 template <class... Messages>
 void write_frames(const std::string& folder) {
   (write_frame<Messages>(folder), ...);
@@ -154,6 +175,9 @@ int main(int argc, char** argv) {
                AnswerPiece, GetStatus, NodeStatus, HireWorkers, WorkersHired, StartStream, EndStream, ReadStreams, StreamNews,
                MeasureModel, GetProfile, ProfilePiece>(folder);
   write_coded_frames(folder);
+  write_compact_frames<Ping>(folder);
+  write_compact_frames<Run>(folder);
+  write_compact_frames<RunResult>(folder);
   write_codecs(folder);
   Hello hello{.name = "camera-1"};
   write(folder + "/handshake/caller", encode_hello(hello).value());

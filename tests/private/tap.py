@@ -30,6 +30,12 @@ def as_of_old_node(hello):
     return changed + crc32c(changed)
 
 
+def without_compact_frames(hello):
+    """Without capability bit 63, so that read_frame() understands all frames."""
+    changed = hello[:23] + bytes([hello[23] & 0x7F]) + hello[24:-4]
+    return changed + crc32c(changed)
+
+
 def read(stream, count):
     data = stream.read(count)
     if len(data) < count:
@@ -65,10 +71,12 @@ class Tap:
 
     def relay(self, client):
         with client, contextlib.suppress(OSError), socket.create_connection(self.target) as node:
-            hello = client.recv(HELLO_BYTES, socket.MSG_WAITALL)
-            node.sendall(hello)
+            hello = read(client.makefile("rb"), HELLO_BYTES)
+            node.sendall(without_compact_frames(hello))
             reply = node.recv(HELLO_BYTES, socket.MSG_WAITALL)
-            client.sendall(as_of_old_node(reply) if self.looks_old else reply)
+            if len(reply) < HELLO_BYTES:
+                return
+            client.sendall(as_of_old_node(reply) if self.looks_old else without_compact_frames(reply))
             origin = hello[41:104].rstrip(b"\0").decode(), hello[24:40], object()
             back = threading.Thread(target=self.pump, args=(origin, False, node, client), daemon=True)
             back.start()

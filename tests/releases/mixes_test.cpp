@@ -15,6 +15,7 @@
 #include "core/tensor/lists.h"
 #include "models/load/load.h"
 #include "models/load/unsplit.h"
+#include "net/wire/compact_frame.h"
 #include "node/daemon/faults_fixture.h"
 #include "node/daemon/request_window_fixture.h"
 #include "planning/choose/gated_exits.h"
@@ -410,6 +411,17 @@ TEST_F(Mixes, LargeTensorsPass) {
     const std::span<std::byte> pieces[] = {back};
     ASSERT_TRUE(channel.receive_payload(*frame, pieces, deadline_in(60s)));
     EXPECT_EQ(std::memcmp(sent.data(), back.data(), sent.size()), 0);
+    expect_known_frames_only();
+  }
+}
+
+TEST_F(Mixes, OnlyTodaysNodeGetsCompactFrames) {
+  for (const Kind kind : kKinds) {
+    mix({kind, kToday, kToday});
+    RawCaller caller(*transport_, options_[0].listen, wire::ConnectionKind::kControl, wire::random_session_id(), "raw",
+                     wire::Role::kCaller, wire::kCapCompactFrames);
+    ASSERT_TRUE(caller.ask<wire::Pong>(1, wire::Ping{}));
+    EXPECT_EQ(caller.channel().connection().counters().sent_bytes - wire::kHelloBytes, kind == kToday ? 14U : 64U);
     expect_known_frames_only();
   }
 }

@@ -40,10 +40,10 @@ MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) >
 DENIED = 6
 # Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
 EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
-GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL = 56, 57, 60, 61
+GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL, COMPACT_FRAMES = 56, 57, 60, 61, 63
 FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
             TASK_PROGRAMS: "second models on its own sources", GATEWAY_MERGE: "merging tiles", GROUP_SINKS: "sinks of groups",
-            HEDGES: "hedging", SHARED_CONTROL: "shared heartbeats"}
+            HEDGES: "hedging", SHARED_CONTROL: "shared heartbeats", COMPACT_FRAMES: "compact frames"}
 NODE_SINK = "http-a"
 FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
                                                Task("hall", 2, "coordinator", ("file", "http-b"))))

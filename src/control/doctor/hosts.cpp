@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/version/version.h"
 #include "net/wire/cache_rule.h"
+#include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/stored_tiles.h"
@@ -35,7 +36,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
+    std::to_array<Feature>({{wire::kCapCompactFrames, "compact frames on slow links"},
+                            {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
                             {wire::kCapHedges, "hedging on spare capacity"},
                             {wire::kCapSharedControl, "shared heartbeats"},
                             {wire::kCapStrings, "string tensors"},

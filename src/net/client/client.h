@@ -69,7 +69,7 @@ struct Staying {
 
 class ClusterClient {
  public:
-  // Connects when a plan is deployed, at most `timeout` and limits::kConnectTimeout for each node, and waits no longer than
+  // Connects when a plan is deployed, at most `timeout` and what Peer::connect() allows for each, and waits no longer than
   // `timeout` for a node's first word. `transport` must outlive the client. `on_behalf_of`: as in PeerOptions, for a node that
   // runs a caller's stream.
   ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout = limits::kRequestDeadlineDefault,

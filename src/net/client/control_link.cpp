@@ -54,7 +54,13 @@ void ControlLink::end() {
   const MutexLock lock(mutex_);
   for (Session* session : sessions_) session->on_lost();
   sessions_.clear();
+  stalled_.cancel();
   replied_.notify_all();
+}
+
+CancelToken ControlLink::stalled() {
+  const MutexLock lock(mutex_);
+  return stalled_;
 }
 
 template <class Message>
@@ -67,7 +73,7 @@ void ControlLink::send(std::uint64_t id, const Message& message) {
 }
 
 Status ControlLink::attach(Session& session, const Patience& patience) {
-  const SteadyTime deadline = std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout));
+  const SteadyTime deadline = std::min(patience.deadline, deadline_in(limits::kTransferTimeout));
   std::optional<CancelToken::Watch> woken;
   if (patience.cancel != nullptr)
     woken.emplace(patience.cancel->source(), [this] {
@@ -84,7 +90,7 @@ Status ControlLink::attach(Session& session, const Patience& patience) {
   lock.unlock();
   send(id, wire::SessionControl{SessionAction::kAttach, session.id()});
   lock.lock();
-  while (!awaited->second && !ended_.cancelled() && !patience.cancelled() && replied_.wait_until(lock, deadline)) continue;
+  while (!awaited->second && !stalled_.cancelled() && !patience.cancelled() && replied_.wait_until(lock, deadline)) continue;
   std::optional<Status> reply = std::move(awaited->second);
   replies_.erase(awaited);
   if (ended_.cancelled()) return Error{ErrorCode::kDisconnected, "it stopped responding"};
@@ -129,9 +135,15 @@ void ControlLink::read() {
     const std::uint64_t id = frame->header.request_id;
     if (frame->header.type == wire::FrameType::kGoodbye) continue;
     if (!pong && (frame->header.type != wire::FrameType::kError || id == 0)) return;
-    // The node asks whether this process is still there.
-    if (id == 0) check();
-    const MutexLock lock(mutex_);
+    MutexLock lock(mutex_);
+    if (id == 0) {
+      // The node asks whether this process is still there, and counts from the acknowledgement of its question. A reply at once
+      // travels with that; a later one may wait behind what has entered the link's queue meanwhile.
+      const std::uint64_t reply = ++last_id_;
+      lock.unlock();
+      send(reply, wire::Ping{});
+      continue;
+    }
     if (const auto awaited = replies_.find(id); awaited != replies_.end()) {
       awaited->second = pong ? Status() : Status(pong.error());
       replied_.notify_all();
@@ -171,17 +183,26 @@ bool ControlLink::exchange_heartbeat() {
   while (true) {
     const SteadyTime until = deadline_in(limits::kHeartbeatPeriod);
     while (!awaited->second && !ended_.cancelled() && replied_.wait_until(lock, until)) continue;
+    if (ended_.cancelled()) return false;
+    progress += awaited->second || has_progressed(traffic) ? 1 : 0;
+    if (silence.is_over(progress)) return false;
+    if (silence.has_lasted(limits::kConnectTimeout)) {
+      stalled_.cancel();
+      replied_.notify_all();
+    } else if (stalled_.cancelled()) {
+      stalled_ = CancelToken();
+    }
     if (awaited->second) return static_cast<bool>(*replies_.extract(awaited).mapped());
-    progress += has_progressed(traffic) ? 1 : 0;
-    if (ended_.cancelled() || silence.is_over(progress)) return false;
   }
 }
 
 bool ControlLink::has_progressed(TrafficByConnection& last) {
   const auto traffic_of = [](const Connection& connection) {
     const ConnectionCounters counters = connection.counters();
+    const PathState path = connection.path_state();
     const std::uint64_t acknowledged = connection.arrived_bytes();
-    return Traffic{counters.received_bytes, acknowledged, acknowledged < counters.sent_bytes};
+    return Traffic{counters.received_bytes, acknowledged, acknowledged < counters.sent_bytes,
+                   path.packets_in - path.data_packets_in};
   };
   const bool is_heartbeat_queued = traffic_of(channel_->connection()).has_backlog;
   TrafficByConnection present;
@@ -191,7 +212,9 @@ bool ControlLink::has_progressed(TrafficByConnection& last) {
     const Traffic &now = entry.second, &before = last[entry.first];
     // The host of a frozen node acknowledges new requests too, so those count only while the link is the bottleneck.
     const bool is_link_full = is_heartbeat_queued || (before.has_backlog && now.has_backlog);
-    return now.received != before.received || (is_link_full && now.acknowledged != before.acknowledged);
+    // A deep queue makes TCP retransmit, and the acknowledgements of such duplicates advance nothing.
+    return now.received != before.received || (is_link_full && now.acknowledged != before.acknowledged) ||
+           (is_heartbeat_queued && now.empty_packets != before.empty_packets);
   });
   last = std::move(present);
   return has_moved;

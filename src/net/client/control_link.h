@@ -1,5 +1,5 @@
 // ControlLink: a CONTROL connection to a node, with its heartbeat. All sessions that reach the node over one transport and for
-// one originator share it. Heartbeats have their full rate only while a response is awaited. A node without
+// one originator share it. Heartbeats have their full rate only while responses are awaited and none arrives. A node without
 // wire::kCapSharedControl gets a link for each session, always at the full rate. Thread-safe; has two threads.
 #pragma once
 
@@ -49,6 +49,11 @@ class ControlLink {
 
   void begin_wait();
   void end_wait() { --waiting_; }
+  // A response has arrived, which saves a heartbeat.
+  void has_responded() { waiting_since_ = std::chrono::steady_clock::now(); }
+  // Cancelled when the link ends, or has shown no sign of life for limits::kConnectTimeout during a wait. It replaces that
+  // timeout, which a working link with a deep queue exceeds.
+  CancelToken stalled();
   // Has a heartbeat sent within one period.
   void check() { is_check_due_ = true; }
 
@@ -57,6 +62,7 @@ class ControlLink {
     std::uint64_t received = 0;
     std::uint64_t acknowledged = 0;
     bool has_backlog = false;
+    std::uint32_t empty_packets = 0;  // received; unlike data, these show that our packets get there
   };
   using TrafficByConnection = std::map<const Connection*, Traffic>;
 
@@ -83,6 +89,7 @@ class ControlLink {
   Mutex send_mutex_;
   Mutex mutex_;
   Condition replied_;
+  CancelToken stalled_ TIDELINE_GUARDED_BY(mutex_);  // replaced when the link recovers
   std::set<Session*> sessions_ TIDELINE_GUARDED_BY(mutex_);
   std::map<std::uint64_t, std::optional<Status>> replies_ TIDELINE_GUARDED_BY(mutex_);  // that are awaited, by request id
   std::uint64_t last_id_ TIDELINE_GUARDED_BY(mutex_) = 0;

@@ -16,6 +16,7 @@
 #include "net/client/uploads.h"
 #include "net/trust/names.h"
 #include "net/wire/cache_rule.h"
+#include "net/wire/compact_frame.h"
 #include "net/wire/denials.h"
 #include "net/wire/piece_messages.h"
 
@@ -123,13 +124,15 @@ Result<std::unique_ptr<Peer>> Peer::connect(const PeerOptions& options, const Pa
 }
 
 Status Peer::join_link(const Patience& patience) {
+  Patience soon = patience;
+  soon.deadline = std::min(patience.deadline, deadline_in(limits::kConnectTimeout));
   ControlLinks& links = options_.transport->shared<ControlLinks>();
   if (const auto known = links.find_or_add(options_, nullptr)) {
     Status attached = known->attach(*member_, patience);
     if (attached) control_ = known;
-    if (attached || !known->has_ended()) return attached;
+    if (attached || !known->has_ended() || Clock::now() >= soon.deadline) return attached;
   }
-  TIDELINE_TRY(auto channel, open(wire::ConnectionKind::kControl, patience));
+  TIDELINE_TRY(auto channel, open(wire::ConnectionKind::kControl, soon));
   TIDELINE_TRY(control_, ControlLink::start(std::move(channel), capabilities_, *member_));
   if (!control_->is_shared()) return {};
   // Sessions do not wait for each other to connect. The link that was ready first stays.
@@ -148,6 +151,8 @@ Peer::Waiting Peer::begin_wait() {
   control_->begin_wait();
   return Waiting(control_.get());
 }
+
+void Peer::has_responded() { control_->has_responded(); }
 
 Error Peer::explain(Error error) const {
   if (error.message.starts_with("[peer] node '")) return error;  // it was already
@@ -171,8 +176,7 @@ Error Peer::explain(Error error) const {
 }
 
 Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Patience& patience) {
-  const SteadyTime soon = std::min(patience.deadline, deadline_in(limits::kConnectTimeout));
-  TIDELINE_TRY(auto connection, options_.transport->connect(options_.address, soon, patience.cancel));
+  TIDELINE_TRY(auto connection, options_.transport->connect(options_.address, patience.deadline, patience.cancel));
   // Before HELLO, which reveals the session.
   if (const trust::Identity* proven = connection->identity()) TIDELINE_CHECK_OK(check_node(*proven, options_));
   auto channel = std::make_unique<Channel>(std::move(connection));
@@ -180,13 +184,13 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   wire::Hello hello;
   hello.capabilities |= wire::kCapSharedCaches | wire::kCapHealth | wire::kCapStreamVariants | wire::kCapTaskPrograms;
   hello.role = options_.role;
-  hello.capabilities |= wire::kCapSharedControl;
+  hello.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames;
   hello.kind = kind;
   hello.session = options_.session;
   hello.name = options_.own_name;
   hello.message = options_.on_behalf_of;
   hello.capabilities |= wire::kCapDenials | wire::kCapHedges;
-  const auto theirs = channel->greet(hello, std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout)));
+  const auto theirs = channel->greet(hello, patience.deadline);
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;
   channel->connection().rely_on_heartbeats();
@@ -195,6 +199,17 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
                  fmt::format("[peer] expected node '{}' at {}, found '{}'; check the addresses in the cluster file",
                              options_.peer_name, to_string(options_.address), theirs->name)};
   return channel;
+}
+
+Result<std::unique_ptr<Channel>> Peer::open_data(const Patience& patience) {
+  const Waiting waiting = begin_wait();
+  const CancelToken abort;
+  const auto stop = [&abort] { abort.cancel(); };
+  const auto stalled = control_->stalled().watch(stop), lost = lost_.watch(stop);
+  const auto cancelled = (patience.cancel != nullptr ? *patience.cancel : CancelToken::none()).watch(stop);
+  auto opened = open(wire::ConnectionKind::kData, {std::min(patience.deadline, deadline_in(limits::kTransferTimeout)), abort});
+  if (!abort.cancelled()) return opened;
+  return patience.cancelled() ? interrupted() : Error{ErrorCode::kDisconnected, "it stopped responding"};
 }
 
 Result<std::unique_ptr<Peer::Lease>> Peer::lease(const Patience& patience, bool fresh) {
@@ -215,7 +230,7 @@ Result<std::unique_ptr<Peer::Lease>> Peer::lease(const Patience& patience, bool 
     }
   }
   if (!still_there()) return explain(dead);
-  auto opened = open(wire::ConnectionKind::kData, patience);
+  auto opened = open_data(patience);
   if (!opened) return explain(std::move(opened).error());
   const std::lock_guard lock(mutex_);
   if (!alive()) return explain(dead);
@@ -233,6 +248,7 @@ bool Peer::still_there() {
 void Peer::declare_dead() {
   const std::lock_guard lock(mutex_);
   alive_.store(false, std::memory_order_release);
+  lost_.cancel();
   // Whoever waits on one of these returns with kDisconnected.
   for (Channel* channel : open_) channel->shutdown();
   for (const auto& channel : idle_) std::erase(open_, channel.get());
@@ -487,8 +503,7 @@ Peer::Pending::~Pending() {
 
 Result<Peer::Line> Peer::open_line(SteadyTime deadline) {
   if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
-  const Waiting waiting = begin_wait();
-  auto opened = open(wire::ConnectionKind::kData, deadline);
+  auto opened = open_data(deadline);
   if (!opened) return explain(std::move(opened).error());
   const std::lock_guard lock(mutex_);
   if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
@@ -544,7 +559,10 @@ Result<std::unique_ptr<Peer::Pending>> Peer::start(const wire::Run& run, ConstPi
 
 Result<wire::RunResult> Peer::finish(Pending& pending, CallTiming* timing) {
   auto result = pending.line_->wait(pending.call_);
-  if (!result && !pending.call_->answered) control_->check();
+  if (pending.call_->answered)
+    has_responded();
+  else
+    control_->check();
   if (!result) return explain(std::move(result).error());
   if (timing != nullptr) *timing = pending.call_->timing;
   return result;

@@ -63,6 +63,8 @@ std::uint64_t capabilities_for(const std::vector<wire::ProgramStage>& stages);
 
 class Peer {
  public:
+  // The first connection to a node may take limits::kConnectTimeout. Further sessions and connections may take up to
+  // limits::kTransferTimeout while the link to it shows signs of life.
   static Result<std::unique_ptr<Peer>> connect(const PeerOptions& options, const Patience& patience);
   ~Peer();
   Peer(const Peer&) = delete;
@@ -164,6 +166,8 @@ class Peer {
   };
   using Waiting = std::unique_ptr<ControlLink, EndWait>;
   Waiting begin_wait();
+  // A response has arrived on a line.
+  void has_responded();
   Error explain(Error error) const;
   struct Answer {
     wire::FrameType type = wire::FrameType::kError;
@@ -185,6 +189,7 @@ class Peer {
   explicit Peer(PeerOptions options);
   Status join_link(const Patience& patience);
   Result<std::unique_ptr<Channel>> open(wire::ConnectionKind kind, const Patience& patience);
+  Result<std::unique_ptr<Channel>> open_data(const Patience& patience);
   // A new connection, or one that was used before and has not ended since.
   Result<std::unique_ptr<Lease>> lease(const Patience& patience, bool fresh = false);
   // Calls `attempt` with a connection; once more with a fresh one when a used one had ended before it answered anything.
@@ -207,6 +212,7 @@ class Peer {
   PeerOptions options_;
   std::string name_;
   std::atomic<bool> alive_{true};
+  const CancelToken lost_;  // cancelled when it is no longer alive
   std::atomic<std::uint64_t> next_request_{1};
 
   std::uint64_t capabilities_ = 0;  // as its first HELLO said

@@ -105,7 +105,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   Slot& slot = peers_[node];
   if (!slot.connecting && slot.peer && slot.peer->alive()) return slot.peer;
   Patience soon = patience;
-  soon.deadline = std::min(patience.deadline, deadline_in(std::min<Nanos>(timeout_, limits::kConnectTimeout)));
+  soon.deadline = std::min(patience.deadline, deadline_in(timeout_));
   while (slot.connecting && connected_.wait_until(lock, soon.deadline)) continue;
   if (slot.connecting)
     return Error{ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not respond before the deadline", entry.name)};

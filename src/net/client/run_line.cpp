@@ -185,8 +185,15 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
   Status sent;
   {
     const MutexLock lock(send_mutex_);
-    channel_->cork(BatchScope::defer(weak_from_this(), [](RunLine& line) { line.flush(); }));
-    sent = channel_->send(call->id, run, payload, call->deadline);
+    // Another request may have held the connection for long.
+    if (call->cancel.cancelled()) {
+      sent = Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
+    } else if (Clock::now() >= call->deadline) {
+      sent = Error{ErrorCode::kDeadlineExceeded, "the deadline passed before the request was sent"};
+    } else {
+      channel_->cork(BatchScope::defer(weak_from_this(), [](RunLine& line) { line.flush(); }));
+      sent = channel_->send(call->id, run, payload, call->deadline);
+    }
   }
   const MutexLock lock(mutex_);
   call->sent = Clock::now();

@@ -4,5 +4,5 @@ tideline_library(transport
   DEPENDS tideline_base tideline_platform tideline_trust tideline_wire Threads::Threads)
 tideline_test(transport_conformance_test SOURCES conformance_test.cpp DEPENDS tideline_transport)
 tideline_test(transport_test
-  SOURCES channel_test.cpp dial_test.cpp shaped_test.cpp silence_test.cpp tcp_test.cpp tls_test.cpp
+  SOURCES channel_test.cpp compact_frames_test.cpp dial_test.cpp shaped_test.cpp silence_test.cpp tcp_test.cpp tls_test.cpp
   DEPENDS tideline_transport)

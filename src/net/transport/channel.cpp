@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "net/transport/tls/session.h"
+#include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
 #include "net/wire/stream_messages.h"
@@ -48,6 +49,10 @@ Result<Message> decode(const Frame& frame) {
                                         std::string(to_string(frame.header.type))};
 }
 
+struct Channel::Compact {
+  wire::CompactHeads sent, received;
+};
+
 Channel::Channel(std::unique_ptr<Connection> connection) : connection_(std::move(connection)), buffer_(kReadAheadBytes) {}
 Channel::~Channel() = default;
 
@@ -77,7 +82,12 @@ Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline)
   if (theirs.role != wire::Role::kNode || theirs.kind != ours.kind || theirs.session != ours.session) {
     return Error{ErrorCode::kCorrupt, "[wire] the reply to HELLO belongs to another connection"};
   }
+  agree_on_frames(ours, theirs);
   return theirs;
+}
+
+void Channel::agree_on_frames(const wire::Hello& ours, const wire::Hello& theirs) {
+  if ((ours.capabilities & theirs.capabilities & wire::kCapCompactFrames) != 0) compact_ = std::make_unique<Compact>();
 }
 
 Result<wire::Hello> Channel::await_hello(SteadyTime deadline) { return receive_hello(deadline); }
@@ -99,6 +109,7 @@ Status Channel::welcome(const wire::Hello& ours, const wire::Hello& theirs, cons
     return *refusal;
   }
   version_ = *version;
+  agree_on_frames(ours, theirs);
   return {};
 }
 
@@ -130,12 +141,14 @@ Status Channel::send_frame(std::uint64_t request_id, wire::FrameType type, std::
 
 Status Channel::send_encoded(wire::FrameHeader header, ConstPieces payload, SteadyTime deadline, const Pace* pace) {
   header.meta_bytes = static_cast<std::uint32_t>(head_.size() - wire::kFrameHeaderBytes);
-  head_.resize(wire::frame_head_bytes(header.meta_bytes));
-  header.meta_crc32c = wire::crc32c(std::span(head_).subspan(wire::kFrameHeaderBytes));
   if (checksum_payloads_ && header.payload_bytes > 0) {
     header.flags |= wire::kFlagPayloadChecksum;
     header.payload_crc32c = crc32c_of(payload);
   }
+  const bool is_paced = pace != nullptr && header.payload_bytes > pace->bytes;
+  if (compact_ && !is_paced && wire::fits_compact(header)) return send_compact(header, payload, deadline);
+  head_.resize(wire::frame_head_bytes(header.meta_bytes));
+  header.meta_crc32c = wire::crc32c(std::span(head_).subspan(wire::kFrameHeaderBytes));
   const auto bytes = wire::encode_frame_header(header);
   std::memcpy(head_.data(), bytes.data(), bytes.size());
   if (is_corked_ && collected_.size() + head_.size() + header.payload_bytes <= kCollectedBytesMax) {
@@ -146,9 +159,25 @@ Status Channel::send_encoded(wire::FrameHeader header, ConstPieces payload, Stea
   head_.insert(head_.begin(), collected_.begin(), collected_.end());
   collected_.clear();
   gather_.assign(1, head_);
-  if (pace != nullptr && header.payload_bytes > pace->bytes) return send_at_pace(payload, deadline, *pace);
+  if (is_paced) return send_at_pace(payload, deadline, *pace);
   gather_.insert(gather_.end(), payload.begin(), payload.end());
   return connection_->send(gather_, deadline);
+}
+
+// As one piece, which TLS puts into one record.
+Status Channel::send_compact(const wire::FrameHeader& header, ConstPieces payload, SteadyTime deadline) {
+  const std::size_t begin = collected_.size();
+  try {
+    compact_->sent.encode(header, std::span(head_).subspan(wire::kFrameHeaderBytes), collected_);
+    for (const auto& piece : payload) collected_.insert(collected_.end(), piece.begin(), piece.end());
+    Status sent = is_corked_ && collected_.size() <= kCollectedBytesMax ? Status() : flush(deadline);
+    compact_->sent.commit();
+    return sent;
+  } catch (...) {
+    // The caller may go on with an ERROR for this request.
+    collected_.resize(begin);
+    throw;
+  }
 }
 
 Status Channel::flush(SteadyTime deadline) {
@@ -160,7 +189,12 @@ Status Channel::flush(SteadyTime deadline) {
 }
 
 bool Channel::has_frame() const {
-  if (payload_left_ > 0 || read_ahead() < wire::kFrameHeaderBytes) return false;
+  if (payload_left_ > 0 || read_ahead() < wire::kCompactPrefixBytes) return false;
+  if (compact_ && wire::is_compact(buffer_.data()[begin_])) {
+    const auto sizes = wire::compact_sizes(buffer_.span().subspan(begin_).first<wire::kCompactPrefixBytes>());
+    return sizes && sizes->head_bytes + sizes->payload_bytes <= read_ahead();
+  }
+  if (read_ahead() < wire::kFrameHeaderBytes) return false;
   const auto header = wire::decode_frame_header(buffer_.span().subspan(begin_).first<wire::kFrameHeaderBytes>());
   return header && wire::frame_head_bytes(header->meta_bytes) + header->payload_bytes <= read_ahead();
 }
@@ -211,23 +245,34 @@ Status Channel::fill(std::size_t bytes, SteadyTime deadline) {
 Result<Frame> Channel::receive(SteadyTime deadline) {
   TIDELINE_CHECK(payload_left_ == 0);
   if (corrupt_) return Error{ErrorCode::kCorrupt, "[wire] an earlier frame was damaged; the next one cannot be found"};
+  TIDELINE_CHECK_OK(fill(wire::kCompactPrefixBytes, deadline));
+  auto frame = compact_ && wire::is_compact(buffer_.data()[begin_]) ? receive_compact(deadline) : receive_standard(deadline);
+  if (frame) payload_left_ = frame->header.payload_bytes;
+  corrupt_ = !frame && frame.error().code == ErrorCode::kCorrupt;
+  return frame;
+}
+
+Result<Frame> Channel::receive_compact(SteadyTime deadline) {
+  TIDELINE_TRY(const wire::CompactSizes sizes,
+               wire::compact_sizes(std::as_const(buffer_).span().subspan(begin_).first<wire::kCompactPrefixBytes>()));
+  TIDELINE_CHECK_OK(fill(sizes.head_bytes, deadline));
+  TIDELINE_TRY(const auto head, compact_->received.decode(buffer_.span().subspan(begin_, sizes.head_bytes)));
+  begin_ += sizes.head_bytes;
+  return Frame{head.header, head.meta};
+}
+
+Result<Frame> Channel::receive_standard(SteadyTime deadline) {
   TIDELINE_CHECK_OK(fill(wire::kFrameHeaderBytes, deadline));
-  const auto decoded = wire::decode_frame_header(std::as_const(buffer_).span().subspan(begin_).first<wire::kFrameHeaderBytes>());
-  if (!decoded) {
-    corrupt_ = true;
-    return decoded.error();
-  }
-  const wire::FrameHeader& header = *decoded;
+  TIDELINE_TRY(const wire::FrameHeader header,
+               wire::decode_frame_header(std::as_const(buffer_).span().subspan(begin_).first<wire::kFrameHeaderBytes>()));
   const std::size_t head_bytes = wire::frame_head_bytes(header.meta_bytes);
   TIDELINE_CHECK_OK(fill(head_bytes, deadline));
   const auto rest = std::as_const(buffer_).span().subspan(begin_, head_bytes).subspan(wire::kFrameHeaderBytes);
   const auto padding = rest.subspan(header.meta_bytes);
   if (wire::crc32c(rest) != header.meta_crc32c || std::ranges::any_of(padding, [](std::byte b) { return b != std::byte{0}; })) {
-    corrupt_ = true;
     return Error{ErrorCode::kCorrupt, "[wire] a frame's metadata has a wrong checksum"};
   }
   begin_ += head_bytes;
-  payload_left_ = header.payload_bytes;
   return Frame{header, rest.first(header.meta_bytes)};
 }
 

@@ -44,7 +44,7 @@ class Channel {
   ~Channel();
 
   // The calling end: sends `ours` and waits for the reply. A refusal comes back as its Error; a peer without a common version as
-  // kUnsupported; another protocol's bytes as kCorrupt. After success agreed() holds.
+  // kUnsupported; another protocol's bytes as kCorrupt. After success small frames are compact, if both ends announce that.
   Result<wire::Hello> greet(const wire::Hello& ours, SteadyTime deadline);
   // The accepting end: first the caller's HELLO, then the reply. welcome with `refusal` sends it, ends the connection politely
   // and returns the refusal.
@@ -93,6 +93,12 @@ class Channel {
   void shutdown() { connection_->shutdown(); }  // any thread
 
  private:
+  struct Compact;
+  void agree_on_frames(const wire::Hello& ours, const wire::Hello& theirs);
+  Status send_compact(const wire::FrameHeader& header, ConstPieces payload, SteadyTime deadline);
+  // These two read the head of the frame that begins at buffer_[begin_].
+  Result<Frame> receive_compact(SteadyTime deadline);
+  Result<Frame> receive_standard(SteadyTime deadline);
   Status send_encoded(wire::FrameHeader header, ConstPieces payload, SteadyTime deadline, const Pace* pace);
   Status send_at_pace(ConstPieces payload, SteadyTime deadline, const Pace& pace);
   // Until at least that many bytes have been read ahead.
@@ -102,6 +108,7 @@ class Channel {
 
   std::unique_ptr<Connection> connection_;
   std::uint16_t version_ = 0;
+  std::unique_ptr<Compact> compact_;  // null: the peer knows only the standard form
   bool checksum_payloads_ = false;
   std::atomic<bool> is_corked_{false};
   // Of the sending thread.

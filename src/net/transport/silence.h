@@ -40,8 +40,11 @@ class Silence {
     }
     // Counted from when it has arrived: the answer may be on its way.
     missed_ = connection_.arrived_bytes() >= connection_.counters().sent_bytes ? missed_ + 1 : 0;
-    return missed_ >= periods_ || now - since_ >= kFullWayMax;
+    return missed_ >= periods_ || has_lasted(kFullWayMax);
   }
+
+  // Whether, at the last look, there had been no sign of life for so long.
+  bool has_lasted(Nanos time) const { return looked_ - since_ >= time; }
 
  private:
   const Connection& connection_;

@@ -53,6 +53,9 @@ struct PathState {
   std::uint64_t unacknowledged_bytes = 0;
   std::uint64_t unsent_bytes = 0;  // of these
   bool is_stalled = false;         // a retransmission has not been acknowledged
+  // From the peer's host so far, with duplicates and those out of order; and those of them that had data. Both wrap around.
+  std::uint32_t packets_in = 0;
+  std::uint32_t data_packets_in = 0;
 };
 
 // One stream. One thread may send while another receives; shutdown() and peer() are for any thread. Closed when destroyed.

@@ -10,9 +10,15 @@ tideline_test(node_test
   SOURCES answers_test.cpp asked_nodes_test.cpp coding_test.cpp deployments_test.cpp examples_test.cpp faults_test.cpp
           feature_cache_test.cpp fleet_terms_test.cpp gates_test.cpp hire_test.cpp measurements_test.cpp node_test.cpp
           pipeline_test.cpp protocol_test.cpp segment_store_test.cpp shares_test.cpp sizes_test.cpp slow_engine_test.cpp
-          workers_test.cpp tiled_plan_test.cpp routes_test.cpp links_test.cpp idle_cores_test.cpp
+          workers_test.cpp tiled_plan_test.cpp routes_test.cpp links_test.cpp slow_link_test.cpp idle_cores_test.cpp
   DEPENDS tideline_node tideline_api tideline_zoo onnx_proto tideline_load)
 tideline_test(node_batches_test SOURCES batches_test.cpp DEPENDS tideline_node tideline_zoo tideline_load)
+if(TIDELINE_CAMERAS)
+  tideline_test(video_hop_test SOURCES video_hop_test.cpp DEPENDS tideline_node tideline_camera tideline_zoo tideline_load)
+  if(TARGET video_hop_test)
+    add_dependencies(video_hop_test tideline-camera)
+  endif()
+endif()
 tideline_test(node_out_of_memory_test SOURCES out_of_memory_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
 tideline_replaces_new(node_out_of_memory_test)
 tideline_test(authorisation_test SOURCES authorisation_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)

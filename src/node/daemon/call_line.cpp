@@ -10,6 +10,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "net/wire/compact_frame.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
 #include "node/daemon/idle_sockets.h"
@@ -37,6 +38,11 @@ bool is_backed_up(const PathState& path) {
   const double room =
       static_cast<double>(path.bytes_per_s) * std::chrono::duration<double>(kSocketQueueMax + path.round_trip).count();
   return path.is_stalled || (path.bytes_per_s > 0 && static_cast<double>(path.unsent_bytes) > room);
+}
+
+// A request that was cancelled or late at the next node had been decoded before.
+void note_video_error(const Stage& stage, std::uint64_t packet, ErrorCode code) {
+  if (packet != 0 && code != ErrorCode::kCancelled && code != ErrorCode::kDeadlineExceeded) stage.video()->report_loss(packet);
 }
 
 }  // namespace
@@ -82,7 +88,7 @@ class OutgoingCall final : public Outgoing {
       drop(sent.error(), true);
       return {};
     }
-    if (sent) line_.has_sent(id_, began, path_);
+    if (sent) line_.has_sent(id_, began, path_, watch_cancellation());
     tensors_ = {};
     upstream_->passed_on(upstream_id_);
     return sent;
@@ -110,13 +116,23 @@ class OutgoingCall final : public Outgoing {
   Status encode_video(SteadyTime& began) {
     VideoHop* const video = stage_->video();
     if (video == nullptr || !video->encodes()) return {};
-    TIDELINE_CHECK_OK(video->encode(tensors_, line_.opened_ns_));
+    TIDELINE_TRY(packet_, video->encode(tensors_, line_.opened_ns_));
     TIDELINE_TRY(run.tensors, announce(tensors_));
     const Nanos took = Clock::now() - began;
     began += took;
     run.deadline_us -= std::min(run.deadline_us - 1, nanoseconds(took) / 1000);
-    line_.has_encoded(id_, tensors_.total_bytes(), took);
+    line_.has_encoded(id_, packet_, tensors_.total_bytes(), took);
     return {};
+  }
+
+  // Only a request that has left needs a CANCEL.
+  std::unique_ptr<CancelToken::Watch> watch_cancellation() const {
+    // An older node does not decode a packet whose CANCEL has overtaken it, which breaks the stream.
+    if (packet_ != 0 && !line_.peer_->knows(wire::kCapCompactFrames)) return nullptr;
+    // The token may fire after this line is gone: what it touches is the peer, by a reference that does not keep it.
+    return std::make_unique<CancelToken::Watch>(cancel_.source(), [peer = std::weak_ptr<Peer>(line_.peer_), id = id_] {
+      if (const auto alive = peer.lock()) alive->send_cancel(id);
+    });
   }
 
   // Until nothing is under way on the link, but not for ever: what has begun comes to its end.
@@ -145,7 +161,8 @@ class OutgoingCall final : public Outgoing {
   const std::shared_ptr<Stage> stage_;   // that calls
   std::shared_ptr<LinkLoad> in_pieces_;  // when it leaves beyond its share
   TensorSet tensors_;
-  PathState path_;  // just before it is sent
+  std::uint64_t packet_ = 0;  // as in CallLine::Entry
+  PathState path_;            // just before it is sent
 };
 
 CallLine::CallLine(NodeCore& core, std::shared_ptr<Peer> peer, Peer::Line line)
@@ -199,10 +216,6 @@ void CallLine::call(std::unique_ptr<Request> request) {
   outgoing->run.epoch = r.epoch();
   outgoing->run.stage = r.stage->next_stage();
   outgoing->run.tensors = std::move(*announced);
-  // The token may fire after this line is gone: what it touches is the peer, by a reference that does not keep it.
-  entry.watch.reset(new CancelToken::Watch(r.cancel.watch([peer = std::weak_ptr<Peer>(peer_), id] {
-    if (const auto alive = peer.lock()) alive->send_cancel(id);
-  })));
   entry.request = std::move(request);
   bool ended = false;
   {
@@ -249,12 +262,13 @@ std::optional<CallLine::Entry> CallLine::take(std::uint64_t id) {
   return entry;
 }
 
-void CallLine::has_sent(std::uint64_t id, SteadyTime began, const PathState& path) {
+void CallLine::has_sent(std::uint64_t id, SteadyTime began, const PathState& path, std::unique_ptr<CancelToken::Watch> watch) {
   const SteadyTime now = Clock::now();
   const MutexLock lock(mutex_);
   if (const auto found = calls_.find(id); found != calls_.end()) {
     found->second.began = began;
     found->second.sent = now;
+    found->second.watch = std::move(watch);
     found->second.request->timing.path = {nanoseconds(path.round_trip), path.bytes_per_s, path.unacknowledged_bytes};
   }
 }
@@ -289,28 +303,31 @@ void CallLine::expire(SteadyTime now) {
   if (calls_.empty()) shut_down();
 }
 
-void CallLine::has_encoded(std::uint64_t id, std::uint64_t bytes, Nanos took) {
+void CallLine::has_encoded(std::uint64_t id, std::uint64_t packet, std::uint64_t bytes, Nanos took) {
   const MutexLock lock(mutex_);
   if (const auto found = calls_.find(id); found != calls_.end()) {
+    found->second.packet = packet;
     found->second.request->timing.output_bytes = bytes;
     found->second.request->timing.encode_ns += nanoseconds(took);
   }
 }
 
 void CallLine::abandon(std::uint64_t id, const Entry& entry) {
-  if (entry.credited) return;
   const MutexLock lock(mutex_);
-  abandoned_[id] = entry.bytes;
+  abandoned_[id] = {entry.credited ? std::nullopt : std::optional(entry.bytes), entry.packet, entry.request->stage};
   if (abandoned_.size() > limits::kNodeRequestsPerCallerMax) abandoned_.erase(abandoned_.begin());
 }
 
-std::optional<std::uint64_t> CallLine::forget(std::uint64_t id) {
-  const MutexLock lock(mutex_);
-  const auto found = abandoned_.find(id);
-  if (found == abandoned_.end()) return std::nullopt;
-  const std::uint64_t bytes = found->second;
-  abandoned_.erase(found);
-  return bytes;
+Status CallLine::handle_abandoned(const Frame& frame) {
+  Abandoned call;
+  {
+    const MutexLock lock(mutex_);
+    if (auto found = abandoned_.extract(frame.header.request_id)) call = std::move(found.mapped());
+  }
+  if (call.credit_bytes) outbox_.give_back(*call.credit_bytes);
+  if (const auto stage = frame.header.type == wire::FrameType::kError ? call.stage.lock() : nullptr)
+    if (const auto error = decode<wire::ErrorMessage>(frame)) note_video_error(*stage, call.packet, error->code);
+  return line_.channel->skip_payload(frame, transfer_deadline(frame.header.payload_bytes));
 }
 
 void CallLine::end(const Error& reason) {
@@ -372,13 +389,10 @@ Status CallLine::handle(const Frame& frame, bool reader) {
       return Error{ErrorCode::kCorrupt,
                    fmt::format("[node] node '{}' responded with {}", peer_->name(), wire::to_string(frame.header.type))};
   }
+  peer_->has_responded();
   auto entry = take(frame.header.request_id);
   if (!entry && frame.header.request_id == 0) return Error{ErrorCode::kDisconnected, "the next node closed the connection"};
-  if (!entry) {
-    // Nobody waits for it any more.
-    if (const auto bytes = forget(frame.header.request_id)) outbox_.give_back(*bytes);
-    return channel.skip_payload(frame, deadline);
-  }
+  if (!entry) return handle_abandoned(frame);
   if (!entry->credited) outbox_.give_back(entry->bytes);
   if (frame.header.type == wire::FrameType::kResult) return handle_result(frame, std::move(*entry), arrived, reader);
   auto error = wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes);
@@ -386,10 +400,7 @@ Status CallLine::handle(const Frame& frame, bool reader) {
     Request::fail(std::move(entry->request), error.error());
     return error.error();
   }
-  // A request that was cancelled or late over there had been decoded before.
-  if (VideoHop* const video = entry->request->stage->video();
-      video != nullptr && error->code != ErrorCode::kCancelled && error->code != ErrorCode::kDeadlineExceeded)
-    video->restart();
+  note_video_error(*entry->request->stage, entry->packet, error->code);
   Request::fail(std::move(entry->request), std::move(*error));
   return {};
 }
@@ -403,9 +414,10 @@ Status CallLine::handle_credit(const Frame& frame) {
     awaits_credit_ = false;
     return {};
   }
-  std::optional<std::uint64_t> bytes = forget(id);
-  if (!bytes) {
+  std::optional<std::uint64_t> bytes;
+  {
     const MutexLock lock(mutex_);
+    if (const auto found = abandoned_.find(id); found != abandoned_.end()) bytes = std::exchange(found->second.credit_bytes, {});
     if (const auto found = calls_.find(id); found != calls_.end() && !std::exchange(found->second.credited, true))
       bytes = found->second.bytes;
   }

@@ -44,10 +44,17 @@ class CallLine {
     std::unique_ptr<Request> request;
     Peer::Waiting waiting;  // while it is in the table
     std::uint64_t bytes = 0;
-    std::unique_ptr<CancelToken::Watch> watch;
-    SteadyTime began{}, sent{};  // of its sending; sent is 0 until it has left
+    std::uint64_t packet = 0;                   // its number in the stage's video stream; 0: it has none
+    std::unique_ptr<CancelToken::Watch> watch;  // once it has left
+    SteadyTime began{}, sent{};                 // of its sending; sent is 0 until it has left
     bool credited = false;
     std::optional<SteadyTime> cancelled;
+  };
+  // A call that has left and that nobody waits for any more, until the next node responds to it.
+  struct Abandoned {
+    std::optional<std::uint64_t> credit_bytes;  // while its credit is out
+    std::uint64_t packet = 0;
+    std::weak_ptr<Stage> stage;
   };
   // Unless it is running. It ends when the line has been idle for a while.
   void start_reader() TIDELINE_REQUIRES(mutex_);
@@ -61,12 +68,11 @@ class CallLine {
   Status handle_credit(const Frame& frame);
   Status handle_result(const Frame& frame, Entry entry, SteadyTime arrived, bool reader);
   std::optional<Entry> take(std::uint64_t id);
-  void has_sent(std::uint64_t id, SteadyTime began, const PathState& path);
+  void has_sent(std::uint64_t id, SteadyTime began, const PathState& path, std::unique_ptr<CancelToken::Watch> watch);
   void end(const Error& reason);
-  void has_encoded(std::uint64_t id, std::uint64_t bytes, Nanos took);
-  // The credit of a call that nobody waits for any more is out until the next node lets go of it.
+  void has_encoded(std::uint64_t id, std::uint64_t packet, std::uint64_t bytes, Nanos took);
   void abandon(std::uint64_t id, const Entry& entry);
-  std::optional<std::uint64_t> forget(std::uint64_t id);
+  Status handle_abandoned(const Frame& frame);
 
   NodeCore& core_;
   const std::shared_ptr<Peer> peer_;
@@ -77,7 +83,7 @@ class CallLine {
 
   mutable Mutex mutex_;
   std::map<std::uint64_t, Entry> calls_ TIDELINE_GUARDED_BY(mutex_);
-  std::map<std::uint64_t, std::uint64_t> abandoned_ TIDELINE_GUARDED_BY(mutex_);  // bytes by id
+  std::map<std::uint64_t, Abandoned> abandoned_ TIDELINE_GUARDED_BY(mutex_);
   std::uint64_t next_id_ TIDELINE_GUARDED_BY(mutex_) = 1;
   bool ended_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool reading_ TIDELINE_GUARDED_BY(mutex_) = false;         // somebody has the right to read

@@ -56,11 +56,12 @@ std::size_t Caller::connections() const {
   return data_.size() + controls_;
 }
 
-std::uint64_t Caller::received_bytes() const {
+std::uint64_t Caller::arrivals() const {
   const std::lock_guard lock(mutex_);
-  std::uint64_t bytes = 0;
-  for (Channel* channel : data_) bytes += channel->connection().counters().received_bytes;
-  return bytes;
+  std::uint64_t sum = 0;
+  for (Channel* channel : data_)
+    sum += channel->connection().counters().received_bytes + channel->connection().path_state().data_packets_in;
+  return sum;
 }
 
 Result<CancelToken> Caller::begin(const void* connection, std::uint64_t id) {

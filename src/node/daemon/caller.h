@@ -50,8 +50,8 @@ class Caller {
   // A control connection is there and has beaten.
   bool beats() const { return beats_.load(std::memory_order_relaxed); }
   void has_beaten() { beats_.store(true, std::memory_order_relaxed); }
-  // Bytes that came on its data connections: a heartbeat may wait behind them on a slow link.
-  std::uint64_t received_bytes() const;
+  // Changes whenever data arrive on its data connections, also retransmitted ones: a heartbeat may wait behind them.
+  std::uint64_t arrivals() const;
   bool has_requests() const;
   // Cancelled when its last control connection leaves.
   CancelToken control_ended() const;

@@ -15,6 +15,7 @@
 #include "core/platform/host.h"
 #include "core/version/version.h"
 #include "net/trust/names.h"
+#include "net/wire/compact_frame.h"
 #include "net/wire/group_sinks.h"
 #include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
@@ -153,7 +154,7 @@ Status NodeConnection::greet() {
       wire::kCapStrings |
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);
   ours.kind = hello_.kind;
-  ours.capabilities |= wire::kCapSharedControl;
+  ours.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames;
   ours.session = hello_.session;
   ours.name = core_.options.name;
   if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));

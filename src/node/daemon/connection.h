@@ -81,6 +81,10 @@ class NodeConnection {
   Status handle(const Frame& frame, SteadyTime arrived, bool pipelined);
   Status handle_put(const Frame& frame);
   Status handle_run(const Frame& frame, SteadyTime arrived, bool pipelined);
+  // REQUIRES: `run` has as many tensors as the stage has inputs.
+  Status receive_inputs(const Frame& frame, const wire::Run& run, const Stage& stage, SteadyTime deadline, TensorSet& inputs);
+  // Decodes the video packet of a RUN that is not executed, since later packets refer to it. May leave the payload unread.
+  void follow_video(const Frame& frame, const wire::Run& run, const Stage& stage);
   Status handle_forward(const Frame& frame);
   Status handle_ping(const Frame& frame);
   Status handle_get_answer(const Frame& frame);

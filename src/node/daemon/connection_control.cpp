@@ -21,7 +21,7 @@ constexpr int kSilentPeriods = limits::kHeartbeatsMissedMax + 1 - 2;
 
 // Of all sessions together.
 struct NodeConnection::Activity {
-  std::uint64_t received_bytes = 0;
+  std::uint64_t arrivals = 0;
   bool has_requests = false;
   bool has_other_connections = false;
 };
@@ -29,7 +29,7 @@ struct NodeConnection::Activity {
 NodeConnection::Activity NodeConnection::activity() const {
   Activity sum;
   for (const auto& [session, attached] : sessions_) {
-    sum.received_bytes += attached.caller->received_bytes();
+    sum.arrivals += attached.caller->arrivals();
     sum.has_requests = sum.has_requests || attached.caller->has_requests();
     sum.has_other_connections = sum.has_other_connections || attached.caller->connections() > 1;
   }
@@ -38,14 +38,14 @@ NodeConnection::Activity NodeConnection::activity() const {
 
 void NodeConnection::serve_control() {
   std::optional<Silence> silence;
-  std::uint64_t received_bytes = 0;
+  std::uint64_t arrivals = 0;
   std::uint32_t shortages = core_.shortages;
   while (!core_.stopping) {
     const bool beats = caller_->beats();
     const std::chrono::milliseconds patience = silence ? limits::kHeartbeatPeriod : beats ? kBeatLate : limits::kHandshakeTimeout;
     const auto frame = channel_.receive(deadline_in(patience));
     const Activity active = activity();
-    const bool has_received = std::exchange(received_bytes, active.received_bytes) != active.received_bytes;
+    const bool has_received = std::exchange(arrivals, active.arrivals) != active.arrivals;
     if (frame) {
       heard(std::chrono::steady_clock::now());
       silence.reset();
@@ -65,12 +65,11 @@ void NodeConnection::serve_control() {
       // Whether the caller's host acknowledges this tells a frozen caller from a full link.
       if (!send(0, wire::Pong{}, {}, deadline_in(limits::kHeartbeatPeriod))) return;
       // An idle caller begins its heartbeat only now.
-      silence.emplace(channel_.connection(), limits::kHeartbeatPeriod, (shares_control() ? 2 : 1) * kSilentPeriods,
-                      received_bytes);
+      silence.emplace(channel_.connection(), limits::kHeartbeatPeriod, (shares_control() ? 2 : 1) * kSilentPeriods, arrivals);
       continue;
     }
     // A heartbeat may wait behind tensors on a slow link.
-    if (silence && !silence->is_over(received_bytes)) continue;
+    if (silence && !silence->is_over(arrivals)) continue;
     log(LogLevel::kInfo,
         fmt::format("client '{}' at {} stopped sending heartbeats", caller_->name(), channel_.connection().peer()));
     return;

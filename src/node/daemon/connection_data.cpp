@@ -289,7 +289,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
       reach_next_node(core_, caller_->origin(), *caller_->ways(), forward->path.front().node, forward->path.front().address);
   if (!next) return refuse(id, next.error());
   caller_->keep(*next);
-  const auto peer = (*next)->connected(deadline_in(limits::kConnectTimeout));
+  const auto peer = (*next)->connected(deadline_in(limits::kTransferTimeout));
   if (!peer) return refuse(id, peer.error());
   forward->path.erase(forward->path.begin());
   const std::span<const std::byte> payload[] = {lent.bytes};
@@ -362,7 +362,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     std::shared_ptr<NextNode> next;
     if (program.calls) {
       TIDELINE_TRY(next, reach_next_node(core_, caller_->origin(), *caller_->ways(), program.next_node, program.next_address));
-      TIDELINE_CHECK_OK(next->prepare(deadline_in(limits::kConnectTimeout)));
+      TIDELINE_CHECK_OK(next->prepare(deadline_in(limits::kTransferTimeout)));
     }
     TIDELINE_TRY(stage_options.video, VideoHop::open(program, core_.options.slowdown));
     stage_options.engine_share = nullptr;
@@ -408,6 +408,36 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
   return load_ns;
 }
 
+// A broken connection shows itself at the next receive, and a broken video stream at the next packet.
+void NodeConnection::follow_video(const Frame& frame, const wire::Run& run, const Stage& stage) {
+  if (run.tensors.size() != stage.inputs().size() ||
+      std::max(frame.header.payload_bytes, decoded_bytes(run.tensors)) > core_.options.request_bytes)
+    return;
+  TensorSet inputs;
+  if (receive_inputs(frame, run, stage, transfer_deadline(frame.header.payload_bytes), inputs))
+    (void)stage.video()->decode(inputs);
+}
+
+Status NodeConnection::receive_inputs(const Frame& frame, const wire::Run& run, const Stage& stage, SteadyTime deadline,
+                                      TensorSet& inputs) {
+  const auto buffer_for = [&](std::size_t position, const wire::WireTensor& tensor) -> Result<std::span<std::byte>> {
+    TIDELINE_CHECK_OK(stage.accepts(tensor));
+    if (tensor.index != position)
+      return Error{ErrorCode::kInvalidArgument, "[node] a request must contain each input of its stage once, in order"};
+    BufferPool::Lent lent;
+    try {
+      lent = core_.buffers.take(tensor.bytes);
+    } catch (const std::bad_alloc&) {
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[node] out of memory for a tensor of {}; try again later or send a smaller request",
+                               format_bytes(tensor.bytes))};
+    }
+    inputs.add({stage.inputs()[position], tensor.dtype, tensor.shape}, lent.bytes, std::move(lent.owner), tensor.encoding);
+    return lent.bytes;
+  };
+  return receive_tensors(channel_, frame, run.tensors, std::ref(buffer_for), deadline);
+}
+
 Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool pipelined) {
   const std::uint64_t id = frame.header.request_id;
   const auto run = decode<wire::Run>(frame);
@@ -416,7 +446,10 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
       arrived + std::min<std::chrono::microseconds>(std::chrono::microseconds(run->deadline_us), std::chrono::hours(24));
   std::shared_ptr<Stage> stage = core_.callers.find_stage(*caller_, {run->epoch, run->stage});
   auto request = Request::begin(upstream_, id, run->epoch, frame.header.payload_bytes, arrived, deadline);
-  if (!request) return refuse(frame, request.error());
+  if (!request) {
+    if (request.error().code == ErrorCode::kCancelled && stage && stage->video() != nullptr) follow_video(frame, *run, *stage);
+    return refuse(frame, request.error());
+  }
   // The payload goes first: the answer may leave at once, and the stream must be in step.
   const auto fail = [&](const Error& error) -> Status {
     if (channel_.owes_payload()) TIDELINE_CHECK_OK(channel_.skip_payload(frame, transfer_deadline(frame.header.payload_bytes)));
@@ -438,23 +471,8 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   if (run->deadline_us == 0) return fail({ErrorCode::kDeadlineExceeded, "[node] the deadline has passed already"});
 
   TensorSet& inputs = (*request)->tensors;
-  const auto buffer_for = [&](std::size_t position, const wire::WireTensor& tensor) -> Result<std::span<std::byte>> {
-    TIDELINE_CHECK_OK(stage->accepts(tensor));
-    if (tensor.index != position)
-      return Error{ErrorCode::kInvalidArgument, "[node] a request must contain each input of its stage once, in order"};
-    BufferPool::Lent lent;
-    try {
-      lent = core_.buffers.take(tensor.bytes);
-    } catch (const std::bad_alloc&) {
-      return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] out of memory for a tensor of {}; try again later or send a smaller request",
-                               format_bytes(tensor.bytes))};
-    }
-    inputs.add({stage->inputs()[position], tensor.dtype, tensor.shape}, lent.bytes, std::move(lent.owner), tensor.encoding);
-    return lent.bytes;
-  };
-  const Status received = receive_tensors(channel_, frame, run->tensors, std::ref(buffer_for),
-                                          std::max(deadline, transfer_deadline(frame.header.payload_bytes)));
+  const Status received =
+      receive_inputs(frame, *run, *stage, std::max(deadline, transfer_deadline(frame.header.payload_bytes)), inputs);
   // A refusal leaves the stream in step and is answered; a broken stream shows itself at the next receive.
   if (!received) return fail(received.error());
   Request& ready = **request;

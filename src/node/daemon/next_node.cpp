@@ -32,7 +32,6 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
       ErrorCode::kDisconnected,
       fmt::format("[node] the next node '{}' cannot be reached from here (is it running, and not behind NAT or a firewall?)",
                   options_.peer_name)};
-  deadline = std::min(deadline, deadline_in(limits::kConnectTimeout));
   std::unique_lock lock(mutex_);
   if (!changed_.wait_until(lock, deadline, [&] { return !connecting_; })) return unreachable;
   if (shut_down_) return unreachable;
@@ -72,7 +71,7 @@ Result<std::shared_ptr<CallLine>> NextNode::line(SteadyTime deadline) {
     line_ = nullptr;
   }
   TIDELINE_TRY(const auto peer, connected(deadline));
-  TIDELINE_TRY(auto opened, peer->open_line(std::min(deadline, deadline_in(limits::kConnectTimeout))));
+  TIDELINE_TRY(auto opened, peer->open_line(deadline));
   auto made = std::make_shared<CallLine>(core_, peer, std::move(opened));
   const std::lock_guard lock(mutex_);
   line_ = made;
@@ -239,7 +238,7 @@ Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionO
                                             .role = wire::Role::kNode,
                                             .hide_address = true,
                                             .on_behalf_of = session.principal.on_behalf_of()});
-    TIDELINE_TRY([[maybe_unused]] const auto peer, next->connected(deadline_in(limits::kConnectTimeout)));
+    TIDELINE_TRY([[maybe_unused]] const auto peer, next->connected(deadline_in(limits::kTransferTimeout)));
     return next;
   });
 }

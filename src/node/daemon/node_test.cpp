@@ -301,8 +301,9 @@ class PatientNodes : public NodesTest {
     Watched(std::unique_ptr<Connection> inner, PatientNodes& test) : WrappedConnection(std::move(inner)), test_(test) {}
     Status send(ConstPieces pieces, SteadyTime deadline) override {
       const std::span<const std::byte> head = pieces.front();
-      // A frame begins with TLF1, and HELLO with TIDELINE.
-      const auto type = head[1] == std::byte{'L'} ? static_cast<wire::FrameType>(head[4]) : wire::FrameType::kError;
+      // A frame begins with TLF1 or, if it is compact, with 0x80 and its type. HELLO begins with TIDELINE.
+      auto type = head[1] == std::byte{'L'} ? static_cast<wire::FrameType>(head[4]) : wire::FrameType::kError;
+      if (head[0] >= std::byte{0x80}) type = static_cast<wire::FrameType>(head[0] ^ std::byte{0x80});
       if (type == wire::FrameType::kRun || type == wire::FrameType::kResult) {
         const std::lock_guard lock(test_.mutex_);
         test_.given_.push_back(deadline - std::chrono::steady_clock::now());

@@ -1,6 +1,7 @@
 #include "node/daemon/video_hop.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -59,14 +60,22 @@ Result<std::shared_ptr<VideoHop>> VideoHop::open(const wire::ProgramStage& progr
   return hop;
 }
 
-Status VideoHop::encode(TensorSet& tensors, std::uint64_t connection) {
+void VideoHop::report_loss(std::uint64_t packet) {
+  for (std::uint64_t known = newest_loss_; known < packet && !newest_loss_.compare_exchange_weak(known, packet);) continue;
+}
+
+Result<std::uint64_t> VideoHop::encode(TensorSet& tensors, std::uint64_t connection) {
   const auto at = first_coded_image(tensors);
-  if (!at) return {};
+  if (!at) return std::uint64_t{0};
   const std::vector<std::int64_t>& shape = tensors.about[*at].spec.shape;
   const std::size_t head = encoded_head_bytes(shape.size());
   const MutexLock lock(encoder_mutex_);
   const Beginning began = Beginning::now();
-  if (connection_.exchange(connection) != connection) encoder_.restart();
+  ++packets_;
+  if (std::exchange(connection_, connection) != connection || newest_loss_ >= key_packet_) {
+    encoder_.restart();
+    key_packet_ = packets_;
+  }
   TIDELINE_TRY(camera::CodedFrame packet, encoder_.encode(shape, chars_of(tensors.bytes[*at].subspan(head)), rate_factor_));
   // On the wire an encoded tensor is between its head and its raw form in size. H.264 allows trailing zeros.
   packet.bytes.resize(std::max(packet.bytes.size(), head));
@@ -75,7 +84,8 @@ Status VideoHop::encode(TensorSet& tensors, std::uint64_t connection) {
   else
     encoder_.restart();
   recent_bytes_ = tensors.total_bytes();
-  return emulate_slowdown(began, packet, slowdown_);
+  TIDELINE_CHECK_OK(emulate_slowdown(began, packet, slowdown_));
+  return packets_;
 }
 
 Status VideoHop::decode(TensorSet& tensors) {

@@ -22,10 +22,10 @@ class VideoHop {
 
   bool encodes() const { return rate_factor_ != 0; }
   // Replaces the first image by a packet. `connection` identifies where it is about to be written: another one than last time
-  // gets a key frame. REQUIRES: encodes().
-  Status encode(TensorSet& tensors, std::uint64_t connection);
-  // The receiver may have missed a packet, so the next one is a key frame.
-  void restart() { connection_ = 0; }
+  // gets a key frame. Returns the packet's number, from 1; 0 if there is no image. REQUIRES: encodes().
+  Result<std::uint64_t> encode(TensorSet& tensors, std::uint64_t connection);
+  // The receiver may have missed that packet. The next one is a key frame, unless one has followed it already.
+  void report_loss(std::uint64_t packet);
   // Of the last request that left.
   std::uint64_t recent_bytes() const { return recent_bytes_; }
 
@@ -36,8 +36,11 @@ class VideoHop {
   const std::uint8_t rate_factor_;
   const bool decodes_;
   const double slowdown_;
-  std::atomic<std::uint64_t> connection_{0}, recent_bytes_{0};
+  std::atomic<std::uint64_t> newest_loss_{0}, recent_bytes_{0};
   Mutex encoder_mutex_, decoder_mutex_;
+  std::uint64_t connection_ TIDELINE_GUARDED_BY(encoder_mutex_) = 0;
+  std::uint64_t packets_ TIDELINE_GUARDED_BY(encoder_mutex_) = 0;
+  std::uint64_t key_packet_ TIDELINE_GUARDED_BY(encoder_mutex_) = 0;  // the first one after the last restart
   camera::ScaledVideo encoder_ TIDELINE_GUARDED_BY(encoder_mutex_);
   camera::ScaledVideo decoder_ TIDELINE_GUARDED_BY(decoder_mutex_);
 };

@@ -28,11 +28,11 @@ class Counting final : public WrappedConnection {
   Counting(std::unique_ptr<Connection> inner, Counted& counted) : WrappedConnection(std::move(inner)), counted_(counted) {}
   Status send(ConstPieces pieces, SteadyTime deadline) override {
     const std::span<const std::byte> head = pieces.front();
-    // A frame begins with TLF1, and HELLO with TIDELINE.
-    if (head[1] == std::byte{'L'}) {
+    // A frame begins with TLF1 or, if it is compact, with 0x80 and its type. HELLO begins with TIDELINE.
+    if (const bool is_compact = head[0] >= std::byte{0x80}; is_compact || head[1] == std::byte{'L'}) {
       std::uint64_t payload = 0;
-      std::memcpy(&payload, head.data() + 16, sizeof payload);
-      const auto type = static_cast<wire::FrameType>(head[4]);
+      std::memcpy(&payload, head.data() + (is_compact ? 5 : 16), is_compact ? 2 : sizeof payload);
+      const auto type = static_cast<wire::FrameType>(is_compact ? head[0] ^ std::byte{0x80} : head[4]);
       if (type == wire::FrameType::kResult) counted_.results += payload;
       if (type == wire::FrameType::kAnswerPiece) counted_.kept += payload;
     }

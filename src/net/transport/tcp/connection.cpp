@@ -169,7 +169,9 @@ class TcpConnection final : public Connection {
             .bytes_per_s = state.tcpi_delivery_rate_app_limited != 0 ? 0 : state.tcpi_delivery_rate,
             .unacknowledged_bytes = is_idle ? 0 : sent - std::min<std::uint64_t>(sent, state.tcpi_bytes_acked),
             .unsent_bytes = state.tcpi_notsent_bytes,
-            .is_stalled = state.tcpi_retransmits > 0};
+            .is_stalled = state.tcpi_retransmits > 0,
+            .packets_in = state.tcpi_segs_in,
+            .data_packets_in = state.tcpi_data_segs_in};
   }
 
  private:
