@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/version/version.h"
 #include "net/wire/cache_rule.h"
+#include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
 #include "net/wire/private_messages.h"
@@ -37,6 +38,7 @@ struct Feature {
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
     std::to_array<Feature>({{wire::kCapPieces, "uploads without the weights that it holds"},
+                            {wire::kCapCompactFrames, "compact frames on slow links"},
                             {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
                             {wire::kCapHedges, "hedging on spare capacity"},
                             {wire::kCapSharedControl, "shared heartbeats"},
