@@ -308,7 +308,8 @@ Status run_node(NodeArguments options, Context& context) {
                                           .folder = options.store + "/streams",
                                           .bytes = node_options.answers_bytes,
                                           .quota = node_options.quotas.results_bytes,
-                                          .device_limits = {node_options.allow_next, node_options.memory}};
+                                          .device_limits = {node_options.allow_next, node_options.memory},
+                                          .workers = node_options.workers};
   std::optional<streams::CameraPictures> pictures;
   if (!options.cameras.empty()) {
     TIDELINE_TRY(streams_options.cameras, streams::load_cameras(options.cameras));

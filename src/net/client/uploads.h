@@ -48,8 +48,6 @@ class Uploads {
 
   // From now on uploads log their progress.
   void run_in_background() { is_background_ = true; }
-  // Has no effect: uploads yield by themselves.
-  void throttle(const std::string& /*node*/, SteadyTime /*until*/) {}
   // One line for each upload to that node.
   std::vector<std::string> progress(const std::string& node) const;
 

@@ -456,7 +456,8 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   } else if (!camera) {
     TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
-  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
+  const bool is_live = camera && !camera->is_lossless() && task.state.empty();
+  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next), place_.workers, is_live};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
   TIDELINE_TRY(Plans plans, hosted->program.install(plans_, request, caller, start, stop_));

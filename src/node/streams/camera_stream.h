@@ -49,6 +49,7 @@ struct StreamPlace {
   NodeSinks& sinks;
   NodeFeeds& feeds;
   const DeviceLimits& device_limits;
+  int workers = 1;
   std::function<void()> has_news;
 };
 

@@ -92,6 +92,7 @@ void Streams::serve(Address node) {
                              .sinks = *sinks_,
                              .feeds = feeds_,
                              .device_limits = options_.device_limits,
+                             .workers = options_.workers,
                              .has_news = [this] {
                                const std::lock_guard news(mutex_);
                                ++news_;

@@ -38,6 +38,7 @@ struct StreamsOptions {
   std::string sinks_folder = {};    // the working directory of their commands
   std::optional<Bytes> quota = {};  // of one owner's streams and results; absent: no limit
   DeviceLimits device_limits = {};
+  int workers = 1;  // of the node
 };
 
 class Streams final : public NodeStreams {

@@ -26,10 +26,12 @@ std::vector<dispatch::RouteOffer> RouteOffers::follow(const std::vector<InstallI
       for (const std::uint32_t link : known.links)
         terms.link += dispatch::link_lane(name_of(cluster_.links[link].from), name_of(cluster_.links[link].to));
     }
-    if (standbys_ && standbys_->workers && !offers.empty() && known.links.empty()) {
+    // Requests that all count wait as well on the node of their active plan as here.
+    const bool is_local_standby = !offers.empty() && known.links.empty();
+    if (standbys_ && standbys_->workers && (is_local_standby || standbys_->contract.may_drop)) {
       terms.engine = name_of(cluster_.source);
       terms.workers = *standbys_->workers;
-      terms.engine_time = known.expected;
+      terms.engine_time = known.links.empty() ? known.expected : Millis(0);
     }
     offers.push_back({id, std::move(terms)});
   }

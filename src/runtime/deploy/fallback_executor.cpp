@@ -34,6 +34,18 @@ class FixedPreference final : public adapt::Replanner {
   const wire::StartStream::Hedging times_;
 };
 
+std::optional<adapt::StandbyUse> standby_use(const wire::StartStream& stream, const StreamPlans::Caller& caller) {
+  if (!stream.hedging) return std::nullopt;
+  const bool falls_back_here = stream.fallback_parts.size() == 1;
+  return adapt::StandbyUse{.contract = {.priority = dispatch::priority_of(stream.hedging->spare_rank),
+                                        .guaranteed_hz = 1e6 / static_cast<double>(stream.interval_us),
+                                        .deadline = Millis(stream.hedging->deadline_ms),
+                                        .may_drop = caller.may_drop,
+                                        .may_duplicate = stream.hedging->duplicates},
+                           .is_last_resort = stream.fallback_variant != stream.variant,
+                           .workers = falls_back_here ? std::optional(caller.workers) : std::nullopt};
+}
+
 class PendingOnEither final : public Executor::Pending {
  public:
   PendingOnEither(std::shared_ptr<Executor> executor, std::unique_ptr<Pending> pending)
@@ -59,14 +71,9 @@ class KeptByRequests final : public Executor {
 Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& transport, const wire::StartStream& stream,
                                                                  std::shared_ptr<StreamPlan> first,
                                                                  std::shared_ptr<StreamPlan> fallback,
+                                                                 std::optional<adapt::StandbyUse> standbys,
                                                                  const CancelToken& cancel) {
   const std::string name = fmt::format("task '{}'", printable(stream.task));
-  std::optional<adapt::StandbyUse> standbys;
-  if (stream.hedging)
-    standbys = {.contract = {.priority = dispatch::priority_of(stream.hedging->spare_rank),
-                             .deadline = Millis(stream.hedging->deadline_ms),
-                             .may_duplicate = stream.hedging->duplicates},
-                .is_last_resort = stream.fallback_variant != stream.variant};
   const auto is_opening = std::make_shared<std::atomic<bool>>(true);
   const auto install = [=](adapt::PlanId plan, const CancelToken& abort) -> Result<std::shared_ptr<Executor>> {
     if (plan == kFirstPlanId && is_opening->exchange(false)) {
@@ -92,7 +99,7 @@ Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& tran
        .first = kFirstPlanId,
        .install = install,
        .name = name,
-       .standbys = standbys},
+       .standbys = std::move(standbys)},
       cancel);
   // With its own code, by which the coordinator learns of a lost segment.
   if (!adaptive) return first->error().value_or(adaptive.error());
@@ -140,7 +147,8 @@ Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, co
   parts.roots = request.fallback_roots;
   parts.variant = request.fallback_variant;
   const auto fallback = std::make_shared<StreamPlan>(caller.transport, std::move(remaining), std::move(parts), caller.owner);
-  TIDELINE_TRY(plans.both, FallbackExecutor::open(caller.transport, request, plans.first, fallback, stop));
+  TIDELINE_TRY(plans.both,
+               FallbackExecutor::open(caller.transport, request, plans.first, fallback, standby_use(request, caller), stop));
   return plans;
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "runtime/adapt/route_offers.h"
 #include "runtime/deploy/stream_plan.h"
 #include "runtime/executors/executor.h"
 
@@ -24,7 +25,7 @@ class FallbackExecutor final : public Executor {
   // The caller has tried to install `first`; `fallback` is installed here. Fails only if neither is installed.
   static Result<std::shared_ptr<FallbackExecutor>> open(Transport& transport, const wire::StartStream& stream,
                                                         std::shared_ptr<StreamPlan> first, std::shared_ptr<StreamPlan> fallback,
-                                                        const CancelToken& cancel);
+                                                        std::optional<adapt::StandbyUse> standbys, const CancelToken& cancel);
 
   // The pending request keeps the plans, and may outlive this executor.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
@@ -61,6 +62,8 @@ struct StreamPlans {
     std::string node;
     Address address;
     std::string owner;  // as StreamPlan takes it
+    int workers = 1;
+    bool may_drop = false;  // as in dispatch::Contract
   };
   // What must be installed for a change to succeed.
   enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
