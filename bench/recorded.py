@@ -69,8 +69,10 @@ STARTUP = '"$PYTHON" bench/camera/startup.py --header --rounds 2 --seconds 6'
 LARGE = '"$PYTHON" bench/large/goals.py --exit-zero --only'
 DETECTOR = '--model "$YOLOX_NANO" --format yolox --side 416'
 BENCHMARKS = {
-    "site": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" --repeat 3'],
-                      "Medians of the valid runs among three, and one cold start.",
+    "site": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" '
+                       '--side ${SITE_SIDES:-tideline video hybrid} --trace ${SITE_TRACES:-constant steady fading driving} '
+                       '--repeat "${SITE_RUNS:-3}"'],
+                      "Medians of the valid runs, and one cold start.",
                       lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),
     "fifty": Benchmark(["MINUTES=2 bench/fleet/cameras"],
                        "Memory and descriptors at the start, middle and end of one run. The gateway's row leaves out its 50 "

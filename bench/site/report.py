@@ -64,16 +64,17 @@ def site_chart(lines: list[str]) -> str:
     width, base, full_height, bar = 770, 240, 160, 40
     cells = cells_of(lines)
     traces = list(dict.fromkeys(trace for trace, side in cells if side in SIDES))
+    sides = {side: look for side, look in SIDES.items() if any(side == run for _, run in cells)}
     parts = [text(20, 26, "Frames within their deadline, by the uplink's trace", 15, "start")]
-    for i, (name, colour) in enumerate(SIDES.values()):
+    for i, (name, colour) in enumerate(sides.values()):
         parts += [f'<rect x="{20 + 260 * i}" y="40" width="12" height="12" fill="{colour}"/>',
                   text(38 + 260 * i, 50, name, 12, "start")]
     for group, trace in enumerate(traces):
         centre = width * (group + 0.5) / len(traces)
         parts.append(text(centre, base + 16, trace))
-        for i, (side, (_, colour)) in enumerate(SIDES.items()):
+        for i, (side, (_, colour)) in enumerate(sides.items()):
             if (share := median(cells.get((trace, side), []), "on_time")) is not None:
-                x, height = round(centre + bar * (i - len(SIDES) / 2)), round(full_height * share)
+                x, height = round(centre + bar * (i - len(sides) / 2)), round(full_height * share)
                 parts += [f'<rect x="{x}" y="{base - height}" width="{bar - 2}" height="{height}" fill="{colour}"/>',
                           text(x + bar / 2, base - height - 4, f"{100 * share:.0f} %", 11)]
     return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} 270" font-family="sans-serif" fill="#222">',

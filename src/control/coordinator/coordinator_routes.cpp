@@ -79,6 +79,8 @@ Coordinator::Place Coordinator::routed_place(const Task& task, const Reachable& 
   // A node that reads the camera gets its standby from NodeCameras, which knows what that node supports.
   if (!is_dispatched(task) || now.fleet.cluster.result_to != ResultTo::kSource.place) return place;
   for (const SourcePlan& way : std::vector(place.ways)) {
+    // The source would send the frames that its budget holds back.
+    if (way.terms.rate_max_hz > 0 && has_power_budget(setup_.fleet, way.path.source)) continue;
     if (has_way_to(place.ways, way.source, way.path.gateway) || !has_spare_memory(now.fleet, setup_.profiles, way.path.gateway))
       continue;
     if (auto standby = fallback_plan(way.plan, now.fleet, asked, seen_from(now.fleet.cluster, way.path.source), setup_.profiles))
@@ -108,7 +110,8 @@ void Coordinator::set_contracts(const Task& task, double rate_share, Place& plac
     way.contract = is_dispatched(task) ? contract_of(setup_.fleet, setup_.profiles, task.task, way.source, rate_share)
                                        : dispatch::Contract{.may_duplicate = false};
     // Tiles and private inference have no lanes that could show spare capacity.
-    if (task.plan.tiled && rate_share < 1) way.terms.rate_max_hz = way.contract.guaranteed_hz;
+    const bool is_limited = task.plan.tiled || crosses_power_budget(way);
+    if (is_limited && rate_share < 1 && way.terms.rate_max_hz <= 0) way.terms.rate_max_hz = way.contract.guaranteed_hz;
   }
 }
 

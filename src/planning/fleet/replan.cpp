@@ -375,6 +375,9 @@ std::string equality_key(const Fleet& site, const FleetTask& task, double full_r
   std::string key = fmt::format("{} {} {} {} {} {} {}", site.models[full_model_of(site, task.model)].name, full_rate_hz,
                                 task.deadline.count(), task.priority, task.min_accuracy.value_or(-1), task.keep_on_source,
                                 task.node ? site.cluster.nodes[*task.node].name : "");
+  key += fmt::format(" {} {} {} {} {}", task.via.value_or(""), static_cast<int>(task.frames.kind), task.codec, task.drop,
+                     task.max_loss.value_or(0));
+  for (const std::size_t node : task.avoided) key += fmt::format(" -{}", node);
   for (const FleetSource& source : task.sources) key += fmt::format(" {} {}", source.node, source.share);
   return key;
 }

@@ -188,7 +188,7 @@ void TaskHost::keep_after_failure(const Routes& next, bool lacks_shares) {
       has_given_way_ = true;
       continue;
     }
-    if (changed != next.end() && !changed->is_lost) present = *changed;
+    if (changed != next.end()) present = *changed;
     kept.push_back(std::move(present));
   }
   adopt(std::move(kept));

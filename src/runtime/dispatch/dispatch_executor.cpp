@@ -26,6 +26,8 @@ SteadyTime steady_time_of(Millis time) {
   return time >= Millis(Nanos::max()) ? kNoDeadline : SteadyTime(std::chrono::ceil<Nanos>(time));
 }
 
+// Short enough to need no allocation.
+Error out_of_memory() { return {ErrorCode::kOverloaded, "out of memory"}; }
 Error interruption() { return {ErrorCode::kCancelled, "interrupted"}; }
 
 Ending ending_of(const Route& route, const Result<InferResponse>& outcome) {
@@ -50,7 +52,7 @@ struct DispatchHub::Attempt {
   Millis began = dispatch_now();
   std::uint64_t ended_before = 0;  // requests of the owner, when its own began
   bool is_standby = false;
-  // A standby attempt in the node's own queue, where it would starve once its route takes ordinary requests.
+  // Of a standby attempt, which would starve once ordinary requests for its route queue on the node.
   std::optional<RouteId> queued_on = {};
   bool is_promoted = false;  // it was cancelled for that reason
   bool is_inline = false;    // its request's thread has started it, and may be waiting for it
@@ -90,14 +92,18 @@ class DispatchHub::Request final : public Executor::Pending {
     lock.unlock();
     by_caller_.emplace(request_.cancel.source(), [this] { interrupt(); });
     if (!own) return;
-    own->pending = Error{ErrorCode::kOverloaded, "out of memory"};
+    own->pending = out_of_memory();
     guarded("starting a request", [&] { own->pending = own->route->executor->start(own->request); });
     lock.lock();
     // With one route nothing can overtake the attempt, so the waiting thread reads the response itself.
     if (owner_.usable_.size() > 1 && hub_.run_in_pool(own)) return;
     own->is_inline = true;
-    inline_ = own;
-    hub_.unattended_.insert(own->id);
+    if (guarded("starting a request", [&]() TIDELINE_REQUIRES(hub_.mutex_) { hub_.unattended_.insert(own->id); })) {
+      inline_ = own;
+      return;
+    }
+    lock.unlock();
+    hub_.complete(*own);
   }
 
   Result<InferResponse> wait() override {
@@ -111,13 +117,21 @@ class DispatchHub::Request final : public Executor::Pending {
       }
       hub_.adopt_unattended();
       const Millis now = dispatch_now();
-      const Millis route_due = running_ > 0 || !owner_.usable_.empty() ? Millis::max() : timeout_from_ + timeout();
+      // A rate limit may keep a request from all routes too.
+      const bool has_route = !owner_.usable_.empty() && (first_route_ || owner_.contract_.may_drop);
+      const Millis route_due = running_ > 0 || has_route ? Millis::max() : timeout_from_ + timeout();
       if (now >= route_due) {
         fail({ErrorCode::kDisconnected, fmt::format("[adapt] no route was available before the request's timeout{}",
                                                     last_error_ ? ": " + last_error_->message : "")});
         continue;
       }
-      const Millis check_at = std::min(route_due, hub_.dispatcher_.next_check(now, owner_.task_, frame_));
+      const Millis next_check = hub_.dispatcher_.next_check(now, owner_.task_, frame_);
+      // An exception has lost what was decided about it.
+      if (next_check == Millis::max() && running_ == 0) {
+        fail(out_of_memory());
+        continue;
+      }
+      const Millis check_at = std::min(route_due, next_check);
       if (!changed_.wait_until(lock, steady_time_of(check_at)) && dispatch_now() - hub_.stepped_at_ > kTimerStepGap)
         (void)hub_.step();
     }
@@ -150,7 +164,7 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->route = *std::ranges::find(owner_.usable_, action.route, &Route::id);
     attempt->ended_before = ended_before_;
     attempt->is_standby = action.is_standby;
-    if (action.is_standby && attempt->route->terms.engine.empty() && !owner_.options_.choose) attempt->queued_on = action.route;
+    if (action.is_standby && owner_.contract_.may_duplicate && !owner_.options_.choose) attempt->queued_on = action.route;
     attempt->request = request_;
     attempt->request.cancel = CancelToken();
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
@@ -159,7 +173,6 @@ class DispatchHub::Request final : public Executor::Pending {
     if (action.is_hedge) ++owner_.traffic_.hedges;
     if (!action.is_hedge && failures_ > 0) ++owner_.traffic_.retries;
     if (!first_route_) first_route_ = action.route;
-    ++running_;
     // Its next check has changed.
     changed_.notify_all();
     return attempt;
@@ -186,12 +199,12 @@ class DispatchHub::Request final : public Executor::Pending {
     const Millis lost = winner.began - began_;
     response.latency += lost;
     if (!owner_.overtaken_.empty()) response.overtaken = std::exchange(owner_.overtaken_, {});
+    outcome_ = std::move(response);
     if (first_route_ != route.id) {
       Millis& downtime = owner_.downtimes_[*first_route_];
       downtime = std::max(downtime, lost);
       if (owner_.downtimes_.size() > kDowntimesKept) owner_.downtimes_.erase(owner_.downtimes_.begin());
     }
-    outcome_ = std::move(response);
     news_ = owner_.note_result(route, winner.is_standby);
     cancel_dependents();
     owner_.warm_.insert(route.id);
@@ -205,9 +218,9 @@ class DispatchHub::Request final : public Executor::Pending {
   }
 
   void drop(bool is_guaranteed) TIDELINE_REQUIRES(hub_.mutex_) {
+    changed_.notify_all();
     outcome_ = dropped_frame_error();
     is_shortfall_ = is_guaranteed;
-    changed_.notify_all();
     cancel_dependents();
   }
 
@@ -256,37 +269,45 @@ class DispatchHub::Request final : public Executor::Pending {
 
 std::shared_ptr<DispatchHub::Attempt> DispatchHub::step(const Request* caller) {
   std::shared_ptr<Attempt> own;
+  for (const Action& action : dispatcher_.step(dispatch_now()))
+    guarded("dispatching a request", [&]() TIDELINE_REQUIRES(mutex_) { perform(action, caller, own); });
   stepped_at_ = dispatch_now();
-  for (const Action& action : dispatcher_.step(stepped_at_)) {
-    if (action.kind == Action::Kind::kCancel) {
-      if (const auto attempt = attempts_.find(action.attempt); attempt != attempts_.end()) cancel(*attempt->second);
-      continue;
-    }
-    const auto found = requests_.find(action.frame);
-    Request* const request = found == requests_.end() ? nullptr : found->second;
-    if (action.kind == Action::Kind::kDrop) {
-      if (request != nullptr) request->drop(action.is_guaranteed);
-      continue;
-    }
-    std::shared_ptr<Attempt> attempt;
-    guarded("starting a request", [&]() TIDELINE_REQUIRES(mutex_) {
-      if (request == nullptr) return;
-      attempt = attempts_[action.attempt] = request->make_attempt(action);
-      attempt->owner.running_.insert(attempt.get());
-    });
-    if (!attempt) {
-      attempts_.erase(action.attempt);
-      dispatcher_.end(stepped_at_, action.attempt, {Ending::Kind::kFailure});
-    } else if (request == caller && !own) {
-      own = std::move(attempt);
-    } else if (!run_in_pool(attempt)) {
-      // Without a thread, that of its request runs it.
-      attempt->is_inline = true;
-      unattended_.insert(attempt->id);
-      request->inline_ = std::move(attempt);
-    }
-  }
   return own;
+}
+
+void DispatchHub::perform(const Action& action, const Request* caller, std::shared_ptr<Attempt>& own) {
+  if (action.kind == Action::Kind::kCancel) {
+    if (const auto attempt = attempts_.find(action.attempt); attempt != attempts_.end()) cancel(*attempt->second);
+    return;
+  }
+  const auto found = requests_.find(action.frame);
+  Request* const request = found == requests_.end() ? nullptr : found->second;
+  if (action.kind == Action::Kind::kDrop) {
+    if (request != nullptr) request->drop(action.is_guaranteed);
+    return;
+  }
+  std::shared_ptr<Attempt> attempt;
+  const auto make = [&]() TIDELINE_REQUIRES(mutex_) {
+    attempt = attempts_[action.attempt] = request->make_attempt(action);
+    attempt->owner.running_.insert(attempt.get());
+    unattended_.insert(attempt->id);
+  };
+  if (request == nullptr || !guarded("starting a request", make)) {
+    if (attempt) attempt->owner.running_.erase(attempt.get());
+    attempts_.erase(action.attempt);
+    dispatcher_.end(dispatch_now(), action.attempt, {Ending::Kind::kFailure});
+    return;
+  }
+  ++request->running_;
+  if (request == caller && !own) {
+    own = attempt;
+  } else if (!run_in_pool(attempt)) {
+    // Without a thread, that of its request runs it.
+    attempt->is_inline = true;
+    request->inline_ = std::move(attempt);
+    return;
+  }
+  unattended_.erase(action.attempt);
 }
 
 bool DispatchHub::run_in_pool(const std::shared_ptr<Attempt>& attempt) {
@@ -307,7 +328,7 @@ void DispatchHub::cancel(const Attempt& attempt) {
 
 void DispatchHub::complete(Attempt& attempt) {
   DispatchExecutor& owner = attempt.owner;
-  Result<InferResponse> outcome = Error{ErrorCode::kOverloaded, "out of memory"};
+  Result<InferResponse> outcome = out_of_memory();
   bool is_route_at_fault = false;
   Ending ending{Ending::Kind::kFailure};
   Route route;
@@ -323,8 +344,9 @@ void DispatchHub::complete(Attempt& attempt) {
   attempt.by_abort.reset();
   attempt.route.reset();
   const MutexLock lock(mutex_);
+  if (attempt.is_promoted && !outcome && !is_route_at_fault) ending.kind = Ending::Kind::kWithdrawn;
+  guarded("ending a request", [&]() TIDELINE_REQUIRES(mutex_) { dispatcher_.end(dispatch_now(), attempt.id, ending); });
   guarded("ending a request", [&]() TIDELINE_REQUIRES(mutex_) {
-    dispatcher_.end(dispatch_now(), attempt.id, ending);
     const auto request = requests_.find(attempt.frame);
     const bool is_wanted = request != requests_.end() && !request->second->outcome_;
     if (!is_wanted && attempt.id != 0 && ending.kind == Ending::Kind::kResult) owner.overtaken_ = std::move(outcome->stages);
@@ -376,16 +398,18 @@ bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& out
 }
 
 void DispatchExecutor::publish_routes() {
-  usable_.clear();
+  std::vector<std::shared_ptr<const Route>> usable;
   std::vector<RouteOffer> offers;
   for (const auto& route : routes_) {
     if (failed_.contains(route->id)) continue;
     offers.push_back({route->id, route->terms});
-    usable_.push_back(route);
+    usable.push_back(route);
   }
   hub_.dispatcher_.offer(task_, contract_, offers);
+  usable_.swap(usable);
   for (Attempt* attempt : running_)
-    if (!offers.empty() && attempt->queued_on == offers.front().id && !std::exchange(attempt->is_promoted, true))
+    if (!offers.empty() && offers.front().terms.engine.empty() && attempt->queued_on == offers.front().id &&
+        !std::exchange(attempt->is_promoted, true))
       hub_.cancel(*attempt);
   (void)hub_.step();
 }
@@ -404,6 +428,8 @@ void DispatchExecutor::offer(const Contract& contract, std::vector<Route> routes
   }
   const MutexLock lock(hub_.mutex_);
   if (window > 0) max_in_flight_ = static_cast<std::uint32_t>(std::min<std::uint64_t>(window, kNoLimit));
+  const auto is_same = [](const auto& a, const auto& b) { return a->id == b->id && a->terms == b->terms; };
+  if (contract == contract_ && std::ranges::equal(routes_, next, is_same)) return;
   routes_.swap(next);
   const auto is_gone = [&](RouteId id) { return std::ranges::count(routes_, id, &Route::id) == 0; };
   std::erase_if(failed_, is_gone);

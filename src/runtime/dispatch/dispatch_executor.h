@@ -78,6 +78,7 @@ class DispatchHub {
 
   // Performs the dispatcher's next actions. Returns the attempt that `caller` is to start on its own thread, if any.
   std::shared_ptr<Attempt> step(const Request* caller = nullptr) TIDELINE_REQUIRES(mutex_);
+  void perform(const Action& action, const Request* caller, std::shared_ptr<Attempt>& own) TIDELINE_REQUIRES(mutex_);
   // False: there is no thread for it.
   bool run_in_pool(const std::shared_ptr<Attempt>& attempt);
   void cancel(const Attempt& attempt);

@@ -18,6 +18,9 @@ constexpr double kGroupLag = 1;
 // So many periods after its arrival, a live frame has a successor.
 constexpr double kSuccessorPeriods = 2;
 
+// In runs. Unlike a link, an engine spends on a probe what other tasks could use.
+constexpr double kEngineProbeRest = 4;
+
 // An attempt is overdue after this multiple of its usual latency, or this many deviations and what a busy scheduler adds.
 constexpr double kOverdueFactor = 1.5;
 constexpr double kOverdueDeviations = 4;
@@ -121,7 +124,7 @@ class Dispatcher::Selection {
     return {.task = id_,
             .frame = id,
             .route = &route,
-            .is_guaranteed = frame.tried.empty() ? has_token_ : frame.is_guaranteed,
+            .is_guaranteed = frame.has_started ? frame.is_guaranteed : has_token_,
             .is_standby = !is_primary(frame, route),
             .is_hedge = !frame.is_waiting(),
             .priority = task_.contract.priority,
@@ -149,8 +152,9 @@ class Dispatcher::Selection {
       if (must_start(frame) && is_primary(frame, route)) return candidate(id, frame, route);
       if (!is_free) break;
       if (frame.submission.is_ordered || has_tried(frame, route)) continue;
-      const bool is_probe = id == task_.newest && route.wants_probe(now_);
+      const bool is_probe = task_.may_drop() && id == task_.newest && route.wants_probe(now_, *task_.contract.deadline);
       if (task_.may_drop() && !can_be_on_time(frame, route) && !is_probe) continue;
+      if (is_probe && !route.terms.is_last_resort) return candidate(id, frame, route);
       if (is_primary(frame, route) || may_leave_for(frame, route)) return candidate(id, frame, route);
     }
     return std::nullopt;
@@ -275,6 +279,10 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   if (!has_frame) return;
   std::erase(frame->second.attempts, attempt);
   if (frame->second.is_waiting()) ++task.waiting;
+  if (ending.kind == kWithdrawn) {
+    std::erase(frame->second.tried, ended.route);
+    frame->second.overdue_at = now;
+  }
   if (!has_result) return;
   if (frame->second.is_guaranteed && now > ended.due && task.may_drop()) note_shortfall(now, task);
   task.newest_complete = std::max(task.newest_complete, ended.frame);
@@ -312,18 +320,20 @@ void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
   Millis least = task.routes.empty() ? Millis(0) : Millis::max();
   for (const RouteState& route : task.routes) least = std::min(least, route.least);
   const Millis period = task.contract.period;
+  // Otherwise a task whose frames all come too late would get no result.
+  const bool infers_successors = period > Millis(0) && (now - task.started_at).count() * task.contract.guaranteed_hz < 1e3;
   for (auto next = task.frames.begin(); next != task.frames.end();) {
     const auto& [frame_id, frame] = *next++;
     if (now + least <= frame.due) break;
-    const bool has_successor = frame_id < task.newest || (period > Millis(0) && least <= *task.contract.deadline &&
-                                                          now > frame.submission.arrived + kSuccessorPeriods * period);
+    const bool has_successor =
+        frame_id < task.newest || (infers_successors && now > frame.submission.arrived + kSuccessorPeriods * period);
     // A running frame may still give a late result, until it holds up another one.
     const bool is_stale = frame.is_waiting() ? has_successor : now >= frame.due && frame_id < task.newest_complete;
     if (!is_stale || frame.submission.is_ordered) continue;
-    const bool is_guaranteed = frame.tried.empty() ? task.guarantee.has_token(now) : frame.is_guaranteed;
+    const bool is_guaranteed = frame.has_started ? frame.is_guaranteed : task.guarantee.has_token(now);
     if (is_guaranteed) note_shortfall(now, task);
     // Equal shares are shares of results.
-    if (!frame.tried.empty()) task.served.add(now, -1);
+    if (frame.has_started) task.served.add(now, -1);
     actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
     remove(id, task, frame_id, true);
   }
@@ -369,7 +379,9 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
   if (route.link != nullptr) route.link->begin(now, id, route.link_work());
   if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
   route.limit.take(now);
-  if (frame.tried.empty()) {
+  if (route.link == nullptr && now + route.typical > frame.due) route.probe_at = now + kEngineProbeRest * route.typical;
+  if (!std::exchange(frame.has_started, true)) {
+    task.started_at = now;
     frame.is_guaranteed = chosen.is_guaranteed;
     if (chosen.is_guaranteed) task.guarantee.take(now);
     task.served.add(now, 1);

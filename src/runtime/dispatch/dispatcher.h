@@ -56,7 +56,8 @@ struct Ending {
     kResult,    // the first one completes its frame
     kShortCut,  // the same, from an early exit or a cache, which says nothing about the route
     kTimeout,
-    kFailure,  // also a refusal or a cancellation
+    kWithdrawn,  // by its owner, so its route counts as not tried
+    kFailure,    // also a refusal or a cancellation
   };
   Kind kind = Kind::kResult;
   std::optional<Millis> engine_time = {};  // as the node reports it
@@ -88,7 +89,8 @@ class Dispatcher {
     std::vector<AttemptId> attempts = {};  // that are running
     std::vector<RouteId> tried = {};
     Millis overdue_at = Millis::max();  // of its latest attempt
-    bool is_guaranteed = false;
+    bool has_started = false;
+    bool is_guaranteed = false;  // when it first started
     bool is_waiting() const { return attempts.empty(); }
   };
   struct Task {
@@ -98,6 +100,7 @@ class Dispatcher {
     std::size_t waiting = 0;
     FrameId newest = 0;
     FrameId newest_complete = 0;
+    Millis started_at = Millis::min();  // its latest frame
     TokenBucket guarantee = {};
     RecentCount served = {};
     bool may_drop() const { return contract.may_drop && contract.deadline; }

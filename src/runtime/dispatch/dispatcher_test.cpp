@@ -111,6 +111,41 @@ TEST_F(Decisions, AGuaranteedFramePreemptsOnlyASpareRunThatItCannotWaitFor) {
   }
 }
 
+TEST_F(Decisions, AWithdrawnHedgeStartsAgainOnItsRoute) {
+  submit(0);
+  only_action(0);
+  dispatcher_.end(Millis(200), only_action(150).attempt, {Ending::Kind::kWithdrawn});
+  EXPECT_EQ(only_action(200).route, kLocal);
+}
+
+TEST_F(Decisions, AStarvedStandbyAttemptLeavesItsLinkToPlannedRoutes) {
+  const TaskId other = dispatcher_.add_task();
+  dispatcher_.offer(other, {}, {{kRemote, {.latency = Millis(100), .link = "up", .link_time = Millis(50), .share = 0}}});
+  dispatcher_.submit(Millis(0), other, {});
+  only_action(0);
+  submit(3000);
+  EXPECT_EQ(only_action(3000).route, kRemote);
+}
+
+TEST_F(Decisions, AnEngineThatWasSlowIsTriedAgain) {
+  contract_.may_duplicate = false;
+  routes_[1].terms.latency = Millis(1500);
+  offer();
+  submit(0);
+  only_action(0);
+  // The link is silent, and predicted to be quicker still.
+  submit(500);
+  const Action probe = only_action(500);
+  EXPECT_EQ(probe.route, kLocal);
+}
+
+TEST_F(Decisions, ALoweredCameraWhoseFramesAllComeTooLateGetsResults) {
+  contract_.period = Millis(40);
+  offer();
+  dispatcher_.submit(Millis(950), task_, {.arrived = Millis(0)});
+  EXPECT_EQ(only_action(950).kind, Kind::kStart);
+}
+
 TEST_F(Decisions, RemovingARouteCancelsOnlyItsAttemptsWithoutAFrame) {
   submit(0);
   const Action orphan = only_action(0);

@@ -38,28 +38,41 @@ bool LinkLane::is_stalled(Millis now) const {
   return std::ranges::any_of(claims_, [&](const auto& entry) { return now - entry.second.began > entry.second.target; });
 }
 
-double LinkLane::speed(Millis now) const {
-  double speed = speed_;
-  if (speed < 1 && now - congested_at_ > kRecoveryTime)
-    speed = std::min(1.0, speed * std::exp2((now - congested_at_) / kRecoveryTime - 1));
-  // An attempt that is still in flight bounds the speed as if it ended now.
+LinkLane::State LinkLane::state_for(Millis now, const Work& work) const {
+  State state{.load = load_, .speed = speed_};
+  if (speed_ < 1 && now - congested_at_ > kRecoveryTime)
+    state.speed = std::min(1.0, speed_ * std::exp2((now - congested_at_) / kRecoveryTime - 1));
+  std::size_t ignored = 0;
   for (const auto& [id, claim] : claims_) {
     const Millis age = now - claim.began;
     if (age <= allowance_) break;
-    if (age > claim.target) speed = std::min(speed, claim.lane_load * (claim.target / age));
+    if (age <= claim.target) continue;
+    if (claim.is_spare && !work.is_spare) {
+      state.load -= claim.load;
+      ++ignored;
+    } else {
+      // It bounds the speed as if it ended now.
+      state.speed = std::min(state.speed, claim.lane_load * (claim.target / age));
+    }
   }
-  return speed;
+  state.is_idle = ignored == claims_.size();
+  return state;
+}
+
+bool LinkLane::has_room(Millis now, const Work& work) const {
+  const State state = state_for(now, work);
+  return state.is_idle || state.load < state.speed;
 }
 
 Millis LinkLane::predict(Millis now, const Work& work) const {
-  if (is_idle()) return work.latency;
-  return std::max(work.latency, (load_ * target_of(work) + work.time) / speed(now));
+  const State state = state_for(now, work);
+  return state.is_idle ? work.latency : std::max(work.latency, (state.load * target_of(work) + work.time) / state.speed);
 }
 
 void LinkLane::begin(Millis now, AttemptId attempt, const Work& work) {
   const Millis target = target_of(work);
   const double load = std::max(work.time, kLinkTimeMin) / target;
-  claims_[attempt] = {.began = now, .target = target, .load = load, .lane_load = load_ + load};
+  claims_[attempt] = {.began = now, .target = target, .load = load, .lane_load = load_ + load, .is_spare = work.is_spare};
   load_ += load;
 }
 

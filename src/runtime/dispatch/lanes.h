@@ -17,8 +17,9 @@ using AttemptId = std::uint64_t;
 class LinkLane {
  public:
   struct Work {
-    Millis time{0};     // RouteTerms::link_time
-    Millis latency{0};  // without a queue
+    Millis time{0};         // RouteTerms::link_time
+    Millis latency{0};      // without a queue
+    bool is_spare = false;  // the node behind the link may starve it, which says nothing about the wait of other work
   };
 
   // The queue that a user of the lane tolerates. The least one counts.
@@ -28,7 +29,7 @@ class LinkLane {
   bool is_idle() const { return claims_.empty(); }
   // An attempt has exceeded its latency and the allowance.
   bool is_stalled(Millis now) const;
-  bool has_room(Millis now) const { return is_idle() || load_ < speed(now); }
+  bool has_room(Millis now, const Work& work) const;
   // The latency of an attempt that begins now.
   Millis predict(Millis now, const Work& work) const;
 
@@ -42,9 +43,14 @@ class LinkLane {
     Millis target{0};
     double load = 0;
     double lane_load = 0;  // when it began, with its own
+    bool is_spare = false;
+  };
+  struct State {
+    double load = 0, speed = 0;
+    bool is_idle = false;
   };
   Millis target_of(const Work& work) const;
-  double speed(Millis now) const;
+  State state_for(Millis now, const Work& work) const;
 
   std::map<std::uint64_t, Millis> allowances_;
   Millis allowance_{0};

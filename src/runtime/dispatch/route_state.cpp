@@ -65,7 +65,7 @@ EngineLane::Work RouteState::engine_work(bool is_spare) const {
 }
 
 bool RouteState::has_room(Millis now, bool is_spare) const {
-  return is_within_limit(now) && (link == nullptr || link->has_room(now)) &&
+  return is_within_limit(now) && (link == nullptr || link->has_room(now, link_work())) &&
          (engine == nullptr || engine->has_room(now, engine_work(is_spare)));
 }
 
@@ -75,11 +75,16 @@ Millis RouteState::needs(Millis now, Millis deadline) const {
   return predict(now) + kMarginShare * std::max(Millis(0), deadline - least);
 }
 
+bool RouteState::wants_probe(Millis now, Millis deadline) const {
+  const bool is_idle = link != nullptr ? link->is_idle() : engine != nullptr && !engine->is_occupied();
+  return is_idle && now >= probe_at && needs(now, deadline) > deadline;
+}
+
 void RouteState::observe(Millis now, const Observed& result) {
   const bool is_first = !std::exchange(is_measured, true);
   if (result.is_on_time || is_first) on_time_at = now;
   const Millis late_for = now - on_time_at;
-  probe_at = now + (late_for > kFadeMax ? std::min(kProbeRestMax, kProbeRestShare * late_for) : Millis(0));
+  if (late_for > kFadeMax) probe_at = std::max(probe_at, now + std::min(kProbeRestMax, kProbeRestShare * late_for));
   if (result.engine_time) engine_time = blend(engine_time, *result.engine_time, is_first ? 1 : kLeastWeight);
   // Only an attempt that was alone can raise it, so a standing queue is never taken for the route's own latency.
   if (result.took < least)

@@ -54,7 +54,7 @@ struct RouteState {
 
   void set_terms(const RouteTerms& next, std::optional<Millis> deadline);
   bool is_standby() const { return terms.share <= 0; }
-  LinkLane::Work link_work() const { return {terms.link_time, least}; }
+  LinkLane::Work link_work() const { return {terms.link_time, least, is_standby()}; }
   EngineLane::Work engine_work(bool is_spare) const;
   bool is_within_limit(Millis now) const { return terms.rate_max_hz <= 0 || limit.has_token(now); }
   bool has_room(Millis now, bool is_spare) const;
@@ -62,8 +62,8 @@ struct RouteState {
   Millis predict(Millis now) const;
   // The same, with a margin for the errors of predictions.
   Millis needs(Millis now, Millis deadline) const;
-  // An idle link that is predicted to be late gets a frame all the same, to show when it has recovered.
-  bool wants_probe(Millis now) const { return link != nullptr && link->is_idle() && now >= probe_at; }
+  // An idle route that is predicted to be late gets a frame all the same, to show when it has recovered.
+  bool wants_probe(Millis now, Millis deadline) const;
 
   struct Observed {
     Millis took{0};
