@@ -59,9 +59,10 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   const bool has_reached_end = std::ranges::any_of(answer.stages, [&](const StageReport& stage) {
     return expected_.contains(stage.node) && expected_.at(stage.node).is_last;
   });
-  // A standby on another server, which the plan predicts nothing for.
-  if (const std::string& last = answer.stages.back().node; answer.stages.back().compute > Millis(0) && !expected_.contains(last))
-    return;
+  // A standby on a server that the plan has left. measure() tells apart only the routes of a divided task.
+  const auto is_divided = [](const auto& node) { return node.second.by_route.size() > 1; };
+  const StageReport& last = answer.stages.back();
+  if (last.compute > Millis(0) && !expected_.contains(last.node) && std::ranges::none_of(expected_, is_divided)) return;
   if (has_reached_end) on_standby_since_.reset();
   if (answer.ending > 0 || !answer.caches.empty()) return;
   if (has_reached_end)

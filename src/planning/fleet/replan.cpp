@@ -221,9 +221,21 @@ class Replanning {
       const Demand demand = demand_of(site_.tasks[j]);
       if (placement_[j] || !may_lower(j) || refused.contains(demand)) continue;
       const std::vector<std::size_t> group = std::exchange(equals[key_of(j)], {});
-      if (group.size() > 1 && group.size() <= kEqualTasksMax && admit_at_common_rate(group)) continue;
-      if (!admit_at_common_rate({j})) refused.insert(demand);
+      if (group.size() > 1 && group.size() <= kEqualTasksMax && admit_at_common_rate(group))
+        raise_separate_rates(group);
+      else if (!admit_at_common_rate({j}))
+        refused.insert(demand);
     }
+  }
+
+  // A task with a gateway to itself need not wait for the others.
+  void raise_separate_rates(const std::vector<std::size_t>& group) {
+    const auto gateway_of = [&](std::size_t j) {
+      return placement_[j] ? std::optional(placement_[j]->front().gateway) : std::nullopt;
+    };
+    for (const std::size_t j : group)
+      if (site_.tasks[j].rate_hz < history_[j].full_rate_hz && std::ranges::count(group, gateway_of(j), gateway_of) == 1)
+        (void)admit_at_common_rate({j});
   }
 
   // False if not even the lowest rate fits; nothing has changed then.

@@ -228,6 +228,18 @@ TEST(Replan, LowPrioritiesLoseTheirRateFirstAndGetItBack) {
   EXPECT_THAT(rates(1, slow), ElementsAre(20, 20));
 }
 
+TEST(Replan, EqualTasksLoseEqually) {
+  const RoutedSite site = routed_site({"name: gw, tier: edge"}, {}, {"name: t, source: gw, rate: 20/s, deadline: 1s, count: 3"});
+  const TaskPlacement whole{{.blocks = 3}};
+  const TaskHistory running{.current = whole, .home = whole, .full_rate_hz = 20, .may_lower_rate = true};
+  const Fleet slow = site.during({.slow = {{SiteResource::engine(0), {.factor = 2.5}}}});
+  const Replanned next = replan(slow, site.profiles, {running, running, running}, {}, {}).value();
+  EXPECT_EQ(next.plan.admitted(), 3U);
+  // Each would take 0.6 of the machine.
+  EXPECT_THAT(next.fleet.tasks[0].rate_hz, testing::AllOf(testing::Gt(7), testing::Lt(11.2)));
+  for (const FleetTask& task : next.fleet.tasks) EXPECT_EQ(task.rate_hz, next.fleet.tasks[0].rate_hz);
+}
+
 TEST(Replan, ADeviceDoesNotTakeOverFromItsDeadGateway) {
   const RoutedSite site = routed_site({"name: cam, tier: device", "name: gw, tier: edge"}, {{"cam", "gw"}},
                                       {"name: t, source: cam, rate: 1/s, deadline: 1s"});

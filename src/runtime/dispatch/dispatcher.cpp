@@ -76,7 +76,8 @@ class Dispatcher::Selection {
     for (const RouteState& one : task_.routes)
       if (is_alternative(one, route) && (other == nullptr || one.typical < other->typical)) other = &one;
     if (frame.submission.is_ordered || !task_.contract.may_duplicate) return Millis::max();
-    const Millis usual = std::max(route.typical, route.predict(now_));
+    // A queue is expected. A route that has become slower is not, until it wins again.
+    const Millis usual = route.typical + (route.link != nullptr ? route.predict(now_) - route.least : Millis(0));
     const Millis standby = other != nullptr ? other->typical : Millis(0);
     // Leaving for a much slower route pays only after a wait of the same order.
     const Millis wanted =
@@ -284,7 +285,11 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
     frame->second.overdue_at = now;
   }
   if (!has_result) return;
-  if (frame->second.is_guaranteed && now > ended.due && task.may_drop()) note_shortfall(now, task);
+  if (now > ended.due && task.may_drop()) {
+    if (frame->second.is_guaranteed) note_shortfall(now, task);
+    // A task that cannot be on time at all must not take every turn.
+    if (!task.routes.empty() && ended.began + task.routes.front().least <= ended.due) task.served.add(now, -1);
+  }
   task.newest_complete = std::max(task.newest_complete, ended.frame);
   remove(ended.task, task, ended.frame, true);
 }
@@ -332,7 +337,7 @@ void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
     if (!is_stale || frame.submission.is_ordered) continue;
     const bool is_guaranteed = frame.has_started ? frame.is_guaranteed : task.guarantee.has_token(now);
     if (is_guaranteed) note_shortfall(now, task);
-    // Equal shares are shares of results.
+    // Equal shares are shares of results on time.
     if (frame.has_started) task.served.add(now, -1);
     actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
     remove(id, task, frame_id, true);

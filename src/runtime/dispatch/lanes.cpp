@@ -105,7 +105,7 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
     // Frames for a link go before the runs that start with them, which would otherwise always keep the engine from them.
     if (work.continues && !other.continues && claim.began == now) continue;
     const bool is_preemptible = other.is_spare && !other.continues;
-    if (is_preemptible && other.time > kBriefRun && (work.is_spare || other.latency <= work.patience)) ++awaited_runs;
+    if (is_preemptible && other.time > kBriefRun && (work.is_spare || other.time <= work.patience)) ++awaited_runs;
     if (work.is_spare || !is_preemptible) load += other.time / span;
   }
   return awaited_runs < workers_ && load < kEngineLoadMax * workers_;
