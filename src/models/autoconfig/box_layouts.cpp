@@ -247,7 +247,9 @@ std::optional<Decoding> relative_centre_score_class(const Match& match) {
   const Clues& clues = match.trial.clues;
   if (largest_coordinate(table) > kRelativeMax) return std::nullopt;
   const bool has_centres = is_relative(table) && !rules_out_relative_boxes(match) && !has_corners(table) && !lacks_nms(match);
-  if (!clues.declares_rtdetr() && (!has_centres || !clues.metadata("head").empty())) return std::nullopt;
+  // No values tell a centre from a corner with the same size, so the exporter must be known.
+  const bool is_older_export = clues.is_ultralytics() && clues.metadata("head").empty();
+  if (!clues.declares_rtdetr() && !(has_centres && is_older_export)) return std::nullopt;
   return box_list(match, {kCx, kCy, kWidth, kHeight, kScore, kClass}, Unit::kRelative);
 }
 

@@ -176,6 +176,15 @@ TEST_F(SignaturesTest, SizesHaveTheOrderOfTheirExporter) {
   EXPECT_EQ(reading.config.input->channels, ChannelOrder::kRgb);
 }
 
+TEST_F(SignaturesTest, RelativeSizesAreReadAsCentresOnlyFromUltralytics) {
+  onnx::ModelProto proto =
+      test::answering({{"output0", {1, 2, 6}, {0.6F, 0.5F, 0.2F, 0.3F, 0.9F, 3, 0.3F, 0.7F, 0.1F, 0.2F, 0.8F, 17}}});
+  const auto unknown = read(proto);
+  EXPECT_FALSE(unknown && unknown->config.output);
+  test::say(proto, "author", "Ultralytics");
+  EXPECT_EQ(read(proto).value().config.output.value().steps[0].columns.at(0), BoxColumn::kCx);
+}
+
 TEST_F(SignaturesTest, TwoClassesDoNotHideTheLayoutOfRtDetr) {
   const auto format_of = [&](float last) {
     onnx::ModelProto proto = test::answering({{"output0", {1, 2, 6}, {0.3F, 0.3F, 0.5F, 0.5F, 0.9F, last, 0, 0, 0, 0, 0, 0}}});
