@@ -164,7 +164,8 @@ class LocalStart(unittest.TestCase):
             tasks = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"]
             return sorted((task["nodes"][-1:], "until the uploads have ended" in str(task.get("notes"))) for task in tasks)
 
-        self.wait_for(lambda: self.text("events.jsonl") and places() == [(["gateway"], True)] * 2)
+        self.wait_for(lambda: self.text("events.jsonl") and places() == [(["gateway"], False), (["gateway"], True)])
+        self.wait_for(lambda: all(self.text("events.jsonl").count(f'"{task}"') > 3 for task in ("t-1", "t-2")))
         self.proxy.released.set()
         self.wait_for(lambda: places()[1] == (["server"], False) and not places()[0][1])
 

@@ -53,12 +53,14 @@ def save_detector(path, offset=0, has_exit=False, prefix=""):
     """Each score rises by the image's mean. The tensors grow from block to block, so their size identifies a cut."""
     score = numpy.tile(numpy.eye(6)[4], len(BOXES))
     rows = numpy.ravel(BOXES) + offset * score
+    # A convolution with equal weights would count as a fixed filter, which keeps the picture.
+    first = numpy.linspace(1 - 1e-4, 1 + 1e-4, 192).reshape(3, 4, 4, 4).transpose(3, 0, 1, 2) / 48
     side = "side = GlobalAveragePool(a) s = Flatten(side) t = Gemm(s, ws, bs) early = Reshape(t, shape)"
     save_model(path, f"""(float[1, 3, {SIZE}, {SIZE}] x) => ({"float[1, 4, 6] early, " * has_exit} float[1, 4, 6] found)
                <int64[3] shape = {{1, 4, 6}}> {{
                    a = Conv<strides = [4, 4]>(x, wa)  {side * has_exit}  b = Conv(a, wb)  c = Conv(b, wc)
                    flat = Flatten(c)  head = Gemm(flat, wh, bh)  found = Reshape(head, shape) }}""", prefix,
-               wa=numpy.full((4, 3, 4, 4), 1 / 48), wb=numpy.full((16, 4, 1, 1), 1 / 4), wc=numpy.full((32, 16, 1, 1), 1 / 16),
+               wa=first, wb=numpy.full((16, 4, 1, 1), 1 / 4), wc=numpy.full((32, 16, 1, 1), 1 / 16),
                wh=numpy.tile(score / 8192, (8192, 1)), bh=rows,
                **({"ws": numpy.tile(score / 4, (4, 1)), "bs": rows + OFFSETS["exit"] * score} if has_exit else {}))
 

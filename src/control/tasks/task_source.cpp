@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "control/tasks/posted_frames.h"
+#include "control/tasks/task_feeds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"

@@ -20,6 +20,9 @@ constexpr Millis kStandbyNotable{2000};
 constexpr Millis kTimerStepGap{2};
 constexpr std::size_t kDowntimesKept = 100;
 
+// For the analysis of locks, which loses them in callbacks and in references to the same hub.
+void assert_held([[maybe_unused]] Mutex& mutex) TIDELINE_THREAD_ATTRIBUTE(assert_capability(mutex)) {}
+
 Millis dispatch_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 SteadyTime steady_time_of(Millis time) {
@@ -68,7 +71,10 @@ class DispatchHub::Request final : public Executor::Pending {
     by_caller_.reset();
     MutexLock lock(hub_.mutex_);
     if (frame_ == 0) return;
-    guarded("ending a request", [&]() TIDELINE_REQUIRES(hub_.mutex_) { withdraw(); });
+    guarded("ending a request", [&] {
+      assert_held(hub_.mutex_);
+      withdraw();
+    });
     // Attempts on borrowed inputs must end before those do.
     while (is_borrowing() && running_ > 0) changed_.wait(lock);
     hub_.requests_.erase(frame_);
@@ -98,7 +104,10 @@ class DispatchHub::Request final : public Executor::Pending {
     // With one route nothing can overtake the attempt, so the waiting thread reads the response itself.
     if (owner_.usable_.size() > 1 && hub_.run_in_pool(own)) return;
     own->is_inline = true;
-    if (guarded("starting a request", [&]() TIDELINE_REQUIRES(hub_.mutex_) { hub_.unattended_.insert(own->id); })) {
+    if (guarded("starting a request", [&] {
+          assert_held(hub_.mutex_);
+          hub_.unattended_.insert(own->id);
+        })) {
       inline_ = own;
       return;
     }
@@ -270,7 +279,10 @@ class DispatchHub::Request final : public Executor::Pending {
 std::shared_ptr<DispatchHub::Attempt> DispatchHub::step(const Request* caller) {
   std::shared_ptr<Attempt> own;
   for (const Action& action : dispatcher_.step(dispatch_now()))
-    guarded("dispatching a request", [&]() TIDELINE_REQUIRES(mutex_) { perform(action, caller, own); });
+    guarded("dispatching a request", [&] {
+      assert_held(mutex_);
+      perform(action, caller, own);
+    });
   stepped_at_ = dispatch_now();
   return own;
 }
@@ -283,11 +295,14 @@ void DispatchHub::perform(const Action& action, const Request* caller, std::shar
   const auto found = requests_.find(action.frame);
   Request* const request = found == requests_.end() ? nullptr : found->second;
   if (action.kind == Action::Kind::kDrop) {
-    if (request != nullptr) request->drop(action.is_guaranteed);
+    if (request == nullptr) return;
+    assert_held(request->hub_.mutex_);
+    request->drop(action.is_guaranteed);
     return;
   }
   std::shared_ptr<Attempt> attempt;
-  const auto make = [&]() TIDELINE_REQUIRES(mutex_) {
+  const auto make = [&] {
+    assert_held(mutex_);
     attempt = attempts_[action.attempt] = request->make_attempt(action);
     attempt->owner.running_.insert(attempt.get());
     unattended_.insert(attempt->id);
@@ -317,7 +332,10 @@ bool DispatchHub::run_in_pool(const std::shared_ptr<Attempt>& attempt) {
 }
 
 void DispatchHub::adopt_unattended() {
-  std::erase_if(unattended_, [&](AttemptId id) TIDELINE_REQUIRES(mutex_) { return run_in_pool(attempts_.at(id)); });
+  std::erase_if(unattended_, [&](AttemptId id) {
+    assert_held(mutex_);
+    return run_in_pool(attempts_.at(id));
+  });
 }
 
 void DispatchHub::cancel(const Attempt& attempt) {
@@ -345,12 +363,20 @@ void DispatchHub::complete(Attempt& attempt) {
   attempt.route.reset();
   const MutexLock lock(mutex_);
   if (attempt.is_promoted && !outcome && !is_route_at_fault) ending.kind = Ending::Kind::kWithdrawn;
-  guarded("ending a request", [&]() TIDELINE_REQUIRES(mutex_) { dispatcher_.end(dispatch_now(), attempt.id, ending); });
-  guarded("ending a request", [&]() TIDELINE_REQUIRES(mutex_) {
+  guarded("ending a request", [&] {
+    assert_held(mutex_);
+    dispatcher_.end(dispatch_now(), attempt.id, ending);
+  });
+  guarded("ending a request", [&] {
+    assert_held(mutex_);
     const auto request = requests_.find(attempt.frame);
     const bool is_wanted = request != requests_.end() && !request->second->outcome_;
     if (!is_wanted && attempt.id != 0 && ending.kind == Ending::Kind::kResult) owner.overtaken_ = std::move(outcome->stages);
-    if (request != requests_.end()) request->second->take(attempt, route, outcome, is_route_at_fault);
+    if (request != requests_.end()) {
+      Request& own = *request->second;
+      assert_held(own.hub_.mutex_);
+      own.take(attempt, route, outcome, is_route_at_fault);
+    }
     (void)step();
   });
   owner.running_.erase(&attempt);
@@ -365,11 +391,15 @@ DispatchExecutor::DispatchExecutor(DispatchHub& hub, DispatchOptions options) : 
 
 DispatchExecutor::~DispatchExecutor() {
   MutexLock lock(hub_.mutex_);
-  guarded("ending a task", [&]() TIDELINE_REQUIRES(hub_.mutex_) {
+  guarded("ending a task", [&] {
+    assert_held(hub_.mutex_);
     for (const Attempt* attempt : running_) hub_.cancel(*attempt);
   });
   while (!running_.empty()) hub_.has_ended_attempt_.wait(lock);
-  guarded("ending a task", [&]() TIDELINE_REQUIRES(hub_.mutex_) { hub_.dispatcher_.remove_task(task_); });
+  guarded("ending a task", [&] {
+    assert_held(hub_.mutex_);
+    hub_.dispatcher_.remove_task(task_);
+  });
 }
 
 bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& outcome) {

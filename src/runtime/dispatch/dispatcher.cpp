@@ -42,7 +42,8 @@ struct Dispatcher::Candidate {
   TaskId task = 0;
   FrameId frame = 0;
   RouteState* route = nullptr;
-  bool is_late = false;  // and a later frame of its task could be on time
+  // A hedge before its last chance, or a frame that is late although a later one of its task could be on time.
+  bool is_optional = false;
   bool is_guaranteed = false;
   bool is_standby = false;
   bool is_hedge = false;
@@ -53,7 +54,7 @@ struct Dispatcher::Candidate {
 
   // The least goes first.
   auto rank() const {
-    return std::tuple(is_late, !is_guaranteed, route->is_standby(), !is_by_deadline, is_by_deadline ? 0 : -priority, is_hedge,
+    return std::tuple(is_optional, !is_guaranteed, route->is_standby(), !is_by_deadline, is_by_deadline ? 0 : -priority, is_hedge,
                       is_by_deadline ? due.count() : served);
   }
 };
@@ -76,8 +77,8 @@ class Dispatcher::Selection {
     for (const RouteState& one : task_.routes)
       if (is_alternative(one, route) && (other == nullptr || one.typical < other->typical)) other = &one;
     if (frame.submission.is_ordered || !task_.contract.may_duplicate) return Millis::max();
-    // A queue is expected. A route that has become slower is not, until it wins again.
-    const Millis usual = route.typical + (route.link != nullptr ? route.predict(now_) - route.least : Millis(0));
+    // Of its winners alone, so a route that has become slow loses to an idle one that is quicker.
+    const Millis usual = route.typical;
     const Millis standby = other != nullptr ? other->typical : Millis(0);
     // Leaving for a much slower route pays only after a wait of the same order.
     const Millis wanted =
@@ -180,9 +181,12 @@ class Dispatcher::Selection {
   std::optional<Candidate> hedge() const {
     for (const auto& [id, frame] : task_.frames) {
       if (frame.is_waiting() || now_ < frame.overdue_at) continue;
-      for (RouteState& route : task_.routes)
-        if (may_hedge_on(frame, route) && (!task_.may_drop() || now_ + route.predict(now_) <= frame.due))
-          return candidate(id, frame, route);
+      for (RouteState& route : task_.routes) {
+        if (!may_hedge_on(frame, route) || (task_.may_drop() && now_ + route.predict(now_) > frame.due)) continue;
+        Candidate repeat = candidate(id, frame, route);
+        repeat.is_optional = now_ < last_chance(frame, route);
+        return repeat;
+      }
     }
     return std::nullopt;
   }
@@ -198,7 +202,7 @@ class Dispatcher::Selection {
     if (quickest == nullptr || can_be_on_time(frame, *quickest)) return std::nullopt;
     if (frame.is_waiting() ? !has_room(*quickest, has_token_) : !may_hedge_on(frame, *quickest)) return std::nullopt;
     Candidate late = candidate(newest->first, frame, *quickest);
-    late.is_late = now_ + quickest->predict(now_) > frame.due && quickest->predict(now_) <= *task_.contract.deadline;
+    late.is_optional = now_ + quickest->predict(now_) > frame.due && quickest->predict(now_) <= *task_.contract.deadline;
     return late;
   }
 
@@ -359,7 +363,7 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   const std::string& group = tasks_.at(first.task).contract.group;
   Candidate chosen = first;
   for (const Candidate& other : candidates)
-    if (!group.empty() && !other.is_late && other.served < std::min(chosen.served, first.served - kGroupLag) &&
+    if (!group.empty() && !other.is_optional && other.served < std::min(chosen.served, first.served - kGroupLag) &&
         tasks_.at(other.task).contract.group == group)
       chosen = other;
   return chosen;
