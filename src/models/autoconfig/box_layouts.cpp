@@ -429,11 +429,15 @@ bool misreads_whole_numbers(const Match& match, const OutputStep& step) {
   const bool may_be_list = table.columns <= kListColumnsMax && !match.trial.is_dense(table.rows);
   const std::vector<BoxColumn> columns =
       step.columns.empty() ? std::vector<BoxColumn>{kX1, kY1, kX2, kY2, kScore, kClass} : step.columns;
+  const auto has_fractions = [&](std::int64_t column) {
+    return table.count([&](std::int64_t row) { return table(row, column) != std::floor(table(row, column)); }) > 0;
+  };
+  // No exporter rounds only some coordinates of its candidates.
+  const bool is_unrounded = !is_list && may_be_list && std::ranges::any_of(std::array{0, 1, 2, 3}, has_fractions);
   for (std::int64_t c = 0; c < (is_list ? std::min(table.columns, std::ssize(columns)) : table.columns); ++c) {
     const BoxColumn role = is_list ? columns[static_cast<std::size_t>(c)] : c < 4 ? kCx : kScore;
-    const bool needs_fractions = role < kScore ? step.is_relative : role == kScore && may_be_list;
-    if (needs_fractions && table.count([&](std::int64_t row) { return table(row, c) != std::floor(table(row, c)); }) == 0)
-      return true;
+    const bool needs_fractions = role < kScore ? step.is_relative || is_unrounded : role == kScore && may_be_list;
+    if (needs_fractions && !has_fractions(c)) return true;
   }
   return false;
 }

@@ -273,7 +273,7 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
       // An unknown input may be a size that scales the boxes. Its synthetic value, at most 1, would make them look relative.
       if (!trial.clues.unknown_inputs.empty() && decoding->step.is_relative && evidence != Evidence::kDeclared) continue;
       const CheckedDecoding checked = check_decoding(decoding->step, match, outputs);
-      if (evidence == Evidence::kValues && checked.fit == BoxFit::kExplains)
+      if (evidence != Evidence::kDeclared && checked.fit == BoxFit::kExplains)
         if (const std::string_view objection = objection_to(row, match, *decoding, outputs); !objection.empty()) {
           if (found.objection.empty()) found.objection = objection;
           continue;

@@ -176,6 +176,16 @@ TEST_F(SignaturesTest, SizesHaveTheOrderOfTheirExporter) {
   EXPECT_EQ(reading.config.input->channels, ChannelOrder::kRgb);
 }
 
+TEST_F(SignaturesTest, AClassBeforeRelativeCornersIsNoPixelCoordinate) {
+  std::vector<float> values;
+  for (int row = 0; row < 300; ++row) {
+    const float step = static_cast<float>(row % 10) / 32;
+    values.insert(values.end(), {static_cast<float>(5 + row % 40), 0.2F + step, 0.3F + step, 0.6F + step, 0.7F + step, 0.01F});
+  }
+  const auto reading = read(test::answering({{"output", {1, 300, 6}, values}}));
+  EXPECT_FALSE(reading && reading->config.output);
+}
+
 TEST_F(SignaturesTest, RelativeSizesAreReadAsCentresOnlyFromUltralytics) {
   onnx::ModelProto proto =
       test::answering({{"output0", {1, 2, 6}, {0.6F, 0.5F, 0.2F, 0.3F, 0.9F, 3, 0.3F, 0.7F, 0.1F, 0.2F, 0.8F, 17}}});
