@@ -211,7 +211,7 @@ class Coordinator {
     std::shared_ptr<TaskRunner> predecessor;  // of before a reload; it sends until the new runner is deployed
     std::vector<std::size_t> runner_nodes;    // where
     std::vector<TaskRunner::SourcePlan> runner_ways;  // as it was last deployed
-    std::shared_ptr<Deployment> deployment;           // what is under way to its place
+    std::shared_ptr<Deployment> deployment;           // the deployment in progress
     bool lacks_capacity = false;                      // as TaskView has it
     bool is_lost = false;                             // a node has lost what was installed
     std::unique_ptr<Upload> upload;                   // null: the deployment itself uploads

@@ -1,4 +1,4 @@
-// What the dispatcher is told about the routes of a fleet's tasks (docs/internals/dispatch.md). Pure.
+// The dispatcher's terms for the routes of a fleet's tasks (docs/internals/dispatch.md). Pure.
 #pragma once
 
 #include <string>
