@@ -236,7 +236,7 @@ TEST_F(PlanCli, TheBestSplitCutsTheNetworkWithTheSourceFirst) {
   EXPECT_THAT(plan(machines).out, HasSubstr("The best split: blocks 0-1 on gateway, the rest on server"));
   EXPECT_THAT(plan(machines).out, HasSubstr("It would win with a link of 1.6 Mbit/s"));
   detector.cuts[2].bytes = 200'000;
-  EXPECT_THAT(plan(machines).out, HasSubstr("It would win at no bandwidth."));
+  EXPECT_THAT(plan(machines).out, HasSubstr("No bandwidth would make it the best plan."));
 }
 
 TEST_F(PlanCli, AVariantGainsOnlyInTheBlocksThatItChanges) {

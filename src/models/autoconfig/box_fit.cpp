@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstring>
 #include <functional>
+#include <limits>
 #include <optional>
 #include <vector>
 
@@ -61,22 +62,33 @@ BoxFit fit_of_boxes(const OutputStep& step, std::span<const TensorView> outputs,
 
 BoxMotion motion_of_boxes(const OutputStep& step, std::span<const TensorView> before, std::span<const TensorView> after,
                           std::uint32_t pixels) {
-  constexpr std::size_t kBoxesFollowed = 20;
+  constexpr std::size_t kBoxesFollowed = 50;
+  // One edge may stay at the border of the image.
+  constexpr float kMissMax = 1.5;
   auto boxes = decoded_boxes(step, before);
   const auto moved = decoded_boxes(step, after);
   if (!boxes || !moved || moved->empty()) return BoxMotion::kUnknown;
   std::ranges::sort(*boxes, std::greater(), &Box::score);
   boxes->resize(std::min(boxes->size(), kBoxesFollowed));
+  const auto shift = static_cast<float>(pixels);
+  // Relative coordinates of the wrong axis are scaled by the wrong side.
+  const float aspect =
+      step.is_relative && step.size[0] > 0 ? static_cast<float>(step.size[1]) / static_cast<float>(step.size[0]) : 1;
   std::size_t horizontal = 0, vertical = 0;
   for (const Box& box : *boxes) {
-    const auto across = [&](const Box& other) { return std::abs(other.x1 - box.x1) + std::abs(other.x2 - box.x2); };
-    const auto down = [&](const Box& other) { return std::abs(other.y1 - box.y1) + std::abs(other.y2 - box.y2); };
-    const Box nearest = std::ranges::min(*moved, {}, [&](const Box& other) { return across(other) + down(other); });
-    // One edge may stay at the border of the image. A distant box is another object.
-    const float distance = (across(nearest) + down(nearest)) / static_cast<float>(pixels);
-    if (distance < 0.5F || distance > 4) continue;
-    horizontal += across(nearest) > 2 * down(nearest) ? 1U : 0U;
-    vertical += down(nearest) > 2 * across(nearest) ? 1U : 0U;
+    // How far the edges of the closest box are from where this one is expected, in shifts. Its nearest box proves nothing: in a
+    // crowd that is a neighbour.
+    const auto miss = [&](float right, float down) {
+      float least = std::numeric_limits<float>::max();
+      for (const Box& other : *moved)
+        least = std::min(least, std::abs(other.x1 - box.x1 - right) + std::abs(other.x2 - box.x2 - right) +
+                                    std::abs(other.y1 - box.y1 - down) + std::abs(other.y2 - box.y2 - down));
+      return least / (right + down);
+    };
+    const float if_right = miss(shift, 0), if_down = miss(0, shift * aspect);
+    if (std::min(if_right, if_down) > kMissMax) continue;
+    horizontal += 2 * if_right < if_down ? 1U : 0U;
+    vertical += 2 * if_down < if_right ? 1U : 0U;
   }
   if (horizontal > vertical) return BoxMotion::kHorizontal;
   return vertical > 0 ? BoxMotion::kVertical : BoxMotion::kUnknown;

@@ -14,7 +14,19 @@
 namespace tideline {
 
 // What made the answer, as far as the preparation of pictures follows from it.
-enum class Family { kOther, kUltralytics, kYolox, kDetr, kRtDetr, kTorchvision, kTensorflow, kSsd, kPaddle, kPaddleDetection };
+enum class Family {
+  kOther,
+  kUltralytics,
+  kYolox,
+  kDetr,
+  kRtDetr,
+  kTorchvision,
+  kTensorflow,
+  kSsd,
+  kUltraFace,
+  kPaddle,
+  kPaddleDetection
+};
 
 struct OutputGuess {
   std::string what;          // "a detector of 80 classes"

@@ -124,7 +124,9 @@ Values usual_values(const Clues& clues, const OutputGuess* output) {
   }
   if (finds_boxes && clues.says("dinov3"))
     return {.mean = kImagenetMean, .std = kImagenetStd, .why = "a DINOv3 backbone takes ImageNet's mean and deviation"};
-  if (family == Family::kRtDetr) return {.why = "RT-DETR, D-FINE and DEIM take values from 0 to 1"};
+  if (family == Family::kRtDetr)
+    return {.why = "RT-DETR, D-FINE and DEIM take values from 0 to 1, unless their backbone is DINOv3"};
+  if (family == Family::kUltraFace) return {.mean = kHalf, .std = kHalf, .why = "UltraFace takes values from -1 to 1"};
   if (family == Family::kPaddle || says_any(clues, {"ppocr", "pp-ocr", "paddle"})) {
     const bool is_half = output != nullptr && !output->finds_boxes;
     return {.mean = is_half ? kHalf : kImagenetMean,
@@ -248,7 +250,7 @@ ResizeGuess fit_of(const Clues& clues, const OutputGuess* output) {
   if (output->family == Family::kYolox) return {.align = Align::kStart, .why = "YOLOX aligns the image at the top left"};
   if (clues.takes("orig_target_sizes") || clues.takes("scale_factor") || output->family == Family::kSsd ||
       output->family == Family::kTensorflow || output->family == Family::kDetr || output->family == Family::kRtDetr ||
-      output->family == Family::kPaddle || output->family == Family::kPaddleDetection)
+      output->family == Family::kUltraFace || output->family == Family::kPaddle || output->family == Family::kPaddleDetection)
     return {.mode = ResizeMode::kStretch, .why = "detectors of this kind are trained on stretched images"};
   return {.why = "most detectors expect the image in its own aspect ratio"};
 }

@@ -71,6 +71,11 @@ Evidence sigmoid_type(const Match& match) {
 }
 Evidence rfdetr_metadata(const Match& match) { return hub_type(match, {"rf_detr"}); }
 Evidence few_rows(const Match& match) { return match.trial.is_dense(match.read[0]->dim(1)) ? kNone : ultralytics(match); }
+// Those of its two published sizes, with scores for the background and a face.
+Evidence face_priors(const Match& match) {
+  const std::int64_t priors = match.read[0]->dim(1);
+  return values_if(match.read[1]->dim(0) == 2 && (priors == 4420 || priors == 17640));
+}
 Evidence yolox_name(const Match& match) { return match.trial.clues.says("yolox") ? ultralytics(match) : kNone; }
 Evidence yolox_offsets(const Match& match) {
   return match.trial.clues.says("yolox") ? kLayout : values_if(layouts::rules_out_relative_boxes(match));
@@ -115,7 +120,8 @@ const std::vector<ExportSignature>& export_signatures() {
       {"RF-DETR", kPair, kBesidePair, by::rfdetr_metadata, sigmoid_queries, kDetr},
       {"SSD300", kPair, {}, by::values, ssd300_offsets, kSsd},
       {"DETRs without metadata", kPair, kBesidePair, by::few_rows, candidates_and_scores, kDetr, "rfdetr"},
-      {"YOLO-NAS, DAMO-YOLO, UltraFace", kPair, kBesidePair, by::values, candidates_and_scores},
+      {"UltraFace", kPair, {}, by::face_priors, candidates_and_scores, kUltraFace},
+      {"YOLO-NAS, DAMO-YOLO", kPair, kBesidePair, by::values, candidates_and_scores},
 
       {"Ultralytics RT-DETR", {kRowsOf6}, {kFeatures, kImageValues}, by::ultralytics, relative_centre_score_class, kRtDetr},
       {"YOLOv10, YOLO26, YOLO with NMS, DeepStream", {kRowsOf6}, kBesideRows, by::ultralytics, corners_score_class},

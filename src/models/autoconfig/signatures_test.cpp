@@ -136,6 +136,26 @@ TEST_F(SignaturesTest, AShiftedImageTellsXFromY) {
   }
 }
 
+TEST_F(SignaturesTest, InACrowdABoxIsNotTakenForItsNeighbour) {
+  const OutputStep step = read(following_detector(1, false)).value().config.output.value().steps[0];
+  // Each face has a neighbour that the shift brings to just below it.
+  const auto crowd = [](float shift, bool is_y_first) {
+    std::vector<float> rows;
+    for (int i = 0; i < 6; ++i) {
+      const float x = 42 - 8 * static_cast<float>(i) + shift, y = 2 + 5 * static_cast<float>(i);
+      const auto [a, b] = is_y_first ? std::pair(y, x) : std::pair(x, y);
+      rows.insert(rows.end(), {0, a, b, a + 4, b + 4, 0.9F, 3});
+    }
+    return rows;
+  };
+  const TensorSpec spec{"output", DType::kFloat32, {1, 6, 7}};
+  for (const bool is_y_first : {false, true}) {
+    const std::vector<float> before = crowd(0, is_y_first), after = crowd(8, is_y_first);
+    const TensorView was{&spec, std::as_bytes(std::span(before))}, is{&spec, std::as_bytes(std::span(after))};
+    EXPECT_EQ(motion_of_boxes(step, {&was, 1}, {&is, 1}, 8), is_y_first ? BoxMotion::kVertical : BoxMotion::kHorizontal);
+  }
+}
+
 TEST_F(SignaturesTest, BoxesThatCannotBeFollowedDoNotOutvoteThoseThatMove) {
   const OutputStep step = read(following_detector(1, false)).value().config.output.value().steps[0];
   const TensorSpec spec{"output", DType::kFloat32, {1, 2, 7}};

@@ -139,7 +139,7 @@ bool is_of_bandwidth(const WouldWin& change) { return change.parameter.kind == P
 // The bandwidth comes first, because it decides whether a split pays.
 std::string changes_for_cut(std::vector<WouldWin> changes, bool is_complete) {
   std::ranges::stable_partition(changes, is_of_bandwidth);
-  return in_a_sentence(changes) + (is_complete && !is_of_bandwidth(changes[0]) ? ", but at no bandwidth" : "");
+  return in_a_sentence(changes) + (is_complete && !is_of_bandwidth(changes[0]) ? ", but not with another bandwidth alone" : "");
 }
 
 // The chosen plan in another form, or one that lacks memory.
@@ -302,7 +302,7 @@ std::string best_split_bandwidth_text(const PlanAnswer& answer) {
   if (const auto link = std::ranges::find_if(changes, is_of_bandwidth); link != changes.end())
     return fmt::format("It would win with {}.", link->text);
   return answer.what_if->is_complete
-             ? "It would win at no bandwidth."
+             ? "No bandwidth would make it the best plan."
              : "The search for a bandwidth at which it wins was cut short; `tideline sweep` has no such limit.";
 }
 
