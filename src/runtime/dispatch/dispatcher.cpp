@@ -73,10 +73,10 @@ class Dispatcher::Selection {
 
   // When an attempt that begins now is repeated on another route.
   Millis overdue_at(const Frame& frame, const RouteState& route) const {
+    if (frame.submission.is_ordered || !task_.contract.may_duplicate) return Millis::max();
     const RouteState* other = nullptr;
     for (const RouteState& one : task_.routes)
       if (is_alternative(one, route) && (other == nullptr || one.typical < other->typical)) other = &one;
-    if (frame.submission.is_ordered || !task_.contract.may_duplicate) return Millis::max();
     // Of its winners alone, so a route that has become slow loses to an idle one that is quicker.
     const Millis usual = route.typical;
     const Millis standby = other != nullptr ? other->typical : Millis(0);
@@ -197,12 +197,15 @@ class Dispatcher::Selection {
     if (newest == task_.frames.end()) return std::nullopt;
     const Frame& frame = newest->second;
     RouteState* quickest = nullptr;
-    for (RouteState& route : task_.routes)
-      if (!has_tried(frame, route) && (quickest == nullptr || route.predict(now_) < quickest->predict(now_))) quickest = &route;
+    Millis latency = Millis::max();
+    for (RouteState& route : task_.routes) {
+      if (has_tried(frame, route)) continue;
+      if (const Millis predicted = route.predict(now_); predicted < latency) std::tie(quickest, latency) = std::pair(&route, predicted);
+    }
     if (quickest == nullptr || can_be_on_time(frame, *quickest)) return std::nullopt;
     if (frame.is_waiting() ? !has_room(*quickest, has_token_) : !may_hedge_on(frame, *quickest)) return std::nullopt;
     Candidate late = candidate(newest->first, frame, *quickest);
-    late.is_optional = now_ + quickest->predict(now_) > frame.due && quickest->predict(now_) <= *task_.contract.deadline;
+    late.is_optional = now_ + latency > frame.due && latency <= *task_.contract.deadline;
     return late;
   }
 
