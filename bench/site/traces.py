@@ -1,8 +1,11 @@
-"""The uplink's capacity over time: a file with a rate for each 100 ms, `constant`, or a generated trace.
+"""The uplink's capacity over time: a file with a rate for each 100 ms, a recording, `constant`, or a generated trace.
+
+A recording of Mahimahi, FILE.up, has the millisecond of each packet that could be sent. FILE.up:SECOND begins at that second.
 
 A generated trace is named KIND or KIND:SEED. Its logarithm is a first-order autoregressive process, and fades interrupt it. Only
 its shape counts, since the benchmark scales each trace to a mean rate.
 """
+import collections
 import dataclasses
 import itertools
 import math
@@ -43,13 +46,21 @@ def generate(kind: Kind, seed: str, steps: int) -> list[float]:
     return rates
 
 
+def packets_per_step(recording: Path, first_second: int) -> list[float]:
+    counts = collections.Counter(int(word) // round(1e3 * TRACE_STEP_S) for word in recording.read_text().split())
+    return [counts[step] for step in range(round(first_second / TRACE_STEP_S), max(counts, default=0))]
+
+
 def rates_of(trace: str, seconds: float) -> list[float]:
     """A file that is shorter repeats. Raises ValueError or OSError."""
     (name, _, seed), steps = trace.partition(":"), round(seconds / TRACE_STEP_S)
     if name in KINDS:
         return generate(KINDS[name], f"{name}:{int(seed or 1)}", steps)
-    lines = ["1"] if trace == "constant" else Path(trace).read_text().splitlines()
-    rates = [float(word) for line in lines for word in line.partition("#")[0].split()]
+    if name.endswith(".up"):
+        rates = packets_per_step(Path(name), int(seed or 0))
+    else:
+        lines = ["1"] if trace == "constant" else Path(trace).read_text().splitlines()
+        rates = [float(word) for line in lines for word in line.partition("#")[0].split()]
     if not any(rates) or not all(0 <= rate < math.inf for rate in rates):
         raise ValueError("expected rates of 0 or more, and at least one above 0")
     return list(itertools.islice(itertools.cycle(rates), steps))

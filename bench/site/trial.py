@@ -121,7 +121,7 @@ def parse_options() -> Options:
     add("--model", type=path, required=True)
     add("--work", type=path, default="build/site", help="folder for caches, logs and scores")
     add("--program", type=path, default=os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline"))
-    add("--trace", nargs="+", default=["constant", *KINDS], help="these names, NAME:SEED, or files with a rate for each 100 ms")
+    add("--trace", nargs="+", default=["constant", *KINDS], help="these names, NAME:SEED, or files (traces.py)")
     add("--repeat", type=int, default=1, help="runs of each side on each trace")
     add("--table", action="store_true", help="print the medians as a Markdown table instead of the JSON lines")
     add("--side", nargs="+", default=["tideline", "video", "hybrid"], choices=["cold", "tideline", "video", "hybrid"])

@@ -200,7 +200,8 @@ class Dispatcher::Selection {
     Millis latency = Millis::max();
     for (RouteState& route : task_.routes) {
       if (has_tried(frame, route)) continue;
-      if (const Millis predicted = route.predict(now_); predicted < latency) std::tie(quickest, latency) = std::pair(&route, predicted);
+      if (const Millis predicted = route.predict(now_); predicted < latency)
+        std::tie(quickest, latency) = std::pair(&route, predicted);
     }
     if (quickest == nullptr || can_be_on_time(frame, *quickest)) return std::nullopt;
     if (frame.is_waiting() ? !has_room(*quickest, has_token_) : !may_hedge_on(frame, *quickest)) return std::nullopt;
