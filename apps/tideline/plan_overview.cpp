@@ -106,8 +106,10 @@ void print_overview_verdict(const PlanAnswer& answer, const std::vector<Overview
   if (exact != rows.end() && !exact->is_chosen) say("Fastest exact option", *exact);
   if (const std::string bandwidth = best_split_bandwidth_text(answer); !bandwidth.empty()) {
     const Candidate& split = *best_split_of(answer);
-    say("The best split", {option_name(answer, split.plan), split.values, false, false, ""});
-    fmt::print("{}\n", bandwidth);
+    const bool has_variants = !answer.profile().variants.empty();
+    say(has_variants ? "The best split of the same model file" : "The best split",
+        {option_name(answer, split.plan), split.values, false, false, ""});
+    fmt::print("{}{}\n", bandwidth, has_variants ? " Splits of the other files are in the table." : "");
   }
   fmt::print("\n");
 }

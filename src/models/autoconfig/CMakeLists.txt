@@ -5,4 +5,4 @@ tideline_library(autoconfig ONCE
           reading.cpp rfdetr_metadata.cpp signal_guess.cpp signatures.cpp trial_outputs.cpp
   DEPENDS tideline_base tideline_tensor tideline_platform tideline_input tideline_output tideline_model tideline_engine
   PRIVATE tideline_image tideline_load tideline_series fmt::fmt nlohmann_json::nlohmann_json)
-tideline_test(reading_test SOURCES certainty_test.cpp reading_test.cpp signatures_test.cpp DEPENDS tideline_autoconfig onnx_proto)
+tideline_test(reading_test SOURCES certainty_test.cpp reading_test.cpp signatures_test.cpp DEPENDS tideline_autoconfig tideline_image onnx_proto)

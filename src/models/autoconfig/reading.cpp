@@ -1,6 +1,7 @@
 #include "models/autoconfig/reading.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 
 #include <fmt/format.h>
@@ -265,11 +266,11 @@ class Reader {
 
   // `outputs`: of the last run. A model's own label comes before what its numbers look like; a detector's is that of each box.
   Result<OutputGuess> guess_result(const std::vector<Tensor>& outputs, const Size& size = {}) {
-    std::optional<std::vector<Tensor>> shifted_outputs;
+    std::map<std::uint32_t, std::vector<Tensor>> shifted_outputs;
     const auto shifted = [&](std::uint32_t pixels) -> const std::vector<Tensor>& {
-      if (shifted_outputs) return *shifted_outputs;
+      if (const auto known = shifted_outputs.find(pixels); known != shifted_outputs.end()) return known->second;
       auto again = run_shifted(pixels);
-      return shifted_outputs.emplace(again ? std::move(*again) : std::vector<Tensor>());
+      return shifted_outputs[pixels] = again ? std::move(*again) : std::vector<Tensor>();
     };
     auto guess = guess_output(outputs, clues_, size[0], size[1], last_options_.input ? ShiftedRun(shifted) : ShiftedRun());
     if (!clues_.label || (clues_.picture && (!guess || guess->finds_boxes))) return guess;

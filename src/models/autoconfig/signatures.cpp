@@ -71,10 +71,10 @@ Evidence sigmoid_type(const Match& match) {
 }
 Evidence rfdetr_metadata(const Match& match) { return hub_type(match, {"rf_detr"}); }
 Evidence few_rows(const Match& match) { return match.trial.is_dense(match.read[0]->dim(1)) ? kNone : ultralytics(match); }
-// Those of its two published sizes, with scores for the background and a face.
+// Those of its two published sizes.
 Evidence face_priors(const Match& match) {
   const std::int64_t priors = match.read[0]->dim(1);
-  return values_if(match.read[1]->dim(0) == 2 && (priors == 4420 || priors == 17640));
+  return values_if(priors == 4420 || priors == 17640);
 }
 Evidence yolox_name(const Match& match) { return match.trial.clues.says("yolox") ? ultralytics(match) : kNone; }
 Evidence yolox_offsets(const Match& match) {
@@ -200,20 +200,27 @@ CheckedDecoding check_decoding(const OutputStep& step, const Match& match, const
   return {fit_of_boxes(step, views_of(match, outputs), trial.width, trial.height), classes};
 }
 
-// Plausible boxes do not prove a layout: other orders of the columns give them too. Empty if nothing speaks against this one.
-std::string_view objection_to(const ExportSignature& row, const Match& match, const layouts::Decoding& decoding,
-                              const std::vector<Tensor>& outputs) {
+BoxMotion motion_under_shift(const OutputStep& step, const Match& match, const std::vector<Tensor>& outputs) {
   // A whole cell of the coarsest grid, so that a convolutional network finds the same boxes again.
   constexpr std::uint32_t kShiftPixels = 32;
+  const TrialOutputs& trial = match.trial;
+  const std::uint32_t pixels = std::clamp(trial.width / 8, 1U, kShiftPixels);
+  const auto motion = [&](const std::vector<Tensor>& left, const std::vector<Tensor>& right) {
+    return left.size() == right.size() ? motion_of_boxes(step, views_of(match, left), views_of(match, right), pixels)
+                                       : BoxMotion::kUnknown;
+  };
+  const BoxMotion to_the_right = motion(outputs, trial.shifted(pixels));
+  // An object at the right border leaves the image.
+  return to_the_right != BoxMotion::kUnknown ? to_the_right : motion(trial.shifted(trial.width - pixels), outputs);
+}
+
+// Plausible boxes do not prove a layout: other orders of the columns give them too. Empty if nothing speaks against this one.
+std::string_view objection_to(const ExportSignature& row, const Match& match, const layouts::Decoding& decoding,
+                              BoxMotion motion) {
   const TrialOutputs& trial = match.trial;
   if (layouts::misreads_whole_numbers(match, decoding.step))
     return "a column of scores or coordinates has only whole numbers, so it may hold classes";
   if (!trial.shifted) return {};
-  const std::uint32_t pixels = std::clamp(trial.width / 8, 1U, kShiftPixels);
-  const std::vector<Tensor>& shifted = trial.shifted(pixels);
-  const BoxMotion motion = shifted.size() == outputs.size()
-                               ? motion_of_boxes(decoding.step, views_of(match, outputs), views_of(match, shifted), pixels)
-                               : BoxMotion::kUnknown;
   if (motion == BoxMotion::kVertical)
     return "x and y are in another order: the boxes move down when the image moves to the right";
   const bool is_from_tensorflow = trial.clues.layout == ImageLayout::kNhwc || trial.clues.facts.producer == "tf2onnx";
@@ -279,8 +286,11 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
       // An unknown input may be a size that scales the boxes. Its synthetic value, at most 1, would make them look relative.
       if (!trial.clues.unknown_inputs.empty() && decoding->step.is_relative && evidence != Evidence::kDeclared) continue;
       const CheckedDecoding checked = check_decoding(decoding->step, match, outputs);
-      if (evidence != Evidence::kDeclared && checked.fit == BoxFit::kExplains)
-        if (const std::string_view objection = objection_to(row, match, *decoding, outputs); !objection.empty()) {
+      const bool needs_checks = evidence != Evidence::kDeclared && checked.fit == BoxFit::kExplains;
+      const BoxMotion motion =
+          needs_checks && trial.shifted ? motion_under_shift(decoding->step, match, outputs) : BoxMotion::kUnknown;
+      if (needs_checks)
+        if (const std::string_view objection = objection_to(row, match, *decoding, motion); !objection.empty()) {
           if (found.objection.empty()) found.objection = objection;
           continue;
         }
@@ -288,6 +298,8 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
       if (strength_of(evidence, checked.fit) <= strongest) continue;
       strongest = strength_of(evidence, checked.fit);
       found.detector = detector_of(row, match, *decoding, evidence, checked);
+      if (needs_checks && motion == BoxMotion::kUnknown)
+        found.detector->why += "; x is taken to come before y, which a photo with a clear object would show";
       found.model_type = row.model_type;
     }
   }

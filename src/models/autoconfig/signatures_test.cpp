@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/limits.h"
+#include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/autoconfig/box_fit.h"
@@ -104,7 +105,7 @@ TEST_F(SignaturesTest, AColumnOfClassesIsNeitherAScoreNorACoordinate) {
 }
 
 // One final box in a row of 7 values. The columns `first` and `first` + 2 follow the darkest column of the image.
-onnx::ModelProto following_detector(std::size_t first, bool is_channels_last) {
+onnx::ModelProto following_detector(std::size_t first, bool is_channels_last, float offset = 0) {
   onnx::ModelProto proto = test::empty_model();
   test::add_input(proto, "images", is_channels_last ? test::Dims{1, 64, 64, 3} : test::Dims{1, 3, 64, 64});
   const auto set = [](onnx::NodeProto* node, const char* name, std::int64_t value) {
@@ -117,7 +118,9 @@ onnx::ModelProto following_detector(std::size_t first, bool is_channels_last) {
   set(test::add_node(proto, "Cast", {"darkest"}, {"x"}), "to", onnx::TensorProto::FLOAT);
   std::vector<float> follows(14, 0);
   follows[first] = follows[first + 2] = 1;
-  const std::vector<float> rows{0, 12, 12, 36, 36, 0.9F, 3, 0, 0, 0, 0, 0, 0, 0};
+  std::vector<float> rows{0, 12, 12, 36, 36, 0.9F, 3, 0, 0, 0, 0, 0, 0, 0};
+  rows[first] += offset;
+  rows[first + 2] += offset;
   test::add_weight(proto, "follows", {1, 2, 7})->set_raw_data(follows.data(), follows.size() * sizeof(float));
   test::add_weight(proto, "rows", {1, 2, 7})->set_raw_data(rows.data(), rows.size() * sizeof(float));
   test::add_node(proto, "Mul", {"x", "follows"}, {"shift"});
@@ -134,6 +137,18 @@ TEST_F(SignaturesTest, AShiftedImageTellsXFromY) {
     EXPECT_THAT(y_first.notes, Contains(HasSubstr("x and y are in another order")));
     EXPECT_THAT(y_first.notes, Contains(HasSubstr("#other-layouts")));
   }
+}
+
+TEST_F(SignaturesTest, AnObjectThatTheShiftPushesOutIsFollowedTheOtherWay) {
+  constexpr std::size_t kSide = 64, kDarkColumn = 58;
+  std::vector<std::uint8_t> pixels(kSide * kSide, 200);
+  for (std::size_t row = 0; row < kSide; ++row) pixels[row * kSide + kDarkColumn] = 0;
+  const ReadingOptions with_photo{.photo = folder_.path() + "/border.png"};
+  const ImageView image{.width = kSide, .height = kSide, .channels = 1, .pixels = pixels.data()};
+  ASSERT_TRUE(write_file_atomic(with_photo.photo, encode_stored_png(image).value()));
+  // The box ends at the dark column.
+  EXPECT_TRUE(read(following_detector(1, false, -36), with_photo).value().config.output);
+  EXPECT_THAT(read(following_detector(2, false, -36), with_photo).value().notes, Contains(HasSubstr("in another order")));
 }
 
 TEST_F(SignaturesTest, InACrowdABoxIsNotTakenForItsNeighbour) {

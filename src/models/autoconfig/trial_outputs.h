@@ -25,7 +25,8 @@ struct Numbers {
 };
 std::vector<Numbers> numbers_of(const std::vector<Tensor>& outputs);
 
-// The outputs of another run, with the image shifted to the right by so many pixels. Empty if that run fails.
+// The outputs of another run, with the image shifted to the right by so many pixels; the columns that leave it return on the
+// left. Empty if that run fails.
 using ShiftedRun = std::function<const std::vector<Tensor>&(std::uint32_t pixels)>;
 
 // A run on one image of width x height pixels. The clues must outlive it.
