@@ -299,7 +299,7 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
       strongest = strength_of(evidence, checked.fit);
       found.detector = detector_of(row, match, *decoding, evidence, checked);
       if (needs_checks && motion == BoxMotion::kUnknown)
-        found.detector->why += "; x is taken to come before y, which a photo with a clear object would show";
+        found.detector->why += "; x is taken to come before y, which the trial run could not check";
       found.model_type = row.model_type;
     }
   }
