@@ -114,7 +114,7 @@ class Mixes : public NodesTest {
 };
 
 TEST_F(Mixes, AnOldNodeOnTheRouteMeansWholeSegments) {
-  for (const Kind old : {&k443ff72, &k107fa32, &k9ef209c})
+  for (const Kind old : {&k443ff72, &k107fa32, &k9ef209c, &kA4bb1722})
     for (std::size_t place = 0; place <= kNames.size(); ++place) {
       std::array<Kind, 3> kinds{};
       if (place < kinds.size()) kinds[place] = old;
@@ -131,6 +131,25 @@ TEST_F(Mixes, AnOldNodeOnTheRouteMeansWholeSegments) {
                               has(kinds[1], wire::kCapFlow) == (kinds[1] == kToday);
       EXPECT_EQ(std::filesystem::exists(options_[2].store_folder + "/pieces"), is_offered);
     }
+}
+
+TEST_F(Mixes, CallersAndNodesOfTheLastReleaseRunASplitInEveryMixWithTodays) {
+  for (unsigned bits = 1; bits < 16; ++bits) {
+    const auto kind = [&](unsigned place) { return (bits >> place & 1U) != 0 ? &kA4bb1722 : kToday; };
+    SCOPED_TRACE(describe({kind(0), kind(1), kind(2)}) + (kind(3) == kToday ? "" : " and an old caller"));
+    mix({kind(0), kind(1), kind(2)});
+    Released old(*transport_, kA4bb1722);
+    {
+      ClusterClient client(kind(3) == kToday ? *transport_ : old.transport(), cluster_);
+      const auto deployed = deploy(client, plan());
+      ASSERT_TRUE(deployed) << deployed.error().message;
+      RunStream stream(client, {.window = 4});
+      for (int i = 0; i < 4; ++i) ASSERT_TRUE(stream.submit(views()));
+      for (int i = 0; i < 4; ++i) expect_right(stream.next());
+    }
+    EXPECT_THAT(old.record(), IsEmpty());
+    expect_known_frames_only();
+  }
 }
 
 TEST_F(Mixes, EveryCallerRunsOverEveryRouteOfThreeAndSeesEachNode) {

@@ -259,11 +259,18 @@ bool knows_107fa32(Seat seat, std::uint16_t type, Fields& f, std::uint64_t paylo
   }
 }
 
+bool knows_a4bb1722(Seat /*seat*/, std::uint16_t type, Fields& /*fields*/, std::uint64_t /*payload_bytes*/) {
+  constexpr std::array<std::pair<int, int>, 8> kTypes{
+      {{1, 6}, {16, 26}, {32, 37}, {48, 58}, {64, 70}, {80, 86}, {96, 99}, {112, 119}}};
+  return std::ranges::any_of(kTypes, [&](const auto& range) { return range.first <= type && type <= range.second; });
+}
+
 }  // namespace
 
 // Payload checksums; then also credits, programs and forwarding, codecs, shares, kept answers.
 const Release k443ff72{"443ff72", 0b1, &knows_443ff72};
 const Release k107fa32{"107fa32", 0b11111, &knows_107fa32};
+const Release kA4bb1722{"a4bb1722", 0x3371f1003f13ffff, &knows_a4bb1722};
 
 class Released::Guarded final : public WrappedConnection {
  public:

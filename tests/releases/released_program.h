@@ -40,6 +40,8 @@ struct Release {
 extern const Release k443ff72;
 extern const Release k107fa32;
 extern const Release k9ef209c;
+// 1.0.0. Of it only the types of frames are written down; `make test-previous` runs the real program.
+extern const Release kA4bb1722;
 
 class Released {
  public:

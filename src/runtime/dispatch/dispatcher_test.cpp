@@ -63,6 +63,16 @@ TEST_F(Decisions, ALessAccurateStandbyWaitsForItsLastChance) {
   EXPECT_EQ(only_action(650).route, kLocal);
 }
 
+TEST_F(Decisions, ABacklogThatMayNotBeDroppedGoesAfterTheFreshFramesOfOtherTasks) {
+  routes_ = {{kLocal, {.latency = Millis(200), .engine = "gateway", .engine_time = Millis(200)}}};
+  offer();
+  const TaskId recording = dispatcher_.add_task();
+  dispatcher_.offer(recording, {.guaranteed_hz = 5, .deadline = Millis(1000)}, routes_);
+  submit(9990);
+  dispatcher_.submit(Millis(10'000), recording, {.arrived = Millis(0)});
+  EXPECT_EQ(only_action(10'000).task, task_);
+}
+
 TEST_F(Decisions, ALateFrameIsDroppedOnlyWhenItHoldsUpAnotherResult) {
   contract_.may_duplicate = false;
   offer();
