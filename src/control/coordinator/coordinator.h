@@ -339,7 +339,7 @@ class Coordinator {
   void adopt_plan(Reachable& now, Replanned next);
   void apply(const Reachable& now, const FleetPlan& plan);
 
-  // Whether this process reads its frames, and dispatches them among the tasks of its gateway.
+  // Whether a dispatcher decides on its frames: that of this process, or of the node that reads its camera.
   bool is_dispatched(const Task& task) const;
   bool crosses_power_budget(const TaskRunner::SourcePlan& way) const;
   // `index`: of the task in `now` and `plan`.

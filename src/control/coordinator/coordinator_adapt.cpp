@@ -111,7 +111,7 @@ bool Coordinator::has_lasting_shortfall(Task& task, Millis now, bool is_in_troub
   if (task.shortfall && now - task.shortfall->latest > kShortfallPauseIntervals * setup_.switch_interval) task.shortfall.reset();
   if (!is_in_trouble) return false;
   task.shortfall = {task.shortfall ? task.shortfall->since : now, now};
-  const bool has_alternative = task.runner_ways.size() > task.task.sources.size();
+  const bool has_alternative = task.cameras ? task.cameras->has_standby() : task.runner_ways.size() > task.task.sources.size();
   return !has_alternative || now - task.shortfall->since >= kShortfallIntervals * setup_.switch_interval;
 }
 

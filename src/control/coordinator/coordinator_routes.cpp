@@ -34,19 +34,9 @@ bool has_way_to(const std::vector<SourcePlan>& ways, std::size_t source, std::si
   return std::ranges::any_of(ways, [&](const SourcePlan& way) { return way.source == source && way.path.server == server; });
 }
 
-// The dispatcher divides the uplink by what it delivers. A share would also hold it to the speed in the cluster file.
-void release_uplink(NodeShares& shares, const std::string& gateway) {
-  const auto share = shares.find(gateway);
-  if (share == shares.end()) return;
-  share->second.link_bytes_per_s = share->second.link_total_bytes_per_s = 0;
-  if (share->second.compute_ppm == 0) shares.erase(share);
-}
-
 }  // namespace
 
-bool Coordinator::is_dispatched(const Task& task) const {
-  return !setup_.trial && !task.task.frames.is_on_node() && task.task.devices.empty();
-}
+bool Coordinator::is_dispatched(const Task& task) const { return !setup_.trial && task.task.devices.empty(); }
 
 bool Coordinator::crosses_power_budget(const SourcePlan& way) const {
   return std::ranges::any_of(way.path.nodes(), [&](std::size_t node) { return has_power_budget(setup_.fleet, node); });
@@ -65,7 +55,7 @@ Coordinator::Place Coordinator::routed_place(const Task& task, const Reachable& 
     if (is_dispatched(task)) {
       if (const auto alone = estimate_alone(now.fleet, setup_.profiles, asked, route))
         way.terms = terms_of(now.fleet, setup_.profiles, *alone, route.gateway);
-      release_uplink(way.shares, now.fleet.cluster.nodes[route.gateway].name);
+      if (!task.task.frames.is_on_node()) release_uplink(way.shares, now.fleet.cluster.nodes[route.gateway].name);
       if (crosses_power_budget(way) && (task.rate_share < 1 || replicas_of(routes, route.source) > 1))
         way.terms.rate_max_hz = rate_on(asked, routes, route);
     }
@@ -76,8 +66,9 @@ Coordinator::Place Coordinator::routed_place(const Task& task, const Reachable& 
       log(LogLevel::kWarning, watched.error().message);
     place.ways.push_back(std::move(way));
   }
-  // A node that reads the camera gets its standby from NodeCameras, which knows what that node supports.
-  if (!is_dispatched(task) || now.fleet.cluster.result_to != ResultTo::kSource.place) return place;
+  // A node that reads the camera gets its standby and its uplink from NodeCameras, which knows what that node supports.
+  if (!is_dispatched(task) || task.task.frames.is_on_node() || now.fleet.cluster.result_to != ResultTo::kSource.place)
+    return place;
   for (const SourcePlan& way : std::vector(place.ways)) {
     // The source would send the frames that its budget holds back.
     if (way.terms.rate_max_hz > 0 && has_power_budget(setup_.fleet, way.path.source)) continue;
@@ -92,11 +83,17 @@ Coordinator::Place Coordinator::routed_place(const Task& task, const Reachable& 
 void Coordinator::keep_routes_as_standbys(const Task& task, Place& place) const {
   if (!is_dispatched(task) || !task.runner || task.is_lost || place.cluster->result_to != ResultTo::kSource.place) return;
   const Outage& basis = controller_->basis();
+  // A node's stream has two plans, and the second one of a route to a server is the gateway alone.
+  const auto has_two_plans = [&](std::size_t source) {
+    return task.task.frames.is_on_node() &&
+           std::ranges::any_of(place.ways, [&](const SourcePlan& way) { return way.source == source && way.is_offloaded(); });
+  };
   for (SourcePlan way : task.runner_ways) {
     const TaskRunner::Path& path = way.path;
     const bool is_down = crosses_outage(path.nodes()) || basis.nodes.contains(path.server) ||
                          link_between(*place.cluster, path.gateway, path.server) == SitePath::kNoLink;
     if (!way.is_offloaded() || is_down || crosses_power_budget(way) || has_way_to(place.ways, way.source, path.server)) continue;
+    if (has_two_plans(way.source)) continue;
     way.shares.clear();
     way.terms.share = 0;
     std::ranges::copy(path.nodes(), std::back_inserter(place.nodes));

@@ -13,11 +13,11 @@ namespace {
 
 // Records where its task was deployed, and refuses plans that use the cloud with `refusal`.
 struct FakeHost final : TaskCameras {
-  Status deploy(std::size_t /*source*/, const Plan& plan, const NodeShares& /*shares*/, const Cluster& /*cluster*/,
+  Status deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& /*cluster*/,
                 const CancelToken& /*cancel*/) override {
     const std::lock_guard lock(mutex);
     ++attempts;
-    const bool has_cloud = std::ranges::count(plan.route, "cloud") > 0;
+    const bool has_cloud = std::ranges::count(routes.plan.route, "cloud") > 0;
     if (has_cloud && refusal) return *refusal;
     uses_cloud = has_cloud;
     return {};

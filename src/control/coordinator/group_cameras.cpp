@@ -66,12 +66,12 @@ GroupChoice GroupCameras::choice() const {
   return choice;
 }
 
-Status GroupCameras::deploy(std::size_t /*source*/, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
+Status GroupCameras::deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& cluster,
                             const CancelToken& cancel) {
   Cluster seen = cluster;
   seen.source = static_cast<NodeId>(node_);
   const std::lock_guard deploying(deploying_);
-  Status kept_up = keep_up(plan, shares, seen, cancel);
+  Status kept_up = keep_up(routes.plan, routes.shares, seen, cancel);
   is_kept_up_ = kept_up.has_value();
   stop_asking();
   // Only the node can publish to its sinks.
@@ -82,7 +82,7 @@ Status GroupCameras::deploy(std::size_t /*source*/, const Plan& plan, const Node
       fmt::format("task '{}': the coordinator queries its devices directly: {}", setup_.task.name, kept_up.error().message));
   setup_.streams.rest(node_, id_);
   GroupChoice chosen = choice();
-  chosen.behind = GroupChoice::Behind{.model = &setup_.behind, .plan = plan, .shares = shares};
+  chosen.behind = GroupChoice::Behind{.model = &setup_.behind, .plan = routes.plan, .shares = routes.shares};
   const CancelToken stop;
   {
     const std::lock_guard lock(mutex_);

@@ -37,8 +37,7 @@ class GroupCameras final : public TaskCameras {
   GroupCameras(const GroupCameras&) = delete;
   GroupCameras& operator=(const GroupCameras&) = delete;
 
-  Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
-                const CancelToken& cancel) override;
+  Status deploy(std::size_t source, const CameraRoutes& routes, const Cluster& cluster, const CancelToken& cancel) override;
   void rest() override;
   void end() override;
   bool take_lost() override { return news_->take_lost(); }

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/result_format.h"
+#include "control/coordinator/route_terms.h"
 #include "control/coordinator/stream_sinks.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -16,10 +17,12 @@
 #include "models/load/signal_input.h"
 #include "models/load/variants.h"
 #include "net/client/stage_cache.h"
+#include "net/wire/stream_dispatch.h"
 #include "net/wire/string_tensors.h"
 #include "planning/choose/source_policy.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/second_task.h"
+#include "runtime/dispatch/route_state.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/task_program.h"
 #include "runtime/executors/stateful_executor.h"
@@ -61,6 +64,21 @@ TaskProgram task_program_of(const NodeCameras::Setup& setup, const ModelSignatur
   return program;
 }
 
+std::uint64_t interval_us_of(double rate_hz) { return static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz)); }
+
+bool is_video_codec(const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); }
+
+// Tiles and private inference have no lanes.
+bool is_dispatched_by(const Peer& node, const FleetTask& task, const CameraRoutes& routes) {
+  return routes.contract && !routes.plan.tiling && !task.parties && node.knows(wire::kCapStreamDispatch);
+}
+
+HostedDispatch hosted_dispatch(const CameraRoutes& routes, double wanted_hz) {
+  // Under a power budget the node does not even decode the frames that it may not run.
+  const double rate_hz = routes.terms.rate_max_hz > 0 ? wanted_hz * routes.rate_share : wanted_hz;
+  return {.interval_us = interval_us_of(rate_hz), .contract = *routes.contract, .first = routes.terms};
+}
+
 void add_readings(series::ReadingCounts& sum, const series::ReadingCounts& more) {
   using Counts = series::ReadingCounts;
   for (const auto count : {&Counts::read, &Counts::waiting, &Counts::repeated, &Counts::gaps, &Counts::sensors})
@@ -90,15 +108,14 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   std::atomic<bool> knows_variants = true;     // its node, when it was last asked
   std::atomic<bool> knows_every_frame = true;  // the same
   std::atomic<bool> runs_filters = true;       // the same
+  std::atomic<bool> knows_dispatch = true;     // the same
+  std::atomic<bool> has_standby = false;
 
   CameraGates* gates() const { return gates_.get(); }  // null: there are none
 
   Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
     count_unanswered(answer, sink_);
-    {
-      const std::lock_guard lock(mutex_);
-      last_frame_ms_ = answer.taken_ms;
-    }
+    if (note_frame(answer) && sink_.fell_short) sink_.fell_short();
     if (answer.failed > 0) return {};
     Result<StoredResult> stored = read_stored_result(answer, payload, *format_);
     if (!stored) {
@@ -137,6 +154,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     is_lost_ = is_lost_ || (is_begun_ && (news->lacks_plan || !news->exists));
   }
 
+  void set_guarantee(double rate_hz, Millis deadline) {
+    const std::lock_guard lock(mutex_);
+    guarantee_.set(rate_hz, 2 + rate_hz * deadline.count() / 1e3);
+  }
   void has_begun(bool is_begun) {
     const std::lock_guard lock(mutex_);
     is_begun_ = is_begun;
@@ -171,6 +192,15 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   }
 
  private:
+  // Whether the node has dropped frames before this one although the task was below its guarantee.
+  bool note_frame(const wire::StreamAnswer& answer) {
+    const std::lock_guard lock(mutex_);
+    const Millis taken(static_cast<double>(answer.taken_ms));
+    last_frame_ms_ = answer.taken_ms;
+    guarantee_.take(taken);
+    return answer.dropped > 0 && guarantee_.has_token(taken);
+  }
+
   const std::unique_ptr<CameraGates> gates_;
   const ModelInputs& inputs_;
   const RequestSink sink_;
@@ -181,6 +211,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   // Guarded by mutex_:
   FrameCounts counts_;
   StealCounts tile_counts_;
+  dispatch::TokenBucket guarantee_;  // by capture time
   std::vector<std::string> notes_;
   std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
@@ -242,18 +273,17 @@ Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
   return cameras;
 }
 
-Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
-                           const CancelToken& cancel) {
+Status NodeCameras::deploy(std::size_t source, const CameraRoutes& routes, const Cluster& cluster, const CancelToken& cancel) {
+  const Plan& plan = routes.plan;
   Cluster seen = cluster;
   seen.source = static_cast<NodeId>(sources_[source]->node());
-  const auto is_as_video = [](const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); };
-  const bool has_video = std::any_of(plan.codecs.begin(), plan.codecs.end(), is_as_video);
+  const bool has_video = std::ranges::any_of(plan.codecs, is_video_codec);
   const CameraGates* const gates = sources_[source]->gates();
   // Gates that look at pictures need them as files.
   const bool needs_jpegs = gates != nullptr && (!gates->of_pictures().empty() || gates->has_filters());
   sources_[source]->runs_filters = true;
-  Plan as_jpegs = plan;
-  std::replace_if(as_jpegs.codecs.begin(), as_jpegs.codecs.end(), is_as_video, std::string("raw"));
+  CameraRoutes as_jpegs = routes;
+  std::ranges::replace_if(as_jpegs.plan.codecs, is_video_codec, std::string("raw"));
   // The best first. Nodes of an earlier release know no gates, or no video; others lack FFmpeg's libraries.
   struct Way {
     CameraGates::Use gates = CameraGates::Use::kNone;
@@ -275,7 +305,7 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
   Status started;
   std::string no_gates, no_video = "the model's gates inspect images";  // why
   for (const Way& way : ways) {
-    started = start(source, way.with_video ? plan : as_jpegs, shares, seen, way.gates, cancel);
+    started = start(source, way.with_video ? routes : as_jpegs, seen, way.gates, cancel);
     if (started) {
       std::vector<std::string> notes = notes_;
       if (!sources_[source]->tiles_note.empty()) notes.push_back(sources_[source]->tiles_note);
@@ -298,6 +328,10 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
       if (setup_.task.frames.every_frame && !sources_[source]->knows_every_frame)
         notes.push_back(fmt::format("`drop: none` is not used: node '{}' is too old to read every frame of a video; update it",
                                     cluster.nodes[sources_[source]->node()].name));
+      if (routes.rate_share < 1 && !sources_[source]->knows_dispatch)
+        notes.push_back(
+            fmt::format("its guaranteed rate is also its limit: node '{}' is too old to use spare capacity; update it",
+                        cluster.nodes[sources_[source]->node()].name));
       sources_[source]->set_notes(std::move(notes));
     }
     if (started) return started;
@@ -309,8 +343,20 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
   return started;
 }
 
-Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& seen,
-                          CameraGates::Use use, const CancelToken& cancel) {
+std::optional<Standby> NodeCameras::standby_for(const CameraRoutes& routes, const Cluster& seen, const Peer& node) const {
+  if (setup_.task.parties || !node.knows(wire::kCapStreamFallback)) return std::nullopt;
+  if (auto local = setup_.fallback(routes.plan, seen, node.knows(wire::kCapStreamVariants))) return local;
+  if (!routes.previous || !is_dispatched_by(node, setup_.task, routes)) return std::nullopt;
+  // A camera's video cannot be divided between two routes.
+  if (std::ranges::any_of(routes.plan.codecs, is_video_codec) ||
+      std::ranges::any_of(routes.previous->plan.codecs, is_video_codec))
+    return std::nullopt;
+  return routes.previous;
+}
+
+Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, CameraGates::Use use,
+                          const CancelToken& cancel) {
+  const Plan& plan = routes.plan;
   Source& own = *sources_[source];
   const FleetTask& task = setup_.task;
   CameraGates* const gates = own.gates();
@@ -342,8 +388,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   Plan untiled = plan;
   untiled.tiling.reset();
   if (plan.tiling) untiled.codecs.clear();
-  const std::string program_bytes = write_task_program(program);
-  if (!program_bytes.empty() && !peer->knows(wire::kCapTaskPrograms))
+  if (!program.needs().empty() && !peer->knows(wire::kCapTaskPrograms))
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format("[fleet] node '{}' is too old to host this task ({}): update it, or give the source's address under `frames`",
@@ -354,13 +399,19 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     return client.push(runs->model, runs->chain, wanted, cancel, reserved, exits,
                        standby_caches(caches, runs->chain, wanted, plan, seen));
   };
+  const double wanted_hz = task.rate_hz * task.sources[source].share;
+  NodeShares shares = routes.shares;
+  if (is_dispatched_by(*peer, task, routes)) {
+    program.dispatch = hosted_dispatch(routes, wanted_hz);
+    // Behind a gateway, the dispatchers of several nodes use one uplink, and only its reservations divide it among them.
+    if (routes.is_own_gateway) release_uplink(shares, seen.nodes[own.node()].name);
+  }
   if (!plan.tiling) {
     TIDELINE_TRY(parts, push(plan, shares));
   }
-  const double rate_hz = task.rate_hz * task.sources[source].share * rate_share_;
   const Nanos patience = std::chrono::duration_cast<Nanos>(task.deadline) + kGrace;
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
-  stream.interval_us = static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz));
+  stream.interval_us = interval_us_of(wanted_hz * routes.rate_share);
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
   stream.in_flight =
       format_->is_of_crops ? setup_.in_flight_max : pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
@@ -375,32 +426,39 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     stream.tensors.push_back(std::move(tensor));
     inputs.push_back(value.data.span());
   }
-  stream.program_bytes = static_cast<std::uint32_t>(program_bytes.size());
-  if (!program_bytes.empty()) inputs.push_back(std::as_bytes(std::span(program_bytes)));
   TIDELINE_TRY(const std::string format, add_node_sinks(task, *format_, *peer, seen.nodes[own.node()].name, stream));
-  if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(untiled, seen, use, !program.filters.empty()));
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
   own.knows_variants = peer->knows(wire::kCapStreamVariants);
-  const auto fallback = task.parties ? std::nullopt : setup_.fallback(plan, seen, own.knows_variants);
-  if (fallback && peer->knows(wire::kCapStreamFallback)) {
+  own.knows_dispatch = peer->knows(wire::kCapStreamDispatch);
+  const std::optional<Standby> fallback = standby_for(routes, seen, *peer);
+  if (fallback) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
     if (auto pushed = push(fallback->plan, {})) {
       stream.fallback_parts = std::move(pushed->parts);
       stream.fallback_roots = std::move(pushed->roots);
       stream.fallback_variant = fallback->plan.variant;
       const auto ms = [](Millis time) { return static_cast<std::uint32_t>(std::min(1e9, std::ceil(time.count()))); };
-      if (peer->knows(wire::kCapHedges))
+      if (program.dispatch)
+        program.dispatch->fallback = fallback->terms;
+      else if (peer->knows(wire::kCapHedges))
         stream.hedging = {dispatch::spare_rank_of(task.priority), !fallback->adds_noise, ms(task.deadline),
                           ms(fallback->first_latency), ms(fallback->terms.latency)};
     } else if (!cancel.cancelled()) {
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }
   }
+  const std::string program_bytes = write_task_program(program);
+  stream.program_bytes = static_cast<std::uint32_t>(program_bytes.size());
+  if (!program_bytes.empty()) inputs.push_back(std::as_bytes(std::span(program_bytes)));
+  if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   own.knows_every_frame = peer->knows(wire::kCapStreamEveryFrame);
   stream.every_frame = task.frames.every_frame && own.knows_every_frame;
   if (peer->knows(wire::kCapStreamScale)) stream.frame_scale = frame_scale(setup_.loaded);
   stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, untiled, seen);
+  // Either route may take a frame, and raw pixels must not cross a link.
+  if (stream.takes_pixels && !stream.fallback_parts.empty())
+    stream.takes_pixels = takes_pixels_at_source(setup_.loaded, fallback->plan, seen);
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);
@@ -409,9 +467,16 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   Status started = setup_.streams.start(own.node(), stream, inputs, cancel);
   if (!started && started.error().code == ErrorCode::kUnsupported &&
       started.error().message.find(kFilterFeature) != std::string::npos && own.runs_filters.exchange(false))
-    return start(source, plan, shares, seen, use, cancel);
+    return start(source, routes, seen, use, cancel);
   own.has_begun(started.has_value());
+  if (!started) return started;
+  own.has_standby = !stream.fallback_parts.empty() && (program.dispatch || stream.hedging);
+  own.set_guarantee(wanted_hz * routes.rate_share, task.deadline);
   return started;
+}
+
+bool NodeCameras::has_standby() const {
+  return std::ranges::any_of(sources_, [](const auto& source) { return source->has_standby.load(); });
 }
 
 std::vector<GateCount> NodeCameras::gates() const {

@@ -46,10 +46,9 @@ class NodeCameras final : public TaskCameras {
   static Status check(const FleetTask& task, const LoadedModel& loaded);
 
   // Pushes the plan of one source and its fall-back plan (fallback_plan.h), and has its node switch to them.
-  Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
-                const CancelToken& cancel) override;
+  Status deploy(std::size_t source, const CameraRoutes& routes, const Cluster& cluster, const CancelToken& cancel) override;
+  bool has_standby() const override;
   // Nodes read its cameras no more; what they have answered is fetched still.
-  void set_rate_share(double share) override { rate_share_ = share; }
   void rest() override;
   // ... and the streams end when they are drained.
   void end() override;
@@ -68,15 +67,16 @@ class NodeCameras final : public TaskCameras {
   class Source;
   explicit NodeCameras(Setup setup);
   // deploy(), with the plan's codecs as they are.
-  Status start(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& seen, CameraGates::Use use,
+  Status start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, CameraGates::Use use,
                const CancelToken& cancel);
+  // Nothing: the source's node gets no second plan.
+  std::optional<Standby> standby_for(const CameraRoutes& routes, const Cluster& seen, const Peer& node) const;
 
   const Setup setup_;
   const std::size_t picture_;  // among the model's inputs
   std::shared_ptr<const ResultFormat> format_;
   std::vector<std::string> notes_;  // that hold under every plan
   std::vector<std::shared_ptr<Source>> sources_;
-  std::atomic<double> rate_share_ = 1;
 };
 
 }  // namespace tideline::fleet

@@ -45,8 +45,9 @@ class SimulatedHost final : public TaskCameras {
  public:
   SimulatedHost(const World& world, std::string task) : world_(world), task_(std::move(task)) {}
 
-  Status deploy(std::size_t /*source*/, const Plan& plan, const NodeShares& /*shares*/, const Cluster& cluster,
+  Status deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& cluster,
                 const CancelToken& /*cancel*/) override {
+    const Plan& plan = routes.plan;
     std::map<std::size_t, std::uint64_t> boots;
     for (const std::string& name : plan.route) {
       const FakeNode& node = world_.nodes.at(node_index(cluster, name));
@@ -55,10 +56,9 @@ class SimulatedHost final : public TaskCameras {
     }
     boots_ = std::move(boots);
     route_ = plan.route;
-    share_ = next_share_;
+    share_ = routes.rate_share;
     return {};
   }
-  void set_rate_share(double share) override { next_share_ = share; }
   void rest() override { boots_.clear(); }
   void end() override { rest(); }
   bool take_lost() override { return !works(); }
@@ -86,7 +86,7 @@ class SimulatedHost final : public TaskCameras {
   const std::string task_;
   std::map<std::size_t, std::uint64_t> boots_;  // by node, when the plan was installed
   std::vector<std::string> route_;
-  double share_ = 1, next_share_ = 1;
+  double share_ = 1;
   mutable FrameCounts counts_{.ended = true};
 };
 

@@ -24,6 +24,13 @@ dispatch::RouteTerms terms_of(const Fleet& site, const FleetProfiles& profiles, 
   return terms;
 }
 
+void release_uplink(NodeShares& shares, const std::string& gateway) {
+  const auto share = shares.find(gateway);
+  if (share == shares.end()) return;
+  share->second.link_bytes_per_s = share->second.link_total_bytes_per_s = 0;
+  if (share->second.compute_ppm == 0) shares.erase(share);
+}
+
 dispatch::Contract contract_of(const Fleet& site, const FleetProfiles& profiles, const FleetTask& task, std::size_t source,
                                double rate_share) {
   const auto adds_noise = [](const Profile* profile) { return profile != nullptr && profile->noise_cut > 0; };

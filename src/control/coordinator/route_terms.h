@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "net/client/client.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
@@ -16,5 +17,8 @@ dispatch::RouteTerms terms_of(const Fleet& site, const FleetProfiles& profiles, 
 // Of one source, whose plan guarantees `rate_share` of the task's rate. Its source adds whether frames may be dropped.
 dispatch::Contract contract_of(const Fleet& site, const FleetProfiles& profiles, const FleetTask& task, std::size_t source,
                                double rate_share);
+
+// The dispatcher divides the uplink by what it delivers. A share would also hold it to the speed in the cluster file.
+void release_uplink(NodeShares& shares, const std::string& gateway);
 
 }  // namespace tideline::fleet

@@ -3,9 +3,11 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "control/coordinator/fallback_plan.h"
 #include "net/client/client.h"
 #include "planning/plan/plan.h"
 #include "runtime/gating/gate_counts.h"
@@ -13,14 +15,24 @@
 
 namespace tideline::fleet {
 
+// What the plan gives one source.
+struct CameraRoutes {
+  Plan plan;
+  NodeShares shares = {};
+  double rate_share = 1;  // of the task's rate, that is guaranteed. Groups are always read at their full rate
+  std::optional<dispatch::Contract> contract = {};  // nothing: the nodes' reservations alone decide, as in a trial
+  dispatch::RouteTerms terms = {};
+  bool is_own_gateway = false;           // the source is
+  std::optional<Standby> previous = {};  // the route to a server that the plan has left
+};
+
 class TaskCameras {
  public:
   virtual ~TaskCameras() = default;
-  // What comes from one source goes by this plan from now on.
-  virtual Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
-                        const CancelToken& cancel) = 0;
-  // The part of the task's rate at which later calls of deploy() read the cameras. Groups are always read at their full rate.
-  virtual void set_rate_share(double /*share*/) {}
+  // The frames of one source take these routes from now on.
+  virtual Status deploy(std::size_t source, const CameraRoutes& routes, const Cluster& cluster, const CancelToken& cancel) = 0;
+  // Whether a node has a second route, on which its dispatcher bridges a fault of the first.
+  virtual bool has_standby() const { return false; }
   // The cameras are left alone until the next deploy(); what they have answered still counts.
   virtual void rest() = 0;
   // ... and it does not any more.

@@ -41,16 +41,21 @@ Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<
 
 Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
                                  const CancelToken& cancel) {
+  if (setup_.cameras) {
+    const SourcePlan& first = ways.front();
+    CameraRoutes routes{.plan = first.plan, .rate_share = first.rate_share, .terms = first.terms};
+    routes.is_own_gateway = first.path.source == first.path.gateway;
+    if (setup_.with_shares) routes.shares = first.shares;
+    if (setup_.fails_over) routes.contract = first.contract;
+    if (ways.size() > 1) routes.previous = {.plan = ways[1].plan, .terms = ways[1].terms};
+    return setup_.cameras->deploy(source, routes, cluster, cancel);
+  }
   std::vector<PlanRoute> plans;
   DispatchTerms terms{.contract = ways.front().contract};
   for (const SourcePlan& way : ways) {
     PlanRoute& route = plans.emplace_back(way.plan, setup_.with_shares ? way.shares : NodeShares{});
     if (way.terms.share <= 0 && plans.size() > 1) route.stands_in_for = ways.front().plan;
     terms.routes.push_back(way.terms);
-  }
-  if (setup_.cameras) {
-    setup_.cameras->set_rate_share(ways.front().rate_share);
-    return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
   }
   return sources_[source]->deploy(std::move(plans), std::move(terms), ways.front().rate_share < 1, cluster, cancel);
 }

@@ -17,6 +17,7 @@
 #include "net/wire/private_messages.h"
 #include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
+#include "net/wire/stream_dispatch.h"
 #include "net/wire/stream_messages.h"
 #include "net/wire/string_tensors.h"
 #include "net/wire/zone_stays.h"
@@ -38,6 +39,7 @@ struct Feature {
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
     std::to_array<Feature>({{wire::kCapPieces, "uploads without the weights that it holds"},
+                            {wire::kCapStreamDispatch, "spare capacity for its cameras", true},
                             {wire::kCapCompactFrames, "compact frames on slow links"},
                             {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
                             {wire::kCapHedges, "hedging on spare capacity"},

@@ -19,6 +19,7 @@
 #include "net/wire/group_sinks.h"
 #include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
+#include "net/wire/stream_dispatch.h"
 #include "net/wire/string_tensors.h"
 #include "net/wire/zone_stays.h"
 #include "node/daemon/coding.h"
@@ -147,7 +148,8 @@ Status NodeConnection::greet() {
   ours.capabilities |= wire::kCapPrivate | (core_.options.is_dealer ? wire::kCapDealer : 0);
   if (core_.options.streams != nullptr)
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
-                         wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms;
+                         wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms |
+                         wire::kCapStreamDispatch;
   ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges;
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapPieces;

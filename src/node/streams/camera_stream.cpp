@@ -20,6 +20,7 @@
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
+#include "runtime/deploy/kept_request.h"
 #include "runtime/deploy/waiting_request.h"
 #include "runtime/events/result_details.h"
 #include "runtime/events/stored_result.h"
@@ -50,7 +51,15 @@ std::string_view format_of(const StreamStore::Stream& stream) {
   return std::string_view(stream.inputs).substr(stream.inputs.size() - stream.request.format_bytes);
 }
 
-double rate_of(const wire::StartStream& request) { return 1e6 / static_cast<double>(request.interval_us); }
+double rate_of(std::uint64_t interval_us) { return 1e6 / static_cast<double>(interval_us); }
+
+// `camera`: null for windows and crops, which all count.
+void set_drop_rule(HostedDispatch& terms, const wire::StartStream& request, const camera::FrameReader* camera, bool has_state) {
+  const bool is_lowered = terms.interval_us < request.interval_us;
+  // A dropped frame would reset the state, which must outlast the backlog of a fail-over.
+  terms.contract.may_drop = camera != nullptr && !camera->is_lossless() && (!has_state || is_lowered);
+  if (is_lowered) terms.contract.period = Millis(1e3 / rate_of(terms.interval_us));
+}
 
 // How the pictures leave this node, where another one decodes them.
 Codec codec_of(const wire::StartStream& request) {
@@ -65,12 +74,6 @@ bool sinks_need_images(const EventSource* publisher) {
 
 bool needs_images(const wire::StartStream& request, const EventSource* publisher, const TaskProgram& task) {
   return request.wants_pictures || sinks_need_images(publisher) || task.then;
-}
-
-wire::StartStream without_shares(wire::StartStream request) {
-  for (wire::StartStream::Part& part : request.parts)
-    for (wire::ProgramStage& stage : part.program.stages) stage.share = {};
-  return request;
 }
 
 // Checks the addresses, and reserves the memory of one request.
@@ -206,13 +209,13 @@ class CameraStream::Current final : public Source, public Executor {
     if (program.task.takes_crops()) return;
     const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get(), program.task));
     executor_ = stream_.plans_.executor();
-    const std::uint64_t interval_us = std::exchange(interval_us_, now_->request.interval_us);
+    const std::uint64_t interval_us = std::exchange(interval_us_, stream_.interval_us_);
     if (hosted_ == was_hosted && camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_)
       return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
     if (camera_ != previous) first_ms_.reset();
-    const double rate_hz = rate_of(now_->request);
+    const double rate_hz = rate_of(interval_us_);
     if (hosted_ != was_hosted || program.task.state.empty()) {
       routes_ = std::make_shared<Routes>(stream_);
       std::shared_ptr<RecurrentStates> states;
@@ -323,21 +326,22 @@ Status CameraStream::take_crops() {
   hosted_->crops->route_to(0, {.pipeline = crop_pipeline_,
                                .inputs = hosted_->program.inputs,
                                .signature = std::make_shared<const ModelSignature>(hosted_->program.task.signature),
-                               .rate_hz = rate_of(now_->request),
+                               .rate_hz = rate_of(interval_us_),
                                .has_plan = [] { return true; },
                                .takes_pixels = [takes = hosted_->program.task.takes_pixels] { return takes; },
                                .dropped = options.on_dropped});
   return {};
 }
 
-Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next) const {
+Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next,
+                                                                       StreamProgram program) const {
   const wire::StartStream &was = now_->request, &request = next.request;
   if (hosted_ && !hosted_->is_stale() && next.owner == now_->owner && request.camera == was.camera &&
       request.picture == was.picture && request.tensors == was.tensors &&
-      program_part(request, next.inputs) == program_part(was, now_->inputs))
+      inputs_part(request, next.inputs) == inputs_part(was, now_->inputs) &&
+      write_task_program(program.task) == write_task_program(hosted_->program.task))
     return hosted_;
-  Hosted hosted;
-  TIDELINE_TRY(hosted.program, StreamProgram::read(request, next.inputs));
+  Hosted hosted{.program = std::move(program)};
   const TaskProgram& task = hosted.program.task;
   if (hosted_ && hosted_->program.task.takes_crops() != task.takes_crops())
     return Error{ErrorCode::kInvalidArgument, "[streams] a stream cannot change between crops and a source"};
@@ -403,8 +407,8 @@ bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& 
 
 Status CameraStream::hand_over(const Begun& next) {
   const std::weak_ptr<const void> previous = plans_.first ? plans_.first->session() : std::weak_ptr<const void>();
-  const auto unreserved =
-      std::make_shared<const StreamStore::Stream>(StreamStore::Stream{without_shares(next->request), next->inputs, next->owner});
+  const auto unreserved = std::make_shared<StreamStore::Stream>(StreamStore::Stream{next->request, next->inputs, next->owner});
+  unreserved->request.parts = without_shares(next->request.parts);
   if (!try_change(unreserved, Start::kFirstPlan)) {
     // Memory or connections are lacking too. No frames are taken meanwhile.
     Plans released;
@@ -428,13 +432,17 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   const wire::StartStream& request = next->request;
   std::shared_ptr<camera::FrameReader> camera;
   std::shared_ptr<const EventSource> publisher;
+  TIDELINE_TRY(StreamProgram program, StreamProgram::read(request, next->inputs));
+  std::optional<HostedDispatch> terms = std::exchange(program.task.dispatch, std::nullopt);
+  if (!terms) terms = implied_dispatch(request, place_.node, place_.workers);
+  const std::uint64_t interval_us = terms ? terms->interval_us : request.interval_us;
   {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
     if (plans_.first && !lacks_segment() && is_same) return {};
     // A file that is read in full has no rate of its own, and would begin again.
-    const bool keeps_rate = request.interval_us == now_->request.interval_us || (camera_ && camera_->is_lossless());
+    const bool keeps_rate = interval_us == interval_us_ || (camera_ && camera_->is_lossless());
     if (request.camera == now_->request.camera && keeps_rate && request.every_frame == now_->request.every_frame &&
         codec_of(request) == codec_of(now_->request))
       camera = camera_;
@@ -442,7 +450,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     if (request.task == now_->request.task && request.sinks == now_->request.sinks && format_of(*next) == format_of(*now_))
       publisher = publisher_;
   }
-  TIDELINE_TRY(std::shared_ptr<const Hosted> hosted, host(*next));
+  TIDELINE_TRY(std::shared_ptr<const Hosted> hosted, host(*next, std::move(program)));
   const TaskProgram& task = hosted->program.task;
   if (!publisher && !request.sinks.empty() && !task.takes_crops()) {
     TIDELINE_TRY(publisher, place_.sinks.subscribe(request, next->inputs));
@@ -454,13 +462,14 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   if (task.signal || task.takes_crops()) {
     camera.reset();
   } else if (!camera) {
-    TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
+    TIDELINE_TRY(camera, open(request, interval_us,
+                              camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
-  const bool is_live = camera && !camera->is_lossless() && task.state.empty();
-  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next), place_.workers, is_live};
+  if (terms) set_drop_rule(*terms, request, camera.get(), !task.state.empty());
+  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, hosted->program.install(plans_, request, caller, start, stop_));
+  TIDELINE_TRY(Plans plans, hosted->program.install(plans_, request, caller, terms, start, stop_));
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
@@ -469,15 +478,16 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_.swap(gates);
   hosted_.swap(hosted);
   now_ = next;
+  interval_us_ = interval_us;
   trouble_.reset();
   plans_missing_ = 0;
   lock.unlock();
   return task.takes_crops() ? take_crops() : Status();
 }
 
-Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::StartStream& request,
+Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::StartStream& request, std::uint64_t interval_us,
                                                                 const camera::FrameDemand& demand) const {
-  const std::chrono::microseconds interval(request.interval_us);
+  const std::chrono::microseconds interval(interval_us);
   if (request.moment_age_ms > 0) {
     const std::chrono::milliseconds age_max(request.moment_age_ms);
     if (age_max > limits::kPictureAgeMax)
@@ -486,7 +496,7 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
     return std::unique_ptr<camera::FrameReader>(std::make_unique<MomentSource>(request.camera, age_max, interval));
   }
   TIDELINE_TRY(const NodeSource source, find_source(place_.cameras, request.camera, Content::kImages));
-  camera::CameraSettings settings = source.settings(rate_of(request));
+  camera::CameraSettings settings = source.settings(rate_of(interval_us));
   // Whole pictures beside the answers are made here, and then there is nothing left to gain.
   const Codec codec = codec_of(request);
   settings.video = is_video(codec) && !request.wants_pictures;
@@ -604,8 +614,8 @@ CameraStream::State CameraStream::state() const {
     state.camera.trouble = fmt::format("its {} wait: {}", camera_ ? "frames" : "windows", outage_->message);
   }
   state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);
-  state.is_on_fallback = plans_.both && plans_.both->is_on_fallback();
-  state.lacks_fallback = plans_.both && plans_.both->lacks_fallback();
+  state.is_on_fallback = plans_.is_on_fallback();
+  state.lacks_fallback = plans_.lacks_fallback();
   if (trouble_) state.camera.trouble = trouble_->message;
   return state;
 }

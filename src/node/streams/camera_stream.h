@@ -21,7 +21,7 @@
 #include "node/streams/node_sinks.h"
 #include "node/streams/stream_store.h"
 #include "runtime/camera/camera.h"
-#include "runtime/deploy/fallback_executor.h"
+#include "runtime/deploy/stream_plans.h"
 #include "runtime/gating/source_gates.h"
 #include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/pipeline.h"
@@ -85,7 +85,7 @@ class CameraStream {
   using Start = StreamPlans::Start;
   // What outlasts a change of the plan.
   struct Hosted {
-    StreamProgram program = {};
+    StreamProgram program = {};  // without its terms for the dispatcher
     std::shared_ptr<void> private_memory = nullptr;
     std::shared_ptr<FeedLease> windows = nullptr;  // of sound or readings
     std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
@@ -101,12 +101,13 @@ class CameraStream {
   bool lacks_room(const Status& changed, const StreamStore::Stream& next) const;
   // Make before break for that case: `next` runs without shares until the present plan has ended.
   Status hand_over(const Begun& next);
-  Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next) const;
+  Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next, StreamProgram program) const;
   // Has the crops of the first task sent here.
   Status take_crops();
 
   bool lacks_segment() const;  // with mutex_
-  Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, const camera::FrameDemand& demand) const;
+  Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, std::uint64_t interval_us,
+                                                    const camera::FrameDemand& demand) const;
   Status start_pipeline();
   PipelineOptions pipeline_options();
   // Nothing if there is a plan to send by. Otherwise tries to install it; after a failure, when to try again.
@@ -125,6 +126,7 @@ class CameraStream {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   Begun now_;
+  std::uint64_t interval_us_ = 0;  // between the frames that are taken; the plan may guarantee fewer
   Plans plans_;
   std::shared_ptr<const Hosted> hosted_;
   std::shared_ptr<camera::FrameReader> camera_;

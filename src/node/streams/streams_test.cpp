@@ -13,6 +13,7 @@
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_group.h"
 #include "runtime/camera/video_piece.h"
+#include "runtime/events/task_program.h"
 
 namespace tideline::streams {
 namespace {
@@ -135,6 +136,8 @@ class StreamsTest : public NodesTest {
                        .cameras = {{"door", {.address = "made up"}}},
                        .folder = folder_ + "/streams",
                        .open = [this](const camera::CameraSettings& settings) -> Result<std::unique_ptr<camera::FrameReader>> {
+                         ++cameras_opened_;
+                         camera_rate_hz_ = settings.rate_hz;
                          if (settings.video) return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpVideo>());
                          return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpCamera>(picture_, damages_next_));
                        }},
@@ -158,7 +161,11 @@ class StreamsTest : public NodesTest {
       request.fallback_parts = std::move(second.parts);
       request.fallback_roots = std::move(second.roots);
     }
-    return (*client.peer(0))->start_stream(request, {}, deadline_in(std::chrono::seconds(60)));
+    if (dispatch_) request.interval_us = static_cast<std::uint64_t>(1e6 / dispatch_->contract.guaranteed_hz);
+    const std::string program = write_task_program({.dispatch = dispatch_});
+    request.program_bytes = static_cast<std::uint32_t>(program.size());
+    const std::vector payload{std::as_bytes(std::span(program))};
+    return (*client.peer(0))->start_stream(request, payload, deadline_in(std::chrono::seconds(60)));
   }
   // Reads until there are so many more, as a coordinator that comes back now and then.
   void expect_answers(std::size_t count) {
@@ -218,6 +225,9 @@ class StreamsTest : public NodesTest {
   std::vector<wire::PictureGate> gates_;
   NodeShares shares_;
   std::optional<Plan> fallback_;
+  std::optional<HostedDispatch> dispatch_;
+  std::atomic<int> cameras_opened_{0};
+  std::atomic<double> camera_rate_hz_{0};
   std::string last_node_;  // that computed the last result
   std::map<std::pair<int, wire::CacheWord::What>, std::size_t> said_;
 };
@@ -334,6 +344,27 @@ TEST_F(StreamsTest, AStreamFallsBackAndReturnsWithoutAFailedRequest) {
   ASSERT_TRUE(results_come_from("gateway"));
   nodes_[1].reset();
   ASSERT_TRUE(results_come_from("camera"));
+  EXPECT_EQ(failures_, 0U);
+}
+
+TEST_F(StreamsTest, AGuaranteeIsNoLimitAndItsChangeKeepsTheCamera) {
+  // At the guaranteed rate, no read would get a second result.
+  dispatch_ = {.interval_us = 20'000,
+               .contract = {.guaranteed_hz = 1e-4, .deadline = Millis(20'000)},
+               .first = {.link = "gateway->server ", .link_time = Millis(1)}};
+  ASSERT_TRUE(begin(plan()));
+  ASSERT_DOUBLE_EQ(camera_rate_hz_, 50);
+  expect_answers(20);
+  dispatch_->contract.guaranteed_hz = 2e-4;
+  shares_["gateway"].compute_ppm = 100'000;
+  ASSERT_TRUE(begin(plan()));
+  expect_answers(20);
+  // The plan leaves the server, whose route stays as the standby.
+  dispatch_->fallback = std::exchange(dispatch_->first, {});
+  fallback_ = plan();
+  ASSERT_TRUE(begin(all_on("gateway")));
+  ASSERT_TRUE(results_come_from("gateway"));
+  EXPECT_EQ(cameras_opened_, 1);
   EXPECT_EQ(failures_, 0U);
 }
 

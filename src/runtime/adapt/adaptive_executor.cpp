@@ -41,8 +41,7 @@ AdaptiveExecutor::AdaptiveExecutor(Transport& transport, AdaptiveOptions options
       dispatcher_(transport.shared<dispatch::DispatchHub>(), dispatch_options()) {}
 
 dispatch::DispatchOptions AdaptiveExecutor::dispatch_options() {
-  dispatch::DispatchOptions dispatching{.warms_standbys = options_.standbys && !options_.sample && !options_.choose,
-                                        .log_prefix = log_prefix(options_),
+  dispatch::DispatchOptions dispatching{.log_prefix = log_prefix(options_),
                                         .on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
                                         .on_result = std::bind_front(&AdaptiveExecutor::observe, this)};
   if (options_.choose)

@@ -63,7 +63,6 @@ class AdaptiveExecutor final : public Executor {
 
   // Nothing while no plan is ready.
   std::optional<PlanId> active() const { return dispatcher_.active(); }
-  bool is_on_standby() const { return dispatcher_.standby_in_use().has_value(); }
   AdaptReport report() const;
 
  private:

@@ -33,6 +33,12 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
   return cluster;
 }
 
+std::vector<wire::StartStream::Part> without_shares(std::vector<wire::StartStream::Part> parts) {
+  for (wire::StartStream::Part& part : parts)
+    for (wire::ProgramStage& stage : part.program.stages) stage.share = {};
+  return parts;
+}
+
 StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner)
     : cluster_(std::move(cluster)),
       owner_(owner),
@@ -50,10 +56,23 @@ Status StreamPlan::install(const CancelToken& cancel) {
 Status StreamPlan::replace(PlanParts next, const CancelToken& cancel) {
   const std::lock_guard installing(installing_);
   TIDELINE_CHECK_OK(client_->deploy(next, cancel));
-  parts_ = std::move(next);
+  const bool is_same = runs(next);
   const std::lock_guard lock(mutex_);
+  parts_ = std::move(next);
+  if (!is_same) ++revision_;
   error_.reset();
   return {};
+}
+
+bool StreamPlan::runs(const PlanParts& plan) const {
+  const std::lock_guard lock(mutex_);
+  return without_shares(plan.parts) == without_shares(parts_.parts) && plan.roots == parts_.roots &&
+         plan.outputs == parts_.outputs && plan.endings == parts_.endings && plan.variant == parts_.variant;
+}
+
+std::uint64_t StreamPlan::revision() const {
+  const std::lock_guard lock(mutex_);
+  return revision_;
 }
 
 std::shared_ptr<Executor> StreamPlan::executor() const { return std::make_shared<CutExecutor>(client_); }

@@ -17,6 +17,8 @@ namespace tideline::streams {
 // The nodes of a plan as the node of that name and address reaches them.
 Result<Cluster> cluster_of(const std::string& node, const Address& address, const std::vector<wire::StartStream::Part>& parts);
 
+std::vector<wire::StartStream::Part> without_shares(std::vector<wire::StartStream::Part> parts);
+
 class StreamPlan {
  public:
   // Installs nothing. `transport` must outlive it. The session is opened on behalf of `owner`, as ClusterClient takes it.
@@ -29,6 +31,10 @@ class StreamPlan {
   Status install(const CancelToken& cancel);
   // Installs `next` in its place; requests in flight end under the present one, which stays after an error.
   Status replace(PlanParts next, const CancelToken& cancel);
+  // Whether that is the present plan, whatever its shares.
+  bool runs(const PlanParts& plan) const;
+  // Changes when replace() changes more than the shares.
+  std::uint64_t revision() const;
   // Keeps the session, as its pending requests do.
   std::shared_ptr<Executor> executor() const;
   // Expires when the session has ended, and with it the shares.
@@ -41,9 +47,11 @@ class StreamPlan {
   const std::string owner_;
   const std::shared_ptr<ClusterClient> client_;
   std::mutex installing_;
-  PlanParts parts_;  // guarded by installing_
   mutable std::mutex mutex_;
-  std::optional<Error> error_;  // guarded by mutex_
+  // Guarded by mutex_:
+  PlanParts parts_;  // written with installing_ too
+  std::uint64_t revision_ = 0;
+  std::optional<Error> error_;
 };
 
 }  // namespace tideline::streams

@@ -19,7 +19,7 @@ Result<StreamPlans> install_locally(const wire::StartStream& plan, const StreamP
   if (plan.parts.size() != 1 || plan.parts.front().program.stages.empty() || !plan.fallback_parts.empty() ||
       !plan.endings.empty())
     return Error{ErrorCode::kInvalidArgument, "[streams] this part of the task must run on the camera's node, without exits"};
-  return StreamPlans().successors(plan, caller, StreamPlans::Start::kFirstPlan, cancel);
+  return StreamPlans().successors(plan, caller, std::nullopt, StreamPlans::Start::kFirstPlan, cancel);
 }
 
 std::vector<TensorSpec> named_inputs(const wire::StartStream& plan) {
@@ -54,8 +54,8 @@ Result<StreamPlans> install_private(const HostedPrivate& hosted, const wire::Sta
 
 }  // namespace
 
-std::string_view program_part(const wire::StartStream& request, std::string_view payload) {
-  return payload.substr(0, payload.size() - request.description_bytes - request.format_bytes);
+std::string_view inputs_part(const wire::StartStream& request, std::string_view payload) {
+  return payload.substr(0, payload.size() - request.program_bytes - request.description_bytes - request.format_bytes);
 }
 
 Result<StreamProgram> StreamProgram::read(const wire::StartStream& request, std::string_view payload) {
@@ -90,10 +90,10 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
 }
 
 Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wire::StartStream& request,
-                                           const StreamPlans::Caller& caller, StreamPlans::Start start,
-                                           const CancelToken& cancel) const {
+                                           const StreamPlans::Caller& caller, const std::optional<HostedDispatch>& terms,
+                                           StreamPlans::Start start, const CancelToken& cancel) const {
   if (task.two_party) return install_private(*task.two_party, request, caller, cancel);
-  if (!task.tiles) return present.successors(request, caller, start, cancel);
+  if (!task.tiles) return present.successors(request, caller, terms, start, cancel);
   wire::StartStream before = request;
   before.outputs = {task.tiles->input};
   TIDELINE_TRY(StreamPlans plans, install_locally(before, caller, cancel));

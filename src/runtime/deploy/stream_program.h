@@ -8,7 +8,7 @@
 #include "models/load/input_template.h"
 #include "net/wire/stream_messages.h"
 #include "runtime/cascade/crop_feed.h"
-#include "runtime/deploy/fallback_executor.h"
+#include "runtime/deploy/stream_plans.h"
 #include "runtime/events/task_program.h"
 #include "runtime/executors/stateful_executor.h"
 #include "runtime/gating/source_gates.h"
@@ -25,16 +25,18 @@ struct StreamProgram {
   // Null if there are none. Installs the plans of its filter models, which end with the gates.
   Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request, const StreamPlans::Caller& caller,
                                                   const CancelToken& cancel) const;
-  // StreamPlans::successors() of `present`, with the task's tiles or private inference. Those always have new sessions.
+  // StreamPlans::successors() of `present`, with the task's tiles or private inference. Those always have new sessions,
+  // and no use for `terms`.
   Result<StreamPlans> install(const StreamPlans& present, const wire::StartStream& request, const StreamPlans::Caller& caller,
-                              StreamPlans::Start start, const CancelToken& cancel) const;
+                              const std::optional<HostedDispatch>& terms, StreamPlans::Start start,
+                              const CancelToken& cancel) const;
   // stream_over() for these routes. `crops`, `period`: of a task with a second model, whose crops `pool` runs.
   std::shared_ptr<Executor> open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
                                         const std::shared_ptr<CropFeed>& crops, Millis period,
                                         std::shared_ptr<RecurrentStates> states = nullptr) const;
 };
 
-// The part of the payload that read() depends on.
-std::string_view program_part(const wire::StartStream& request, std::string_view payload);
+// The part of the payload that read() takes the inputs from.
+std::string_view inputs_part(const wire::StartStream& request, std::string_view payload);
 
 }  // namespace tideline::streams

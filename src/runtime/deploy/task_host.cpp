@@ -8,7 +8,7 @@
 #include "core/base/log.h"
 #include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
-#include "runtime/deploy/fallback_executor.h"
+#include "runtime/deploy/kept_request.h"
 
 namespace tideline {
 namespace {

@@ -1,6 +1,7 @@
 #include "runtime/events/task_program.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -18,6 +19,10 @@ constexpr std::uint32_t kTaskProgramVersion = 1;
 // Nearly all of a program is the model's labels.
 constexpr std::size_t kTaskProgramBytesMax = 4 << 20;
 constexpr std::size_t kSourceProblemBytesMax = 300;
+// Of times in milliseconds, rates and workers. No real one is larger, and sums of them fit a clock.
+constexpr double kDispatchAmountMax = 1e9;
+// The names of two nodes, with separators.
+constexpr std::size_t kLaneNameBytesMax = 3 * limits::kNameBytesMax;
 
 Error damaged_program(std::string_view why) {
   return {ErrorCode::kInvalidArgument, fmt::format("[streams] the task's program {}", why)};
@@ -276,6 +281,60 @@ Result<HostedPrivate> read_two_party(const proto::TaskProgram::TwoParty& message
   return hosted;
 }
 
+void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& message) {
+  const auto write_route = [](const dispatch::RouteTerms& terms, proto::TaskProgram::Dispatch::Route& route) {
+    route.set_latency_ms(terms.latency.count());
+    route.set_engine(terms.engine);
+    route.set_workers(static_cast<std::uint32_t>(terms.workers));
+    route.set_engine_ms(terms.engine_time.count());
+    route.set_link(terms.link);
+    route.set_link_ms(terms.link_time.count());
+    route.set_is_last_resort(terms.is_last_resort);
+  };
+  message.set_interval_us(hosted.interval_us);
+  message.set_priority(static_cast<std::int32_t>(hosted.contract.priority));
+  message.set_guaranteed_hz(hosted.contract.guaranteed_hz);
+  message.set_deadline_ms(hosted.contract.deadline.value_or(Millis(0)).count());
+  message.set_may_duplicate(hosted.contract.may_duplicate);
+  message.set_group(hosted.contract.group);
+  write_route(hosted.first, *message.mutable_first());
+  write_route(hosted.fallback, *message.mutable_fallback());
+}
+
+// Also false for NaN.
+bool is_dispatch_amount(double value) { return value >= 0 && value <= kDispatchAmountMax; }
+
+Result<dispatch::RouteTerms> read_route_terms(const proto::TaskProgram::Dispatch::Route& route, double share) {
+  if (!std::ranges::all_of(std::array{route.latency_ms(), route.engine_ms(), route.link_ms()}, is_dispatch_amount) ||
+      route.workers() == 0 || !is_dispatch_amount(route.workers()) ||
+      std::max(route.engine().size(), route.link().size()) > kLaneNameBytesMax)
+    return damaged_program("has invalid terms for a route");
+  return dispatch::RouteTerms{.latency = Millis(route.latency_ms()),
+                              .engine = route.engine(),
+                              .workers = static_cast<int>(route.workers()),
+                              .engine_time = Millis(route.engine_ms()),
+                              .link = route.link(),
+                              .link_time = Millis(route.link_ms()),
+                              .share = share,
+                              .is_last_resort = route.is_last_resort()};
+}
+
+Result<HostedDispatch> read_dispatch(const proto::TaskProgram::Dispatch& message) {
+  const std::uint16_t rank = dispatch::spare_rank_of(message.priority());
+  if (message.interval_us() == 0 || rank == 0 || dispatch::priority_of(rank) != message.priority() ||
+      !is_dispatch_amount(message.guaranteed_hz()) || !is_dispatch_amount(message.deadline_ms()))
+    return damaged_program("has an invalid contract");
+  HostedDispatch hosted{.interval_us = message.interval_us(),
+                        .contract = {.priority = message.priority(),
+                                     .guaranteed_hz = message.guaranteed_hz(),
+                                     .may_duplicate = message.may_duplicate(),
+                                     .group = message.group()}};
+  if (message.deadline_ms() > 0) hosted.contract.deadline = Millis(message.deadline_ms());
+  TIDELINE_TRY(hosted.first, read_route_terms(message.first(), 1));
+  TIDELINE_TRY(hosted.fallback, read_route_terms(message.fallback(), 0));
+  return hosted;
+}
+
 }  // namespace
 
 std::vector<std::string> TaskProgram::needs() const {
@@ -295,8 +354,9 @@ std::vector<std::string> TaskProgram::needs() const {
 std::string write_task_program(const TaskProgram& program) {
   proto::TaskProgram message;
   for (const std::string& feature : program.needs()) message.add_needs(feature);
-  if (message.needs().empty()) return {};
+  if (message.needs().empty() && !program.dispatch) return {};
   message.set_version(kTaskProgramVersion);
+  if (program.dispatch) write_dispatch(*program.dispatch, *message.mutable_dispatch());
   if (program.signal) message.set_signal(write_signal_section(*program.signal));
   message.set_drop(program.drop);
   message.mutable_state()->Add(program.state.begin(), program.state.end());
@@ -359,6 +419,9 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   }
   if (message.has_two_party()) {
     TIDELINE_TRY(program.two_party, read_two_party(message.two_party()));
+  }
+  if (message.has_dispatch()) {
+    TIDELINE_TRY(program.dispatch, read_dispatch(message.dispatch()));
   }
   const std::vector<std::string> understood = program.needs();
   for (const std::string& feature : message.needs())

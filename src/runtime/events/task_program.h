@@ -15,6 +15,7 @@
 #include "models/gates/filter_rule.h"
 #include "models/model/gate_section.h"
 #include "models/signal/signal_section.h"
+#include "runtime/events/hosted_dispatch.h"
 #include "runtime/events/model_signature.h"
 #include "runtime/executors/hosted_private.h"
 #include "runtime/executors/hosted_tiles.h"
@@ -41,6 +42,7 @@ struct TaskProgram {
   std::vector<HostedFilter> filters = {};  // by rising position
   std::optional<HostedTiles> tiles = {};
   std::optional<HostedPrivate> two_party = {};
+  std::optional<HostedDispatch> dispatch = {};  // only to a peer with kCapStreamDispatch
 
   bool takes_crops() const { return !crops_key.empty() && !then; }
   // What a node must support, for messages too. Empty: every node that reads cameras runs the task.
@@ -48,7 +50,7 @@ struct TaskProgram {
   bool operator==(const TaskProgram&) const = default;
 };
 
-// Empty for a program that needs nothing.
+// Empty for a program that needs nothing and has no `dispatch`.
 std::string write_task_program(const TaskProgram& program);
 // kUnsupported names a feature of a later release; kInvalidArgument for anything else.
 Result<TaskProgram> parse_task_program(std::string_view bytes);

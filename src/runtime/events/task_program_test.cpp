@@ -24,6 +24,25 @@ TEST(TaskProgram, AFeatureOfALaterReleaseIsRefusedByName) {
   EXPECT_FALSE(parse_task_program(write_task_program({.silence = SilenceGate()})));
 }
 
+TEST(TaskProgram, TermsForTheDispatcherReadBackNeedNothingAndAreChecked) {
+  const TaskProgram program{
+      .dispatch = HostedDispatch{.interval_us = 200'000,
+                                 .contract = {.priority = -3, .guaranteed_hz = 2, .deadline = Millis(900), .group = "doors"},
+                                 .first = {.latency = Millis(80), .link = "gateway->server ", .link_time = Millis(40)},
+                                 .fallback = {.engine = "gateway", .workers = 2, .share = 0, .is_last_resort = true}}};
+  EXPECT_THAT(program.needs(), testing::IsEmpty());
+  EXPECT_EQ(parse_task_program(write_task_program(program)).value(), program);
+  const auto is_refused = [&](void (*damage)(HostedDispatch&)) {
+    TaskProgram damaged = program;
+    damage(*damaged.dispatch);
+    return !parse_task_program(write_task_program(damaged));
+  };
+  EXPECT_TRUE(is_refused([](HostedDispatch& terms) { terms.interval_us = 0; }));
+  EXPECT_TRUE(is_refused([](HostedDispatch& terms) { terms.contract.priority = -1001; }));
+  EXPECT_TRUE(is_refused([](HostedDispatch& terms) { terms.first.latency = Millis::max(); }));
+  EXPECT_TRUE(is_refused([](HostedDispatch& terms) { terms.fallback.workers = 0; }));
+}
+
 TEST(TaskProgram, TilesReadBackAndUnsafeOnesAreRefused) {
   wire::StartStream plan{.task = "tiles", .camera = "tiles", .roots = {0}, .outputs = {{"y", DType::kFloat32, {1, 4, 5, 3}}}};
   plan.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
