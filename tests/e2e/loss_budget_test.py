@@ -144,6 +144,33 @@ class LossBudget(unittest.TestCase):
             self.assertLess(self.door()["lowered_rate_hz"], 25)
             self.assertNotIn("h264", self.wait_for_line("'door': .*within the budget.*")[0])
 
+    def test_a_fit_and_a_new_reservation_restart_no_task_or_encoder(self):
+        def encoders():
+            return self.log("gateway").count("is encoded by")
+
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        yard = {"name": "yard", "model": "net", "source": "gateway", "rate": "1/s", "deadline": "5s", "node": "gateway"}
+        write_json(self.folder / "fleet.yaml", fleet | {"tasks": [self.task, yard]})
+        with self.fleet():
+            self.wait_for_line("reloaded")
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()))
+            before = encoders()
+            self.assertGreater(before, 0)
+            # The task reserves more of a slower server.
+            profile = json.loads((self.folder / "server.json").read_text())
+            profile["blocks"][3]["time_ms"] = 2
+            write_json(self.folder / "server.json", profile | {"whole_ms": 2})
+            self.tideline("fleet reload fleet.yaml")
+            seen = len(self.events())
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()[seen:]))
+            self.assertEqual(encoders(), before)
+            self.assertNotIn("restarted", self.log())
+            for task in "door", "yard":
+                numbers = [event["number"] for event in self.events() if event["task"] == task]
+                self.assertEqual(numbers, sorted(set(numbers)))
+
     def test_frames_are_divided_between_the_gateway_and_video(self):
         profile = json.loads((self.folder / "server.json").read_text())
         profile["blocks"][3]["time_ms"] = 30
@@ -168,6 +195,7 @@ class LossBudget(unittest.TestCase):
         self.write_fleet()
         with self.fleet():
             self.wait_for_line(r"reloaded.*net/int8\.")
+            self.assertNotIn("restarted", self.log())
         next(self.folder.glob("site.yaml.profiles/max-loss/*/*.onnx")).write_text("damaged")
         with self.fleet():
             self.wait_for_line("(?s)planned exactly.*reloaded")

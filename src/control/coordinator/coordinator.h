@@ -235,6 +235,8 @@ class Coordinator {
     bool needs_local() const { return awaits_upload() && upload->needs_local; }
     bool runs_at(const Place& where) const { return runner && !deployment && !is_lost && runner->ways() == where.ways; }
     double present_rate_share() const { return interim ? interim->ways.front().rate_share : rate_share; }
+    // Whether the plan uses a lossy option that its budget does not allow.
+    bool is_withdrawn(const Plan& route) const;
     bool is_moving() const { return deployment || awaits_upload(); }
   };
   // One that was submitted and that the fleet's file has no model or node for any more. It stays as it was stored.

@@ -1,4 +1,5 @@
-// Tasks with `max_loss`: a BudgetKeeper changes their stored options, and a reload brings those into the plan.
+// Tasks with `max_loss`: a BudgetKeeper changes their stored options, and a reload brings those into the plan. It restarts no
+// task.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -8,8 +9,18 @@
 #include "control/coordinator/coordinator.h"
 #include "core/base/log.h"
 #include "core/codec/video.h"
+#include "planning/plan/image_cuts.h"
 
 namespace tideline::fleet {
+
+bool Coordinator::Task::is_withdrawn(const Plan& route) const {
+  const std::string name = option_name(route);
+  const bool is_fitted = route.variant.find(kSceneSeparator) != std::string::npos;
+  if (!task.max_loss || (!is_fitted && std::ranges::none_of(route.codecs, is_image_codec))) return false;
+  return std::ranges::none_of(task.lossy.options, [&](const LossyOption& option) {
+    return option.variant == route.variant && option_name(option) == name;
+  });
+}
 
 void Coordinator::keep_budgets() {
   const auto report = [this](LogLevel, const std::string& line) {

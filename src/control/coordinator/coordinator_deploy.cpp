@@ -156,7 +156,6 @@ void Coordinator::begin(Task& task) {
                                 .cameras = task.cameras,
                                 .transport = transport_,
                                 .pool = *pool_,
-                                .cluster = task.place->cluster,
                                 .sink = sink_of(task),
                                 .crops = feeds_.crops_of(task.task),
                                 .tile_pool = tile_pool_,
@@ -166,6 +165,7 @@ void Coordinator::begin(Task& task) {
   // Requests are done sooner on the new nodes than behind the queue of a slow one, unless they would cross a narrow link.
   const TaskRunner::Change change{.ways = deployment->place.ways,
                                   .cluster = task.place->cluster,
+                                  .fitted = fitted_variants_of(setup_.fleet, models_, task.task.model),
                                   .is_lost = std::exchange(task.is_lost, false),
                                   .working = working_plans(task, deployment->place, !uploads_slowly)};
   // Tasks that wait for an upload must not hold up the start or the fail-over of others.
@@ -183,7 +183,7 @@ void Coordinator::begin(Task& task) {
         done = Error{ErrorCode::kCancelled, "[fleet] interrupted"};
       } else if (deployment->runner) {
         done = deployment->runner->change(change, deployment->cancel);
-      } else if (auto runner = TaskRunner::deploy(setup, deployment->place.ways, deployment->cancel)) {
+      } else if (auto runner = TaskRunner::deploy(setup, change, deployment->cancel)) {
         deployment->runner = std::move(*runner);
         if (end_predecessor()) deployment->runner->skip_frame();
         // What failed elsewhere says nothing of how it is here.

@@ -50,6 +50,12 @@ bool has_same_nodes(const std::vector<const Profile*>& before, const std::vector
   return std::ranges::equal(before, after, [](const Profile* a, const Profile* b) { return (a == nullptr) == (b == nullptr); });
 }
 
+// The position of the one with its name and content; their number if there is none.
+std::size_t equal_model(const HeldModels& models, const HeldModel& model) {
+  const auto is_equal = [&](const auto& other) { return other->name == model.name && other->fingerprint == model.fingerprint; };
+  return static_cast<std::size_t>(std::ranges::find_if(models, is_equal) - models.begin());
+}
+
 void warn_if_failed(const Status& status) {
   if (!status) log(LogLevel::kWarning, status.error().message);
 }
@@ -137,14 +143,18 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
 }
 
 Status Coordinator::carry_models(Edit& edit) const {
+  // Fitted variants stay together. Otherwise those of each scene would keep all models of another load in memory.
+  bool has_new_variants = false;
+  for (std::size_t m = 0; m < edit.models.size(); ++m)
+    has_new_variants =
+        has_new_variants || (edit.setup.fleet.models[m].is_fitted && equal_model(models_, *edit.models[m]) == models_.size());
   for (std::size_t m = 0; m < edit.models.size(); ++m) {
     std::shared_ptr<HeldModel>& model = edit.models[m];
     model->inputs.publisher = publisher_;
-    const std::size_t present = model_index(setup_.fleet, model->name);
-    // Otherwise each scene's variants would keep all models of another load in memory.
-    if (const FleetModel& own = edit.setup.fleet.models[m]; own.is_fitted && edit.models[own.full_model]->owner == model->owner)
+    if (const FleetModel& own = edit.setup.fleet.models[m];
+        own.is_fitted && (has_new_variants || edit.models[own.full_model]->owner == model->owner))
       continue;
-    if (present < models_.size() && models_[present]->fingerprint == model->fingerprint) model = models_[present];
+    if (const std::size_t present = equal_model(models_, *model); present < models_.size()) model = models_[present];
     if (edit.setup.fleet.models[m].is_live && !model->inputs.frames)
       return Error{ErrorCode::kUnsupported,
                    fmt::format("[fleet] standard input is already open, and cannot be handed to a new or changed model '{}': "
@@ -166,6 +176,8 @@ bool Coordinator::can_go_on(const Task& task, const FleetTask& next, const Edit&
   FleetTask same = numbered_like(task.task, next);
   same.answers = next.answers;
   same.priority = next.priority;
+  // So does a new fit. The checks of a runner belong to the folder.
+  if (same.lossy.folder == next.lossy.folder) same.lossy = next.lossy;
   // A node that publishes has its own copy of the zones.
   if (next.node_sinks.empty()) same.zones = next.zones;
   std::vector<std::size_t> nodes = task.nodes;
@@ -236,8 +248,8 @@ SiteChanges Coordinator::changes_of(const Edit& edit, const std::vector<EditedTa
   for (std::size_t m = 0; m < edit.models.size(); ++m) {
     const std::size_t present = model_index(setup_.fleet, edit.models[m]->name);
     const bool is_new = present == models_.size();
-    const bool is_same =
-        !is_new && models_[present] == edit.models[m] && has_same_times(setup_.profiles.of[present], edit.setup.profiles.of[m]);
+    const bool is_same = !is_new && models_[present]->fingerprint == edit.models[m]->fingerprint &&
+                         has_same_times(setup_.profiles.of[present], edit.setup.profiles.of[m]);
     changes.add(kModels, is_new ? kAdded : is_same ? kKept : kChanged, edit.models[m]->name);
   }
   for (const auto& model : models_)
@@ -261,6 +273,13 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
       tasks_.push_back(std::make_unique<Task>());
     Task& task = *tasks_.back();
     if (next.goes_on) next.listed.task.camera = task.task.camera;
+    if (next.goes_on && task.task.lossy != next.listed.task.lossy) {
+      // It is planned afresh with its new options. Its runner goes on until the new plan says where to.
+      task.home.reset();
+      task.has_settled_variant = false;
+      task.place.reset();
+      task.plan = {};
+    }
     task.task = std::move(next.listed.task);
     task.spec = std::move(next.listed.spec);
     if (next.goes_on) continue;
@@ -295,11 +314,16 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
 void Coordinator::replace_site(Edit& edit) {
   CoordinatorSetup& next = edit.setup;
   const bool has_new_cluster = next.fleet.cluster != setup_.fleet.cluster;
+  // What is known of slow nodes and links outlasts a fit.
+  bool has_other_models = false;
+  for (std::size_t m = 0; m < models_.size(); ++m)
+    has_other_models =
+        has_other_models || (!setup_.fleet.models[m].is_fitted && std::ranges::count(edit.models, models_[m]) == 0);
   // It refers to the fleet and the models.
   costs_.reset();
   FleetProfiles profiles = next.profiles;
   for (const auto& [key, rows] : setup_.profiles.for_frames) {
-    const auto m = static_cast<std::size_t>(std::ranges::find(edit.models, models_[key.first]) - edit.models.begin());
+    const std::size_t m = equal_model(edit.models, *models_[key.first]);
     const std::vector<const Profile*>& was = setup_.profiles.of[key.first];
     if (m < edit.models.size() && has_same_nodes(was, profiles.of[m]) && has_same_times(was, profiles.of[m]))
       profiles.for_frames[{m, key.second}] = rows;
@@ -316,7 +340,7 @@ void Coordinator::replace_site(Edit& edit) {
   setup_.withheld_tasks = std::move(next.withheld_tasks);
   const bool has_replaced_models =
       std::ranges::any_of(models_, [&](const auto& model) { return std::ranges::find(edit.models, model) == edit.models.end(); });
-  if (has_new_cluster || has_replaced_models) make_controller();
+  if (has_new_cluster || has_other_models) make_controller();
   if (has_replaced_models) replaced_models_ = models_;
   models_ = std::move(edit.models);
   if (std::ranges::any_of(setup_.fleet.models, &FleetModel::is_live)) has_opened_stdin_ = true;

@@ -93,7 +93,7 @@ void Coordinator::keep_routes_as_standbys(const Task& task, Place& place) const 
     const bool is_down = crosses_outage(path.nodes()) || basis.nodes.contains(path.server) ||
                          link_between(*place.cluster, path.gateway, path.server) == SitePath::kNoLink;
     if (!way.is_offloaded() || is_down || crosses_power_budget(way) || has_way_to(place.ways, way.source, path.server)) continue;
-    if (has_two_plans(way.source)) continue;
+    if (has_two_plans(way.source) || task.is_withdrawn(way.plan)) continue;
     way.shares.clear();
     way.terms.share = 0;
     std::ranges::copy(path.nodes(), std::back_inserter(place.nodes));

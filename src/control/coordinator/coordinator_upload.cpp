@@ -19,8 +19,9 @@ namespace {
 // Servers that have the segments usually say so within this time.
 constexpr std::chrono::milliseconds kUploadCheckTime{400};
 
-Status push_segments(const FleetTask& task, const LoadedModel& loaded, const std::vector<TaskRunner::SourcePlan>& ways,
-                     Cluster cluster, Transport& transport, const CancelToken& cancel) {
+Status push_segments(const FleetTask& task, const LoadedModel& loaded, const FittedVariants& fitted,
+                     const std::vector<TaskRunner::SourcePlan>& ways, Cluster cluster, Transport& transport,
+                     const CancelToken& cancel) {
   // Gates divide the segments, and are off if the results stay on another node.
   ActiveGates gates;
   if (cluster.result_to == ResultTo::kSource.place || task.frames.is_on_node()) {
@@ -30,7 +31,8 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const std
   for (const TaskRunner::SourcePlan& way : ways) {
     if (way.terms.share <= 0) continue;
     cluster.source = static_cast<NodeId>(task.sources[way.source].node);
-    TIDELINE_TRY(const LoadedModel* runs, variant_of(loaded, way.plan.variant));
+    const auto own = fitted.find(way.plan.variant);
+    TIDELINE_TRY(const LoadedModel* runs, variant_of(own != fitted.end() ? *own->second : loaded, way.plan.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(way.plan, cluster, runs->chain));
     TIDELINE_CHECK_OK(
         ClusterClient(transport, cluster).push(runs->model, runs->chain, way.plan, cancel, {}, gates.exits, gates.caches));
@@ -100,16 +102,17 @@ void Coordinator::follow_upload(Task& task) {
   if (upload.is_done || upload.attempt.valid() || now < upload.retry_at) return;
   const auto outcome = std::make_shared<std::promise<Status>>();
   upload.attempt = outcome->get_future();
-  upload.is_done = !uploading_->post(
-      [this, outcome, own = task.task, model = models_[task.task.model], place = *task.place, cancel = upload.cancel] {
-        Status done;
-        guarded("uploading a model",
-                [&] { done = push_segments(own, *model->inputs.loaded, place.ways, *place.cluster, transport_, cancel); });
-        outcome->set_value(std::move(done));
-        const std::scoped_lock lock(mutex_);
-        has_changed_ = true;
-        changed_.notify_all();
-      });
+  upload.is_done = !uploading_->post([this, outcome, own = task.task, model = models_[task.task.model],
+                                      fitted = fitted_variants_of(setup_.fleet, models_, task.task.model), place = *task.place,
+                                      cancel = upload.cancel] {
+    Status done;
+    guarded("uploading a model",
+            [&] { done = push_segments(own, *model->inputs.loaded, fitted, place.ways, *place.cluster, transport_, cancel); });
+    outcome->set_value(std::move(done));
+    const std::scoped_lock lock(mutex_);
+    has_changed_ = true;
+    changed_.notify_all();
+  });
   if (upload.is_done) upload.attempt = {};
 }
 
@@ -117,6 +120,7 @@ bool Coordinator::keeps_routes_during_upload(const Task& task) const {
   const auto is_gateway = [&](std::size_t node) { return std::ranges::count(task.plan.routes, node, &TaskRoute::gateway) > 0; };
   // The reservations of a plan on the gateway alone may be promised to others by now.
   if (task.runs_locally || (!task.computing_nodes.empty() && std::ranges::all_of(task.computing_nodes, is_gateway))) return false;
+  if (std::ranges::any_of(task.runner_ways, [&](const auto& way) { return task.is_withdrawn(way.plan); })) return false;
   if (task.runner) return !task.is_lost && !is_route_down(task) && !(is_route_slow(task) && task.traffic->is_late());
   // That of a task with a budget may run a withdrawn option.
   if (task.predecessor) return !task.task.max_loss && !task.predecessor->take_lost();

@@ -18,7 +18,13 @@ namespace {
 // Protobuf's limit, so no model that has been loaded is larger.
 constexpr std::uint64_t kFingerprintedBytesMax = std::uint64_t{1} << 31;
 
-std::string fingerprint_of(const FleetModel& model, const HeldModel& held) {
+bool is_fitted_variant_of(const FleetModel& model, std::size_t full_model) {
+  return model.is_fitted && model.full_model == full_model;
+}
+
+// Without the fitted variants, which change no running route.
+std::string fingerprint_of(const Fleet& fleet, std::size_t number, const HeldModel& held) {
+  const FleetModel& model = fleet.models[number];
   const LoadedModel& loaded = *held.inputs.loaded;
   std::vector<std::string> files{model.config};
   // The stand-in of a public file is the same for all weights.
@@ -28,7 +34,12 @@ std::string fingerprint_of(const FleetModel& model, const HeldModel& held) {
     if (const auto* filter = std::get_if<ModelGate>(&gate))
       files.insert(files.end(), {filter->file, filter->config.empty() ? input_config_beside(filter->file) : filter->config});
   std::string all = fmt::format("{} {}\n{}\n", held.key, model.is_live, fmt::join(loaded.labels, "\n"));
-  for (const LoadedVariant& variant : loaded.variants) all += variant.loaded ? model_key(*variant.loaded) : "";
+  for (const LoadedVariant& variant : loaded.variants) {
+    const auto is_fitted = [&](const FleetModel& other) {
+      return is_fitted_variant_of(other, number) && other.variant == variant.name;
+    };
+    if (variant.loaded && std::ranges::none_of(fleet.models, is_fitted)) all += model_key(*variant.loaded);
+  }
   for (const std::string& file : files) {
     if (file.empty()) continue;
     // A filter model of the hub is known by its name.
@@ -61,10 +72,18 @@ Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel
         std::ranges::any_of(fleet.cluster.nodes, [](const Node& node) { return !node.device.empty() && node.device != "cpu"; });
     if (const auto group = groups.find(m); group != groups.end()) held->group = &group->second;
     held->key = model_key(models[m]);
-    held->fingerprint = fingerprint_of(fleet.models[m], *held);
+    held->fingerprint = fingerprint_of(fleet, m, *held);
     all.push_back(std::move(held));
   }
   return all;
+}
+
+FittedVariants fitted_variants_of(const Fleet& fleet, const HeldModels& models, std::size_t full_model) {
+  FittedVariants variants;
+  for (std::size_t m = 0; m < models.size(); ++m)
+    if (is_fitted_variant_of(fleet.models[m], full_model))
+      variants[fleet.models[m].variant] = {models[m], models[m]->inputs.loaded};
+  return variants;
 }
 
 std::vector<std::string> keys_of(const HeldModels& models) {

@@ -2,6 +2,7 @@
 // as their requests and streams need it.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -29,5 +30,9 @@ struct HoldOptions {
 Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel>& models, const FleetGroups& groups,
                                const std::shared_ptr<const void>& owner, const HoldOptions& options, const Control& control);
 std::vector<std::string> keys_of(const HeldModels& models);
+
+// By name. Fits bring and remove such variants, so the full model that a running task holds may not have them.
+using FittedVariants = std::map<std::string, std::shared_ptr<const LoadedModel>>;
+FittedVariants fitted_variants_of(const Fleet& fleet, const HeldModels& models, std::size_t full_model);
 
 }  // namespace tideline::fleet

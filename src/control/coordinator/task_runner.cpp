@@ -33,14 +33,15 @@ TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
                                                     setup_.sink.fell_short));
 }
 
-Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel) {
+Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, const Change& first, const CancelToken& cancel) {
   std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup)));
-  TIDELINE_CHECK_OK(runner->change({.ways = std::move(ways), .cluster = runner->setup_.cluster}, cancel));
+  TIDELINE_CHECK_OK(runner->change({.ways = first.ways, .cluster = first.cluster, .fitted = first.fitted}, cancel));
   return runner;
 }
 
-Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
+Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Change& change,
                                  const CancelToken& cancel) {
+  const Cluster& cluster = *change.cluster;
   if (setup_.cameras) {
     const SourcePlan& first = ways.front();
     CameraRoutes routes{.plan = first.plan, .rate_share = first.rate_share, .terms = first.terms};
@@ -55,6 +56,8 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
   for (const SourcePlan& way : ways) {
     PlanRoute& route = plans.emplace_back(way.plan, setup_.with_shares ? way.shares : NodeShares{});
     if (way.terms.share <= 0 && plans.size() > 1) route.stands_in_for = ways.front().plan;
+    if (const auto fitted = change.fitted.find(way.plan.variant); fitted != change.fitted.end())
+      route.variant = fitted->second.get();
     terms.routes.push_back(way.terms);
   }
   return sources_[source]->deploy(std::move(plans), std::move(terms), ways.front().rate_share < 1, cluster, cancel);
@@ -108,7 +111,7 @@ Status TaskRunner::change(Change next, const CancelToken& cancel) {
   for (std::size_t source = 0; source < setup_.task.sources.size(); ++source) {
     const std::vector<SourcePlan> ways = ways_from(source, next.ways), previous = ways_from(source, before);
     if (!ways.empty() && (next.is_lost || next.working || ways != previous))
-      TIDELINE_CHECK_OK(deploy_source(source, ways, *next.cluster, cancel));
+      TIDELINE_CHECK_OK(deploy_source(source, ways, next, cancel));
   }
   ways_ = std::move(next.ways);
   return {};

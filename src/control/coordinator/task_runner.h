@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "control/coordinator/held_model.h"
 #include "control/coordinator/task_cameras.h"
 #include "control/tasks/task_source.h"
 
@@ -49,15 +50,22 @@ class TaskRunner {
     std::shared_ptr<TaskCameras> cameras;  // of a task whose nodes read them; null: it sends from here
     Transport& transport;
     ThreadPool& pool;
-    std::shared_ptr<const Cluster> cluster;
     RequestSink sink;
     std::shared_ptr<CropFeed> crops = nullptr;        // as TaskSource has it
     std::shared_ptr<TilePool> tile_pool = nullptr;    // the same
     std::shared_ptr<LossCheck> loss_check = nullptr;  // of a task with `max_loss`
   };
+  struct Change {
+    std::vector<SourcePlan> ways;
+    std::shared_ptr<const Cluster> cluster;
+    FittedVariants fitted = {};
+    bool is_lost = false;  // nodes have lost the plans: unchanged ones are installed again too
+    // Of the present routes, only those with these plans work: the requests of the others are retried. Nothing: all work.
+    std::optional<std::vector<Plan>> working = {};
+  };
   // Everything that `setup` refers to must outlive it. kOverloaded when a node has no capacity. Nodes read their cameras from now
   // on; sources in this process wait for start().
-  static Result<std::shared_ptr<TaskRunner>> deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel);
+  static Result<std::shared_ptr<TaskRunner>> deploy(Setup setup, const Change& first, const CancelToken& cancel);
   ~TaskRunner();
   TaskRunner(const TaskRunner&) = delete;
   TaskRunner& operator=(const TaskRunner&) = delete;
@@ -71,13 +79,6 @@ class TaskRunner {
   bool is_sending() const;
   // Not while change() runs.
   const std::vector<SourcePlan>& ways() const { return ways_; }
-  struct Change {
-    std::vector<SourcePlan> ways;
-    std::shared_ptr<const Cluster> cluster;
-    bool is_lost = false;  // nodes have lost the plans: unchanged ones are installed again too
-    // Of the present routes, only those with these plans work: the requests of the others are retried. Nothing: all work.
-    std::optional<std::vector<Plan>> working = {};
-  };
   // Goes on under other plans, on any nodes, without a pause. After an error it may be called again; requests may be waiting for
   // that.
   Status change(Change next, const CancelToken& cancel);
@@ -98,8 +99,7 @@ class TaskRunner {
 
  private:
   explicit TaskRunner(Setup setup);
-  Status deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
-                       const CancelToken& cancel);
+  Status deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Change& change, const CancelToken& cancel);
 
   const Setup setup_;
   std::vector<SourcePlan> ways_;

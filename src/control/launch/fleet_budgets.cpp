@@ -33,15 +33,6 @@ Result<std::string> content_key(const FleetModel& model) {
   return key;
 }
 
-Status check_tasks_can_restart(const Fleet& fleet, std::size_t model) {
-  for (const FleetTask& task : fleet.tasks)
-    if (task.model == model && reads_whole_video(task))
-      return Error{ErrorCode::kUnsupported, fmt::format("[fleet] `max_loss` restarts the tasks of its model, and task '{}' would "
-                                                        "begin its video again: remove its `drop: none`, or use `run --max-loss`",
-                                                        task.name)};
-  return {};
-}
-
 // What read_scene() can open; empty: only requests bring its frames.
 std::string scene_source(const Fleet& fleet, const FleetTask& task) {
   if (task.frames.kind == FrameOrigin::Kind::kModel) return fleet.models[task.model].input;
@@ -64,7 +55,6 @@ Status load_lossy_options(const TaskCaller& caller, Fleet& fleet) {
   for (FleetTask& task : fleet.tasks) {
     if (!task.max_loss) continue;
     if (!contents.contains(task.model)) {
-      TIDELINE_CHECK_OK(check_tasks_can_restart(fleet, task.model));
       TIDELINE_TRY(contents[task.model], content_key(fleet.models[task.model]));
     }
     std::string key = fmt::format("{} {} {}", contents[task.model], allowed_loss(fleet, task), scene_key(fleet, task));

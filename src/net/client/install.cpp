@@ -1,10 +1,12 @@
 // The second half of deploying a plan: its nodes are told their stages, and later requests go to it.
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/codec/video.h"
 #include "net/client/reach.h"
 #include "net/client/stage_cache.h"
 #include "net/wire/cache_rule.h"
@@ -13,6 +15,15 @@ namespace tideline {
 namespace {
 
 bool has_share(const wire::ProgramStage& stage) { return stage.share != wire::Share{}; }
+
+bool codes_video(const wire::ProgramStage& stage) { return is_scaled_video(stage.codec_in) || is_scaled_video(stage.codec_out); }
+
+// A stage that has no share of a kind cannot get one later, nor give it up.
+bool differs_only_in_amounts(wire::ProgramStage stage, const wire::ProgramStage& other) {
+  const wire::Share share = std::exchange(stage.share, other.share);
+  return stage == other && (share.compute_ppm > 0) == (other.share.compute_ppm > 0) &&
+         (share.link_bytes_per_s > 0) == (other.share.link_bytes_per_s > 0);
+}
 
 bool keeps_answer(const wire::ProgramStage& stage) { return stage.keeps_answer; }
 
@@ -246,7 +257,41 @@ class ClusterClient::Turn {
   // What is on the nodes is not what it was.
   void has_changed() { has_changed_ = true; }
 
+  // Whether `next` is the present plan with other shares, and installing it would restart a video stream.
+  bool can_change_shares(const Deployed& next) const {
+    const auto is_alike = [](const Deployed::Part& part, const Deployed::Part& other) {
+      return part.way.via == other.way.via && std::ranges::equal(part.stages, other.stages, differs_only_in_amounts);
+    };
+    const auto has_video = [](const Deployed::Part& part) { return std::ranges::any_of(part.stages, codes_video); };
+    return std::ranges::any_of(next.parts, has_video) && next.variant == plan_->variant &&
+           std::ranges::equal(plan_->parts, next.parts, is_alike) &&
+           !std::ranges::equal(plan_->parts, next.parts, {}, &Deployed::Part::stages, &Deployed::Part::stages);
+  }
+  // The running stages stay, with their encoder and decoder. After an error they keep their shares too.
+  Status change_shares(const Deployed& next, const Patience& patience) {
+    Status changed = announce_shares(next, patience);
+    if (!changed) {
+      (void)announce_shares(*plan_, deadline_in(limits::kConnectTimeout));
+      return changed;
+    }
+    for (std::size_t i = 0; i < next.parts.size(); ++i) plan_->parts[i].stages = next.parts[i].stages;
+    return {};
+  }
+
  private:
+  // All stages of a session have the share that was installed last. Copies without video carry it, in an epoch before all plans.
+  Status announce_shares(const Deployed& plan, const Patience& patience) {
+    Deployed carrier;
+    carrier.parts = plan.parts;
+    for (Deployed::Part& part : carrier.parts)
+      for (wire::ProgramStage& stage : part.stages)
+        for (Codec* codec : {&stage.codec_in, &stage.codec_out})
+          if (is_scaled_video(*codec)) *codec = {};
+    Status installed = client_.install(carrier, patience);
+    client_.uninstall(carrier);
+    return installed;
+  }
+
   ClusterClient& client_;
   const std::shared_ptr<Deployed> plan_;
   bool is_mine_ = false;
@@ -386,6 +431,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
   // A node has one share for a session, the one installed last. A request that put the old plan back would restore the old share.
   const auto has_shares = [](const Deployed::Part& part) { return std::ranges::any_of(part.stages, has_share); };
   if (before && std::ranges::any_of(before->parts, has_shares)) TIDELINE_CHECK_OK(take_turn());
+  if (turn && turn->can_change_shares(*next)) return turn->change_shares(*next, patience);
   Status installed = install(*next, patience);
   if (!installed && installed.error().code == ErrorCode::kOverloaded && before) {
     // Both plans at once are too much for some node. No request may put the old one back while the new one takes its place.

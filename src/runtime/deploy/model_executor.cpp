@@ -212,7 +212,7 @@ Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& 
   DeployReport report;
   if (!plan.tiling) {
     if (route.stands_in_for) active.caches = standby_caches(active.caches, loaded_.chain, plan, *route.stands_in_for, cluster_);
-    TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active, route.stands_in_for.has_value()));
+    TIDELINE_TRY(report, deploy_cuts(*client_, route, control, active, route.stands_in_for.has_value()));
     TIDELINE_CHECK_OK(tally_->follow(plan, cluster_, active));
     use(executor_of(client_, plan), active);
     follow_input_form(plan);
@@ -264,12 +264,13 @@ Result<DeployReport> ModelExecutor::open(const GroupRoute& route, const Control&
   return DeployReport();
 }
 
-Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares,
-                                                const Control& control, ActiveGates& active, bool is_standby) {
-  TIDELINE_TRY(const LoadedModel* runs, variant_of(loaded_, plan.variant));
+Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const PlanRoute& route, const Control& control,
+                                                ActiveGates& active, bool is_standby) {
+  const Plan& plan = route.plan;
+  TIDELINE_TRY(const LoadedModel* runs, variant_of(route.variant != nullptr ? *route.variant : loaded_, plan.variant));
   TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, runs->chain));
   const auto deploy_active = [&] {
-    return client.deploy(runs->model, runs->chain, plan, control.cancel, push_progress(control), shares, active.exits,
+    return client.deploy(runs->model, runs->chain, plan, control.cancel, push_progress(control), route.shares, active.exits,
                          active.caches);
   };
   auto report = deploy_active();
@@ -327,7 +328,7 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
     ActiveGates gates = active;
     gates.caches = standby_caches(active.caches, loaded_.chain, known.plan, plans->known(first).plan, cluster_);
     TIDELINE_CHECK_OK(installations->add(
-        cancel, [&](const Control& own) { return deploy_cuts(*client, known.plan, {}, own, gates, id != first); }));
+        cancel, [&](const Control& own) { return deploy_cuts(*client, {known.plan}, own, gates, id != first); }));
     return executor_of(client, known.plan);
   };
   options.observe = [this, plans](adapt::PlanId id, const InferResponse& response, std::uint32_t others) {

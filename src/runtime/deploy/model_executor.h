@@ -93,8 +93,8 @@ class ModelExecutor final : public Executor {
   // Applies the table of rules to a route with these features, and returns the gates that work on it.
   Result<ActiveGates> gates_for(Features route);
   // `is_standby`: a node that refuses a shared cache gets a private one, as it does when unattended.
-  Result<DeployReport> deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares, const Control& control,
-                                   ActiveGates& active, bool is_standby = false);
+  Result<DeployReport> deploy_cuts(ClusterClient& client, const PlanRoute& route, const Control& control, ActiveGates& active,
+                                   bool is_standby = false);
   std::shared_ptr<Executor> executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const;
   void add_note(const std::string& note);
   void follow_input_form(const Plan& plan);

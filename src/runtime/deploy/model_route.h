@@ -12,6 +12,7 @@ namespace tideline {
 
 struct GroupChoice;
 struct GroupModel;
+struct LoadedModel;
 struct PrivateRun;
 
 // The whole model in this process. REQUIRES: it has no exit gates or feature caches, which need a node.
@@ -24,6 +25,8 @@ struct PlanRoute {
   Plan plan;
   NodeShares shares = {};
   std::optional<Plan> stands_in_for = {};  // of a standby: the task's first plan
+  // The plan's variant, if the host's model does not have it. Needed only while the route is deployed.
+  const LoadedModel* variant = nullptr;
 };
 
 // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another plan.
