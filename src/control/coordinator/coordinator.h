@@ -7,7 +7,7 @@
 //   - A node that does not answer is found within a few seconds. The site is then planned without it (replan.h): its
 //     tasks move to another server or gateway where there is room, and the others are down. All return when the node does.
 //   - The plan follows what is learnt meanwhile (plan_costs.h): full profiles, and the frames and decoding of cameras.
-//   - When tasks are late because a node or a link is slower than planned, the site is planned with the measured speed
+//   - When tasks stay late because a node or a link is slower than planned, the site is planned with the measured speed
 //     (fleet_controller.h). Requests in flight end under their plan, or are retried on the next if their route is down.
 //   - Whatever has happened, review() compares what runs with what should run (coordinator_review.cpp): it retries what has
 //     failed, and adopts the plan of a fresh start if that is clearly better. Only an invalid configuration is final.
@@ -53,6 +53,7 @@
 #include "control/coordinator/held_model.h"
 #include "control/coordinator/node_watch.h"
 #include "control/coordinator/plan_costs.h"
+#include "control/coordinator/shortfall_timer.h"
 #include "control/coordinator/site_edit.h"
 #include "control/coordinator/site_probes.h"
 #include "control/coordinator/site_streams.h"
@@ -187,10 +188,6 @@ class Coordinator {
     std::optional<SteadyTime> at;
     bool is_active = false;  // the task is planned without a measurement
   };
-  // A time in which a task was late again and again, or on its standby.
-  struct Shortfall {
-    Millis since{0}, latest{0};
-  };
   struct Task {
     FleetTask task;
     std::string spec;      // as in the store
@@ -222,7 +219,7 @@ class Coordinator {
     std::optional<SteadyTime> failing_since;          // its deployment has failed since then, as for want of shares
     SteadyTime again{};                               // when to try that again
     bool was_admitted = false;                        // at any time; it then gets a lower rate rather than none
-    std::optional<Shortfall> shortfall;
+    ShortfallTimer shortfall;
     Remeasuring remeasuring;
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
@@ -237,6 +234,7 @@ class Coordinator {
     double present_rate_share() const { return interim ? interim->ways.front().rate_share : rate_share; }
     // Whether the plan uses a lossy option that its budget does not allow.
     bool is_withdrawn(const Plan& route) const;
+    bool has_second_route() const { return cameras ? cameras->has_standby() : runner_ways.size() > task.sources.size(); }
     bool is_moving() const { return deployment || awaits_upload(); }
   };
   // One that was submitted and that the fleet's file has no model or node for any more. It stays as it was stored.
@@ -360,8 +358,6 @@ class Coordinator {
   bool switch_because(const std::string& why, bool counts_stopped_tasks, const std::function<void()>& change);
   FleetObservation observe(SteadyTime now);
   bool is_stalled(const Task& task) const;
-  // Whether the task has been in trouble for longer than the dispatcher should bridge without a new plan.
-  bool has_lasting_shortfall(Task& task, Millis now, bool is_in_trouble) const;
   void add_stuck_nodes(const std::vector<const Task*>& stalled, FleetObservation& seen) const;
   void probe_links(FleetObservation& seen);
   void hold_unmeasured_links(const std::set<std::size_t>& measured, FleetObservation& seen);

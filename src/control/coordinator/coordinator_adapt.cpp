@@ -28,10 +28,7 @@ constexpr Millis kLinkVerdictTime{10'000};
 constexpr double kSuspectIntervals = 3;
 // A lost packet or a busy scheduler keeps a task on its standby for less.
 constexpr Millis kStandbyTimeMin{3000};
-// In switch intervals. A fade of a mobile link is over before a plan could follow it, and the dispatcher bridges it meanwhile.
-constexpr double kShortfallIntervals = 12;
-constexpr double kShortfallPauseIntervals = 2;
-// A node that is so much slower than planned is no passing fault.
+// A node that is so much slower than planned loses more frames than a standby can take.
 constexpr double kPlainSlowdown = 2;
 constexpr std::size_t kMovesNamed = 4;
 constexpr std::size_t kFleetSwitchesKept = 20;
@@ -105,14 +102,6 @@ bool Coordinator::is_stalled(const Task& task) const {
   if (task.place && !task.interim && sends_by_itself && !frames.is_away && !frames.ended) return true;
   task.traffic->resume();
   return false;
-}
-
-bool Coordinator::has_lasting_shortfall(Task& task, Millis now, bool is_in_trouble) const {
-  if (task.shortfall && now - task.shortfall->latest > kShortfallPauseIntervals * setup_.switch_interval) task.shortfall.reset();
-  if (!is_in_trouble) return false;
-  task.shortfall = {task.shortfall ? task.shortfall->since : now, now};
-  const bool has_alternative = task.cameras ? task.cameras->has_standby() : task.runner_ways.size() > task.task.sources.size();
-  return !has_alternative || now - task.shortfall->since >= kShortfallIntervals * setup_.switch_interval;
 }
 
 // A node on which every request times out gives no samples. It is taken for too slow to meet the deadline, until a trial says
@@ -203,7 +192,6 @@ FleetObservation Coordinator::observe(SteadyTime now) {
       seen.samples.push_back(sample);
     }
     const bool has_stalled = is_stalled(*task);
-    if (has_stalled) stalled.push_back(task.get());
     // A deployment takes its time, and its segments fill the link.
     const bool is_settled = !task->is_moving();
     const bool is_late = task->runner && task->place && is_settled && (has_stalled || task->traffic->is_late());
@@ -212,19 +200,20 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     for (const TaskRoute& route : on_standby ? task->plan.routes : TaskPlacement())
       nodes_sampled_[route.gateway] = std::max(nodes_sampled_[route.gateway], seen.now - task->traffic->silence());
     const bool is_hedged = on_standby >= std::max(setup_.switch_interval, kStandbyTimeMin);
-    seen.has_stalled_tasks = seen.has_stalled_tasks || has_stalled;
-    if (!has_stalled && is_hedged && on_standby >= kStallFactor * task->task.deadline) stalled.push_back(task.get());
-    const bool is_lasting = has_lasting_shortfall(*task, seen.now, is_late || on_standby);
+    task->shortfall.update(seen.now,
+                           {.is_short = has_stalled || is_late || on_standby, .switch_interval = setup_.switch_interval});
+    const bool may_be_stuck = has_stalled || (is_hedged && on_standby >= kStallFactor * task->task.deadline);
+    if (may_be_stuck && task->shortfall.is_urgent()) stalled.push_back(task.get());
     for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
-        const bool is_plain = resource.is_link() ? is_out(seen.seen, resource)
-                                                 : controller_->conditions().nodes[resource.to].slowdown >= kPlainSlowdown;
-        if (!is_lasting && !is_plain) continue;
+        const bool is_plain = !resource.is_link() && controller_->conditions().nodes[resource.to].slowdown >= kPlainSlowdown;
+        const bool is_unbridged = is_plain || !task->has_second_route();
+        const bool is_due = is_unbridged ? task->shortfall.is_urgent() : task->shortfall.is_lasting();
+        if (!is_due && !(resource.is_link() && is_out(seen.seen, resource))) continue;
         const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
         const bool is_cause = is_late && !only_forwards && (has_stalled || task->traffic->may_be_late_by(resource));
         if (!is_cause && !is_hedged && !is_out(seen.seen, resource)) continue;
-        if (is_cause) seen.late.insert(resource);
-        if (is_hedged && resource.to == route.server) seen.suspect.insert(resource);
+        if (is_cause || (is_hedged && resource.to == route.server)) seen.late.insert(resource);
         if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};
       }
   }
@@ -232,7 +221,7 @@ FleetObservation Coordinator::observe(SteadyTime now) {
   if (takes_samples) probe_links(seen);
   hold_unmeasured_links(probed.links, seen);
   for (const auto& [link, suspect] : suspect_links_)
-    if (suspect.late_at != adapt::kNever) seen.suspect.insert(link);
+    if (suspect.late_at != adapt::kNever) seen.late.insert(link);
   if (costs_are_frozen()) seen.samples.clear();
   return seen;
 }
@@ -302,9 +291,10 @@ bool Coordinator::switch_because(const std::string& why, bool counts_stopped_tas
   FleetSwitch done{.at = setup_.clock->now() - started_, .why = why};
   std::vector<std::string> named;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
-    const Task& task = *tasks_[t];
+    Task& task = *tasks_[t];
     const std::string after = placement_text(task);
     if (after == before[t] || before[t].empty()) continue;
+    task.shortfall.note_new_plan();
     done.moves.push_back({task.task.name, before[t], after});
     const std::string bound = task.place && task.plan.bound ? fmt::format(" (within {})", format_millis(*task.plan.bound)) : "";
     if (named.size() < kMovesNamed) named.push_back(fmt::format("{} {}{}", task.task.name, after, bound));

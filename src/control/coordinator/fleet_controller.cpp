@@ -14,11 +14,6 @@ namespace {
 constexpr double kSlownessStep = 1.2;
 // Admission has a margin for less.
 constexpr double kSlownessMin = 1.15;
-constexpr double kPenaltyStep = 1.6;
-constexpr double kPenaltyMax = 6;
-// In switch intervals.
-constexpr double kPenaltyDelay = 0.4;
-constexpr double kPenaltyLifetime = 12;
 constexpr Millis kDelayNoise{5};
 // An echo through two busy hosts can take so much longer on a healthy link.
 constexpr Millis kDelayNotable{20};
@@ -28,10 +23,8 @@ constexpr int kStepsPerUpdate = 6;
 SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
 
 // The factor to plan with. It rises only for late tasks, and falls only by more than a step.
-double next_factor(double planned, double measured, bool is_late, double penalty = 1) {
+double next_factor(double planned, double measured, bool is_late) {
   if (measured < kSlownessMin) return 1;
-  // Little slowness cannot explain much.
-  measured *= std::min(penalty, measured * measured);
   const double rounded = std::pow(kSlownessStep, std::ceil(std::log(measured) / std::log(kSlownessStep)));
   if (rounded > planned) return is_late ? rounded : planned;
   return rounded * kSlownessStep * kSlownessMin < planned ? rounded * kSlownessStep : planned;
@@ -97,14 +90,10 @@ Outage FleetController::basis_for(const adapt::Conditions& conditions) const {
     const auto found = basis_.slow.find(resource);
     return found == basis_.slow.end() ? Slowness() : found->second;
   };
-  const auto penalty = [&](const SiteResource& resource) {
-    const auto found = penalties_.find(resource);
-    return found == penalties_.end() ? 1 : found->second;
-  };
   for (std::size_t i = 0; i < cluster_.nodes.size(); ++i) {
     const SiteResource node = SiteResource::engine(i);
     if (!conditions.nodes[i].is_up) basis.nodes.insert(i);
-    const double factor = next_factor(planned(node).factor, conditions.nodes[i].slowdown, late_.contains(node), penalty(node));
+    const double factor = next_factor(planned(node).factor, conditions.nodes[i].slowdown, late_.contains(node));
     if (factor > 1) basis.slow[node] = {.factor = factor};
   }
   for (std::size_t i = 0; i < cluster_.links.size(); ++i) {
@@ -115,9 +104,8 @@ Outage FleetController::basis_for(const adapt::Conditions& conditions) const {
     const double was_delay = 1 + was.delay / unit;
     const bool is_delayed = late_.contains(link) && conditions.links[i].rtt > cluster_.links[i].rtt + kDelayNotable;
     const double delay = next_factor(was_delay, (conditions.links[i].rtt + kDelayNoise) / unit, is_delayed);
-    const Slowness slowness{
-        .factor = next_factor(was.factor, 1 / conditions.links[i].bandwidth, late_.contains(link), penalty(link)),
-        .delay = std::abs(delay - was_delay) < 1e-6 ? was.delay : (delay - 1) * unit};
+    const Slowness slowness{.factor = next_factor(was.factor, 1 / conditions.links[i].bandwidth, late_.contains(link)),
+                            .delay = std::abs(delay - was_delay) < 1e-6 ? was.delay : (delay - 1) * unit};
     if (slowness != Slowness()) basis.slow[link] = slowness;
   }
   return basis;
@@ -139,10 +127,7 @@ std::optional<adapt::Outlook> FleetController::outlook(adapt::PlanId plan, const
 
 std::string FleetController::name(adapt::PlanId plan) const { return changes_text(cluster_, {}, bases_.at(plan)); }
 
-void FleetController::forget_switch() {
-  state_.switched_at = previous_switch_;
-  in_vain_since_ = now_;
-}
+void FleetController::forget_switch() { state_.switched_at = previous_switch_; }
 
 std::vector<adapt::Sample> FleetController::filtered_samples(const FleetObservation& seen) {
   for (std::uint32_t i = 0; i < cluster_.links.size(); ++i)
@@ -156,29 +141,6 @@ std::vector<adapt::Sample> FleetController::filtered_samples(const FleetObservat
     }
   }
   return samples;
-}
-
-void FleetController::update_penalties(const FleetObservation& seen) {
-  std::erase_if(penalties_, [&](const auto& entry) { return !basis_.slow.contains(entry.first); });
-  // The lateness may have had another cause.
-  if (seen.now - penalized_at_ > kPenaltyLifetime * state_.settings.switch_interval) {
-    penalized_at_ = seen.now;
-    for (auto& [resource, penalty] : penalties_)
-      if (!seen.late.contains(resource)) penalty = std::max(1.0, penalty / kPenaltyStep);
-  }
-  if (seen.late.empty() && in_vain_since_) in_vain_since_ = std::max(*in_vain_since_, seen.now);
-  // A silent link and its backlog say nothing about the plan.
-  if (seen.has_stalled_tasks && in_vain_since_) in_vain_since_ = seen.now + state_.settings.switch_interval;
-  if (!in_vain_since_ || seen.now - *in_vain_since_ < kPenaltyDelay * state_.settings.switch_interval) return;
-  // Only the slowest: the others may just be noisy.
-  std::optional<SiteResource> slowest;
-  for (const auto& [resource, slowness] : basis_.slow)
-    if (seen.late.contains(resource) && (!slowest || slowness.factor > basis_.slow.at(*slowest).factor)) slowest = resource;
-  if (!slowest) return;
-  double& penalty = penalties_.try_emplace(*slowest, 1).first->second;
-  penalty = std::min(kPenaltyMax, penalty * kPenaltyStep);
-  penalized_at_ = seen.now;
-  in_vain_since_.reset();
 }
 
 void FleetController::add_health(const FleetObservation& seen, adapt::Observation& observation) {
@@ -205,7 +167,6 @@ void FleetController::perform(const adapt::Action& action, adapt::Observation& n
     next.ready.push_back(action.installation);
   } else if (action.kind == Kind::kSwitch) {
     basis_ = bases_.at(action.plan);
-    in_vain_since_.reset();
     decision.replans = true;
     decision.is_fail_over = decision.is_fail_over || action.is_fail_over;
   }
@@ -214,10 +175,7 @@ void FleetController::perform(const adapt::Action& action, adapt::Observation& n
 FleetDecision FleetController::update(const FleetObservation& seen) {
   FleetDecision decision;
   const Outage before = basis_;
-  now_ = seen.now;
   late_ = seen.late;
-  late_.insert(seen.suspect.begin(), seen.suspect.end());
-  update_penalties(seen);
   adapt::Observation observation{.now = seen.now, .samples = filtered_samples(seen), .has_new_demand = true};
   add_health(seen, observation);
   if (seen.trial_took) trial_time_ = *seen.trial_took;

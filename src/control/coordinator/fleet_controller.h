@@ -22,12 +22,10 @@ struct FleetObservation {
   Millis now{0};
   Outage seen = {};  // by the health probes; without slowness
   std::vector<adapt::Sample> samples = {};
-  std::set<SiteResource> late = {};      // the nodes and links on which late tasks may have lost their time
-  std::set<SiteResource> suspect = {};   // those whose tasks were late a moment ago, or run on their standbys
+  std::set<SiteResource> late = {};      // the nodes and links that may be the cause of a lasting shortfall
   std::set<std::size_t> uploading = {};  // the nodes that are receiving a model
   // Some task has no route. An unreliable node is then better than none, and returns without a delay.
   bool has_stopped_tasks = false;
-  bool has_stalled_tasks = false;
   std::optional<Millis> trial_took = {};  // the trial that was asked for has ended
 };
 
@@ -44,8 +42,7 @@ class FleetController final : private adapt::Replanner {
 
   FleetDecision update(const FleetObservation& seen);
   const Outage& basis() const { return basis_; }
-  // The last decision has moved no task. It does not delay the next. If tasks stay late, the plan misjudges what is slow, which
-  // then counts as slower still for a while.
+  // The last decision has moved no task. It does not delay the next.
   void forget_switch();
   // As estimated.
   const adapt::Conditions& conditions() const { return state_.conditions; }
@@ -57,7 +54,6 @@ class FleetController final : private adapt::Replanner {
 
   Outage basis_for(const adapt::Conditions& conditions) const;
   std::vector<adapt::Sample> filtered_samples(const FleetObservation& seen);
-  void update_penalties(const FleetObservation& seen);
   void add_health(const FleetObservation& seen, adapt::Observation& observation);
   void perform(const adapt::Action& action, adapt::Observation& next, FleetDecision& decision);
 
@@ -68,10 +64,6 @@ class FleetController final : private adapt::Replanner {
   std::map<adapt::PlanId, Outage> bases_;  // that the controller may still name; without sources
   adapt::PlanId last_id_ = 0;
   std::set<SiteResource> late_;
-  std::map<SiteResource, double> penalties_;  // on the measured slowness, while it lasts
-  Millis penalized_at_{0};
-  Millis now_{0};
-  std::optional<Millis> in_vain_since_;  // the last decision has moved nothing
   std::optional<adapt::InstallId> in_trial_;
   Millis trial_time_{0};
   Millis previous_switch_ = adapt::kNever;

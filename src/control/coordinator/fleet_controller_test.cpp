@@ -106,7 +106,7 @@ TEST_F(FleetControl, ABoundCanOnlyMakeALinkFaster) {
 }
 
 TEST_F(FleetControl, EchoesBesideAnUploadCountOnlyIfRequestsAgree) {
-  seen_.suspect = {kUplink};
+  seen_.late = {kUplink};
   seen_.uploading = {1};
   measure(adapt::Sample::Kind::kBandwidth, 0.2);
   EXPECT_TRUE(run_for(Millis(20'000)).empty());
@@ -123,46 +123,6 @@ TEST_F(FleetControl, TheSlownessOfANodeEndsWithItsOutage) {
   seen_.seen = {};
   EXPECT_EQ(run_for(Millis(1000)).size(), 1U);
   EXPECT_EQ(controller_.basis(), Outage());
-}
-
-TEST_F(FleetControl, WhatStaysLateWithoutAMoveCountsAsSlowerStill) {
-  measure(adapt::Sample::Kind::kBandwidth, 0.1);
-  seen_.late = {kUplink};
-  run_for(Millis(1000));
-  const double first = controller_.basis().slow.at(kUplink).factor;
-  controller_.forget_switch();
-  EXPECT_EQ(run_for(Millis(6000)).size(), 1U);
-  EXPECT_GT(controller_.basis().slow.at(kUplink).factor, 1.4 * first);
-  // Tasks that have moved do not return while it is as slow.
-  seen_.late = {};
-  EXPECT_TRUE(run_for(Millis(30'000)).empty());
-  measure(adapt::Sample::Kind::kBandwidth, 1);
-  run_for(Millis(1000));
-  EXPECT_EQ(controller_.basis(), Outage());
-}
-
-TEST_F(FleetControl, ASlightlySlowNodeIsNotBlamedMuchOrForLong) {
-  measure(adapt::Sample::Kind::kSlowdown, 1.3);
-  seen_.late = {kGateway, kUplink};
-  for (int round = 0; round < 10; ++round) {
-    run_for(Millis(3000));
-    controller_.forget_switch();
-  }
-  EXPECT_LT(controller_.basis().slow.at(kGateway).factor, 2.5);
-  seen_.late = {};
-  run_for(Millis(300'000));
-  EXPECT_LT(controller_.basis().slow.at(kGateway).factor, 1.8);
-}
-
-TEST_F(FleetControl, AStallDoesNotMakeASlowNodeCountAsSlower) {
-  measure(adapt::Sample::Kind::kSlowdown, 2);
-  seen_.late = {kGateway, kUplink};
-  run_for(Millis(1000));
-  controller_.forget_switch();
-  for (const bool is_stalled : {true, false}) {
-    seen_.has_stalled_tasks = is_stalled;
-    EXPECT_TRUE(run_for(Millis(5000)).empty());
-  }
 }
 
 TEST_F(FleetControl, ADeadNodeCountsAtOnceAndAFlappingOneStaysOut) {
