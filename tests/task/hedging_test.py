@@ -1,11 +1,14 @@
 #!/usr/bin/python3
 """A slow link fails no request, so only hedges move the results to the gateway and back. NumPy judges the state."""
 import json
+import signal
 import subprocess
+import time
 import unittest
 
 import numpy as np
-from node_tasks_test import COORDINATOR, READINGS, TIMEOUT_S, SiteTest, sensors
+from node_routes_test import write_network
+from node_tasks_test import BINARY, COORDINATOR, READINGS, TIMEOUT_S, SiteTest, sensors
 
 
 class Hedging(SiteTest):
@@ -40,6 +43,28 @@ class Hedging(SiteTest):
         print("server=rtt:1ms,bandwidth:1Gbit/s", file=site.gateway.process.stdin, flush=True)
         site.wait_for(site.status, lambda: results_come_from("server") and not any(site.task(task)["notes"] for task in tasks))
         self.assertEqual([site.task(task)["failed"] for task in tasks], [0, 0])
+
+    def test_an_adaptive_run_drops_the_frames_that_an_outage_has_made_stale(self):
+        site, events = self.site, self.folder / "run.jsonl"
+        write_network(site)
+        site.server.start()
+        site.gateway.start()
+        # With so many requests in flight, the source itself leaves out no frame.
+        command = ("run net.onnx site.yaml --config net.yaml --profile net.json --input door.avi --adapt --limit latency=500ms "
+                   "--in-flight 64 --rate 4 --timeout 120s --events run.jsonl -o json")
+        with subprocess.Popen([BINARY, *command.split()], cwd=self.folder, stdout=subprocess.PIPE, text=True) as run:
+            try:
+                site.wait_for("no result", lambda: events.exists() and events.read_text())
+                site.gateway.stop(signal.SIGKILL)
+                time.sleep(2)
+                before = events.read_text().count("\n")
+                site.gateway.start()
+                site.wait_for("no result after the outage", lambda: events.read_text().count("\n") > before + 2)
+            finally:
+                run.send_signal(signal.SIGINT)
+            report = json.loads(run.communicate(timeout=TIMEOUT_S)[0])
+        self.assertGreater(report["dropped"], 0)
+        self.assertEqual(report["failed"], 0)
 
 
 if __name__ == "__main__":

@@ -12,6 +12,9 @@ EngineOptions engine_of(const TaskSpec& spec) {
   return spec.engine.value_or(EngineOptions{.threads = spec.inputs.model.threads});
 }
 
+// A dropped frame would reset the state. Without a live input, the frames are files or have callers that wait.
+bool may_drop_frames(const Task& task) { return task.live && task.live->replaces_frames() && task.loaded.chain.state.empty(); }
+
 TaskHostOptions host_options(const Task& task, const Hosting& hosting) {
   const PlanAnswer& chosen = hosting.fixed != nullptr ? *hosting.fixed : task.chosen;
   // Whoever waits a second for a result waits no longer for a node that says nothing.
@@ -47,7 +50,7 @@ Result<ModelRoute> HostedTask::route_of(const Task& task, const Hosting& hosting
   if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline, spec.choice.codecs});
   if (!spec.adapts) return ModelRoute(PlanRoute{task.chosen.plan});
   return ModelRoute(AdaptiveRoute{&task.chosen, spec.switch_interval.value_or(adapt::kSwitchIntervalDefault),
-                                  spec.choice.rate_per_s, spec.choice.codecs});
+                                  spec.choice.rate_per_s, spec.choice.codecs, may_drop_frames(task)});
 }
 
 Result<DeployReport> HostedTask::deploy(const Task& task, const Hosting& hosting, const TaskHostOptions& options,

@@ -315,6 +315,7 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
     const std::optional<double> limit = question.limits.of(Objective::kLatency);
     const auto source = static_cast<std::size_t>(cluster_.source);
     options.standbys = {.contract = {.deadline = limit ? std::optional(Millis(*limit)) : std::nullopt,
+                                     .may_drop = route.may_drop && limit,
                                      .may_duplicate = loaded_.chain.noise_cut == 0},
                         .is_last_resort = question.prefers_full_model || question.objective != Objective::kLatency,
                         .workers = workers_of(cluster_.nodes[source], *chosen.request(control.cancel).cost.profiles[source])};

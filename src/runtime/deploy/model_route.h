@@ -35,6 +35,7 @@ struct AdaptiveRoute {
   Millis switch_interval{0};
   double rate_per_s = 0;                 // that plans should keep up with; 0: unknown
   std::vector<std::string> codecs = {};  // of --codec
+  bool may_drop = false;                 // with a limit on the latency, as in dispatch::Contract
 };
 
 // Each request takes the most accurate exit that is predicted to meet the deadline.

@@ -19,6 +19,7 @@ class CameraInput final : public LiveInput {
   CameraInput(camera::CameraSettings settings, TempFolder folder) : settings_(std::move(settings)), folder_(std::move(folder)) {}
 
   std::string first() const override { return folder_.path() + "/first.jpg"; }
+  bool replaces_frames() const override { return settings_.real_time; }
 
   Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, const LiveInputOptions& options) const override {
     camera::CameraSettings settings = settings_;

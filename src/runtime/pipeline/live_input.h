@@ -41,6 +41,8 @@ class LiveInput {
 
   // The file that a model is loaded, measured and planned with, for as long as this exists. Empty: the model's own sample.
   virtual std::string first() const = 0;
+  // Whether a newer frame takes the place of one that has not been run, as with a camera.
+  virtual bool replaces_frames() const { return false; }
   // Opens the source for the run: a file begins here, however long planning took. Outages are logged. `loaded` must outlive the
   // feed.
   virtual Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, const LiveInputOptions& options) const = 0;
