@@ -116,6 +116,8 @@ class FleetMetrics(unittest.TestCase):
         self.assertEqual(now['request_duration_seconds_count{task="door"}'], 5)
         self.assertEqual(now['deadlines_missed_total{task="door"}'], 0)
         self.assertEqual(now["plan_switches_total"], 0)
+        self.assertEqual(now['task_guaranteed_rate_hz{task="door"}'], now['task_wanted_rate_hz{task="door"}'])
+        self.assertIn('task_achieved_rate_hz{task="door"}', now)
         # A node counts a request after it has sent the result.
         timed = "node_request_duration_seconds_count"
         wait_for(lambda: self.scrape(9412), lambda: samples(self.scrape(9412))[timed] >= before[timed] + 5)

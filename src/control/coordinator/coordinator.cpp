@@ -209,7 +209,8 @@ void Coordinator::make_watch() {
   const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
     (void)term->renew(node, peer, deadline);
   };
-  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term, setup_.probe, setup_.is_stepped);
+  watch_ =
+      std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term, setup_.probe, setup_.is_stepped, result_times_);
 }
 
 void Coordinator::begin_streams() {
@@ -335,10 +336,12 @@ RequestSink Coordinator::sink_of(const Task& task) const {
     if (error.code == ErrorCode::kDeadlineExceeded) traffic->timed_out();
   };
   return {.answered =
-              [own = task.task, tally = task.tally, traffic = task.traffic, use = use_, model = models_[task.task.model],
-               observer](Millis latency, const RunAnswer& answer, bool is_right) {
+              [own = task.task, tally = task.tally, traffic = task.traffic, use = use_, times = result_times_,
+               model = models_[task.task.model], observer](Millis latency, const RunAnswer& answer, bool is_right) {
                 tally->answered(latency, own.deadline, is_right);
                 traffic->answered(latency, own.deadline, answer);
+                times->note(answer.stages);
+                times->note(answer.overtaken);
                 const auto present = use->cluster();
                 add_use(*present, answer, [&](bool is_link, std::size_t index, double amount) {
                   use->add(is_link ? link_name(*present, index) : present->nodes[index].name, amount);

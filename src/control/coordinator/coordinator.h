@@ -474,6 +474,7 @@ class Coordinator {
   // Of the thread that decides, once it runs:
   std::shared_ptr<StateStore> store_;
   std::shared_ptr<UseTally> use_;
+  const std::shared_ptr<ResultTimes> result_times_ = std::make_shared<ResultTimes>();
   std::unique_ptr<NodeWatch> watch_;
   std::unique_ptr<PlanCosts> costs_;            // null in a trial
   std::optional<SteadyTime> watch_settled_by_;  // of a watch that a reload has made

@@ -47,12 +47,26 @@ bool StartTime::has_restarted(SteadyTime asked, SteadyTime answered, Millis upti
   return later;
 }
 
-NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source, Probe probe, bool is_stepped)
+void ResultTimes::note(const std::vector<StageReport>& stages) {
+  const SteadyTime now = std::chrono::steady_clock::now();
+  const std::lock_guard lock(mutex_);
+  for (std::size_t i = 0; i < stages.size(); ++i) latest_[{stages[i == 0 ? 0 : i - 1].node, stages[i].node}] = now;
+}
+
+bool ResultTimes::has_result_since(const std::string& from, const std::string& to, SteadyTime since) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = latest_.find({from, to});
+  return found != latest_.end() && found->second >= since;
+}
+
+NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source, Probe probe, bool is_stepped,
+                     std::shared_ptr<const ResultTimes> results)
     : transport_(transport),
       cluster_(std::move(cluster)),
       on_source_(std::move(on_source)),
       probe_(std::move(probe)),
-      is_stepped_(is_stepped) {}
+      is_stepped_(is_stepped),
+      results_(std::move(results)) {}
 
 NodeWatch::~NodeWatch() {
   for (auto& [way, watched] : watched_) watched->monitor->stop();
@@ -100,6 +114,11 @@ Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const Watch
   return watched.client->status(way.node, deadline_in(watched.is_up ? kSlowLinkTimeout / 3 : kAskTimeout));
 }
 
+bool NodeWatch::has_result_since(const WatchedWay& way, SteadyTime since) const {
+  const std::size_t from = way.gateway == WatchedWay::kStraight ? way.source : way.gateway;
+  return results_ && results_->has_result_since(cluster_.nodes[from].name, cluster_.nodes[way.node].name, since);
+}
+
 Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelToken& stop) {
   ClusterClient& client = *watched.client;
   const auto status_of = [&](std::size_t node) { return probe_ ? probe_(node) : client.status(node, deadline_in(kAskTimeout)); };
@@ -107,8 +126,12 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
   const auto ask = [&](bool& restarted) {
     const SteadyTime asked = std::chrono::steady_clock::now();
     const auto status = request_status(watched, way, stop);
-    watched.is_up = static_cast<bool>(status);
-    was_late = std::chrono::steady_clock::now() - asked >= kAskTimeout + kAskPeriod;
+    const SteadyTime ended = std::chrono::steady_clock::now();
+    was_late = ended - asked >= kAskTimeout + kAskPeriod;
+    // A refusal is no timeout: results that a node had stored may be older than it.
+    const bool has_timed_out = !status && (status.error().code == ErrorCode::kDeadlineExceeded || ended - asked >= kAskTimeout);
+    // The next probe then waits as long as for any node that is up.
+    watched.is_up = status || (has_timed_out && has_result_since(way, ended - kAskTimeout));
     {
       const bool is_denied = !status && is_denial(status.error().code);
       const std::lock_guard lock(mutex_);
@@ -116,7 +139,7 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
       watched.denial = is_denied ? std::optional(status.error()) : std::nullopt;
     }
     // Nodes that are too busy live, and what this process lacks says nothing of them.
-    if (!status) return status.error().code == ErrorCode::kOverloaded;
+    if (!status) return watched.is_up || status.error().code == ErrorCode::kOverloaded;
     const Millis uptime(static_cast<double>(status->uptime_ms));
     restarted = watched.started.has_restarted(asked, std::chrono::steady_clock::now(), uptime);
     const std::lock_guard lock(mutex_);

@@ -20,6 +20,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
@@ -59,14 +60,28 @@ class StartTime {
   std::optional<SteadyTime> latest_;
 };
 
+// When a result last came by each node and link. Thread-safe.
+class ResultTimes {
+ public:
+  void note(const std::vector<StageReport>& stages);
+  // `from` equals `to` for the first node of a route.
+  bool has_result_since(const std::string& from, const std::string& to, SteadyTime since) const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::pair<std::string, std::string>, SteadyTime> latest_;  // guarded by mutex_
+};
+
 class NodeWatch {
  public:
   // Called after each successful probe of a source, on the probe's thread and with its connection.
   using OnSource = std::function<void(const std::string& node, Peer& peer, SteadyTime deadline)>;
   // In place of a status request over `transport`.
   using Probe = std::function<Result<wire::NodeStatus>(std::size_t node)>;
-  // `transport` must outlive it. `is_stepped`: it has no threads, and probes only in probe_all().
-  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr, Probe probe = nullptr, bool is_stepped = false);
+  // `transport` must outlive it. `is_stepped`: it has no threads, and probes only in probe_all(). A probe that times out
+  // behind a deep queue does not count while `results` come the same way.
+  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr, Probe probe = nullptr, bool is_stepped = false,
+            std::shared_ptr<const ResultTimes> results = nullptr);
   ~NodeWatch();
   NodeWatch(const NodeWatch&) = delete;
   NodeWatch& operator=(const NodeWatch&) = delete;
@@ -113,6 +128,7 @@ class NodeWatch {
   };
   Status check(Watched& watched, const WatchedWay& way, const CancelToken& stop);
   Result<wire::NodeStatus> request_status(Watched& watched, const WatchedWay& way, const CancelToken& stop) const;
+  bool has_result_since(const WatchedWay& way, SteadyTime since) const;
   bool all_asked() const;  // with mutex_
 
   Transport& transport_;
@@ -120,6 +136,7 @@ class NodeWatch {
   const OnSource on_source_;
   const Probe probe_;
   const bool is_stepped_;
+  const std::shared_ptr<const ResultTimes> results_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::map<WatchedWay, std::unique_ptr<Watched>> watched_;  // guarded by mutex_

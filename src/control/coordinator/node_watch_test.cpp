@@ -145,6 +145,26 @@ TEST_F(NodeWatchOnNodes, ASilentNodeHasNoRecentStatus) {
   EXPECT_FALSE(watch.status(0, silent_since));
 }
 
+TEST_F(NodeWatchOnNodes, AProbeThatTimesOutDoesNotCountWhileResultsComeTheSameWay) {
+  const auto results = std::make_shared<ResultTimes>();
+  const auto seen_with = [&](const std::vector<StageReport>& stages, ErrorCode failure) {
+    const auto probe = [&](std::size_t node) -> Result<wire::NodeStatus> {
+      results->note(stages);
+      if (node == 2) return Error{failure, "no response"};
+      return wire::NodeStatus();
+    };
+    NodeWatch watch(*transport_, cluster_, nullptr, probe, true, results);
+    EXPECT_TRUE(watch.add({.source = 0, .node = 2, .gateway = 1}));
+    watch.probe_all();
+    return watch.seen().dead;
+  };
+  const std::set<std::size_t> server{2};
+  EXPECT_EQ(seen_with({{.node = "camera"}, {.node = "server"}}, ErrorCode::kDeadlineExceeded), server);
+  const std::vector<StageReport> route{{.node = "camera"}, {.node = "gateway"}, {.node = "server"}};
+  EXPECT_TRUE(seen_with(route, ErrorCode::kDeadlineExceeded).empty());
+  EXPECT_EQ(seen_with(route, ErrorCode::kDisconnected), server);
+}
+
 TEST(NoThreads, NobodyIsWatched) {
   const auto transport = make_loopback_transport();
   NodeWatch watch(*transport, *parse_cluster(kSite, "site.yaml"));

@@ -118,6 +118,8 @@ class SiteWriter {
               {"state", to_string(task.state)},
               {"sources", sources},
               {"rate_hz", rounded(task.task.rate_hz)},
+              {"guaranteed_rate_hz", rounded(task.guaranteed_hz())},
+              {"achieved_rate_hz", rounded(task.achieved_hz)},
               {"deadline_ms", rounded(task.task.deadline.count())},
               {"recent", {task.recent.requests, task.recent.late, task.recent.dropped, task.recent.failed}},
               {"past", Json::object()}};

@@ -28,6 +28,8 @@
  * @property {string} [tiles]
  * @property {string} [variant] of its model, while it does not run the full one
  * @property {number} rate_hz
+ * @property {number} guaranteed_rate_hz
+ * @property {number} achieved_rate_hz results within the deadline, in the last 10 s
  * @property {number} deadline_ms
  * @property {number} [bound_ms]
  * @property {number} [predicted_ms]

@@ -210,6 +210,16 @@ function rateOf({ tasks }, part_s) {
   return hasPast ? `${rate(requests / parts / part_s).replace(/\/.*/, '')} of ${rate(said)}` : `of ${rate(said)}`;
 }
 
+/** @param {Row} row @returns {string} "4.7/s on time, 3/s guaranteed" */
+function guaranteeOf({ tasks }) {
+  const total = (/** @type {(task: SiteTask) => number} */ of) => tasks.reduce((sum, { task }) => sum + of(task), 0);
+  const text = (/** @type {number} */ hz) => (hz > 0 ? rate(hz) : 'none');
+  const guaranteed = `${text(total((task) => task.guaranteed_rate_hz))} guaranteed`;
+  // Ten seconds say nothing about rare requests.
+  if (total((task) => task.rate_hz) < 0.5) return guaranteed;
+  return `${text(total((task) => task.achieved_rate_hz))} on time, ${guaranteed}`;
+}
+
 /** The newest part in which something was answered. @param {SiteTask} task @returns {import('./state.js').Part | undefined} */
 function newestOf(task) {
   return Object.values(task.past).findLast((part) => part[2] > 0);
@@ -239,7 +249,7 @@ function make(row) {
     'tr',
     { role: 'row' },
     el('th', { scope: 'row', role: 'rowheader' }, name, ...['where', 'why', 'notes'].map((kind) => el('small', { class: kind }))),
-    el('td', { role: 'cell', class: 'rate' }),
+    el('td', { role: 'cell', class: 'rate' }, el('span'), el('small')),
     el('td', { role: 'cell', class: 'latency' }, chart, el('small')),
     el('td', { role: 'cell', class: 'missed-share' }),
   );
@@ -258,7 +268,8 @@ function update(element, row, part_s) {
   say(part('.why'), some(reasons.slice(0, 1)) + (reasons.length > 1 ? `; and ${many(reasons.length - 1, 'more reason')}` : ''));
   const notes = [...new Set(tasks.flatMap(({ task }) => task.notes ?? []))];
   say(part('.notes'), notes.map((note) => `Note: ${plain(note)}`).join('; '));
-  say(part('.rate'), rateOf(row, part_s));
+  say(part('.rate span'), rateOf(row, part_s));
+  say(part('.rate small'), guaranteeOf(row));
   say(part('.latency small'), latencyOf(row));
   const [requests, missed] = missedOf(tasks);
   const share = requests > 0 ? (100 * missed) / requests : 0;
