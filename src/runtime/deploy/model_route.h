@@ -12,6 +12,7 @@ namespace tideline {
 
 struct GroupChoice;
 struct GroupModel;
+struct LoadedModel;
 struct PrivateRun;
 
 // The whole model in this process. REQUIRES: it has no exit gates or feature caches, which need a node.
@@ -24,6 +25,8 @@ struct PlanRoute {
   Plan plan;
   NodeShares shares = {};
   std::optional<Plan> stands_in_for = {};  // of a standby: the task's first plan
+  // The plan's variant, if the host's model does not have it. Needed only while the route is deployed.
+  const LoadedModel* variant = nullptr;
 };
 
 // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another plan.
@@ -32,6 +35,7 @@ struct AdaptiveRoute {
   Millis switch_interval{0};
   double rate_per_s = 0;                 // that plans should keep up with; 0: unknown
   std::vector<std::string> codecs = {};  // of --codec
+  bool may_drop = false;                 // with a limit on the latency, as in dispatch::Contract
 };
 
 // Each request takes the most accurate exit that is predicted to meet the deadline.
