@@ -523,6 +523,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   if (is_csv(context)) return;
   if (context.output == Output::kMarkdown) fmt::print("\n");
   if (report.settings.is_stream() || report.readings || report.dropped > 0) print_stream(report);
+  if (report.readings && !report.readings->columns.empty()) fmt::print("Columns: {}\n", report.readings->columns);
   if (report.readings) fmt::print("{}\n", series::describe(*report.readings));
   print_gates(report);
   if (report.two_party) fmt::print("{}", private_text(*report.two_party));

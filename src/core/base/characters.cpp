@@ -75,6 +75,8 @@ std::string lower_case(std::string_view text) {
 }
 
 std::string_view trim_blanks(std::string_view text) {
+  const auto is_visible = [](char each) { return each > ' ' && each <= '~'; };
+  if (text.empty() || (is_visible(text.front()) && is_visible(text.back()))) return text;
   for (std::size_t before = 0; before != text.size();) {
     before = text.size();
     for (const std::string_view blank : kBlanks) {

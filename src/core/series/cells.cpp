@@ -82,8 +82,23 @@ struct BothMarks {
   std::optional<double> comma;
 };
 
+// Most cells are digits with at most a sign and a point, and need no copy.
+std::optional<BothMarks> plain_numbers_in(std::string_view cell) {
+  const std::string_view digits = cell.substr(cell.starts_with('-') ? 1 : 0);
+  const auto point = static_cast<std::size_t>(std::ranges::find_if_not(digits, is_digit) - digits.begin());
+  const bool has_point = point < digits.size();
+  if (point == 0 || (has_point && (digits[point] != '.' || !std::ranges::all_of(digits.substr(point + 1), is_digit))))
+    return std::nullopt;
+  double number = 0;
+  if (std::from_chars(cell.data(), cell.data() + cell.size(), number).ec != std::errc()) return std::nullopt;
+  if (!has_point) return BothMarks{number, number};
+  const bool may_group = point <= 3 && digits[0] != '0' && digits.size() == point + 4;
+  return BothMarks{number, may_group ? std::optional(std::round(1000 * number)) : std::nullopt};
+}
+
 BothMarks numbers_in(std::string_view cell) {
   if (cell.empty() || cell.size() > kNumberBytesMax) return {};
+  if (const auto plain = plain_numbers_in(cell)) return *plain;
   const std::string normal = normal_number(cell);
   return {number_with(normal, '.'), number_with(normal, ',')};
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <map>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,6 +13,7 @@
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_choice.h"
 #include "core/series/time_columns.h"
 
 namespace tideline::series {
@@ -97,6 +99,27 @@ std::optional<CsvLayout> find_named_header(Rows rows, std::span<const char> deli
   return std::nullopt;
 }
 
+// R writes the names of the rows in a first column, which has no cell in the header.
+std::optional<CsvLayout> find_header_of_named_rows(Rows rows, std::span<const char> delimiters) {
+  for (const char delimiter : delimiters) {
+    Cells header = cells_of(rows[0], delimiter);
+    if (rows.size() < 2 || header.size() >= kColumnsMax || count_numbers(header) > 0 || rows[0].starts_with('#')) continue;
+    // Without quotes, the extra cell may be the half of a number with a decimal comma, or the header a title.
+    const bool has_quotes = std::ranges::all_of(rows, [](std::string_view row) { return row.starts_with('"'); });
+    std::set<std::string> names;
+    const auto is_named_row = [&](std::string_view row) {
+      const Cells cells = cells_of(row, delimiter);
+      if (cells.size() != header.size() + 1 || cells.back().empty() || !names.insert(cells[0]).second) return false;
+      if (has_quotes) return delimiter != ',' || is_whole_number(cells[0]) || !is_time_cell(cells[0]);
+      return header.size() > 1 && is_whole_number(cells[0]) && is_time_name(header[0]) && is_time_cell(cells[1]);
+    };
+    if (!std::ranges::all_of(rows.subspan(1), is_named_row) || (header.size() == 1 && !is_whole_number(*names.begin()))) continue;
+    header.insert(header.begin(), "");
+    return CsvLayout{.delimiter = delimiter, .first_row = 1, .columns = std::move(header), .has_header = true};
+  }
+  return std::nullopt;
+}
+
 std::size_t most_frequent(const std::map<std::size_t, std::size_t>& counts) {
   return std::ranges::max_element(counts, {}, [](const auto& entry) { return std::pair(entry.second, entry.first); })->first;
 }
@@ -152,6 +175,17 @@ Result<CsvLayout> find_any_header(Rows rows, std::span<const char> delimiters) {
   return layout;
 }
 
+bool is_unix_time(const std::string& cell) { return unix_time_of(cell).has_value(); }
+
+// Whether TimeChoice would take it for the time.
+bool is_unix_clock(const std::vector<Cells>& data, std::size_t column) {
+  if (!is_column_of(data, column, is_unix_time)) return false;
+  TimeChoice choice;
+  for (const Cells& row : data)
+    if (column < row.size()) choice.observe({.possible_times = {{.number = unix_time_of(row[column])}}}, {});
+  return !choice.clocks().empty();
+}
+
 // The columns with numbers that have no other use.
 Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
   Cells names;
@@ -165,6 +199,13 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
     names.push_back(layout.columns[column]);
   }
   const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
+  // Unless the model needs that column.
+  for (std::size_t i = 0; i < names.size() && names.size() > std::max<std::size_t>(wanted, 1); ++i) {
+    if (layout.time || !format.time.empty() || !is_unix_clock(data, layout.fields[i])) continue;
+    layout.fields.erase(layout.fields.begin() + static_cast<std::ptrdiff_t>(i));
+    names.erase(names.begin() + static_cast<std::ptrdiff_t>(i));
+    break;
+  }
   if (names.empty()) return layout_error("no column has numbers; the columns are " + list_of_columns(layout.columns));
   if (wanted == 0 || names.size() == wanted) return {};
   return layout_error(fmt::format("expected {} column{} of numbers, found {} ({}): choose by name or number with `fields`",
@@ -174,15 +215,18 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
 }  // namespace
 
 bool split_cells(std::string_view row, char delimiter, std::vector<std::string>& cells) {
-  cells.clear();
   const auto is_delimiter = [&](char each) {
     return delimiter != '\0' && (each == delimiter || (delimiter == ' ' && each == '\t'));
   };
   if (delimiter == ' ') row = trim_blanks(row);
   bool is_well_formed = true;
+  // The strings of the previous row keep their memory.
+  std::size_t count = 0;
   for (std::size_t at = 0; at <= row.size(); ++at) {
     while (at < row.size() && (row[at] == ' ' || (row[at] == '\t' && delimiter != '\t'))) ++at;
-    std::string cell;
+    if (count == cells.size()) cells.emplace_back();
+    std::string& cell = cells[count++];
+    cell.clear();
     const bool is_quoted = at < row.size() && row[at] == '"';
     if (is_quoted) {
       for (++at; at < row.size() && (row[at] != '"' || row.substr(at, 2) == "\"\""); ++at) {
@@ -191,13 +235,15 @@ bool split_cells(std::string_view row, char delimiter, std::vector<std::string>&
       }
       is_well_formed = is_well_formed && at < row.size();
       at = std::min(at + 1, row.size());
+      cell = std::string(trim_blanks(cell));
     }
     const std::size_t begin = at;
     while (at < row.size() && !is_delimiter(row[at])) ++at;
     const std::string_view rest = trim_blanks(row.substr(begin, at - begin));
     is_well_formed = is_well_formed && (!is_quoted || rest.empty());
-    cells.push_back(std::string(trim_blanks(cell)).append(rest));
+    cell += rest;
   }
+  cells.resize(count);
   return is_well_formed;
 }
 
@@ -216,6 +262,10 @@ bool CsvLayout::is_time(std::size_t column) const {
          std::ranges::any_of(time_pieces, [&](const TimePiece& piece) { return piece.name && piece.column == column; });
 }
 
+bool CsvLayout::is_unused(std::size_t column) const {
+  return !is_time(column) && column != sensor && std::ranges::count(fields, column) + std::ranges::count(labels, column) == 0;
+}
+
 bool is_data_row(std::string_view row) {
   return !row.starts_with('#') && std::ranges::any_of(kDelimiters, [&](char delimiter) {
     const Cells cells = cells_of(row, delimiter);
@@ -232,7 +282,8 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   const std::span<const char> delimiters = has_sep ? std::span(first).subspan(4, 1) : std::span<const char>(kDelimiters);
   rows = rows.subspan(has_sep ? 1 : 0);
   if (rows.empty()) return layout_error("expected rows of numbers as CSV or JSON, found none");
-  std::optional<CsvLayout> layout = find_named_header(rows, delimiters, format);
+  std::optional<CsvLayout> layout = find_header_of_named_rows(rows, delimiters);
+  if (!layout) layout = find_named_header(rows, delimiters, format);
   if (!layout) {
     TIDELINE_TRY(layout, find_any_header(rows, delimiters));
   }
@@ -267,6 +318,8 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
     TIDELINE_CHECK_OK(find_time(data, format, *layout));
   }
   if (layout->fields.empty()) TIDELINE_CHECK_OK(find_unnamed_fields(data, format, *layout));
+  for (std::size_t column = 0; !layout->time && format.time.empty() && column < layout->columns.size(); ++column)
+    if (layout->is_unused(column) && is_column_of(data, column, is_unix_time)) layout->unix_times.push_back(column);
   return std::move(*layout);
 }
 
@@ -303,6 +356,9 @@ Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {
   for (std::optional<std::size_t>* column : {&next.time, &next.sensor})
     if (*column) move(**column);
   if (!lacking && found > 0) {
+    next.unix_times.clear();
+    for (const std::size_t column : layout.unix_times)
+      for (const std::size_t named : columns_named(next.columns, layout.columns[column])) next.unix_times.push_back(named);
     layout = std::move(next);
     return true;
   }

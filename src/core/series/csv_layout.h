@@ -31,9 +31,11 @@ struct CsvLayout {
   std::vector<std::size_t> labels;
   std::optional<std::size_t> time;
   std::optional<std::size_t> sensor;
-  std::vector<TimePiece> time_pieces;  // if the time is joined from columns; `time` is one of them
+  std::vector<TimePiece> time_pieces;   // if the time is joined from columns; `time` is one of them
+  std::vector<std::size_t> unix_times;  // unused columns, if there is no `time`
 
   bool is_time(std::size_t column) const;
+  bool is_unused(std::size_t column) const;
 };
 
 // A number with at least ten digits before its decimal mark.

@@ -7,7 +7,9 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/series/sensor_column.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_choice.h"
 
 namespace tideline::series {
 namespace {
@@ -16,7 +18,9 @@ namespace {
 constexpr double kDayNumberMin = 36'526;
 constexpr double kDayNumberMax = 54'789;
 
-bool is_number_time(std::string_view text) { return is_whole_number(text) || (is_number_cell(text) && !is_time_cell(text)); }
+bool is_number_time(std::string_view text) {
+  return text.find(':') == std::string_view::npos && (is_whole_number(text) || (is_number_cell(text) && !is_time_cell(text)));
+}
 
 }  // namespace
 
@@ -57,6 +61,7 @@ void CsvReadings::survey(std::string_view row) {
 Status CsvReadings::read_time(Reading& reading) {
   WrittenTime& time = reading.written.emplace(
       WrittenTime{.text = time_of_row(cells_, layout_), .zone_minutes = zone_minutes_, .has_other_columns = has_other_columns_});
+  if (reading.unused) time.name = layout_.time_pieces.empty() ? layout_.columns[*layout_.time] : names_of(layout_.time_pieces);
   const std::string& text = time.text;
   if (is_number_time(text)) {
     time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);
@@ -72,13 +77,27 @@ Status CsvReadings::read_time(Reading& reading) {
   return {};
 }
 
+void CsvReadings::read_unused(Reading& reading) {
+  for (const std::size_t column : layout_.unix_times)
+    if (const auto number = unix_time_of(cell(column)))
+      reading.possible_times.push_back({.text = cells_[column], .number = number, .name = layout_.columns[column]});
+  if ((count_ - 1) % kCheckedPeriod >= kCheckedRun) return;
+  reading.unused.emplace();
+  // A column without a name is a data frame's index.
+  for (std::size_t column = 0; column < layout_.columns.size(); ++column)
+    if (!layout_.columns[column].empty() && layout_.is_unused(column))
+      reading.unused->push_back({layout_.columns[column], std::string(cell(column))});
+}
+
 Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& reading) {
   const bool is_well_formed = split_cells(row, layout_.delimiter, cells_);
   const auto is_empty = [](const std::string& text) { return text.empty(); };
   if (std::ranges::all_of(cells_, is_empty)) return false;
   TIDELINE_TRY(const bool is_header, follow_header(cells_, layout_));
   if (is_header || row.starts_with("# ")) return false;
-  reading = {.line = line};
+  reading.values.clear();
+  reading = {.values = std::move(reading.values), .line = line};
+  ++count_;
   if (layout_.sensor) reading.sensor = cell(*layout_.sensor);
   for (const std::size_t column : layout_.labels) reading.labels.emplace_back(cell(column));
   while (cells_.size() > layout_.columns.size() && cells_.back().empty()) cells_.pop_back();
@@ -93,6 +112,7 @@ Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& 
                           layout_.delimiter == ',' ? " (numbers with a comma need quotes, or semicolons between them)" : ""));
     return true;
   }
+  read_unused(reading);
   if (layout_.time) TIDELINE_CHECK_OK(read_time(reading));
   if (layout_.sensor && reading.sensor.empty()) add_fault(reading, ReadingFault::kMalformed, "the sensor's name is missing");
   for (const std::size_t column : layout_.fields) {

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -12,6 +13,7 @@
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_choice.h"
 #include "core/series/time_columns.h"
 
 namespace tideline::series {
@@ -19,6 +21,8 @@ namespace {
 
 using ReadingJson = nlohmann::json;
 
+// Of one object: a batch repeats its possible times in each reading.
+constexpr std::size_t kUnusedKeysMax = 256, kUnusedBytesMax = 200, kPossibleTimesMax = 8;
 constexpr double kAbsent = std::numeric_limits<double>::quiet_NaN();
 
 // Python writes NaN, and C nan, where JSON has only null.
@@ -117,12 +121,13 @@ class JsonWalker {
     };
     const bool is_joined = pieces.size() > 1 || !pattern_.empty();
     const ReadingJson* const first = value_of(pieces[0]);
-    WrittenTime time{.text = is_joined ? join_time(pieces, [&](const TimePiece& piece) { return text_of_value(value_of(piece)); })
-                                       : text_of_value(first),
-                     .unit_ms = unit_ms_of_name(*pieces[0].name),
-                     .zone_minutes = zone_of_names(pieces),
-                     .has_other_columns =
-                         object.size() > pieces.size() + width() + format_.labels.size() + (format_.sensor.empty() ? 0U : 1U)};
+    WrittenTime time{
+        .text = is_joined ? join_time(pieces, [&](const TimePiece& piece) { return text_of_value(value_of(piece)); })
+                          : text_of_value(first),
+        .unit_ms = unit_ms_of_name(*pieces[0].name),
+        .zone_minutes = zone_of_names(pieces),
+        .has_other_columns = object.size() > pieces.size() + width() + format_.labels.size() + (format_.sensor.empty() ? 0U : 1U),
+        .name = names_of(pieces)};
     if (is_time_cell(time.text)) return time;
     if (!is_joined && first->is_number())
       time.number = first->get<double>();
@@ -155,6 +160,37 @@ class JsonWalker {
     return find_time_keys(keys, format_);
   }
 
+  // The top-level keys that lead to nothing that is read.
+  std::vector<UnusedCell> find_unused(const ReadingJson& object, const std::vector<TimePiece>& time,
+                                      const std::vector<const ReadingJson*>& values) const {
+    std::vector<UnusedCell> unused;
+    for (auto entry = object.begin(); entry != object.end(); ++entry) {
+      const std::string& key = entry.key();
+      const auto is_below = [&](const std::string& path) {
+        return path.starts_with(key) && (path.size() == key.size() || path[key.size()] == '.');
+      };
+      if (std::ranges::count(values, &*entry) > 0 || is_below(format_.sensor) || std::ranges::any_of(format_.fields, is_below) ||
+          std::ranges::any_of(format_.labels, is_below) ||
+          std::ranges::any_of(time, [&](const TimePiece& piece) { return piece.name && is_below(*piece.name); }))
+        continue;
+      const ReadingJson& first = entry->is_array() && !entry->empty() ? entry->front() : *entry;
+      unused.push_back({key.substr(0, kUnusedBytesMax), text_of_value(&first).substr(0, kUnusedBytesMax)});
+      if (unused.size() == kUnusedKeysMax) break;
+    }
+    return unused;
+  }
+
+  // Of the unused keys, those with a date or a Unix time.
+  static std::vector<std::string> find_possible_times(const ReadingJson& object, const std::vector<UnusedCell>& unused) {
+    std::vector<std::string> keys;
+    for (const UnusedCell& cell : unused) {
+      const auto date = is_number_cell(cell.text) ? std::nullopt : parse_time_cell(cell.text, DateOrder::kUnknown);
+      const bool is_time = date ? date->kind != TimeCell::Kind::kTimeOfDay : unix_time_of(cell.text).has_value();
+      if (is_time && keys.size() < kPossibleTimesMax && object.contains(cell.name)) keys.push_back(cell.name);
+    }
+    return keys;
+  }
+
   bool read_object(const ReadingJson& object) const {
     const std::vector<TimePiece> pieces = find_time(object);
     std::vector<const ReadingJson*> times;
@@ -176,11 +212,18 @@ class JsonWalker {
       return value != nullptr && value->is_array() && value->size() == count;
     };
     if (is_batch && !std::ranges::all_of(values, has_count)) return malformed("the fields are arrays of different lengths");
+    std::vector<UnusedCell> unused = find_unused(object, pieces, values);
+    const auto possible =
+        pieces.empty() && format_.time.empty() ? find_possible_times(object, unused) : std::vector<std::string>();
+    for (const std::string& key : possible) times.push_back(&object[key]);
     const bool has_each_time = is_batch && std::ranges::any_of(times, has_count);
     for (std::size_t row = 0; row < count; ++row) {
       Reading reading{.line = line_};
       for (std::size_t i = 0; i < values.size(); ++i) add(reading, is_batch ? &(*values[i])[row] : values[i], field(i));
       if (has_time) reading.written = time_of(object, pieces, has_each_time ? std::optional(row) : std::nullopt);
+      for (const std::string& key : possible)
+        reading.possible_times.push_back(time_of(object, {{.name = key}}, is_batch ? std::optional(row) : std::nullopt));
+      if (row == 0) reading.unused = std::exchange(unused, {});
       reading.shares_time = row > 0 && !has_each_time;
       reading.sensor = text_of_value(sensor);
       for (const std::string& label : format_.labels) reading.labels.push_back(text_of_value(value_at(object, label)));

@@ -22,7 +22,7 @@ enum class RepeatedHour : std::uint8_t { kUnknown, kFirst, kSecond };
 // Names are columns of a CSV file, or keys of a JSON object with dots between nested keys ("AM2301.Temperature").
 struct ReadingFormat {
   std::vector<std::string> fields = {};   // empty: every column or key with a number, but the time, the sensor and the labels
-  std::string time = {};                  // empty: a usual name such as "time" or "timestamp", if there is one; "none": no time
+  std::string time = {};                  // empty: as the data shows; "none": no time
   std::string sensor = {};                // tells several sensors in one stream apart; empty: there is one
   std::vector<std::string> labels = {};   // read as text, for training
   char decimal = 0;                       // '.' or ','; 0: as the data shows
@@ -32,6 +32,8 @@ struct ReadingFormat {
   double time_unit_ms = 0;                              // of a time that is a number; 0: as the data shows
   std::optional<int> zone_minutes = {};                 // east of UTC, of dates without a zone; nothing: local time
   RepeatedHour repeated_hour = RepeatedHour::kUnknown;  // where the order of the readings does not show it
+  bool is_one_sensor = false;                           // `sensor: none`: no column is suspected of naming sensors
+  bool has_long_windows = true;                         // otherwise each reading is a window, which cannot mix sensors
   bool operator==(const ReadingFormat&) const = default;
 };
 
@@ -50,6 +52,13 @@ struct WrittenTime {
   double unit_ms = 0;                    // that the name of its column or key states; 0: none
   std::optional<int> zone_minutes = {};  // that this name states
   bool has_other_columns = false;        // or keys, which are not read and may hold the time or a part of it
+  std::string name = {};                 // of its column or key, where Reading::unused is set
+};
+
+// Of a column or key that is not read.
+struct UnusedCell {
+  std::string name;
+  std::string text;
 };
 
 struct ReadingTime {
@@ -68,6 +77,8 @@ struct Reading {
   std::size_t line = 0;      // from 1; 0: of a message
   bool shares_time = false;  // it follows the first of a batch that has one time for all
   std::optional<WrittenTime> written = {};
+  std::vector<WrittenTime> possible_times = {};        // without `written`: its unused dates and Unix times (time_choice.h)
+  std::optional<std::vector<UnusedCell>> unused = {};  // of a long CSV text, only some runs of rows have them
 };
 
 // How a reading reached this process.
@@ -76,6 +87,7 @@ struct ReadingArrival {
   std::optional<SteadyTime> at = {};   // nothing: it comes from a file
   bool is_retained = false;            // a broker has stored it for an unknown time
   std::optional<double> wall_ms = {};  // `at` since 1970; it only chooses between the meanings of a time
+  std::optional<Millis> waited = {};   // it comes from a broker's backlog, and is at most so old
 };
 
 // False stops the parser.

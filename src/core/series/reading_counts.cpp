@@ -27,6 +27,7 @@ std::string describe(const ReadingCounts& counts) {
 std::string to_json_text(const ReadingCounts& counts) {
   nlohmann::json json{{"read", counts.read}, {"waiting", counts.waiting}, {"repeated", counts.repeated},
                       {"gaps", counts.gaps}, {"sensors", counts.sensors}, {"summary", describe(counts)}};
+  if (!counts.columns.empty()) json["columns"] = counts.columns;
   for (std::size_t i = 0; i < kOutcomeNames.size(); ++i) json[kOutcomeNames[i]] = counts.outcomes[i];
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }

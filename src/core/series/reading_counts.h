@@ -36,6 +36,7 @@ struct ReadingCounts {
   std::uint64_t sensors = 0;
   std::string last_problem = {};  // why the latest unused reading was not used
   std::string warning = {};       // the readings do not fit the model
+  std::string columns = {};       // which one is the time, and which are not read
 
   std::uint64_t& operator[](Outcome outcome) { return outcomes[static_cast<std::size_t>(outcome)]; }
   std::uint64_t operator[](Outcome outcome) const { return outcomes[static_cast<std::size_t>(outcome)]; }

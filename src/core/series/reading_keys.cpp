@@ -68,6 +68,8 @@ Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rule
   }
   if (const YamlNode sensor = map.optional("sensor"); sensor.present()) {
     TIDELINE_TRY(format.sensor, read_key_name(sensor));
+    format.is_one_sensor = format.sensor == "none";
+    if (format.is_one_sensor) format.sensor.clear();
   }
   if (const YamlNode decimal = map.optional("decimal"); decimal.present()) {
     TIDELINE_TRY(const std::size_t mark, read_choice(decimal, kDecimalNames));
@@ -101,6 +103,11 @@ Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rule
     if (rules.on_invalid != OnInvalid::kRepeat && rules.on_invalid != OnInvalid::kJoin)
       return age.error("it limits the age of values that are kept: also set `invalid: repeat` or `invalid: join`");
   }
+  if (const YamlNode first = map.optional("first"); first.present()) {
+    TIDELINE_TRY(rules.first, read_key_name(first));
+    if (rules.on_invalid != OnInvalid::kJoin)
+      return first.error("it names the field that begins a join: also set `invalid: join`");
+  }
   return {};
 }
 
@@ -108,6 +115,7 @@ std::vector<std::pair<std::string, std::string>> reading_keys_of(const ReadingFo
   std::vector<std::pair<std::string, std::string>> keys;
   if (!format.time.empty()) keys.emplace_back("time", format.time);
   if (!format.sensor.empty()) keys.emplace_back("sensor", format.sensor);
+  if (format.is_one_sensor) keys.emplace_back("sensor", "none");
   if (format.decimal != 0) keys.emplace_back("decimal", kDecimalNames[format.decimal == '.' ? 0 : 1]);
   const auto add_stated = [&](const char* key, std::span<const std::string_view> names, auto choice) {
     if (const auto index = static_cast<std::size_t>(choice); index > 0) keys.emplace_back(key, names[index - 1]);
@@ -124,6 +132,7 @@ std::vector<std::pair<std::string, std::string>> reading_keys_of(const ReadingFo
                       fmt::format("{}{:02}:{:02}", *minutes < 0 ? '-' : '+', std::abs(*minutes) / 60, std::abs(*minutes) % 60));
   if (rules.gap) keys.emplace_back("gap", limit_text(*rules.gap));
   if (rules.max_age) keys.emplace_back("max_age", limit_text(*rules.max_age));
+  if (!rules.first.empty()) keys.emplace_back("first", rules.first);
   if (rules.on_invalid != OnInvalid::kSkip)
     keys.emplace_back("invalid", kOnInvalidNames[static_cast<std::size_t>(rules.on_invalid)]);
   return keys;

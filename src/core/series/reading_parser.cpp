@@ -15,6 +15,7 @@
 #include "core/base/text.h"
 #include "core/series/csv_readings.h"
 #include "core/series/json_readings.h"
+#include "core/series/sensor_column.h"
 #include "core/series/time_cells.h"
 
 namespace tideline::series {
@@ -141,11 +142,7 @@ Status check_one_sensor(RowCursor rows, CsvLayout layout, std::string_view name)
     const std::string& cell = cells[*layout.sensor];
     if (cell.empty() || (!is_id && is_value_cell(cell))) continue;
     if (first.empty()) first = cell;
-    if (cell != first)
-      return at_line(
-          {ErrorCode::kInvalidArgument, fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`",
-                                                    title, printable(first, 40), printable(cell, 40))},
-          name, rows.line());
+    if (cell != first) return at_line(several_sensors_error(title, first, cell), name, rows.line());
   }
   return {};
 }
@@ -156,13 +153,30 @@ void take_leading_time(std::vector<std::string>& cells, std::size_t width, const
   const std::string text = std::move(cells[0]);
   cells.erase(cells.begin());
   if (format.time == "none") return;
-  reading.written = WrittenTime{.text = text};
+  reading.written = WrittenTime{.text = text, .name = "1"};
   if (is_time_cell(text)) return;
   if (const auto number = NumberReader(format.decimal, '.').read(text)) reading.written->number = number->number;
 }
 
-// Is given the readings of a text, with their times as they are written.
-using UseWalk = std::function<Status(const SourceClock::Walk&)>;
+// Is given the readings of a text, with their times as they are written, and the names of the fields. Null: only the names are
+// wanted.
+using UseWalk = std::function<Status(const SourceClock::Walk&, const std::vector<std::string>&)>;
+
+// The first walk also checks that the readings are those of one sensor.
+SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::vector<std::string>& fields,
+                                    std::string_view name) {
+  return [&walk, &fields, name, is_checked = false](const TakeReading& take) mutable -> Status {
+    if (std::exchange(is_checked, true)) return walk(take);
+    SensorColumnCheck check(fields);
+    Status checked;
+    TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
+      checked = check.add(reading);
+      return checked && take(reading);
+    }));
+    if (checked) checked = check.finish();
+    return checked ? checked : at_line(checked.error(), name, 0);
+  };
+}
 
 Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::string_view name, const ReadingFormat& format,
                                                 const UseWalk& use) {
@@ -174,9 +188,11 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
   RowCursor rows(text, true);
   for (std::size_t row = 0; row < layout->first_row; ++row) (void)rows.next();
   // A caller that expects no fields only asks for their names.
-  if (!format.fields.empty() || format.width > 0) TIDELINE_CHECK_OK(check_one_sensor(rows, *layout, name));
+  if ((!format.fields.empty() || format.width > 0) && !format.is_one_sensor)
+    TIDELINE_CHECK_OK(check_one_sensor(rows, *layout, name));
   std::vector<std::string> names = format.fields;
   for (std::size_t i = names.size(); i < layout->fields.size(); ++i) names.push_back(layout->columns[layout->fields[i]]);
+  if (!use) return names;
 
   CsvReadings csv(std::move(*layout), format);
   for (RowCursor all = rows; all.next();)
@@ -193,7 +209,7 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
     }
     return {};
   };
-  TIDELINE_CHECK_OK(use(walk));
+  TIDELINE_CHECK_OK(use(walk, names));
   return names;
 }
 
@@ -208,7 +224,8 @@ Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_
     text = storage;
   }
   if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row())) return parse_csv_text(text, name, format, use);
-  TIDELINE_CHECK_OK(use([&](const TakeReading& take) { return parse_json_text(text, name, format, take); }));
+  const auto walk = [&](const TakeReading& take) { return parse_json_text(text, name, format, take); };
+  TIDELINE_CHECK_OK(use ? use(walk, format.fields) : walk([](const Reading&) { return false; }));
   return format.fields;
 }
 
@@ -249,12 +266,14 @@ Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::str
 
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take) {
-  return parse_text(bytes, name, format,
-                    [&](const SourceClock::Walk& walk) { return clock.resolve_all(walk, name, arrival, take); });
+  const bool may_mix = format.has_long_windows && format.sensor.empty() && !format.is_one_sensor;
+  return parse_text(bytes, name, format, [&](const SourceClock::Walk& walk, const std::vector<std::string>& fields) {
+    return clock.resolve_all(may_mix ? with_sensor_check(walk, fields, name) : walk, name, arrival, take);
+  });
 }
 
 Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format) {
-  return parse_text(bytes, name, format, [](const SourceClock::Walk& walk) { return walk([](const Reading&) { return true; }); });
+  return parse_text(bytes, name, format, nullptr);
 }
 
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,

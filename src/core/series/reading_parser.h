@@ -25,7 +25,7 @@ Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::str
 // The same for one of many texts of a source, such as a request body. `clock` is that source's.
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take);
-// Only the names, for which times may be ambiguous.
+// Only the names, from the first rows. Numbers and times may be ambiguous.
 Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format);
 
 // One MQTT message: JSON, a plain value, or a row of numbers. Gives at least one reading, and never fails.

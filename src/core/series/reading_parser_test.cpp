@@ -2,9 +2,12 @@
 
 #include <cstdlib>
 #include <ctime>
+#include <functional>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "core/series/column_notes.h"
 
 namespace tideline::series {
 namespace {
@@ -198,6 +201,99 @@ TEST_F(ReadingParser, SeveralSensorsInOneTableAreNotMixed) {
   EXPECT_THAT(file_of(two, {.width = 1}).error, HasSubstr("f.csv:3: the column 'entity_id' names several sensors"));
   EXPECT_EQ(file_of(two, {.sensor = "entity_id", .width = 1}).values(), (Table{{1}, {2}}));
   EXPECT_EQ(file_of("x,y,sensor\n1,2,0.5\n3,4,0.7\n").error, "");
+}
+
+// The same table as CSV and as JSON lines. `cells_of` gives each row's cells, as JSON.
+std::vector<std::string> both_formats(const std::vector<std::string>& names, int rows,
+                                      const std::function<std::vector<std::string>(int)>& cells_of) {
+  std::string csv, json;
+  for (const std::string& name : names) csv += (csv.empty() ? "" : ",") + name;
+  for (int row = 0; row < rows; ++row) {
+    const std::vector<std::string> cells = cells_of(row);
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      csv += (i == 0 ? "\n" : ",") + cells[i];
+      json += (i == 0 ? "{\"" : ",\"") + names[i] + "\":" + cells[i];
+    }
+    json += "}\n";
+  }
+  return {csv, json};
+}
+
+std::string unix_time(int seconds) { return std::to_string(1'707'818'400 + seconds); }
+
+std::string columns_of(const Parsed& parsed) {
+  ColumnNotes notes;
+  for (const Reading& reading : parsed.readings) (void)notes.add(reading);
+  return parsed.error + notes.describe();
+}
+
+TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
+  struct Case {
+    const char* even;
+    const char* odd;
+    int rows_per_time;
+    int difference;  // between the values of even and odd rows
+    bool is_refused;
+  };
+  for (const Case& each : {Case{R"("north")", R"("south")", 2, 0, true},
+                           {R"("north")", R"("south")", 1, 80, true},
+                           {"1", "2", 2, 80, true},
+                           {"1", "2", 2, 0, false},
+                           {R"("NW")", R"("W")", 1, 0, false}})
+    for (const std::string& text : both_formats({"time", "unit", "x", "y"}, 40, [&](int row) {
+           return std::vector<std::string>{unix_time(60 * (row / each.rows_per_time)), row % 2 == 0 ? each.even : each.odd,
+                                           std::to_string(row + row % 2 * each.difference), "0"};
+         })) {
+      SCOPED_TRACE(text);
+      EXPECT_EQ(file_of(text).error.find("set `sensor: unit`") != std::string::npos, each.is_refused);
+      EXPECT_EQ(file_of(text).readings.size(), each.is_refused ? 0U : 40U);
+      for (const ReadingFormat& format : {ReadingFormat{.fields = {"x"}, .sensor = "unit"},
+                                          {.fields = {"x"}, .is_one_sensor = true},
+                                          {.fields = {"x"}, .has_long_windows = false}})
+        EXPECT_EQ(file_of(text, format).readings.size(), 40U);
+      if (each.even[0] == '1') EXPECT_EQ(file_of(text, {.fields = {"x", "unit"}}).error.find("'unit'") != std::string::npos, each.is_refused);
+    }
+  for (const std::string& text : both_formats({"time", "state", "x", "y"}, 40, [](int row) {
+         return std::vector<std::string>{unix_time(row / 4), row / 7 % 2 == 0 ? R"("idle")" : R"("busy")", "1", "2"};
+       }))
+    EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'state'");
+}
+
+TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
+  for (const bool is_iso : {false, true})
+    for (const std::string& text : both_formats({"booted", "created_at", "serial", "x", "y"}, 10, [&](int row) {
+           return std::vector<std::string>{unix_time(-99), is_iso ? "\"2024-02-13T10:00:0" + std::to_string(row) + "Z\"" : unix_time(row),
+                                           unix_time(row * 7 % 10), "1", "2"};
+         })) {
+      SCOPED_TRACE(text);
+      const Parsed parsed = file_of(text);
+      ASSERT_EQ(columns_of(parsed), "time: 'created_at'; not read: 'booted', 'serial'");
+      EXPECT_EQ(parsed.readings.front().time.value_or(ReadingTime{}).ms, kMorningMs);
+      EXPECT_EQ(stream_of(text + "\n", 50).readings.at(9).time.value_or(ReadingTime{}).ms, kMorningMs + 9000);
+      EXPECT_THAT(columns_of(file_of(text, {.fields = {"x"}, .time = "none"})), testing::StartsWith("no time; not read: 'booted'"));
+    }
+  const auto two = both_formats({"received", "sent", "x", "y"}, 3, [](int row) {
+    return std::vector<std::string>{unix_time(row + 1), unix_time(row), "1", "2"};
+  });
+  for (const std::string& text : two) EXPECT_THAT(file_of(text).error, HasSubstr("set `time: received` or `time: sent`"));
+  const std::string epoch = "epoch,x\n1707818400,1\n1707818401,2\n";
+  EXPECT_THAT(*parse_field_names(epoch, "f.csv", {}), ElementsAre("x"));
+  EXPECT_EQ(columns_of(file_of(epoch, {.width = 2})), "no time");
+
+  Parsed live;
+  SourceClock clock(kXy);
+  for (const int second : {0, 1})
+    parse_message(R"({"x":1,"y":2,"installed":"2020-05-17","at":)" + unix_time(second) + "}", kXy, clock, {.at = SteadyTime()},
+                  live.take());
+  EXPECT_EQ(columns_of(live), "time: 'at'; not read: 'installed'");
+}
+
+TEST_F(ReadingParser, RowNamesWithoutAHeaderCellAreSkipped) {
+  for (const char* text : {"\"x\",\"y\"\n\"1\",1.5,2\n\"2\",3,4\n", "\"x\" \"y\"\n\"Mazda RX4\" 1.5 2\n\"Fiat\" 3 4\n",
+                           "date,x,y\n7,2024-02-13 11:00,1.5,2\n8,2024-02-13 11:01,3,4\n"})
+    for (const ReadingFormat& format : {kXy, ReadingFormat{.width = 2}})
+      EXPECT_EQ(file_of(text, format).values(), (Table{{1.5, 2}, {3, 4}})) << text;
+  EXPECT_THAT(file_of("x,y\n1,20,5\n2,21,5\n").faults(), testing::Each(ReadingFault::kMalformed));
 }
 
 TEST_F(ReadingParser, AnotherHeaderMovesTheColumns) {

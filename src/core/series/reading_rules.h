@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "core/base/units.h"
@@ -33,6 +34,7 @@ struct ReadingRules {
   double rate_hz = 0;                   // that the model expects of each sensor; 0: not stated
   // Of a value that is repeated or joined. Nothing: half a window of readings, or for a join the limit of a gap.
   std::optional<Millis> max_age = {};
+  std::string first = {};  // the field that begins a round of a join; empty: see round_start.h
   bool operator==(const ReadingRules&) const = default;
 };
 

@@ -26,11 +26,6 @@ constexpr std::chrono::minutes kSensorIdle{10};
 constexpr std::uint64_t kRateReadings = 256;
 constexpr double kRateMs = 10'000;  // for clocks that count whole seconds
 constexpr double kRateFactorMax = 1.25;
-// A join that took this long, and is followed by another field this much sooner, has begun in the middle of a burst.
-constexpr double kSlowJoinMs = 2000;
-constexpr double kStragglerShare = 0.05;
-// A link may stall in the middle of a round. After a longer pause its connection has ended, or the sensor has restarted.
-constexpr double kStallMsMax = 60'000;
 
 bool is_value(float value) { return !std::isnan(value); }
 
@@ -46,6 +41,11 @@ Outcome outcome_of(ReadingFault fault) {
 
 }  // namespace
 
+Status check_first_field(const ReadingRules& rules, const std::vector<std::string>& fields) {
+  if (rules.first.empty() || std::ranges::count(fields, rules.first) > 0) return {};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("`first` is '{}', which is none of `fields`", printable(rules.first))};
+}
+
 SensorWindows::SensorWindows(const WindowShape& shape, std::vector<std::string> fields, const ReadingRules& rules,
                              Millis arrival_gap)
     : shape_(shape),
@@ -54,6 +54,8 @@ SensorWindows::SensorWindows(const WindowShape& shape, std::vector<std::string> 
       arrival_gap_(arrival_gap),
       sensors_max_(std::clamp<std::size_t>(kWindowBytesMax / (shape.rows() * shape.channels * sizeof(float)), 1, kSensorsMax)) {
   rules_.ranges.resize(shape.channels);
+  const auto first = static_cast<std::size_t>(std::ranges::find(fields_, rules_.first) - fields_.begin());
+  if (!rules_.first.empty() && first < std::min(fields_.size(), shape.channels)) first_field_ = first;
 }
 
 void SensorWindows::resume(std::list<Sensor> sensors, ReadingCounts counts) {
@@ -66,6 +68,7 @@ void SensorWindows::resume(std::list<Sensor> sensors, ReadingCounts counts) {
     sensor.windower = std::move(windower);
     if (sensor.is_joining != (rules_.on_invalid == OnInvalid::kJoin)) forget_values(sensor);
     sensor.fields.resize(keeps_fields ? shape_.channels : 0);
+    if (sensor.round.field >= shape_.channels) sensor.round = {};
     if (!sensor.last.empty()) sensor.last.resize(shape_.channels);
     sensors_.push_back(std::move(sensor));
     by_name_.emplace(sensors_.back().name, std::prev(sensors_.end()));
@@ -134,17 +137,18 @@ std::string SensorWindows::field_name(std::size_t field) const {
   return field < fields_.size() ? "'" + printable(fields_[field]) + "'" : "a value";
 }
 
-std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_absent) {
+std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_absent, Millis waited) {
   // Fields that arrive one by one wait for all others, and the next round may have another order.
   const std::size_t repeats_max = std::max({shape_.length / 2, is_absent ? 2 * (shape_.channels - 1) : 0, std::size_t{1}});
   std::optional<std::string> lack;
   for (std::size_t i = 0; i < row_.size(); ++i) {
     Field& field = sensor.fields[i];
     if (is_value(row_[i])) {
-      field = {.value = row_[i], .clock_ms = sensor.clock_ms};
+      field = {.value = row_[i], .clock_ms = sensor.clock_ms, .waited_ms = waited.count()};
     } else if (!field.value) {
       lack = lack.value_or("");
-    } else if (rules_.max_age ? sensor.clock_ms - *field.clock_ms > rules_.max_age->count() : ++field.repeats > repeats_max) {
+    } else if (rules_.max_age ? sensor.clock_ms - *field.clock_ms + field.waited_ms > rules_.max_age->count()
+                              : ++field.repeats > repeats_max) {
       lack = fmt::format("; the last value of {} is too old to be repeated (`max_age` sets the limit)", field_name(i));
     } else {
       row_[i] = *field.value;
@@ -153,52 +157,64 @@ std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_
   return lack;
 }
 
-std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival) {
+void SensorWindows::use_waiting_values(Sensor& sensor, const Reading& next, const Emit& emit) {
+  Reading joined{.time = next.time, .line = next.line};
+  if (joined.time) joined.time->ms = sensor.part_ms.value_or(joined.time->ms);
+  const std::vector<float> part = row_;
+  for (std::size_t i = 0; i < row_.size(); ++i) row_[i] = *std::exchange(sensor.fields[i].value, std::nullopt);
+  if (std::exchange(sensor.is_joining, false)) --counts_.waiting;
+  (void)use_row(sensor, joined, {.at = sensor.part_arrived}, std::nullopt, {}, emit);
+  row_ = part;
+}
+
+std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival,
+                                               const Emit& emit) {
   const bool is_own_time = reading.time && sensor.part_ms;
-  const double before_ms = sensor.clock_ms;
+  std::optional<double> pause_ms;
   // A step back makes the waiting values as doubtful as a pause does.
   if (is_own_time)
-    sensor.clock_ms += std::abs(reading.time->ms - *sensor.part_ms);
+    pause_ms = std::abs(reading.time->ms - *sensor.part_ms);
   else if (arrival.at && sensor.part_arrived)
-    sensor.clock_ms += std::abs(Millis(*arrival.at - *sensor.part_arrived).count());
+    pause_ms = std::abs(Millis(*arrival.at - *sensor.part_arrived).count());
+  const auto part = static_cast<std::size_t>(std::ranges::find_if(row_, is_value) - row_.begin());
+  const auto values = static_cast<std::size_t>(std::ranges::count_if(row_, is_value));
+  const Pause pause =
+      first_field_ || values == row_.size() ? Pause::kUnclear : sensor.round.follow(part, values, row_.size(), pause_ms);
+  const auto has_value = [](const Field& field) { return field.value.has_value(); };
+  const auto is_in_round = [](const Field& field) { return field.value && !field.is_early; };
+  // Only this pause shows that the waiting values were one round, in another order than was expected.
+  if (pause == Pause::kBetweenRounds && sensor.fields[part].is_early && std::ranges::all_of(sensor.fields, has_value))
+    use_waiting_values(sensor, reading, emit);
+  sensor.clock_ms += pause_ms.value_or(0);
   sensor.part_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
   sensor.part_arrived = arrival.at;
+
+  const std::size_t first = first_field_.value_or(sensor.round.field);
+  const bool is_open = std::ranges::any_of(sensor.fields, is_in_round);
+  // After a pause any field may begin, unless it may be the rest of a round that a stall of the link has divided.
+  const bool begins = is_value(row_[first]) ? !is_open || pause != Pause::kWithinRound || is_in_round(sensor.fields[first])
+                                            : !is_open && pause == Pause::kBetweenRounds;
+  const bool is_early = !begins && (!is_open || pause == Pause::kBetweenRounds);
   const auto has_expired = [&](const Field& field) {
     const double age_ms = sensor.clock_ms - field.clock_ms.value_or(0);
     return rules_.max_age ? age_ms > rules_.max_age->count() : exceeds_gap(sensor, age_ms, is_own_time);
   };
-  if (!std::ranges::all_of(row_, is_value)) {
-    const auto part = static_cast<std::size_t>(std::ranges::find_if(row_, is_value) - row_.begin());
-    const double pause_ms = sensor.clock_ms - before_ms;
-    const bool begins =
-        std::ranges::all_of(sensor.fields, [&](const Field& field) { return !field.value || has_expired(field); });
-    if (begins && sensor.is_joining && pause_ms <= kStallMsMax && sensor.rounds.first_field.value_or(part) != part) {
-      forget_values(sensor);
-      sensor.rounds.interrupt(row_.size());
-    }
-    if (!begins) sensor.rounds.extend(part, pause_ms);
-    // More than a whole round of them is a backlog.
-    const bool is_straggler = sensor.clock_ms < sensor.stragglers_until_ms && sensor.rounds.stragglers++ < row_.size();
-    if (begins && (is_straggler || !sensor.rounds.begin(part, row_.size(), pause_ms)))
-      return reject(Outcome::kLate, sensor.name, reading, "it belongs to the previous reading, which was joined without it");
-  }
   bool has_lost = false;
-  double oldest_ms = sensor.clock_ms;
   for (std::size_t i = 0; i < row_.size(); ++i) {
     Field& field = sensor.fields[i];
-    if (field.value && (is_value(row_[i]) || has_expired(field))) {
+    if (field.value &&
+        (is_value(row_[i]) || pause == Pause::kBetweenRounds || (begins && !field.is_early) || has_expired(field))) {
       has_lost = true;
       field.value.reset();
     }
-    if (is_value(row_[i])) field = {.value = row_[i], .clock_ms = sensor.clock_ms};
-    if (field.value) oldest_ms = std::min(oldest_ms, *field.clock_ms);
+    if (is_value(row_[i])) field = {.value = row_[i], .clock_ms = sensor.clock_ms, .is_early = is_early};
   }
   // The parts count as one reading, and each that loses a value as another.
   if (std::exchange(sensor.is_joining, false)) {
     --counts_.waiting;
     if (!has_lost) --counts_.read;
   }
-  const auto absent = std::ranges::find_if(sensor.fields, [](const Field& field) { return !field.value; });
+  const auto absent = std::ranges::find_if_not(sensor.fields, is_in_round);
   if (absent != sensor.fields.end()) {
     sensor.is_joining = true;
     ++counts_.waiting;
@@ -208,10 +224,6 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
   }
   if (has_lost) ++counts_[Outcome::kMissing];
   for (std::size_t i = 0; i < row_.size(); ++i) row_[i] = *std::exchange(sensor.fields[i].value, std::nullopt);
-  sensor.rounds.stragglers = 0;
-  sensor.stragglers_until_ms = 0;
-  if (const double span_ms = sensor.clock_ms - oldest_ms; span_ms >= kSlowJoinMs)
-    sensor.stragglers_until_ms = sensor.clock_ms + kStragglerShare * span_ms;
   return std::nullopt;
 }
 
@@ -297,7 +309,7 @@ void SensorWindows::restart(Sensor& sensor, bool is_gap) {
 void SensorWindows::restart(bool is_gap) {
   for (Sensor& sensor : sensors_) {
     forget_values(sensor);
-    sensor.rounds.interrupt(shape_.channels);
+    sensor.round.pauses_ms.clear();
     restart(sensor, is_gap);
   }
 }
@@ -368,35 +380,42 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
                     fmt::format("a task keeps the windows of {} sensors at most", sensors_max_));
   }
   if (joins) {
-    if (const std::optional<bool> is_taken = join_values(*sensor, reading, arrival)) return *is_taken;
+    if (const std::optional<bool> is_taken = join_values(*sensor, reading, arrival, emit)) return *is_taken;
     invalid.reset();
   }
-  if (const auto unfit = check_time(*sensor, reading, arrival))
-    return reject(*unfit, name, reading,
+  return use_row(*sensor, reading, arrival, invalid, why, emit);
+}
+
+bool SensorWindows::use_row(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival, std::optional<Outcome> invalid,
+                            std::string_view why, const Emit& emit) {
+  if (const auto unfit = check_time(sensor, reading, arrival))
+    return reject(*unfit, sensor.name, reading,
                   unfit == Outcome::kLate ? "its time is before the previous reading's (the oldest must come first)"
                                           : "it has the time and the values of an earlier reading");
-  const std::optional<std::string> lack = repeats ? repeat_values(*sensor, invalid == Outcome::kMissing) : std::nullopt;
+  const Millis waited = reading.time ? Millis(0) : arrival.waited.value_or(Millis(0));
+  const std::optional<std::string> lack =
+      rules_.on_invalid == OnInvalid::kRepeat ? repeat_values(sensor, invalid == Outcome::kMissing, waited) : std::nullopt;
 
-  sensor->time_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
-  if (arrival.at != sensor->arrived) {
-    sensor->batch_ms = sensor->time_ms;
-    sensor->batch_first = row_;
+  sensor.time_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
+  if (arrival.at != sensor.arrived) {
+    sensor.batch_ms = sensor.time_ms;
+    sensor.batch_first = row_;
   }
-  sensor->arrived = arrival.at;
-  sensor->last = row_;
-  sensor->behind = 0;
+  sensor.arrived = arrival.at;
+  sensor.last = row_;
+  sensor.behind = 0;
   if (lack) {
-    restart(*sensor, true);
-    (void)reject(invalid.value_or(Outcome::kMissing), name, reading, why);
+    restart(sensor, true);
+    (void)reject(invalid.value_or(Outcome::kMissing), sensor.name, reading, why);
     counts_.last_problem += *lack;
     return false;
   }
-  ++sensor->run;
-  sensor->is_running = true;
+  ++sensor.run;
+  sensor.is_running = true;
   if (invalid) ++counts_.repeated;
-  const std::size_t before = sensor->windower.waiting();
-  sensor->windower.add(row_, [&](const SampleWindow& window) { emit(sensor->name, window); });
-  const std::size_t after = sensor->windower.waiting();
+  const std::size_t before = sensor.windower.waiting();
+  sensor.windower.add(row_, [&](const SampleWindow& window) { emit(sensor.name, window); });
+  const std::size_t after = sensor.windower.waiting();
   counts_.waiting = counts_.waiting + after - before;
   counts_[Outcome::kUsed] += before + 1 - after;
   return true;

@@ -13,11 +13,12 @@
 #include <unordered_map>
 #include <vector>
 
+#include "core/base/result.h"
 #include "core/base/units.h"
-#include "core/series/join_rounds.h"
 #include "core/series/reading.h"
 #include "core/series/reading_counts.h"
 #include "core/series/reading_rules.h"
+#include "core/series/round_start.h"
 #include "core/series/windower.h"
 
 namespace tideline::series {
@@ -25,9 +26,12 @@ namespace tideline::series {
 // So many late readings in a row, in their own order, show a clock that was set back.
 inline constexpr std::size_t kClockResetReadings = 5;
 
+// kInvalidArgument if `rules.first` is none of the fields.
+Status check_first_field(const ReadingRules& rules, const std::vector<std::string>& fields);
+
 class SensorWindows {
  public:
-  // Called within add(), when its reading completes a window.
+  // Called within add(), when a reading completes a window. That sensor is then the last of sensors().
   using Emit = std::function<void(const std::string& sensor, const SampleWindow& window)>;
 
   // `fields` name the channels in messages; empty: they have no names. Between readings without a time of their own, no pause
@@ -53,6 +57,8 @@ class SensorWindows {
     std::optional<float> value = {};      // nothing: none since the last gap, or since the last joined reading
     std::optional<double> clock_ms = {};  // of its sensor, when the latest one came
     std::size_t repeats = 0;              // readings since then
+    double waited_ms = 0;                 // it may have been so old when it came
+    bool is_early = false;                // of a join: it came before its round began, and does not complete that
   };
   struct Sensor {
     std::string name;
@@ -65,8 +71,7 @@ class SensorWindows {
     bool is_joining = false;  // some fields wait, and count as one reading
     std::optional<double> part_ms = {};
     std::optional<SteadyTime> part_arrived = {};
-    double stragglers_until_ms = 0;
-    JoinRounds rounds = {};
+    RoundStart round = {};
     // Of the latest reading that was in order:
     std::optional<double> time_ms = {};
     std::optional<SteadyTime> arrived = {};
@@ -99,10 +104,15 @@ class SensorWindows {
   std::optional<Outcome> check_values(const Reading& reading, std::string& why);
   std::string field_name(std::size_t field) const;
   // Keeps the values of row_, and completes it with earlier ones. Returns why that is not possible, or nothing.
-  std::optional<std::string> repeat_values(Sensor& sensor, bool is_absent);
+  std::optional<std::string> repeat_values(Sensor& sensor, bool is_absent, Millis waited);
   // Keeps the values of row_ until each field has one. Then puts them all into row_, and returns nothing; until then, the result
   // of add().
-  std::optional<bool> join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival);
+  std::optional<bool> join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival, const Emit& emit);
+  // Uses the waiting values as one reading, with the times of the latest part.
+  void use_waiting_values(Sensor& sensor, const Reading& next, const Emit& emit);
+  // The rest of add(), for the values in row_.
+  bool use_row(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival, std::optional<Outcome> invalid,
+               std::string_view why, const Emit& emit);
   // Discards the values that wait for a join or may be repeated.
   void forget_values(Sensor& sensor);
   // The time since the fields of row_ last had values, or 0. Fields that arrive one by one come in bursts, which are not the
@@ -125,7 +135,8 @@ class SensorWindows {
   ReadingRules rules_;
   Millis arrival_gap_;
   std::size_t sensors_max_;
-  std::list<Sensor> sensors_;  // the one that was seen longest ago first
+  std::optional<std::size_t> first_field_;  // of rules_.first
+  std::list<Sensor> sensors_;               // the one that was seen longest ago first
   std::unordered_map<std::string_view, std::list<Sensor>::iterator> by_name_;
   std::vector<float> row_;
   std::uint64_t measured_ = 0;  // intervals, and their sum

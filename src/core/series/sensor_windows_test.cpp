@@ -136,10 +136,10 @@ class SeparateFields {
       : rule_({.length = length, .hop = length, .channels = 3}, {"a", "b", "c"}, rules, Millis(10'000)) {}
 
   // The value is the whole second of its arrival.
-  void add(char field, double seconds) {
+  void add(char field, double seconds, std::optional<Millis> waited = {}) {
     Reading reading{.values = std::vector(3, std::nan("")), .fault = ReadingFault::kMissing};
     reading.values[static_cast<std::size_t>(field - 'a')] = std::floor(seconds);
-    (void)rule_.add(reading, {.at = SteadyTime() + std::chrono::milliseconds(std::lround(1e3 * seconds))},
+    (void)rule_.add(reading, {.at = SteadyTime() + std::chrono::milliseconds(std::lround(1e3 * seconds)), .waited = waited},
                     [&](const std::string&, const SampleWindow& window) {
                       windows.emplace_back(window.values.begin(), window.values.end());
                     });
@@ -187,8 +187,8 @@ TEST(SensorWindows, AJoinGivesOneReadingForEachRound) {
   fields.add_burst("ac", 240);
   fields.add_burst("acb", 300);
   fields.add_burst("a", 360);
-  fields.add_burst("bca", 7200);
-  EXPECT_EQ(fields.windows, (Windows{{60, 60, 0}, {120, 120, 120}, {180, 180, 180}, {300, 300, 300}, {7200, 7200, 7200}}));
+  fields.add_burst("abc", 7200);
+  EXPECT_EQ(fields.windows, (Windows{{60, 60, 60}, {120, 120, 120}, {180, 180, 180}, {300, 300, 300}, {7200, 7200, 7200}}));
   EXPECT_EQ(fields.counts().gaps, 1U);
 }
 
@@ -202,7 +202,55 @@ TEST(SensorWindows, AJoinKeepsASlowLastFieldAndTheBacklogOfAStall) {
   EXPECT_EQ(slow.windows.back(), (std::vector<float>{90, 90, 98}));
   stalled.add('a', 0);
   stalled.add_burst("bcabcabcabcabc", 8);
-  EXPECT_EQ(stalled.windows.size(), 4U);
+  EXPECT_EQ(stalled.windows.size(), 5U);
+}
+
+// A round a second, in that order. `lost`: the number of a message. Returns the rounds that have a reading; none may be mixed.
+std::vector<int> joined_rounds(const std::vector<std::string>& orders, double step_s, int lost, const std::string& first = "") {
+  SeparateFields fields({.on_invalid = OnInvalid::kJoin, .first = first});
+  for (int message = 0; message < 30; ++message) {
+    const int round = message / 3, position = message % 3;
+    const std::string& order = orders[static_cast<std::size_t>(round) % orders.size()];
+    if (message != lost) fields.add(order[static_cast<std::size_t>(position)], round + position * step_s);
+  }
+  std::vector<int> rounds;
+  for (const std::vector<float>& window : fields.windows) {
+    EXPECT_THAT(window, testing::Each(window[0])) << orders[0] << " without message " << lost;
+    rounds.push_back(static_cast<int>(window[0]));
+  }
+  return rounds;
+}
+
+TEST(SensorWindows, ALostMessageCostsOneRoundAndMixesNone) {
+  for (int lost = 0; lost < 30; ++lost) {
+    std::vector<int> others(10);
+    std::iota(others.begin(), others.end(), 0);
+    std::erase(others, lost / 3);
+    for (const double step_s : {0.001, 0.2, 1 / 3.0}) {
+      EXPECT_EQ(joined_rounds({"abc"}, step_s, lost), others) << step_s;
+      EXPECT_EQ(joined_rounds({"cab"}, step_s, lost, "c"), others) << step_s;
+    }
+    if (lost < 6) continue;
+    EXPECT_EQ(joined_rounds({"bca"}, 0.01, lost), others);
+  }
+}
+
+TEST(SensorWindows, ClearPausesShowWhichFieldBeginsARound) {
+  for (const double step_s : {0.001, 0.2})
+    for (const char* order : {"acb", "bac", "bca", "cab", "cba"}) EXPECT_EQ(joined_rounds({order}, step_s, -1).size(), 10U) << order;
+  EXPECT_EQ(joined_rounds({"abc", "cba", "bac", "cab"}, 0.001, -1).size(), 10U);
+  EXPECT_FALSE(check_first_field({.first = "d"}, {"a", "b"}));
+}
+
+TEST(SensorWindows, AValueFromABacklogIsAsOldAsTheOutage) {
+  for (const auto& [outage_s, windows] : {std::pair{1, 2U}, {5, 0U}}) {
+    SeparateFields repeated({.on_invalid = OnInvalid::kRepeat, .max_age = Millis(2000)});
+    SeparateFields joined({.on_invalid = OnInvalid::kJoin, .max_age = Millis(2000)});
+    for (const char field : std::string_view("abca"))
+      for (SeparateFields* fields : {&repeated, &joined}) fields->add(field, 10, std::chrono::seconds(outage_s));
+    EXPECT_EQ(repeated.windows.size(), windows);
+    EXPECT_EQ(joined.windows.size(), 1U);
+  }
 }
 
 TEST(SensorWindows, EachSensorHasItsWindowAndItsPace) {

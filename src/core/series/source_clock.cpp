@@ -16,6 +16,7 @@
 #include "core/series/compact_dates.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_choice.h"
 #include "core/series/time_survey.h"
 
 namespace tideline::series {
@@ -31,6 +32,9 @@ constexpr std::size_t kReversedBytesMax = 128 << 20;
 std::size_t bytes_of(const Reading& reading) {
   std::size_t bytes = sizeof(Reading) + reading.values.size() * sizeof(double) + reading.sensor.size() + reading.why.size();
   for (const std::string& label : reading.labels) bytes += sizeof(std::string) + label.size();
+  bytes += reading.possible_times.size() * (sizeof(WrittenTime) + kTimeBytesMax);
+  if (reading.unused)
+    for (const UnusedCell& cell : *reading.unused) bytes += sizeof cell + cell.name.size() + cell.text.size();
   return bytes + (reading.written ? reading.written->text.size() : 0);
 }
 
@@ -99,6 +103,7 @@ struct SensorClock {
 struct SourceClock::State {
   ReadingFormat format;
   CompactDates compact{format};
+  TimeChoice choice = {};
   std::unordered_map<std::size_t, SensorClock> sensors = {};  // by the hash of their names
 
   SensorClock& sensor_of(const ReadingArrival& arrival, std::string_view sensor) {
@@ -176,12 +181,46 @@ SourceClock::SourceClock(const ReadingFormat& format) : state_(std::make_unique<
 SourceClock::~SourceClock() = default;
 
 Status SourceClock::resolve(Reading& reading, const ReadingArrival& arrival) {
+  if (!reading.possible_times.empty()) {
+    state_->choice.observe(reading, arrival.sensor);
+    if (const auto clocks = state_->choice.clocks(); clocks.size() == 1) take_time(reading, clocks[0]);
+  }
   state_->compact.count(reading, false);
   state_->compact.convert(reading);
   return state_->resolve(reading, arrival, nullptr, 0);
 }
 
 Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const ReadingArrival& arrival, const TakeReading& take) {
+  // Most texts have no possible times, so the first walk serves the survey too. It ends with an error if it finds a clock.
+  bool is_first = true;
+  std::vector<std::string> clocks;
+  const Walk observing = [&](const TakeReading& each) -> Status {
+    if (!std::exchange(is_first, false)) return walk(each);
+    bool has_possible_times = false;
+    TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
+      has_possible_times = has_possible_times || !reading.possible_times.empty();
+      if (!arrival.is_retained) state_->choice.observe(reading, arrival.sensor);
+      return each(reading);
+    }));
+    if (has_possible_times) clocks = state_->choice.clocks();
+    // A live reading has its arrival to go by.
+    if (clocks.size() > 1 && arrival.at) clocks.clear();
+    return clocks.empty() ? Status() : Error{ErrorCode::kCancelled, {}};
+  };
+  const Status resolved = resolve_written(observing, name, arrival, take);
+  if (clocks.empty()) return resolved;
+  if (clocks.size() > 1) return at_line(several_times_error(clocks[0], clocks[1]), name, 0);
+  const Walk with_time = [&](const TakeReading& each) {
+    return walk([&](Reading reading) {
+      take_time(reading, clocks[0]);
+      return each(reading);
+    });
+  };
+  return resolve_written(with_time, name, arrival, take);
+}
+
+Status SourceClock::resolve_written(const Walk& walk, std::string_view name, const ReadingArrival& arrival,
+                                    const TakeReading& take) {
   if (state_->sensors.size() > 2 * kClockSensorsMax) state_->sensors.clear();
   DateOrders& known = state_->sensor_of(arrival, {}).orders;
   TimeSurvey survey(state_->format, arrival, known);

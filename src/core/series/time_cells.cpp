@@ -203,10 +203,32 @@ std::string expanded_time(std::string text) {
   return text;
 }
 
+// "2024-01-31 10:00:00", also with a T, a fraction or a Z: the times of most long files, without a copy.
+std::optional<TimeCell> plain_iso_time(std::string_view cell) {
+  constexpr std::string_view kForm = "0000-00-00 00:00:00";
+  const auto is_digit = [](char each) { return each >= '0' && each <= '9'; };
+  const auto fits = [&](char form, char each) {
+    return form == '0' ? is_digit(each) : each == form || (form == ' ' && each == 'T');
+  };
+  if (!std::ranges::equal(kForm, cell.substr(0, kForm.size()), fits)) return std::nullopt;
+  const auto two = [&](std::size_t at) { return 10 * (cell[at] - '0') + (cell[at + 1] - '0'); };
+  const std::optional<double> day = day_ms(100 * two(0) + two(2), two(5), two(8));
+  if (!day || two(11) > 24 || two(14) > 59 || two(17) > 60) return std::nullopt;
+  std::size_t at = kForm.size();
+  double fraction = 0;
+  if (cell.substr(at).starts_with('.'))
+    for (double unit = 100; ++at < cell.size() && is_digit(cell[at]); unit /= 10) fraction += unit * (cell[at] - '0');
+  const bool is_utc = cell.substr(at) == "Z";
+  if (at < cell.size() && !is_utc) return std::nullopt;
+  const double ms = *day + (1e3 * (3600 * two(11) + 60 * two(14) + two(17)) + fraction);
+  return TimeCell{.kind = is_utc ? TimeCell::Kind::kUtc : TimeCell::Kind::kLocal, .ms = {ms, ms, ms}, .has_time_of_day = true};
+}
+
 }  // namespace
 
 std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated) {
   if (cell.size() > kTimeBytesMax) return std::nullopt;
+  if (const auto plain = plain_iso_time(cell)) return plain;
   const std::string text = expanded_time(lower_case(trim_blanks(cell)));
   const std::size_t colon = text.find(':');
   TimeOfDay time;

@@ -7,14 +7,12 @@
 #include <tuple>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "core/base/characters.h"
-#include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/compact_dates.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_choice.h"
 
 namespace tideline::series {
 namespace {
@@ -342,9 +340,7 @@ Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, Cs
     });
     // A caller that expects no fields only asks for their names.
     if (other != candidates.end() && !is_named(candidates[0]) && wanted > 0)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the columns '{0}' and '{1}' both have times: set `time: {0}` or `time: {1}`",
-                               printable(layout.columns[candidates[0]], 40), printable(layout.columns[*other], 40))};
+      return several_times_error(layout.columns[candidates[0]], layout.columns[*other]);
     if (!candidates.empty())
       layout.time = candidates[0];
     else if (!layout.has_header && std::ranges::count(found.free, 0U) > 0 && layout.columns.size() == wanted + 1 &&

@@ -130,6 +130,13 @@ std::string join_time(const std::vector<TimePiece>& pieces, const std::function<
   return text;
 }
 
+std::string names_of(const std::vector<TimePiece>& pieces) {
+  std::string names;
+  for (const TimePiece& piece : pieces)
+    if (piece.name) names += (names.empty() ? "" : " + ") + *piece.name;
+  return names;
+}
+
 std::optional<int> zone_of_names(const std::vector<TimePiece>& pieces) {
   for (const TimePiece& piece : pieces)
     if (const std::optional<int> zone = zone_of_name(piece.name.value_or(""))) return zone;

@@ -35,6 +35,8 @@ struct TimePiece {
 std::vector<TimePiece> parse_time_pattern(std::string_view pattern);
 // The pieces with their cells, in a spelling for parse_time_cell().
 std::string join_time(const std::vector<TimePiece>& pieces, const std::function<std::string(const TimePiece&)>& cell_of);
+// Their names, such as "Date + Time".
+std::string names_of(const std::vector<TimePiece>& pieces);
 // The zone that one of their names states.
 std::optional<int> zone_of_names(const std::vector<TimePiece>& pieces);
 

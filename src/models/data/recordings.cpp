@@ -150,6 +150,8 @@ class WindowWalk {
       if (at == format_.fields.size()) format_.fields.push_back(name);
       target_columns_.push_back(at);
     }
+    TIDELINE_CHECK_OK(series::check_first_field(options_.rules, format_.fields));
+    format_.has_long_windows = options_.input.length + target_.horizon > 1;
     rules_ = options_.rules;
     rules_.rate_hz = options_.input.rate;
     rules_.ranges.assign(fields_.size(), {});

@@ -27,6 +27,7 @@ answers::Event make_event(const EventSource& from, const InferRequest& request, 
   event.id = std::move(id);
   event.task = from.task;
   event.source = from.source;
+  event.is_time_estimated = frame.is_time_estimated;
   event.taken_ms = frame.taken_ms != 0 ? frame.taken_ms : wall_ms() - static_cast<std::int64_t>(latency.count());
   event.number = frame.number;
   event.sensor = frame.source;

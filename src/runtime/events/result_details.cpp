@@ -172,6 +172,7 @@ std::string write_result_details(const FrameInfo& frame, const InferResponse& re
   message.set_sensor(frame.source);
   message.set_file(frame.file);
   message.set_id(frame.id);
+  message.set_is_time_estimated(frame.is_time_estimated);
   if (frame.position_ms) message.set_position_ms(*frame.position_ms);
   write_tile_work(response, message);
   if (!response.second) return message.SerializeAsString();
@@ -193,6 +194,7 @@ Status read_result_details(std::span<const std::byte> bytes, FrameInfo& frame, I
   frame.source = message.sensor();
   frame.file = message.file();
   frame.id = message.id();
+  frame.is_time_estimated = message.is_time_estimated();
   if (message.has_position_ms()) frame.position_ms = message.position_ms();
   read_tile_work(message, response);
   SecondResults results;

@@ -45,9 +45,10 @@ struct FrameInfo {
   std::shared_ptr<const std::string> snapshot = nullptr;
   // Of a feed with several sensors: the one that the frame comes from. Recurrent state is kept for each.
   std::string source = {};
-  std::uint64_t sequence = 0;  // 1, 2, ... among the windows of `source`, dropped ones included; 0: the frame is no window
-  bool follows_gap = false;    // readings or sound before this window are missing, or it is the first
-  std::string file = {};       // of a recording: its name, without the folder
+  std::uint64_t sequence = 0;      // 1, 2, ... among the windows of `source`, dropped ones included; 0: the frame is no window
+  bool follows_gap = false;        // readings or sound before this window are missing, or it is the first
+  bool is_time_estimated = false;  // `taken_ms` is the arrival of a reading that had waited at a broker
+  std::string file = {};           // of a recording: its name, without the folder
   std::optional<double> position_ms = {};  // ... and where in it the window begins
   std::string id = {};                     // of a stored window: that of its event, also if it runs twice
 };

@@ -38,6 +38,7 @@ struct FedFrame {
   std::string source = {};
   std::uint64_t sequence = 0;
   bool follows_gap = false;
+  bool is_time_estimated = false;
   std::string file = {};
   std::optional<double> position_ms = {};
   std::string id = {};

@@ -128,6 +128,7 @@ SourceFrame LiveSource::release(SteadyTime now) {
            .source = std::move(frame.source),
            .sequence = frame.sequence,
            .follows_gap = frame.follows_gap,
+           .is_time_estimated = frame.is_time_estimated,
            .file = std::move(frame.file),
            .position_ms = frame.position_ms,
            .id = std::move(frame.id)},

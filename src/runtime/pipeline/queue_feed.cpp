@@ -32,6 +32,7 @@ FedFrame copy_of_frame(const FedFrame& frame) {
           .source = frame.source,
           .sequence = frame.sequence,
           .follows_gap = frame.follows_gap,
+          .is_time_estimated = frame.is_time_estimated,
           .file = frame.file,
           .position_ms = frame.position_ms,
           .id = frame.id};

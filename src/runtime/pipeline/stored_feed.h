@@ -43,8 +43,8 @@ class StoredFeed : public QueueFeed {
   StoredFeed(QueueFeedOptions options, Definition definition);
   ~StoredFeed() override;
 
-  // Continues where the spool at `path` ends; empty: nothing is stored. From now on frames have tickets. While an existing spool
-  // cannot be opened, the feed is away and tick() retries.
+  // Continues where the spool at `path` (without its ending) ends; empty: nothing is stored. From now on frames have tickets.
+  // While an existing spool cannot be opened, the feed is away and tick() retries.
   void open(const std::string& path, const std::string& name);
   // For a single run, whose frames need no tickets. The first wait() implies it.
   void open_plain();
@@ -80,9 +80,12 @@ class StoredFeed : public QueueFeed {
   // Of kReadings. `shift` turns the log's monotonic times into this process's.
   virtual void replay(const proto::InputLog& /*log*/, Nanos /*shift*/) {}
 
+  // Of its task. It takes log_mutex().
+  std::string name() const;
   // Held from append() until the record is applied.
   std::mutex& log_mutex() const { return log_mutex_; }
-  // Sets the record's times. `is_acknowledged`: it is stored on return, and otherwise with the next tick().
+  // Sets the record's times. `is_acknowledged`: it is stored on return unless the disk is full, and otherwise with the next
+  // tick().
   Status append(proto::InputRecord& record, bool is_acknowledged);
   // Commits a checkpoint, for a change that no record describes.
   void commit_checkpoint();
@@ -96,6 +99,7 @@ class StoredFeed : public QueueFeed {
   void load();
   void restore(const proto::InputLog& log);
   std::string write_position(bool with_checkpoint);
+  void publish_error();
 
   const Definition definition_;
   const CancelToken closed_;

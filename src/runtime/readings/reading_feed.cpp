@@ -54,6 +54,7 @@ StoredFeed::Definition definition_of(const series::ReadingSource& source, const 
                         format.zone_minutes.value_or(-1), signal.hop, rules.gap.value_or(Millis(-1)).count(),
                         static_cast<int>(rules.on_invalid), rules.rate_hz, rules.max_age.value_or(Millis(-1)).count());
   for (const series::ValueRange& range : rules.ranges) window += fmt::format(" {} {}", range.min, range.max);
+  if (!rules.first.empty()) window += "\n" + rules.first;
   return {StoredFeed::Keeps::kPosition, sha256(origin).hex(), sha256(window).hex()};
 }
 
@@ -84,7 +85,9 @@ Result<series::ReadingSource> fit_source(series::ReadingSource source, const Inp
                              fmt::join(signal->field_names, ", "))};
   if (source.kind == SourceKind::kFile && options.drop != DropRule::kNone)
     return Error{ErrorCode::kInvalidArgument, "a file of readings waits for the model and drops no window: remove the drop rule"};
+  TIDELINE_CHECK_OK(series::check_first_field(source.rules, source.format.fields));
   source.format.width = signal->fields;
+  source.format.has_long_windows = signal->length + signal->context > 1;
   source.rules.rate_hz = signal->rate;
   source.rules.ranges.assign(signal->fields, {});
   for (std::size_t field = 0; field < signal->fields; ++field)
@@ -115,6 +118,7 @@ void ReadingBatch::begin_message(const series::ReadingArrival& arrival, std::uin
   if (arrival.at) message.set_arrived_ns(stored_time(*arrival.at));
   message.set_is_retained(arrival.is_retained);
   message.set_receipt(receipt);
+  if (arrival.waited) message.set_waited_ms(arrival.waited->count());
 }
 
 void ReadingBatch::add(const series::Reading& reading) {
@@ -154,6 +158,7 @@ Result<std::size_t> ReadingFeed::take(ReadingBatch& batch, bool is_acknowledged)
 }
 
 void ReadingFeed::take_unstored(const series::Reading& reading) {
+  note_columns(reading);
   if (!wait_for_room(closed())) return;
   const std::lock_guard lock(log_mutex());
   (void)add(reading, {}, {});
@@ -174,6 +179,21 @@ std::set<std::uint64_t> ReadingFeed::receipts() const {
   return all;
 }
 
+std::optional<SteadyTime> ReadingFeed::caught_up() const {
+  const std::lock_guard lock(windows_mutex_);
+  return caught_up_;
+}
+
+void ReadingFeed::set_caught_up(SteadyTime time) {
+  const std::lock_guard lock(windows_mutex_);
+  caught_up_ = std::max(caught_up_.value_or(time), time);
+}
+
+void ReadingFeed::note_columns(const series::Reading& reading) {
+  const std::lock_guard lock(windows_mutex_);
+  if (columns_.add(reading)) has_new_columns_ = true;
+}
+
 std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
   if (record.is_gap()) {
     const std::lock_guard lock(windows_mutex_);
@@ -192,7 +212,9 @@ std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
     const series::ReadingArrival arrival{
         .sensor = message.sensor(),
         .at = message.has_arrived_ns() ? std::optional(restored_time(message.arrived_ns(), shift)) : std::nullopt,
-        .is_retained = message.is_retained()};
+        .is_retained = message.is_retained(),
+        .waited = message.has_waited_ms() ? std::optional(Millis(message.waited_ms())) : std::nullopt};
+    if (arrival.at && !arrival.waited && !arrival.is_retained) set_caught_up(*arrival.at);
     for (const proto::InputMessage::Reading& stored : message.readings()) {
       restore_reading(stored, reading);
       if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = time})) ++taken;
@@ -209,6 +231,14 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
     frame.source = sensor;
     frame.sequence = window.sequence;
     frame.follows_gap = window.follows_gap;
+    // A join may end only with the part that follows it, so the times are the sensor's and not the reading's.
+    const series::SensorWindows::Sensor& state = windows_->sensors().back();
+    if (reading.time && reading.time->is_date && state.time_ms > 0) {
+      frame.taken_ms = std::llround(*state.time_ms);
+      return;
+    }
+    if (arrival.at && state.arrived) frame.taken_ms -= std::llround(Millis(*arrival.at - *state.arrived).count());
+    frame.is_time_estimated = arrival.waited.has_value();
   };
   const bool is_taken = windows_->add(reading, arrival, emit);
   if (is_taken && arrival.at) usual_pause_.hear(*arrival.at);
@@ -224,7 +254,6 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
     return true;
   }
   frame.values = std::move(**inputs);
-  if (reading.time && reading.time->is_date && reading.time->ms > 0) frame.taken_ms = std::llround(reading.time->ms);
   set_sources(windows_->counts().sensors);
   push_now(std::move(frame));
   return true;
@@ -233,6 +262,7 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
 void ReadingFeed::save(proto::InputCheckpoint& checkpoint) const {
   save_windows(*windows_, *checkpoint.mutable_readings());
   for (const auto& [receipt, time] : receipts_) checkpoint.add_receipts(receipt);
+  if (const auto time = caught_up()) checkpoint.set_caught_up_ns(stored_time(*time));
   checkpoint.set_next(each_unsettled([&](std::uint64_t number, const FedFrame& frame) {
     proto::InputCheckpoint::Window& window = *checkpoint.add_windows();
     const Buffer& data = frame.values[model_.position].data;
@@ -245,6 +275,7 @@ void ReadingFeed::save(proto::InputCheckpoint& checkpoint) const {
     window.set_sensor(frame.source);
     window.set_sequence(frame.sequence);
     window.set_follows_gap(frame.follows_gap);
+    window.set_is_time_estimated(frame.is_time_estimated);
   }));
 }
 
@@ -262,10 +293,12 @@ void ReadingFeed::replay(const proto::InputLog& log, Nanos shift) {
                                     .source = window.sensor(),
                                     .sequence = window.sequence(),
                                     .follows_gap = window.follows_gap(),
+                                    .is_time_estimated = window.is_time_estimated(),
                                     .id = window.id()});
   }
   for (const std::uint64_t receipt : checkpoint.receipts())
     receipts_.emplace_back(receipt, restored_time(log.records(0).clock_ns(), shift));
+  set_caught_up(restored_time(checkpoint.has_caught_up_ns() ? checkpoint.caught_up_ns() : log.records(0).clock_ns(), shift));
   // Under the rules of that time, so that the windows get the same numbers.
   std::unique_lock lock(windows_mutex_);
   windows_ = restore_windows(checkpoint.readings(), window_shape(*model_.signal), format().fields, shift);
@@ -302,13 +335,19 @@ bool ReadingFeed::stand_in_for(const StoredFeed& next) {
 void ReadingFeed::parse_message(std::string_view payload, const series::ReadingFormat& format,
                                 const series::ReadingArrival& arrival, const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  series::parse_message(payload, format, clock_, arrival, take);
+  series::parse_message(payload, format, clock_, arrival, [&](const series::Reading& reading) {
+    if (!arrival.is_retained) note_columns(reading);
+    return take(reading);
+  });
 }
 
 Status ReadingFeed::parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
                                const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, take);
+  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, [&](const series::Reading& reading) {
+    note_columns(reading);
+    return take(reading);
+  });
   return parsed ? Status() : parsed.error();
 }
 
@@ -322,6 +361,9 @@ void ReadingFeed::finish(std::string why) {
 
 std::optional<FedFrame> ReadingFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
   std::optional<FedFrame> frame = StoredFeed::wait(deadline, cancel);
+  // A single run has them in its summary.
+  if (frame && !logs_ && has_new_columns_.exchange(false))
+    log(LogLevel::kInfo, fmt::format("readings of task '{}': {}", name(), counts().readings->columns));
   if (!logs_) return frame;
   const FrameCounts state = counts();
   if (was_away_.exchange(state.is_away) != state.is_away && !state.ended)
@@ -333,6 +375,7 @@ FrameCounts ReadingFeed::counts() const {
   FrameCounts counts = StoredFeed::counts();
   const std::lock_guard lock(windows_mutex_);
   counts.readings = windows_->counts();
+  counts.readings->columns = columns_.describe();
   if (counts.is_away && counts.why == silence_ && source_.timeout == camera::kDefaultTimeout &&
       usual_pause_.covers(std::chrono::steady_clock::now())) {
     counts.is_away = false;

@@ -12,6 +12,7 @@
 #include "core/base/mutex.h"
 #include "core/base/result.h"
 #include "core/endpoints/reading_source.h"
+#include "core/series/column_notes.h"
 #include "core/series/sensor_windows.h"
 #include "core/series/source_clock.h"
 #include "models/load/input_template.h"
@@ -62,8 +63,8 @@ class ReadingFeed : public StoredFeed {
               std::string silence, std::vector<std::string> subscriptions = {});
 
   const series::ReadingFormat& format() const { return source_.format; }
-  // Empties the batch, and returns how many of its readings have entered a window. `is_acknowledged`: they are stored first, and
-  // after an error none is taken. Blocks while a lossless queue is full.
+  // Empties the batch, and returns how many of its readings have entered a window. `is_acknowledged`: they are stored first,
+  // unless the disk is full, and after an error none is taken. Blocks while a lossless queue is full.
   Result<std::size_t> take(ReadingBatch& batch, bool is_acknowledged);
   // For as many windows as the batch could complete.
   QueueRoom room_for_batch(const ReadingBatch& batch) const;
@@ -86,6 +87,11 @@ class ReadingFeed : public StoredFeed {
   void note_gap(bool is_new_session = false);
   // Of the messages whose acknowledgements the broker may have missed.
   std::set<std::uint64_t> receipts() const;
+  // No message that waits at the broker is older than this. It is stored, and only moves forward.
+  std::optional<SteadyTime> caught_up() const;
+  void set_caught_up(SteadyTime time);
+  // For a reading that neither parse_message() nor parse_text() has given.
+  void note_columns(const series::Reading& reading);
   Bytes window_bytes() const;
   const series::ReadingSource& source() const { return source_; }
   const std::string& silence() const { return silence_; }
@@ -105,12 +111,16 @@ class ReadingFeed : public StoredFeed {
   const std::string silence_;
   const bool logs_;
   std::atomic<bool> was_away_ = false;
+  std::atomic<bool> has_new_columns_ = false;
   Mutex clock_mutex_;
   series::SourceClock clock_ TIDELINE_GUARDED_BY(clock_mutex_);
   std::deque<std::pair<std::uint64_t, SteadyTime>> receipts_;  // guarded by log_mutex()
   mutable std::mutex windows_mutex_;
   std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
-  UsualPause usual_pause_;                          // guarded by windows_mutex_
+  // Guarded by windows_mutex_:
+  UsualPause usual_pause_;
+  series::ColumnNotes columns_;
+  std::optional<SteadyTime> caught_up_;
 };
 
 }  // namespace tideline

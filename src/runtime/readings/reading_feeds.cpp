@@ -27,8 +27,10 @@ namespace {
 constexpr Bytes kReadingFileBytesMax = Bytes{512} << 20;
 // A command's queue is overfilled by at most so many bytes of windows.
 constexpr Bytes kCommandBatchBytes = 4096;
-// After a reconnection, the messages that the session has kept arrive within this time.
-constexpr std::chrono::seconds kBrokerBacklogTime{3};
+// After a reconnection, the messages that the session has kept arrive within this time, and without such a pause.
+constexpr std::chrono::milliseconds kBrokerBacklogTime{3000}, kBrokerBacklogPause{500};
+// The keep-alive ends a connection that has stalled for so long.
+constexpr std::chrono::seconds kBrokerStallMax{60};
 constexpr std::size_t kBrokerBatchReadings = 4096;
 constexpr const char* kNoReadingThread = "cannot start a thread to read readings";
 
@@ -113,6 +115,7 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
         // A writer that was blocked has made no gap.
         if (batch_.empty()) batch_.begin_message({.at = arrived_ - blocked_});
         batch_.add(reading);
+        note_columns(reading);
         if (batch_.readings() * window_bytes() >= kCommandBatchBytes) (void)take(batch_, false);
         return !closed().cancelled();
       });
@@ -198,7 +201,10 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
   void on_connected(bool has_session) override {
     may_have_gap_ = has_session;
     may_repeat_ = has_session ? receipts() : std::set<std::uint64_t>();
-    backlog_until_ = has_session ? std::chrono::steady_clock::now() + kBrokerBacklogTime : SteadyTime();
+    heard_ = std::chrono::steady_clock::now();
+    backlog_until_ = has_session ? heard_ + kBrokerBacklogTime : SteadyTime();
+    if (!has_session || !caught_up()) set_caught_up(heard_);
+    outage_began_ = caught_up().value_or(heard_);
     if (!has_session) note_gap(true);
   }
 
@@ -217,10 +223,12 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
     series::ReadingArrival arrival = arriving_now(names_sensors_ ? message.topic : std::string_view());
     arrival.is_retained = message.retain;
     if (match) arrival.sensor = match->sensor;
+    heard_ = *arrival.at;
+    if (receipt != 0 && heard_ < backlog_until_) arrival.waited = heard_ - outage_began_;
     // The arrival of what has waited at the broker shows neither a sensor's pace nor its pauses. But `max_age` must hold.
-    const bool has_waited =
-        receipt != 0 && arrival.at < backlog_until_ && std::isinf(source().rules.max_age.value_or(Millis(HUGE_VAL)).count());
-    batch_.begin_message(has_waited ? series::ReadingArrival{.sensor = arrival.sensor} : arrival, receipt);
+    const bool is_untimed = arrival.waited && std::isinf(source().rules.max_age.value_or(Millis(HUGE_VAL)).count());
+    batch_.begin_message(is_untimed ? series::ReadingArrival{.sensor = arrival.sensor, .waited = arrival.waited} : arrival,
+                         receipt);
     parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
                   [&](const series::Reading& reading) {
                     match ? batch_.add(field_topics_->reading_of(reading, match->field)) : batch_.add(reading);
@@ -236,16 +244,24 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
   }
 
   Status on_group_end() override {
+    const bool is_quiet = batch_.empty();
     take_batch();
+    if (const SteadyTime now = std::chrono::steady_clock::now(); is_subscribed_ && stored_) {
+      if (is_quiet && now - heard_ > kBrokerBacklogPause) backlog_until_ = {};
+      if (now >= backlog_until_) set_caught_up(std::max(heard_, now - kBrokerStallMax));
+    }
     return std::exchange(stored_, {});
   }
 
   void on_subscribed() override {
+    is_subscribed_ = true;
+    heard_ = std::chrono::steady_clock::now();
     if (std::exchange(has_failed_, false) && counts().is_away) failed(silence());
   }
 
   void on_failure(const std::string& why) override {
     has_failed_ = true;
+    is_subscribed_ = false;
     failed(why);
   }
 
@@ -256,7 +272,10 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
   Status stored_;
   bool needs_ack_ = false;
   std::set<std::uint64_t> may_repeat_;
+  SteadyTime heard_;  // from the broker
+  SteadyTime outage_began_;
   SteadyTime backlog_until_;
+  bool is_subscribed_ = false;
   bool may_have_gap_ = false;
   bool has_failed_ = false;
 

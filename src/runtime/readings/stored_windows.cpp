@@ -30,6 +30,8 @@ void save_sensor(const Sensor& from, proto::SensorWindows::Sensor& to) {
     if (field.value) stored.set_value(*field.value);
     if (field.clock_ms) stored.set_clock_ms(*field.clock_ms);
     stored.set_repeats(field.repeats);
+    stored.set_waited_ms(field.waited_ms);
+    stored.set_is_early(field.is_early);
   }
   to.mutable_last()->Add(from.last.begin(), from.last.end());
   to.set_is_running(from.is_running);
@@ -37,13 +39,9 @@ void save_sensor(const Sensor& from, proto::SensorWindows::Sensor& to) {
   to.set_is_joining(from.is_joining);
   if (from.part_ms) to.set_part_ms(*from.part_ms);
   if (from.part_arrived) to.set_part_arrived_ns(stored_time(*from.part_arrived));
-  to.set_stragglers_until_ms(from.stragglers_until_ms);
-  if (from.rounds.first_field) to.set_first_field(*from.rounds.first_field);
-  to.set_longest_pause_ms(from.rounds.longest_pause_ms);
-  to.set_field_after_pause(from.rounds.field_after_pause);
-  to.set_misaligned(from.rounds.misaligned);
-  to.set_stragglers(from.rounds.stragglers);
-  to.set_skips_left(from.rounds.skips_left);
+  to.set_first_field(from.round.field);
+  if (from.round.after_pause) to.set_field_after_pause(*from.round.after_pause);
+  to.mutable_pauses_ms()->Add(from.round.pauses_ms.begin(), from.round.pauses_ms.end());
   if (from.time_ms) to.set_time_ms(*from.time_ms);
   if (from.arrived) to.set_arrived_ns(stored_time(*from.arrived));
   to.mutable_intervals_ms()->Add(from.intervals_ms.begin(), from.intervals_ms.end());
@@ -58,31 +56,26 @@ void save_sensor(const Sensor& from, proto::SensorWindows::Sensor& to) {
 }
 
 Sensor restore_sensor(const proto::SensorWindows::Sensor& from, const series::WindowShape& shape, Nanos shift) {
-  Sensor to{.name = from.name(),
-            .windower = series::Windower(shape),
-            .last = {from.last().begin(), from.last().end()},
-            .is_running = from.is_running(),
-            .clock_ms = from.clock_ms(),
-            .is_joining = from.is_joining(),
-            .part_ms = value_if(from.has_part_ms(), from.part_ms()),
-            .part_arrived = value_if(from.has_part_arrived_ns(), restored_time(from.part_arrived_ns(), shift)),
-            .stragglers_until_ms = from.stragglers_until_ms(),
-            .rounds = {.first_field = value_if(from.has_first_field(), from.first_field()),
-                       .longest_pause_ms = from.longest_pause_ms(),
-                       .field_after_pause = from.field_after_pause(),
-                       .misaligned = from.misaligned(),
-                       .skips_left = from.skips_left(),
-                       .stragglers = from.stragglers()},
-            .time_ms = value_if(from.has_time_ms(), from.time_ms()),
-            .arrived = value_if(from.has_arrived_ns(), restored_time(from.arrived_ns(), shift)),
-            .intervals = from.intervals(),
-            .behind = from.behind(),
-            .behind_ms = from.behind_ms(),
-            .run = from.run(),
-            .has_coarse_clock = from.has_coarse_clock(),
-            .batch_ms = value_if(from.has_batch_ms(), from.batch_ms()),
-            .batch_first = {from.batch_first().begin(), from.batch_first().end()},
-            .resent = value_if(from.has_resent_ns(), restored_time(from.resent_ns(), shift))};
+  Sensor to{
+      .name = from.name(),
+      .windower = series::Windower(shape),
+      .last = {from.last().begin(), from.last().end()},
+      .is_running = from.is_running(),
+      .clock_ms = from.clock_ms(),
+      .is_joining = from.is_joining(),
+      .part_ms = value_if(from.has_part_ms(), from.part_ms()),
+      .part_arrived = value_if(from.has_part_arrived_ns(), restored_time(from.part_arrived_ns(), shift)),
+      .round = {.field = from.first_field(), .after_pause = value_if(from.has_field_after_pause(), from.field_after_pause())},
+      .time_ms = value_if(from.has_time_ms(), from.time_ms()),
+      .arrived = value_if(from.has_arrived_ns(), restored_time(from.arrived_ns(), shift)),
+      .intervals = from.intervals(),
+      .behind = from.behind(),
+      .behind_ms = from.behind_ms(),
+      .run = from.run(),
+      .has_coarse_clock = from.has_coarse_clock(),
+      .batch_ms = value_if(from.has_batch_ms(), from.batch_ms()),
+      .batch_first = {from.batch_first().begin(), from.batch_first().end()},
+      .resent = value_if(from.has_resent_ns(), restored_time(from.resent_ns(), shift))};
   to.windower.resume({.buffer = {from.buffer().data(), static_cast<std::size_t>(from.buffer_size())},
                       .skip = from.skip(),
                       .waiting = from.waiting(),
@@ -91,7 +84,10 @@ Sensor restore_sensor(const proto::SensorWindows::Sensor& from, const series::Wi
   for (const proto::SensorWindows::Field& field : from.fields())
     to.fields.push_back({.value = value_if(field.has_value() && field.has_clock_ms(), field.value()),
                          .clock_ms = value_if(field.has_clock_ms(), field.clock_ms()),
-                         .repeats = field.repeats()});
+                         .repeats = field.repeats(),
+                         .waited_ms = field.waited_ms(),
+                         .is_early = field.is_early()});
+  for (const float ms : from.pauses_ms()) to.round.pauses_ms.push_back(ms > 0 ? ms : 0);
   std::transform(from.intervals_ms().begin(),
                  from.intervals_ms().begin() + std::min<std::ptrdiff_t>(from.intervals_ms_size(), std::ssize(to.intervals_ms)),
                  to.intervals_ms.begin(), [](double ms) { return ms > 0 ? ms : 0; });
@@ -143,6 +139,7 @@ void save_windows(const series::SensorWindows& from, proto::SensorWindows& to) {
   }
   rules.set_rate_hz(from.rules().rate_hz);
   if (const auto age = from.rules().max_age) rules.set_max_age_ms(age->count());
+  rules.set_first(from.rules().first);
   rules.set_arrival_gap_ms(from.arrival_gap().count());
   for (const Sensor& sensor : from.sensors()) save_sensor(sensor, *to.add_sensors());
   const series::ReadingCounts& counts = from.counts();
@@ -161,7 +158,8 @@ std::unique_ptr<series::SensorWindows> restore_windows(const proto::SensorWindow
   series::ReadingRules rules{.gap = value_if(stored.has_gap_ms(), Millis(stored.gap_ms())),
                              .on_invalid = enum_up_to(stored.on_invalid(), series::OnInvalid::kJoin),
                              .rate_hz = stored.rate_hz(),
-                             .max_age = value_if(stored.has_max_age_ms(), Millis(stored.max_age_ms()))};
+                             .max_age = value_if(stored.has_max_age_ms(), Millis(stored.max_age_ms())),
+                             .first = stored.first()};
   for (int i = 0; i + 1 < stored.ranges_size(); i += 2) rules.ranges.push_back({stored.ranges(i), stored.ranges(i + 1)});
   auto windows = std::make_unique<series::SensorWindows>(shape, std::move(fields), rules, Millis(stored.arrival_gap_ms()));
   series::ReadingCounts counts{.read = from.read(),

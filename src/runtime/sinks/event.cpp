@@ -43,6 +43,7 @@ std::string event_json(const Event& event) {
   if (!event.file.empty()) json["file"] = event.file;
   if (event.position_ms) json["position_ms"] = *event.position_ms;
   json["time"] = time_text(event.taken_ms);
+  if (event.is_time_estimated) json["time_estimated"] = true;
   json["number"] = event.number;
   if (event.latency) json["latency_ms"] = event.latency->count();
   json["nodes"] = event.nodes;

@@ -47,6 +47,7 @@ struct Event {
   std::string sensor = {};                 // of a task with several: its topic, or the value of its sensor column
   std::string file = {};                   // of a recording of sound: its name
   std::optional<double> position_ms = {};  // ... and where in it the window begins
+  bool is_time_estimated = false;          // its reading was taken at some earlier time
 };
 
 // One line of JSON without its newline (docs/formats/event.schema.json). The only writer of events. REQUIRES: event.result.

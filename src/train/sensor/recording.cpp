@@ -9,6 +9,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/series/cells.h"
+#include "core/series/column_notes.h"
 #include "core/series/reading_parser.h"
 #include "core/series/sensor_windows.h"
 
@@ -28,6 +29,7 @@ struct SensorRuns {
 void hold_out(SensorRuns& sensor, Recording& recording) {
   std::size_t left = (sensor.readings - sensor.readings / 5) * recording.fields.size();
   for (ReadingRun& run : sensor.runs) {
+    recording.run_lengths.push_back(run.size() / recording.fields.size());
     const std::size_t kept = std::min(left, run.size());
     left -= kept;
     if (kept < run.size()) recording.test.emplace_back(run.begin() + static_cast<std::ptrdiff_t>(kept), run.end());
@@ -37,6 +39,21 @@ void hold_out(SensorRuns& sensor, Recording& recording) {
 }
 
 }  // namespace
+
+std::string Recording::account(std::size_t length, std::size_t hop) const {
+  series::ReadingCounts windowed = counts;
+  std::size_t incomplete = 0;
+  for (const std::size_t run : run_lengths) {
+    // With a hop above the length, the readings between two windows count as used.
+    const std::size_t rest = run < length ? run : (run - length) % hop;
+    incomplete += run < length ? rest : rest - std::min(rest, hop - std::min(hop, length));
+  }
+  windowed[series::Outcome::kUsed] -= incomplete;
+  windowed[series::Outcome::kIncomplete] += incomplete;
+  const bool are_gaps_costly = counts.gaps > 0 && 10 * incomplete > counts.read;
+  return series::describe(windowed) +
+         (are_gaps_costly ? ". If the sensor reports at uneven intervals, set `gap: never` in --readings and in the source" : "");
+}
 
 std::size_t Recording::count_windows(std::span<const ReadingRun> runs, std::size_t length) const {
   std::size_t count = 0;
@@ -81,11 +98,13 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   if (format.fields.empty()) {
     TIDELINE_TRY(format.fields, series::parse_field_names(text, file, format));
   }
-  if (format.fields.empty()) return Error{ErrorCode::kInvalidArgument, printable(file, 400) + " has no column of numbers"};
+  if (format.fields.empty())
+    return Error{ErrorCode::kInvalidArgument, printable(file, 400) + ": name the keys to read with --fields"};
   if (std::ranges::all_of(format.fields, series::is_number_cell))
     return Error{ErrorCode::kInvalidArgument,
                  printable(file, 400) + " needs a header row that names its columns as the sensor's messages do"};
   series::ReadingRules rules = options.rules;
+  TIDELINE_CHECK_OK(series::check_first_field(rules, format.fields));
   rules.rate_hz = options.input.rate;
   rules.ranges.resize(format.fields.size());
   for (std::size_t i = 0; i < rules.ranges.size(); ++i)
@@ -94,7 +113,9 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   series::SensorWindows windows({.channels = format.fields.size()}, format.fields, rules);
   std::map<std::string, SensorRuns> sensors;
   std::vector<double> intervals;
+  series::ColumnNotes columns;
   const series::TakeReading take = [&](const series::Reading& reading) {
+    (void)columns.add(reading);
     windows.add(reading, {}, [&](const std::string& name, const series::SampleWindow& row) {
       SensorRuns& sensor = sensors[name];
       if (row.follows_gap || sensor.runs.empty()) sensor.runs.emplace_back();
@@ -113,15 +134,15 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
     parsed = series::parse_readings(text, file, format, take);
   }
   if (!parsed) return parsed.error();
+  windows.restart(false);
 
   Recording recording;
   recording.fields = format.fields;
   for (auto& [name, sensor] : sensors) hold_out(sensor, recording);
   std::ranges::sort(intervals);
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
-  const series::ReadingCounts& counts = windows.counts();
-  recording.account = series::describe(counts);
-  recording.is_clean = counts.gaps == 0 && counts.warning.empty() && counts[series::Outcome::kUsed] == counts.read;
+  recording.counts = windows.counts();
+  recording.columns = columns.describe();
   return recording;
 }
 

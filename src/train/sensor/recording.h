@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "core/series/reading_counts.h"
 #include "models/data/recordings.h"
 
 namespace tideline::train {
@@ -16,11 +17,14 @@ using ReadingRun = std::vector<float>;
 struct Recording {
   std::vector<std::string> fields;
   std::vector<ReadingRun> train;
-  std::vector<ReadingRun> test;  // the last fifth of each sensor's readings
-  double interval_ms = 0;        // the median; 0: the readings have no time
-  std::string account;           // how many readings were used, and why not the others
-  bool is_clean = true;          // all were used, and there is no gap
+  std::vector<ReadingRun> test;          // the last fifth of each sensor's readings
+  double interval_ms = 0;                // the median; 0: the readings have no time
+  std::string columns;                   // which one is the time, and which are not read
+  series::ReadingCounts counts;          // for windows of one reading
+  std::vector<std::size_t> run_lengths;  // in readings, before the test's part was held out
 
+  // How many readings a run with such windows uses, and why not the others. Advises `gap: never` where gaps cost many.
+  std::string account(std::size_t length, std::size_t hop) const;
   std::size_t count_windows(std::span<const ReadingRun> runs, std::size_t length) const;
   // With the number of each run in the column kRunColumn.
   std::string csv(std::span<const ReadingRun> runs) const;

@@ -122,7 +122,7 @@ Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Rec
       return window;
     if (request.window || window <= kLeastWindow)
       return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({})",
-                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account));
+                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account(window, 1)));
   }
 }
 
@@ -181,6 +181,12 @@ void warn_of_weak_result(const Json& result, const SensorModelControl& control) 
     control.note("the model does not beat the simple baseline; try a longer recording, or another --window");
 }
 
+std::uint32_t choose_hop(const std::optional<ModelFolder>& earlier, std::uint32_t length, double interval_ms) {
+  if (earlier) return earlier->input.length == length ? earlier->input.hop : std::min(earlier->input.hop, length);
+  // About one result a second from a fast sensor, and every reading in two windows.
+  return static_cast<std::uint32_t>(std::clamp(interval_ms > 0 ? 1000 / interval_ms : 1, 1.0, length / 2.0));
+}
+
 // model.yaml for the new weights. `made` has the `suggested` thresholds, and gets those that are in effect.
 Result<std::string> merge_config(const ModelFolder& trained, const std::optional<ModelFolder>& earlier, double interval_ms,
                                  Json& made) {
@@ -190,11 +196,9 @@ Result<std::string> merge_config(const ModelFolder& trained, const std::optional
       {"input.mean", fmt::format("[{}]", fmt::join(input.mean, ", "))},
       {"input.std", fmt::format("[{}]", fmt::join(input.std, ", "))}};
   if (base.input.field_names != input.field_names) edits.emplace_back("input.fields", text_of_json(input.field_names));
-  // About one result a second from a fast sensor, and every reading in two windows.
-  const auto hop = static_cast<std::uint32_t>(std::clamp(interval_ms > 0 ? 1000 / interval_ms : 1, 1.0, input.length / 2.0));
   if (!earlier || base.input.length != input.length)
-    edits.emplace_back("input.window", fmt::format("{{length: {}, hop: {}}}", input.length,
-                                                   earlier ? std::min(base.input.hop, input.length) : hop));
+    edits.emplace_back("input.window",
+                       fmt::format("{{length: {}, hop: {}}}", input.length, choose_hop(earlier, input.length, interval_ms)));
   made["thresholds"] = Json::object();
   for (const auto& [key, limit] : {std::pair{"above", &ValueSection::above}, {"below", &ValueSection::below}}) {
     if (base.values.empty()) break;
@@ -222,13 +226,14 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   TIDELINE_TRY(const Recording recording, read_request(request, earlier ? earlier->input : SignalSection(), control));
   TIDELINE_TRY(const TempFolder work, TempFolder::make("tideline-sensor"));
   TIDELINE_TRY(const Job job, prepare_job(request, recording, std::filesystem::absolute(work.path()).string()));
-  if (!recording.is_clean) control.note(recording.account);
+  if (!recording.columns.empty()) control.note("columns: " + recording.columns);
   TIDELINE_CHECK_OK(control.run(job, work.path()));
   TIDELINE_TRY(const ModelFolder trained, read_model_folder(work.path() + "/trained"));
   TIDELINE_TRY(const std::string onnx, read_file(work.path() + "/trained/model.onnx", limits::kTrainModelBytesMax));
   const Json result = member(trained.report, "/final");
   if (!member(result, request.forecast ? "/baselines/mean/mae" : "/anomaly/suggested_threshold").is_number())
     return invalid("the trained model gives no finite results on the held-out readings: remove extreme values from the file");
+  control.note(recording.account(trained.input.length, choose_hop(earlier, trained.input.length, recording.interval_ms)));
   warn_of_weak_result(result, control);
 
   Json made{{"fields", recording.fields},

@@ -1,0 +1,117 @@
+#include "core/series/sensor_column.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "core/series/cells.h"
+#include "core/series/time_cells.h"
+#include "core/series/time_parts.h"
+
+namespace tideline::series {
+namespace {
+
+// Of the values that are held for one check, and of the columns that it tries.
+constexpr std::size_t kCheckedCellsMax = 1 << 18, kCheckedColumnsMax = 256;
+// Neighbouring rows differ so many times as much as a row and the previous one of its machine.
+constexpr double kZigzagFactor = 3;
+
+std::string_view time_text_of(const Reading& reading) {
+  if (reading.written) return reading.written->text;
+  return reading.possible_times.empty() ? std::string_view() : reading.possible_times.front().text;
+}
+
+// Whether some field, other than `own`, is much smoother within the groups than in the order of the rows.
+bool zigzags(const std::vector<Reading>& rows, const std::vector<std::optional<std::size_t>>& previous,
+             std::optional<std::size_t> own) {
+  for (std::size_t field = 0; field < rows.front().values.size(); ++field) {
+    double mixed = 0, apart = 0;
+    for (std::size_t i = 1; i < rows.size() && field != own; ++i) {
+      if (!previous[i]) continue;
+      mixed += std::abs(rows[i].values[field] - rows[i - 1].values[field]);
+      apart += std::abs(rows[i].values[field] - rows[*previous[i]].values[field]);
+    }
+    if (mixed > kZigzagFactor * apart) return true;
+  }
+  return false;
+}
+
+// `cells`: of the column, for each row. `own`: the field that it is.
+Status check_column(const std::vector<Reading>& rows, std::string_view name, const std::vector<std::string>& cells,
+                    std::optional<std::size_t> own) {
+  std::map<std::string_view, std::size_t> latest;
+  std::vector<std::optional<std::size_t>> previous(rows.size());
+  std::size_t changes = 0, ties = 0, separated = 0;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (const auto [found, is_new] = latest.try_emplace(cells[i], i); !is_new) previous[i] = std::exchange(found->second, i);
+    if (i == 0) continue;
+    const bool differs = cells[i] != cells[i - 1];
+    const bool is_tie = !time_text_of(rows[i]).empty() && time_text_of(rows[i]) == time_text_of(rows[i - 1]);
+    changes += differs ? 1U : 0U;
+    ties += is_tie ? 1U : 0U;
+    separated += differs && is_tie ? 1U : 0U;
+  }
+  // Names recur, unlike row numbers and remarks.
+  if (latest.size() < 2 || 2 * latest.size() > rows.size() || latest.contains("")) return {};
+  // A measured field has more values than there are rows at one time.
+  if (own && latest.size() * (rows.size() - ties) > 2 * rows.size()) return {};
+  const auto all_cells = [&](const auto& is_kind) {
+    return std::ranges::all_of(latest, [&](const auto& entry) { return is_kind(entry.first); });
+  };
+  const bool is_text = all_cells([](std::string_view cell) { return !is_value_cell(cell) && !is_time_cell(cell); });
+  // A state also changes between two readings of one second now and then.
+  const bool separates_ties = separated >= 2 && 20 * ties >= rows.size() && 10 * separated >= 9 * ties;
+  // A number may count the readings of a second, and a text may be the direction of the wind or the day of the week.
+  const auto day = parse_time_cell(time_text_of(rows.front()), DateOrder::kUnknown);
+  const bool takes_turns =
+      is_text ? 2 * changes >= rows.size() && (!day || day->has_time_of_day) : separates_ties && all_cells(is_whole_number);
+  if (!(is_text && separates_ties) && !(takes_turns && zigzags(rows, previous, own))) return {};
+  return several_sensors_error(name, latest.begin()->first, std::next(latest.begin())->first);
+}
+
+}  // namespace
+
+Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other) {
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`, as in --input '{{file: FILE, "
+                      "sensor: {0}}}' or --readings '{{sensor: {0}}}'; `sensor: none` reads all rows as one series",
+                      printable(column, 80), printable(one, 40), printable(other, 40))};
+}
+
+Status SensorColumnCheck::add(const Reading& reading) {
+  const std::size_t position = count_++ % kCheckedPeriod;
+  if (position >= kCheckedRun) return finish();
+  if (!reading.unused || reading.fault != ReadingFault::kNone) return {};
+  const bool fits = run_.empty() || reading.values.size() == run_.front().values.size();
+  if (fits && run_.size() * (reading.values.size() + reading.unused->size()) < kCheckedCellsMax) run_.push_back(reading);
+  return {};
+}
+
+Status SensorColumnCheck::finish() {
+  if (run_.empty()) return {};
+  const std::vector<Reading> rows = std::exchange(run_, {});
+  std::vector<std::string> cells(rows.size());
+  const std::vector<UnusedCell>& columns = *rows.front().unused;
+  for (std::size_t column = 0; column < std::min(columns.size(), kCheckedColumnsMax); ++column) {
+    std::ranges::transform(rows, cells.begin(), [&](const Reading& row) {
+      const auto cell = std::ranges::find(*row.unused, columns[column].name, &UnusedCell::name);
+      return cell == row.unused->end() ? std::string() : cell->text;
+    });
+    TIDELINE_CHECK_OK(check_column(rows, columns[column].name, cells, std::nullopt));
+  }
+  // Training takes a machine's number for a field.
+  for (std::size_t field = 0; field < std::min({fields_.size(), rows.front().values.size(), kCheckedColumnsMax}); ++field) {
+    if (!std::ranges::all_of(rows, [&](const Reading& row) { return row.values[field] == std::floor(row.values[field]); }))
+      continue;
+    std::ranges::transform(rows, cells.begin(), [&](const Reading& row) { return fmt::to_string(row.values[field]); });
+    TIDELINE_CHECK_OK(check_column(rows, fields_[field], cells, field));
+  }
+  return {};
+}
+
+}  // namespace tideline::series
