@@ -1,19 +1,20 @@
-// The bytes as the log of an input spool. Whatever is restored balances, and takes further readings.
-#include <array>
+// The bytes as the file of an input spool, and as its records. Whatever is restored balances, and takes further readings.
 #include <cstdint>
 #include <cstdlib>
 
 #include "core/platform/temp_folder.h"
+#include "runtime/pipeline/log_file.h"
 #include "runtime/readings/reading_feed.h"
-#include "runtime/sinks/spool.h"
 
 using namespace tideline;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const TempFolder folder = TempFolder::make("inputs").value();
   const std::string path = folder.path() + "/spool";
-  const answers::Event row{.line = {reinterpret_cast<const char*>(data), size}};
-  if (!answers::Spool::open(path, "", answers::Spool::Use::kInput).value().commit({}, std::array{&row})) std::abort();
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  const auto content = parse_log_file(bytes);
+  if (content && content->entries.size() > size) std::abort();
+  if (!LogFile(path + ".log", "").replace(content && !content->is_damaged ? content->entries : bytes)) std::abort();
 
   SignalSection signal;
   signal.length = signal.hop = 2;

@@ -87,7 +87,9 @@ http::Response PostedReadings::handle(const http::Request& request) const {
   const std::size_t accepted = *taken;
   const bool is_refused = read > 0 && malformed == read;
   nlohmann::ordered_json reply{{"success", !is_refused}, {"readings", read}, {"accepted", accepted}};
-  if (accepted < read) reply["error"] = feed->counts().readings->last_problem;
+  const FrameCounts counts = feed->counts();
+  if (accepted < read) reply["error"] = counts.readings->last_problem;
+  if (!counts.spool_error.empty()) reply["durable"] = false;
   return {.status = is_refused ? 400 : 200, .body = reply.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace)};
 }
 

@@ -1,49 +1,53 @@
 #include "runtime/pipeline/input_spool.h"
 
 #include <algorithm>
-#include <array>
 #include <filesystem>
 
 #include <fmt/format.h>
 
 #include "core/base/log.h"
-#include "core/platform/files.h"
 #include "core/sqlite/database.h"
 
 namespace tideline {
 namespace {
 
 // The log grows to this, or to twice its checkpoint, so that checkpoints cost no more than the records do.
-constexpr std::size_t kLogBytesMin = 256 << 10;
-// Deleting so many takes some ten milliseconds.
-constexpr std::size_t kLogRowsMax = 20'000;
+constexpr std::size_t kLogBytesMin = 1 << 20;
 constexpr std::size_t kAddedBytesMax = 1 << 20;
+
+void set_spool_aside(const std::string& path) {
+  const Result<std::string> aside = sqlite::set_aside(path);
+  log(LogLevel::kWarning,
+      fmt::format("the input spool {} is damaged; {}", path, aside ? "it was renamed to " + *aside : aside.error().message));
+}
 
 }  // namespace
 
-Result<InputSpool::Stored> InputSpool::load() {
-  Stored stored;
-  if (std::error_code unknown; !std::filesystem::exists(path_, unknown)) return stored;
-  auto opened = answers::Spool::open(path_, name_, answers::Spool::Use::kInput);
-  if (!opened && opened.error().code != ErrorCode::kCorrupt) return opened.error();
-  if (opened) {
-    spool_ = std::move(*opened);
-    for (const answers::SpooledEvent& row : spool_->salvage(0)) {
-      if (!rows_.empty() && row.row != rows_.back() + 1) break;
-      rows_.push_back(row.row);
-      stored.log += row.event.line;
-    }
-  }
-  stored.is_damaged = !spool_ || rows_.size() != spool_->size();
-  if (stored.is_damaged)
-    set_aside(opened ? Error{ErrorCode::kCorrupt, fmt::format("the input spool {} is damaged", path_)} : opened.error());
-  return stored;
+Result<LogContent> InputSpool::load() {
+  TIDELINE_TRY(LogContent content, file_.read());
+  // Beside a log, it is the later one: an earlier release has run since, or no record has been acknowledged.
+  if (std::error_code unknown; std::filesystem::exists(older_path_, unknown)) return load_older();
+  if (content.is_damaged) set_spool_aside(path_);
+  return content;
 }
 
-void InputSpool::set_aside(const Error& damage) {
-  spool_.reset();
-  const Result<std::string> aside = sqlite::set_aside(path_);
-  log(LogLevel::kWarning, damage.message + "; " + (aside ? "it was renamed to " + *aside : aside.error().message));
+Result<LogContent> InputSpool::load_older() {
+  auto opened = answers::Spool::open(older_path_, name_, answers::Spool::Use::kInput);
+  if (!opened && opened.error().code != ErrorCode::kCorrupt) return opened.error();
+  LogContent content{.is_damaged = true};
+  if (opened) {
+    older_ = std::move(*opened);
+    const std::vector<answers::SpooledEvent> rows = older_->salvage(0);
+    std::size_t count = 0;
+    while (count < rows.size() && (count == 0 || rows[count].row == rows[count - 1].row + 1))
+      content.entries += rows[count++].event.line;
+    content.is_damaged = count != older_->size();
+  }
+  if (content.is_damaged) {
+    older_.reset();
+    set_spool_aside(older_path_);
+  }
+  return content;
 }
 
 void InputSpool::add(const std::string& record) {
@@ -65,34 +69,32 @@ Status InputSpool::commit(const std::string& record) {
     backoff_.reset();
     return {};
   }
-  if (error_.empty()) log(LogLevel::kWarning, fmt::format("task '{}': {}; retrying", name_, written.error().message));
-  if (written.error().code == ErrorCode::kCorrupt) set_aside(written.error());
-  error_ = written.error().message;
+  if (now < retry_at_) return written;
+  const std::string why =
+      written.error().message + (file_.is_disk_full() ? "; input continues in memory, and is not durable" : "");
+  if (std::exchange(error_, why).empty()) log(LogLevel::kWarning, fmt::format("task '{}': {}; retrying", name_, error_));
   bytes_left_ = 0;
-  if (now >= retry_at_) retry_at_ = now + backoff_.next();
+  retry_at_ = now + backoff_.next();
   return written;
 }
 
 Status InputSpool::write(const std::string& record) {
-  if (!spool_ || !spool_->is_in_place()) {
-    spool_.reset();
-    rows_.clear();
-    bytes_left_ = 0;
-    TIDELINE_CHECK_OK(make_folders(std::filesystem::path(path_).parent_path()));
-    TIDELINE_TRY(spool_, answers::Spool::open(path_, name_, answers::Spool::Use::kInput));
-    for (const answers::SpooledEvent& stale : spool_->salvage(0)) rows_.push_back(stale.row);
-  }
-  const bool renews = bytes_left_ == 0 || rows_.size() >= kLogRowsMax;
-  const answers::Event row{.line = (renews ? checkpoint_() : std::move(added_)) + record};
-  TIDELINE_TRY(const std::int64_t number, spool_->commit(std::span(rows_).first(renews ? rows_.size() : 0), std::array{&row}));
-  if (renews) rows_.clear();
-  rows_.push_back(number);
-  bytes_left_ = renews ? std::max(kLogBytesMin, 2 * row.line.size()) : bytes_left_ - std::min(bytes_left_, row.line.size());
+  const bool renews = bytes_left_ == 0 || !file_.is_in_place();
+  const std::string entry = (renews ? checkpoint_() : std::move(added_)) + record;
+  TIDELINE_CHECK_OK(renews ? file_.replace(entry) : file_.append(entry));
+  bytes_left_ = renews ? std::max(kLogBytesMin, 2 * entry.size()) : bytes_left_ - std::min(bytes_left_, entry.size());
+  discard_older();
   return {};
 }
 
+void InputSpool::discard_older() {
+  if (older_) older_->discard();
+  older_.reset();
+}
+
 void InputSpool::discard() {
-  if (spool_) spool_->discard();
+  file_.remove();
+  discard_older();
 }
 
 }  // namespace tideline

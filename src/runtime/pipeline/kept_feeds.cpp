@@ -19,7 +19,7 @@ std::shared_ptr<StoredFeed> KeptFeeds::adopt(const std::string& key, const std::
     close(key, StoredFeed::End::kPause);
   }
   constexpr std::size_t kNameDigits = 32;
-  next->open(folder_.empty() ? "" : fmt::format("{}/{}.sqlite", folder_, sha256(key).hex().substr(0, kNameDigits)), name);
+  next->open(folder_.empty() ? "" : fmt::format("{}/{}", folder_, sha256(key).hex().substr(0, kNameDigits)), name);
   return feeds_[key] = std::move(next);
 }
 

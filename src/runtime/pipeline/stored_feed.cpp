@@ -105,19 +105,25 @@ void StoredFeed::open(const std::string& path, const std::string& name) {
   load();
 }
 
+std::string StoredFeed::name() const {
+  const std::lock_guard lock(log_mutex_);
+  return name_;
+}
+
 void StoredFeed::open_plain() {
   const std::lock_guard lock(log_mutex_);
   if (!spool_ && !is_closed() && !is_open_.exchange(true)) on_open({}, {});
 }
 
 void StoredFeed::load() {
-  const Result<InputSpool::Stored> stored = spool_->load();
+  const Result<LogContent> stored = spool_->load();
   if (!stored) return failed(stored.error().message);
   identity_ = random_name();
   proto::InputLog records;
-  const bool is_read = records.ParseFromString(stored->log) && !records.records().empty() && records.records(0).has_checkpoint();
+  const bool is_read =
+      records.ParseFromString(stored->entries) && !records.records().empty() && records.records(0).has_checkpoint();
   if (is_read) restore(records);
-  if (stored->is_damaged || (!is_read && !stored->log.empty())) {
+  if (stored->is_damaged || (!is_read && !stored->entries.empty())) {
     log(LogLevel::kWarning,
         fmt::format("task '{}': its damaged input spool has lost an unknown number of windows, counted as one", name_));
     count_lost(1);
@@ -219,9 +225,19 @@ Status StoredFeed::append(proto::InputRecord& record, bool is_acknowledged) {
   if (!is_open_) return Error{ErrorCode::kOverloaded, "the task is starting or stopping"};
   stamp(record);
   if (!spool_) return {};
-  if (is_acknowledged) return spool_->commit(log_of(record));
-  spool_->add(log_of(record));
-  return {};
+  if (!is_acknowledged) {
+    spool_->add(log_of(record));
+    return {};
+  }
+  const Status stored = spool_->commit(log_of(record));
+  publish_error();
+  // Alerts matter more than durability. The next checkpoint covers the record.
+  return spool_->is_disk_full() ? Status() : stored;
+}
+
+void StoredFeed::publish_error() {
+  const std::lock_guard lock(error_mutex_);
+  error_ = spool_->error();
 }
 
 void StoredFeed::tick(std::uint64_t secured) {
@@ -234,8 +250,7 @@ void StoredFeed::tick(std::uint64_t secured) {
     spool_->add(write_position(false));
     (void)spool_->commit({});
   }
-  const std::lock_guard error_lock(error_mutex_);
-  error_ = spool_->error();
+  publish_error();
 }
 
 void StoredFeed::close(End end, std::uint64_t secured) {
