@@ -34,7 +34,8 @@ void read_as_task(const Json& resource) {
     require(task.frames.kind != Origin::kAddress || task.frames.text.find("://") <= 5);
     for (const answers::AnswerSink& sink : task.answers) {
       require((sink.kind == Sink::kMqtt || sink.kind == Sink::kPost) && !has_variables(sink.target));
-      require(sink.password_file.empty() && sink.token_file.empty() && sink.ca_file.empty());
+      require(sink.password_file.empty() && sink.token_file.empty() && sink.ca_file.empty() && sink.certificate_file.empty() &&
+              sink.key_file.empty());
     }
   }
 }

@@ -19,7 +19,7 @@ COPIED = ("description", "type", "enum", "pattern", "required", "minimum", "maxi
           "maxItems", "minProperties", "maxProperties")
 # Sink keys that name a file or a command of the coordinator's host, and their options.
 HOST_SINK_KEYS = ("file", "command", "pictures", "bytes")
-SECRET_KEYS = ("password_file", "token_file", "ca")
+SECRET_KEYS = ("password_file", "token_file", "ca", "certificate", "key")
 SECRET = {"description": "SECRET/KEY, of a Secret in the chart's operator.secrets.", "type": "string",
           "pattern": "^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$"}
 STRING: Schema = {"type": "string"}

@@ -55,7 +55,7 @@ edge:
   sinks: {}
   # A Secret whose keys become environment variables, for ${NAME} in cameras and sinks.
   credentialsSecret: ""
-  # Secrets to mount at /etc/tideline/secrets/NAME, for password_file, token_file and ca in sinks.
+  # Secrets to mount at /etc/tideline/secrets/NAME, for password_file, token_file, ca, certificate and key in sinks.
   secrets: []
   # The volume for model segments and unfetched results. Default: an emptyDir, which ends with the pod.
   store: {}
@@ -124,7 +124,7 @@ cloud:
 operator:
   replicas: 2
   nodeSelector: {}
-  # Secrets that resources may name, as SECRET/KEY in password_file, token_file and ca.
+  # Secrets that resources may name, as SECRET/KEY in password_file, token_file, ca, certificate and key.
   secrets: []
   # A failed leader is replaced after about this time.
   leaseSeconds: 8

@@ -53,10 +53,11 @@ Status check_access(const std::string& path, int mode) {
 Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken& cancel) {
   answers::MqttConnection::Settings settings{.config = broker, .client_id = answers::random_client_id(), .will_topic = {}};
   TIDELINE_CHECK_OK(answers::MqttConnection::check(settings));
-  TIDELINE_TRY(const auto connection,
-               is_source ? BrokerReader::connect(settings, cancel) : answers::MqttConnection::open(settings, cancel));
-  connection->disconnect();
-  return {};
+  const auto connection = is_source ? BrokerReader::connect(settings, cancel) : answers::MqttConnection::open(settings, cancel);
+  if (connection) (*connection)->disconnect();
+  if (connection || broker.client_id.empty()) return connection ? Status() : connection.error();
+  return Error{connection.error().code,
+               connection.error().message + " (this check used a random id, since `client_id` would end the site's session)"};
 }
 
 Status probe_sink(const AnswerSink& sink, const CancelToken& cancel) {

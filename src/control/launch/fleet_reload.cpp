@@ -18,9 +18,9 @@ namespace tideline::fleet {
 namespace {
 
 // Keys of the fleet file whose values errors quote.
-constexpr std::array<std::string_view, 14> kQuotedKeys{"cluster",       "file",       "config",   "input", "profiles",
-                                                       "frames",        "listen",     "pictures", "mqtt",  "post",
-                                                       "password_file", "token_file", "ca_file",  "url"};
+constexpr std::array<std::string_view, 16> kQuotedKeys{
+    "cluster", "file", "config",        "input",      "profiles", "frames", "listen",      "pictures",
+    "mqtt",    "post", "password_file", "token_file", "ca_file",  "url",    "certificate", "key"};
 
 struct QuotedValue {
   std::optional<YamlNode> node;

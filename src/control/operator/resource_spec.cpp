@@ -33,15 +33,16 @@ constexpr std::string_view kNodeKeys[]{"name", "tier", "address", "threads", "wo
 constexpr std::string_view kLinkKeys[]{"from", "to", "bandwidth", "bandwidth_back", "rtt", "address", "metered", "shared"};
 constexpr std::string_view kModelKeys[]{"name", "url", "sha256", "token_file", "ca", "config", "files", "input"};
 constexpr std::string_view kFileKeys[]{"name", "url", "sha256", "token_file", "ca"};
-constexpr std::string_view kSinkKeys[]{"mqtt",    "post",  "node_sink",  "topic",        "picture", "home_assistant",
-                                       "version", "user",  "ca",         "classes",      "score",   "changes",
-                                       "visits",  "zones", "token_file", "password_file"};
+constexpr std::string_view kSinkKeys[]{
+    "mqtt",  "post",    "node_sink", "topic", "picture",    "home_assistant", "version",     "user", "ca",       "classes",
+    "score", "changes", "visits",    "zones", "token_file", "password_file",  "certificate", "key",  "client_id"};
 constexpr std::string_view kNodeCameraKeys[]{"camera", "node_source", "video", "key_frames"};
 constexpr std::string_view kAddressKeys[]{"address", "timeout", "user", "password_file"};
-constexpr std::string_view kReadingKeys[]{
-    "mqtt",    "topic",   "fields",  "user",  "password_file", "ca",        "version",   "time",          "gap",    "sensor",
-    "invalid", "timeout", "decimal", "dates", "clock",         "time_unit", "time_zone", "repeated_hour", "max_age"};
-constexpr std::string_view kSecretKeys[]{"password_file", "token_file", "ca"};
+constexpr std::string_view kReadingKeys[]{"mqtt",    "topic", "fields",      "user",      "password_file", "ca",
+                                          "version", "time",  "gap",         "sensor",    "invalid",       "timeout",
+                                          "decimal", "dates", "clock",       "time_unit", "time_zone",     "repeated_hour",
+                                          "max_age", "first", "certificate", "key",       "client_id"};
+constexpr std::string_view kSecretKeys[]{"password_file", "token_file", "ca", "certificate", "key"};
 constexpr std::string_view kCameraSchemes[]{"rtsp", "rtsps", "http", "https"};
 constexpr std::string_view kDownloadSchemes[]{"http", "https"};
 // Keys of model.yaml whose values name tensors and blocks, which often begin with '/'.

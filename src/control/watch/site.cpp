@@ -102,7 +102,7 @@ Status set_readings_map(const std::string& given, const fs::path& here, Source& 
   TIDELINE_TRY(const YamlMap map, root.map());
   source.shown = readings.kind == series::ReadingSource::Kind::kCommand ? "a command" : shown_value(readings.target);
   for (const auto& [key, value] : map.entries()) {
-    if (key == "file" || key == "password_file" || key == "ca") {
+    if (key == "file" || key == "password_file" || key == "ca" || key == "certificate" || key == "key") {
       TIDELINE_TRY(const std::string path, value.text());
       source.paths[key] = (here / path).string();
     } else {
@@ -178,7 +178,8 @@ Status add_home_assistant(const std::string& broker, Site& site) {
   auto sink = answers::parse_answer_sink(login.address);
   if (!sink || sink->kind != AnswerSink::Kind::kMqtt)
     return Error{ErrorCode::kInvalidArgument,
-                 "--home-assistant: expected its MQTT broker as [USER:PASSWORD@]HOST[:PORT]; for TLS write --events '{mqtt: "
+                 "--home-assistant: expected its MQTT broker as [mqtts://][USER:PASSWORD@]HOST[:PORT]; for certificates write "
+                 "--events '{mqtt: "
                  "\"HOST:PORT\", ca: FILE, home_assistant: true}'"};
   sink->user = login.user;
   sink->password_file = login.password_file;
@@ -314,12 +315,16 @@ std::string task_yaml(const Site& site, const Source& source, bool shares_node) 
 // The inverse of read_answer_sink().
 std::string sink_yaml(const AnswerSink& sink) {
   std::vector<std::string> keys;
-  for (const auto& [key, value] : {std::pair{answers::kind_name(sink.kind), &sink.target},
+  const std::string target = answers::written_target(sink);
+  for (const auto& [key, value] : {std::pair{answers::kind_name(sink.kind), &target},
                                    {"topic", &sink.topic},
                                    {"user", &sink.user},
                                    {"password_file", &sink.password_file},
                                    {"token_file", &sink.token_file},
-                                   {"ca", &sink.ca_file}})
+                                   {"ca", &sink.ca_file},
+                                   {"certificate", &sink.certificate_file},
+                                   {"key", &sink.key_file},
+                                   {"client_id", &sink.client_id}})
     if (!value->empty()) keys.push_back(fmt::format("{}: {}", key, yaml_text(*value)));
   if (sink.picture) keys.emplace_back("picture: true");
   if (sink.home_assistant) keys.emplace_back("home_assistant: true");

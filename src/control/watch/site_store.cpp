@@ -211,7 +211,8 @@ struct Import {
     }
     for (answers::AnswerSink& sink : site.sinks) {
       refer_to(sink.target);
-      for (std::string* path : {&sink.password_file, &sink.token_file, &sink.ca_file}) copy_secret(*path);
+      for (std::string* path : {&sink.password_file, &sink.token_file, &sink.ca_file, &sink.certificate_file, &sink.key_file})
+        copy_secret(*path);
     }
     return {};
   }

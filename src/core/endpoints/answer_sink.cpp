@@ -25,6 +25,8 @@ namespace {
 
 constexpr std::string_view kTopic = "tideline/{task}";
 constexpr std::size_t kTopicBytesMax = 200;
+constexpr std::size_t kClientIdBytesMax = 200;
+constexpr std::string_view kTlsScheme = "mqtts://";
 // Signed tokens reach several kilobytes, and twice that in UTF-16.
 constexpr Bytes kSecretFileBytesMax = 64 << 10;
 constexpr Bytes kPicturesBytesLeast = 1'000'000;
@@ -53,7 +55,8 @@ Status check_address(AnswerSink::Kind kind, const std::string& address) {
   if (address.find('@') != std::string::npos) return Error{ErrorCode::kInvalidArgument, std::string(kBrokerLogin)};
   if (parse_address(address)) return {};
   return Error{ErrorCode::kInvalidArgument,
-               "expected the broker's address as HOST:PORT, without a scheme, such as 127.0.0.1:1883 or [::1]:1883"};
+               "expected the broker's address as HOST:PORT, without a scheme, such as 127.0.0.1:1883 or [::1]:1883; for TLS, "
+               "mqtts://HOST:PORT"};
 }
 
 // The environment is not read here: submitted tasks pass through this too. connection_address() checks the rest.
@@ -79,7 +82,37 @@ Status read_credentials(YamlMap& map, AnswerSink& sink) {
   return {};
 }
 
+bool lacks_port(const std::string& address) { return address.ends_with(']') || address.find(':') == std::string::npos; }
+
+// Leaves HOST:PORT as the target.
+Status read_broker_address(const YamlNode& node, AnswerSink& sink) {
+  sink.is_mqtts = scheme_of(sink.target) == "mqtts";
+  if (sink.is_mqtts) {
+    sink.target.erase(0, kTlsScheme.size());
+    if (sink.target.find('/') != std::string::npos && sink.target.find('@') == std::string::npos)
+      return node.error("expected mqtts://HOST:PORT without a topic, which belongs in `topic`");
+    if (lacks_port(sink.target) && !has_variables(sink.target)) sink.target += ":8883";
+  }
+  return check_written_address(node, sink);
+}
+
+Status read_mqtt_client(YamlMap& map, AnswerSink& sink) {
+  const YamlNode certificate = map.optional("certificate"), key = map.optional("key"), id = map.optional("client_id");
+  TIDELINE_TRY(sink.certificate_file, certificate.text_or(""));
+  TIDELINE_TRY(sink.key_file, key.text_or(""));
+  if (sink.certificate_file.empty() != sink.key_file.empty())
+    return (sink.key_file.empty() ? certificate : key)
+        .error("a client certificate needs both `certificate` and `key`, which may be the same file");
+  TIDELINE_TRY(sink.client_id, text_without_variables(id, ""));
+  const auto is_visible = [](char each) { return each >= ' ' && each <= '~' && each != '{'; };
+  if (id.present() &&
+      (sink.client_id.empty() || sink.client_id.size() > kClientIdBytesMax || !std::ranges::all_of(sink.client_id, is_visible)))
+    return id.error(fmt::format("expected 1 to {} ASCII characters without braces, such as gateway-7", kClientIdBytesMax));
+  return {};
+}
+
 Status read_mqtt_session(YamlMap& map, AnswerSink& sink) {
+  TIDELINE_CHECK_OK(read_mqtt_client(map, sink));
   const YamlNode version = map.optional("version");
   TIDELINE_TRY(const std::string protocol, version.text_or("3.1.1"));
   if (protocol != "3.1.1" && protocol != "5") return version.error("expected 3.1.1 or 5: the version of MQTT");
@@ -88,7 +121,7 @@ Status read_mqtt_session(YamlMap& map, AnswerSink& sink) {
 }
 
 Status read_mqtt(YamlMap& map, const YamlNode& mqtt, AnswerSink& sink) {
-  TIDELINE_CHECK_OK(check_written_address(mqtt, sink));
+  TIDELINE_CHECK_OK(read_broker_address(mqtt, sink));
   const YamlNode topic = map.optional("topic");
   TIDELINE_TRY(sink.topic, text_without_variables(topic, kTopic));
   if (sink.topic.empty() || sink.topic.size() > kTopicBytesMax || sink.topic.find_first_of("+#") != std::string::npos)
@@ -114,13 +147,14 @@ Status read_pictures(YamlMap& map, AnswerSink& sink) {
 }
 
 // "HOST[:PORT][/TOPIC]" as an entry.
-Result<std::string> broker_entry(const AddressParts& parts) {
+Result<std::string> broker_entry(const AddressParts& parts, bool uses_tls) {
   if (!parts.credentials.empty()) return Error{ErrorCode::kInvalidArgument, std::string(kBrokerLogin)};
   const std::size_t slash = parts.rest.find('/');
   std::string broker(parts.rest.substr(0, slash));
   // A variable may hold the port too.
   TIDELINE_TRY(const std::string expanded, with_environment(broker));
-  if (expanded.ends_with(']') || expanded.find(':') == std::string::npos) broker += ":1883";
+  if (lacks_port(expanded)) broker += uses_tls ? ":8883" : ":1883";
+  if (uses_tls) broker.insert(0, kTlsScheme);
   const std::string topic(slash == std::string_view::npos ? "" : parts.rest.substr(slash + 1));
   return fmt::format("{{mqtt: {}{}}}", in_quotes(broker), topic.empty() ? "" : ", topic: " + in_quotes(topic));
 }
@@ -129,7 +163,7 @@ Result<std::string> broker_entry(const AddressParts& parts) {
 Result<std::string> entry_of(const std::string& text) {
   if (text.starts_with('{')) return text;
   std::string scheme = scheme_of(text);
-  if (scheme == "mqtt") return broker_entry(address_parts(text));
+  if (scheme == "mqtt" || scheme == "mqtts") return broker_entry(address_parts(text), scheme == "mqtts");
   if (text.starts_with("${")) {
     TIDELINE_TRY(const std::string address, with_environment(text));
     scheme = scheme_of(address);
@@ -137,9 +171,9 @@ Result<std::string> entry_of(const std::string& text) {
     return fmt::format("{{file: {}}}", in_quotes(text));
   }
   if (scheme == "http" || scheme == "https") return fmt::format("{{post: {}}}", in_quotes(text));
-  const std::string_view expected = scheme == "mqtts"  ? "for a broker with TLS write '{mqtt: \"HOST:PORT\", ca: FILE}'"
-                                    : scheme == "mqtt" ? "write 'mqtt://${HOST}:PORT/TOPIC' or '{mqtt: \"${BROKER}\"}'"
-                                                       : "expected a file, mqtt://HOST:PORT/TOPIC, http://.. or https://..";
+  const std::string expected = scheme == "mqtt" || scheme == "mqtts"
+                                   ? fmt::format("write '{}://${{HOST}}:PORT/TOPIC' or '{{mqtt: \"${{BROKER}}\"}}'", scheme)
+                                   : "expected a file, mqtt://HOST:PORT/TOPIC, mqtts://.., http://.. or https://..";
   return Error{ErrorCode::kInvalidArgument, fmt::format("--events '{}': {}", shown_host(text), expected)};
 }
 
@@ -207,10 +241,12 @@ Result<std::optional<NodeSink>> read_node_sink(const YamlNode& node) {
 Result<AnswerSink> read_broker(YamlMap& map, const YamlNode& address) {
   AnswerSink broker{.kind = AnswerSink::Kind::kMqtt};
   TIDELINE_TRY(broker.target, address.text());
-  TIDELINE_CHECK_OK(check_written_address(address, broker));
+  TIDELINE_CHECK_OK(read_broker_address(address, broker));
   TIDELINE_CHECK_OK(read_mqtt_session(map, broker));
   return broker;
 }
+
+std::string written_target(const AnswerSink& sink) { return std::string(sink.is_mqtts ? kTlsScheme : "") + sink.target; }
 
 void resolve_paths(AnswerSink& sink, const std::string& folder) {
   const auto resolve = [&](std::string& file) {
@@ -218,7 +254,8 @@ void resolve_paths(AnswerSink& sink, const std::string& folder) {
   };
   const bool is_path = sink.kind == AnswerSink::Kind::kFile || sink.kind == AnswerSink::Kind::kPictures;
   if (is_path && sink.target != "-") resolve(sink.target);
-  for (std::string* file : {&sink.password_file, &sink.token_file, &sink.ca_file}) resolve(*file);
+  for (std::string* file : {&sink.password_file, &sink.token_file, &sink.ca_file, &sink.certificate_file, &sink.key_file})
+    resolve(*file);
 }
 
 Result<AnswerSink> read_answer_sink(const YamlNode& node) {

@@ -41,8 +41,12 @@ struct AnswerSink {
   std::string user;           // empty: none
   std::string password_file;  // its first line; empty: none
   std::string token_file;     // HTTP: sent as "Authorization: Bearer .."; empty: none
-  std::string ca_file;        // certificates for the other end's; empty: MQTT without TLS, for https those of the system
+  std::string ca_file;        // certificates for the other end's; empty: those of the system
   // Of MQTT:
+  bool is_mqtts = false;              // the address was written with mqtts://
+  std::string certificate_file = {};  // the client's, with its chain; empty: none
+  std::string key_file = {};
+  std::string client_id = {};   // empty: generated
   bool picture = false;         // the marked picture stands on TOPIC/picture
   bool home_assistant = false;  // it finds the tasks by itself (task_states.h)
   bool is_mqtt5 = false;
@@ -51,6 +55,7 @@ struct AnswerSink {
   AnswerFilter filter;
 
   bool wants_pictures() const { return picture || kind == Kind::kPictures; }
+  bool uses_mqtt_tls() const { return is_mqtts || !ca_file.empty() || !certificate_file.empty(); }
   bool operator==(const AnswerSink&) const = default;
 };
 
@@ -69,8 +74,11 @@ std::vector<std::string> filter_keys(const AnswerFilter& filter);
 // {node_sink: alarm, classes: [person]}; nothing for an entry without the key `node_sink`.
 Result<std::optional<NodeSink>> read_node_sink(const YamlNode& node);
 
-// A broker to read from: `address`, and the keys user, password_file, ca and version of `map`.
+// A broker to read from: `address`, and the keys of `map` for its login, TLS, client id and version.
 Result<AnswerSink> read_broker(YamlMap& map, const YamlNode& address);
+
+// The value of the sink's first key, such as `mqtt`: the target, and mqtts:// where it was given.
+std::string written_target(const AnswerSink& sink);
 
 // Makes the sink's relative paths relative to `folder`.
 void resolve_paths(AnswerSink& sink, const std::string& folder);

@@ -51,7 +51,7 @@ Status join_field_topics(ReadingSource& source) {
                "no message of a topic for each field has all fields: set `invalid: join` or `invalid: repeat`"};
 }
 
-// A file, or mqtt://HOST[:PORT]/TOPIC.
+// A file, or mqtt[s]://HOST[:PORT]/TOPIC.
 Result<ReadingSource> short_source(const std::string& text) {
   if (!scheme_of(text).starts_with("mqtt")) return ReadingSource{.target = text};
   const std::size_t slash = text.find('/', text.find("://") + 3);
@@ -59,12 +59,13 @@ Result<ReadingSource> short_source(const std::string& text) {
   // The topic may have an '@', and a password a slash.
   const auto broker = answers::parse_answer_sink(text.substr(0, slash));
   if (!broker)
-    return Error{ErrorCode::kInvalidArgument,
-                 "expected mqtt://HOST:PORT/TOPIC; for a login or TLS write '{mqtt: \"HOST:PORT\", topic: TOPIC, user: NAME, "
-                 "password_file: FILE, ca: FILE}'"};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        "expected mqtt://HOST:PORT/TOPIC or mqtts://..; for a login write '{mqtt: \"HOST:PORT\", topic: TOPIC, user: NAME, "
+        "password_file: FILE, ca: FILE}'"};
   TIDELINE_CHECK_OK(check_topic_filter(source.topic));
-  source.target = broker->target;
-  source.broker = {.kind = broker->kind, .target = broker->target, .is_mqtt5 = true};
+  source.target = answers::written_target(*broker);
+  source.broker = {.kind = broker->kind, .target = broker->target, .is_mqtts = broker->is_mqtts, .is_mqtt5 = true};
   TIDELINE_CHECK_OK(join_field_topics(source));
   return source;
 }

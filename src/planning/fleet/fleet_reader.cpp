@@ -578,6 +578,24 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   return errors.status();
 }
 
+// A broker closes a connection when another one has its id, so the two would take turns for ever.
+Status check_client_ids(const Fleet& fleet, const YamlNode& yaml) {
+  std::vector<answers::AnswerSink> clients;
+  for (answers::AnswerSink sink : sinks_of(fleet)) {
+    // Sinks that differ only in these share a connection.
+    sink.filter = {};
+    sink.picture = sink.home_assistant = false;
+    if (std::ranges::count(clients, sink) == 0) clients.push_back(std::move(sink));
+  }
+  for (const FleetTask& task : fleet.tasks) clients.push_back(task.frames.readings.broker);
+  std::set<std::pair<std::string, std::string>> ids;
+  for (const answers::AnswerSink& client : clients)
+    if (!client.client_id.empty() && !ids.emplace(client.target, client.client_id).second)
+      return yaml.error(fmt::format("the `client_id` '{}' is used twice at {}: each source and each sink needs its own",
+                                    client.client_id, answers::shown(client)));
+  return {};
+}
+
 }  // namespace
 
 std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet) {
@@ -650,6 +668,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   TIDELINE_CHECK_OK(errors.status());
   if (sinks_of(fleet).size() > limits::kAnswerSinksMax)
     return tasks.error(fmt::format("at most {} different sinks in one fleet", limits::kAnswerSinksMax));
+  TIDELINE_CHECK_OK(check_client_ids(fleet, tasks));
   return fleet;
 }
 

@@ -51,7 +51,8 @@ Status BrokerReader::check(const answers::AnswerSink& broker) {
 BrokerReader::BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, std::vector<std::string> stale,
                            const std::string& session, Listener& listener)
     : settings_{.config = broker,
-                .client_id = session.empty() ? answers::random_client_id() : "tideline" + session.substr(0, kSessionDigits),
+                .client_id = session.empty() || !broker.client_id.empty() ? answers::client_id_of(broker)
+                                                                          : "tideline" + session.substr(0, kSessionDigits),
                 .will_topic = {},
                 .on_accepted = [&listener](bool has_session) { listener.on_connected(has_session); }},
       filters_(std::move(filters)),
@@ -76,26 +77,35 @@ Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect(answers::
   if (opened || !settings.config.is_mqtt5) return opened;
   // A broker refuses or ignores a version that it lacks. It may also have stalled or only just started, so MQTT 5 gets a second
   // chance.
-  answers::MqttConnection::Settings probe{.config = settings.config, .client_id = answers::random_client_id(), .will_topic = {}};
-  probe.config.is_mqtt5 = false;
-  TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop));
-  older->disconnect();
+  // A broker may accept only the configured id, under which a probe would end the session.
+  if (settings.config.client_id.empty()) {
+    answers::MqttConnection::Settings probe{
+        .config = settings.config, .client_id = answers::random_client_id(), .will_topic = {}};
+    probe.config.is_mqtt5 = false;
+    TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop));
+    older->disconnect();
+  }
   opened = answers::MqttConnection::open(settings, stop);
   if (opened || stop.cancelled()) return opened;
   answers::MqttConnection::Settings fallback = settings;
   fallback.config.is_mqtt5 = false;
-  if (opened.error().message.ends_with("does not respond")) {
-    log(LogLevel::kWarning,
-        fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner", answers::shown(probe.config)));
+  auto older = answers::MqttConnection::open(fallback, stop);
+  if (older && opened.error().message.ends_with("does not respond")) {
+    log(LogLevel::kWarning, fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner",
+                                        answers::shown(fallback.config)));
     settings = fallback;
   }
-  return answers::MqttConnection::open(fallback, stop);
+  return older;
 }
 
 std::string BrokerReader::read_connection() {
   const auto opened = connect(settings_, stop_);
   if (!opened) return without_area(opened.error().message);
   answers::MqttConnection& connection = **opened;
+  if (const auto expiry = connection.shortened_expiry();
+      expiry && settings_.before_ack && !std::exchange(has_logged_expiry_, true))
+    log(LogLevel::kWarning, fmt::format("the MQTT broker {} keeps a session for only {} s: a longer outage loses readings",
+                                        answers::shown(settings_.config), expiry->count()));
   for (const std::string& filter : stale_) connection.unsubscribe(filter);
   for (const std::string& filter : filters_) {
     if (connection.subscribe(filter, stop_)) continue;

@@ -35,8 +35,9 @@ class BrokerReader {
   // Falls back to MQTT 3.1.1, and records that in `settings` if the broker ignores MQTT 5.
   static Result<std::unique_ptr<answers::MqttConnection>> connect(answers::MqttConnection::Settings& settings,
                                                                   const CancelToken& stop);
-  // `session`: hexadecimal digits that name a persistent session; empty: it is clean. `stale`: filters that it may still have.
-  // `listener` must outlive this. Throws std::system_error when the system has no thread.
+  // `session`: hexadecimal digits that name a persistent session, unless the broker has a `client_id`; empty: it is clean.
+  // `stale`: filters that it may still have. `listener` must outlive this. Throws std::system_error when the system has no
+  // thread.
   BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, std::vector<std::string> stale,
                const std::string& session, Listener& listener);
   ~BrokerReader();
@@ -55,6 +56,7 @@ class BrokerReader {
   const std::vector<std::string> filters_;
   const std::vector<std::string> stale_;
   Listener& listener_;
+  bool has_logged_expiry_ = false;
   const CancelToken stop_;
   std::thread thread_;
 };

@@ -74,6 +74,10 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
       if (user.empty()) user = url.user;
     }
   }
+  // Only where they are set, so that the spools of other sinks keep their names.
+  if (sink.is_mqtts || !sink.certificate_file.empty() || !sink.client_id.empty())
+    user = fmt::format("{}\n{}\n{}\n{}\n{}", user, sink.is_mqtts, stable_path(sink.certificate_file, store),
+                       stable_path(sink.key_file, store), sink.client_id);
   return {.key = short_hash({kind_name(sink.kind), where, what}, kKeyDigits),
           .access = short_hash({user, stable_path(sink.password_file, store), stable_path(sink.token_file, store),
                                 stable_path(sink.ca_file, store), sink.is_mqtt5 ? "5" : ""},

@@ -24,6 +24,7 @@ namespace tideline::answers {
 namespace {
 
 constexpr int kKeepAliveSeconds = 30;
+constexpr std::uint32_t kExpirySeconds = 7 * 24 * 3600;
 constexpr std::chrono::seconds kConnackTimeout{10};
 // For a broker that answers pings and acknowledges nothing; a dead one is noticed by the keep-alive.
 constexpr std::chrono::seconds kAckTimeout{60};
@@ -62,7 +63,6 @@ std::vector<std::string> hosts_to_try(const std::string& host) {
 
 // Under MQTT 5 a session ends with its connection unless CONNECT says otherwise.
 void ask_for_lasting_session(mosquitto* client) {
-  constexpr std::uint32_t kExpirySeconds = 7 * 24 * 3600;
   mosquitto_property* properties = nullptr;
   mosquitto_property_add_int32(&properties, MQTT_PROP_SESSION_EXPIRY_INTERVAL, kExpirySeconds);
   mosquitto_property_add_int16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, kMqttUnacknowledgedMax);
@@ -85,10 +85,12 @@ std::string random_client_id() {
   return fmt::format("tideline{:08x}{:07x}", random(), random() >> 4U);
 }
 
+std::string client_id_of(const AnswerSink& config) { return config.client_id.empty() ? random_client_id() : config.client_id; }
+
 MqttConnection::MqttConnection(const Settings& settings, Features features)
     : broker_(shown(settings.config)),
       is_mqtt5_(settings.config.is_mqtt5),
-      uses_tls_(!settings.config.ca_file.empty()),
+      uses_tls_(settings.config.uses_mqtt_tls()),
       on_message_(settings.on_message),
       before_ack_(settings.before_ack),
       on_accepted_(settings.on_accepted),
@@ -117,11 +119,7 @@ Status MqttConnection::configure(const Settings& settings) {
         MOSQ_ERR_SUCCESS)
       return Error{ErrorCode::kInvalidArgument, "[events] the MQTT user name is not valid UTF-8"};
   }
-  if (!config.ca_file.empty()) {
-    if (mosquitto_tls_set(client_, config.ca_file.c_str(), nullptr, nullptr, nullptr, nullptr) != MOSQ_ERR_SUCCESS)
-      return Error{ErrorCode::kInvalidArgument,
-                   "[events] the certificates in " + printable(config.ca_file, 400) + " cannot be used"};
-  }
+  if (uses_tls_) TIDELINE_CHECK_OK(configure_tls(client_, config));
   // Only the library's log says what went wrong in a handshake, and whether a message has the DUP flag.
   if (uses_tls_ || before_ack_)
     mosquitto_log_callback_set(client_, [](mosquitto*, void* self, int level, const char* text) {
@@ -193,6 +191,9 @@ void MqttConnection::on_connack(int code, int flags, const void* properties) {
     features_.retain = false;
   if (mosquitto_property_read_byte(list, MQTT_PROP_MAXIMUM_QOS, &byte, false) != nullptr && byte == 0) features_.qos = 0;
   if (mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE, &number, false) != nullptr) packet_bytes_max_ = number;
+  if (mosquitto_property_read_int32(list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, &number, false) != nullptr &&
+      number < kExpirySeconds)
+    shortened_expiry_ = std::chrono::seconds(number);
 }
 
 std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings, const std::string& host, Features features,
@@ -203,8 +204,8 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
     return connection;
   }
   const Address broker = *broker_address(settings.config);
-  const ExpectedBroker expected(broker.host, settings.config.ca_file);
-  if (!settings.config.ca_file.empty() && host != broker.host && !ExpectedBroker::apply_to(connection->client_)) {
+  const ExpectedBroker expected(broker.host, settings.config);
+  if (connection->uses_tls_ && host != broker.host && !ExpectedBroker::apply_to(connection->client_)) {
     connection->failure_ = "[events] cannot set up TLS for MQTT";
     return connection;
   }
@@ -251,8 +252,13 @@ void MqttConnection::fail_with(int code, int error_number) {
   if (is_closed && is_accepted_) return fail("closed the connection", true);
   if (is_closed) {
     may_lack_features_ = true;
-    return fail("closed the connection without accepting it: check the port, `ca` (TLS) and `version`", true);
+    return fail(
+        "closed the connection without accepting it: check the port, `ca` (TLS) and `version`, and whether it needs mqtts://, a "
+        "`certificate` or another `client_id`",
+        true);
   }
+  if (tls_error_.find("alert") != std::string::npos)
+    return fail("has refused the TLS handshake; check `certificate` and `key`: " + tls_error_, false);
   if (!tls_error_.empty()) return fail("has a TLS error; check its certificate and `ca`: " + tls_error_, false);
   if (code == MOSQ_ERR_KEEPALIVE) return fail("does not respond", false);
   fail("is unreachable: " + (code == MOSQ_ERR_ERRNO ? std::generic_category().message(error_number) : mosquitto_strerror(code)),

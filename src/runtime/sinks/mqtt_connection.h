@@ -38,6 +38,8 @@ struct MqttMessage {
 
 // Keep it across reconnections, so that the broker drops a stale connection, and publishes its will, before the new one is used.
 std::string random_client_id();
+// The configured one, or else a random one.
+std::string client_id_of(const AnswerSink& config);
 
 class MqttConnection {
  public:
@@ -85,6 +87,8 @@ class MqttConnection {
   // It did not time out. Under MQTT 3.1.1, closing is a broker's only way to refuse a message.
   bool was_closed_by_broker() const { return was_closed_by_broker_; }
   const Features& features() const { return features_; }
+  // How long the broker keeps the session after the connection, if that is less than was asked for.
+  std::optional<std::chrono::seconds> shortened_expiry() const { return shortened_expiry_; }
   // The largest payload on this topic that the broker has declared it takes.
   std::size_t payload_bytes_max(const std::string& topic) const;
 
@@ -112,6 +116,7 @@ class MqttConnection {
   Features features_;
   mosquitto* client_ = nullptr;
   std::size_t packet_bytes_max_ = std::numeric_limits<std::size_t>::max();
+  std::optional<std::chrono::seconds> shortened_expiry_;
   bool is_accepted_ = false;
   bool may_lack_features_ = false;  // the way in which the broker refused the connection
   bool was_closed_by_broker_ = false;

@@ -61,7 +61,7 @@ class MqttSink : public Sink {
         status_topic_(status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)),
         accounts_(std::move(settings.accounts)),
         health_(health),
-        settings_{.config = entries_.front(), .client_id = random_client_id(), .will_topic = status_topic_} {
+        settings_{.config = entries_.front(), .client_id = client_id_of(entries_.front()), .will_topic = status_topic_} {
     retain(status_topic_, "online");
     settings_.on_message = [this](const MqttMessage& message) { see_status(message); };
     for (const AnswerSink& entry : entries_) {

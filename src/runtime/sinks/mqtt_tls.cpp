@@ -3,8 +3,12 @@
 #include <memory>
 #include <utility>
 
+#include <fmt/format.h>
 #include <mosquitto.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
+
+#include "core/base/text.h"
 
 namespace tideline::answers {
 namespace {
@@ -12,9 +16,50 @@ namespace {
 // The library creates a session and starts its handshake in one call, and offers no way to attach data to it in between.
 thread_local const ExpectedBroker* expected_broker = nullptr;
 
+// OpenSSL would otherwise ask at the terminal.
+int no_passphrase(char*, int, int, void*) { return 0; }
+
+Status use_client_certificate(SSL* session, const AnswerSink& config) {
+  if (config.certificate_file.empty()) return {};
+  const auto unusable = [](std::string_view key, const std::string& file, std::string_view expected) {
+    ERR_clear_error();
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[events] `{}`: {} cannot be used: expected a readable PEM file with {}", key, printable(file, 400),
+                             expected)};
+  };
+  SSL_set_default_passwd_cb(session, no_passphrase);
+  if (SSL_use_certificate_chain_file(session, config.certificate_file.c_str()) != 1)
+    return unusable("certificate", config.certificate_file, "a certificate");
+  if (SSL_use_PrivateKey_file(session, config.key_file.c_str(), SSL_FILETYPE_PEM) != 1 || SSL_check_private_key(session) != 1)
+    return unusable("key", config.key_file, "the private key of `certificate`, without a passphrase");
+  return {};
+}
+
+// The library reads the files only when it connects, and then does not say which one is wrong.
+Status check_client_certificate(const AnswerSink& config) {
+  if (config.certificate_file.empty()) return {};
+  const std::unique_ptr<SSL_CTX, void (*)(SSL_CTX*)> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  const std::unique_ptr<SSL, void (*)(SSL*)> session(context ? SSL_new(context.get()) : nullptr, SSL_free);
+  if (!session) return Error{ErrorCode::kOverloaded, "[events] out of memory"};
+  return use_client_certificate(session.get(), config);
+}
+
 }  // namespace
 
-ExpectedBroker::ExpectedBroker(std::string name, std::string ca_file) : name_(std::move(name)), ca_file_(std::move(ca_file)) {
+Status configure_tls(mosquitto* client, const AnswerSink& config) {
+  TIDELINE_CHECK_OK(check_client_certificate(config));
+  const auto or_null = [](const std::string& file) { return file.empty() ? nullptr : file.c_str(); };
+  const bool uses_system = config.ca_file.empty();
+  // The library takes a client certificate only together with a file or a folder of authorities.
+  if (mosquitto_int_option(client, MOSQ_OPT_TLS_USE_OS_CERTS, uses_system ? 1 : 0) == MOSQ_ERR_SUCCESS &&
+      mosquitto_tls_set(client, or_null(config.ca_file), uses_system ? X509_get_default_cert_dir() : nullptr,
+                        or_null(config.certificate_file), or_null(config.key_file), no_passphrase) == MOSQ_ERR_SUCCESS)
+    return {};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("[events] the certificates in {} cannot be used",
+                                                        uses_system ? "the system's store" : printable(config.ca_file, 400))};
+}
+
+ExpectedBroker::ExpectedBroker(std::string name, AnswerSink config) : name_(std::move(name)), config_(std::move(config)) {
   expected_broker = this;
 }
 
@@ -25,8 +70,12 @@ void ExpectedBroker::on_state(const SSL* session, int where, int) {
   SSL* const own = const_cast<SSL*>(session);
   const char* const name = expected_broker->name_.c_str();
   const std::unique_ptr<X509_STORE, void (*)(X509_STORE*)> store(X509_STORE_new(), X509_STORE_free);
+  const AnswerSink& config = expected_broker->config_;
+  if (!store || !use_client_certificate(own, config)) return;
+  const int loaded = config.ca_file.empty() ? X509_STORE_set_default_paths(store.get())
+                                            : X509_STORE_load_file(store.get(), config.ca_file.c_str());
   // The authorities come last: after any failure the session has none.
-  if (store && X509_STORE_load_file(store.get(), expected_broker->ca_file_.c_str()) == 1 && SSL_set1_host(own, name) == 1 &&
+  if (loaded == 1 && SSL_set1_host(own, name) == 1 &&
       SSL_ctrl(own, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, const_cast<char*>(name)) == 1)
     SSL_ctrl(own, SSL_CTRL_SET_VERIFY_CERT_STORE, 1, store.get());
 }

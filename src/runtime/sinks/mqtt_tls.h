@@ -1,18 +1,25 @@
-// ExpectedBroker: TLS to one of the addresses of a broker's name. libmosquitto announces (SNI) and verifies whatever it connects
-// to, which is then a number. While this object lives, the handshakes that this thread starts use the name instead.
+// TLS of an MQTT connection: the authorities, the client's certificate, and the broker's name.
 #pragma once
 
 #include <string>
 
 #include <openssl/types.h>
 
+#include "core/base/result.h"
+#include "core/endpoints/answer_sink.h"
+
 struct mosquitto;
 
 namespace tideline::answers {
 
+// Without `ca`, the system's authorities are trusted. kInvalidArgument names a file that cannot be used.
+Status configure_tls(mosquitto* client, const AnswerSink& config);
+
+// For one of the addresses of a broker's name. libmosquitto announces (SNI) and verifies whatever it connects to, which is then a
+// number. While this object lives, the handshakes that this thread starts use the name instead.
 class ExpectedBroker {
  public:
-  ExpectedBroker(std::string name, std::string ca_file);
+  ExpectedBroker(std::string name, AnswerSink config);
   ~ExpectedBroker();
   ExpectedBroker(const ExpectedBroker&) = delete;
   ExpectedBroker& operator=(const ExpectedBroker&) = delete;
@@ -24,7 +31,7 @@ class ExpectedBroker {
   static void on_state(const SSL* session, int where, int);
 
   const std::string name_;
-  const std::string ca_file_;
+  const AnswerSink config_;
 };
 
 }  // namespace tideline::answers

@@ -264,7 +264,7 @@ spec:
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                       type: string
                     mqtt:
-                      description: The broker's host:port.
+                      description: The broker's host:port, or mqtts://host:port.
                       type: string
                     topic:
                       type: string
@@ -281,6 +281,19 @@ spec:
                       - 5
                       - '5'
                       x-kubernetes-int-or-string: true
+                    certificate:
+                      description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                      type: string
+                      pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
+                    key:
+                      description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                      type: string
+                      pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
+                    client_id:
+                      description: MQTT client id; one for each source and sink.
+                      minLength: 1
+                      maxLength: 200
+                      type: string
                     post:
                       description: Webhook URL.
                       pattern: ^https?://
@@ -339,7 +352,7 @@ spec:
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                       type: string
                     mqtt:
-                      description: The broker's host:port.
+                      description: The broker's host:port, or mqtts://host:port.
                       type: string
                     topic:
                       type: string
@@ -356,6 +369,19 @@ spec:
                       - 5
                       - '5'
                       x-kubernetes-int-or-string: true
+                    certificate:
+                      description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                      type: string
+                      pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
+                    key:
+                      description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                      type: string
+                      pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
+                    client_id:
+                      description: MQTT client id; one for each source and sink.
+                      minLength: 1
+                      maxLength: 200
+                      type: string
                     post:
                       description: Webhook URL.
                       pattern: ^https?://
