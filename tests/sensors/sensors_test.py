@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 import unittest
+import unittest.mock
 import urllib.error
 import urllib.request
 
@@ -138,11 +139,12 @@ class Sensors(unittest.TestCase):
         self.assert_counts(report["readings"], used=400, incomplete=1, late=1, duplicate=1, missing=1, unavailable=1, out_of_range=1,
                            malformed=1)
         self.assertEqual((report["dropped"], report["readings"]["gaps"], report["made_up_inputs"]), (0, 1, []))
+        self.assertEqual(report["readings"]["columns"], "time: 'time'")
 
     def test_a_command_ends_a_run_and_errors_name_their_cause(self):
         done = self.run_on('{command: "seq 8 | paste - -", fields: [a, b]}')
         self.assertEqual(results(self.events()), expected([[1, 2], [3, 4], [5, 6], [7, 8]]))
-        self.assertIn("4 readings: 4 used", done.stdout)
+        self.assertIn("Columns: no time\n4 readings: 4 used", done.stdout)
         for text, message in (("a;b\n1.234;1\n", "wrong.csv:2: '1.234' may be"), ("a,b\n1,2\n", "no window of 4 readings")):
             (self.folder / "wrong.csv").write_text(text)
             self.assertIn(message, self.run_on("wrong.csv", code=3).stderr)
@@ -268,6 +270,8 @@ class Sensors(unittest.TestCase):
         self.fleet.start()
         for task in ("hall", "plant"):
             self.assertEqual(results(self.wait_for_events(3, task)), expected(rows), task)
+        self.assertNotIn("time_estimated", self.events("hall")[0])
+        self.assertIs(self.events("hall")[1]["time_estimated"], True)
 
         # A broker without persistence begins its packet ids again, so equal messages are no redeliveries.
         broker.stop(signal.SIGTERM)
@@ -278,6 +282,44 @@ class Sensors(unittest.TestCase):
         publish("plant/pump", ["unknown"] * 10)
         self.fleet.start()
         wait_for(lambda: self.task("plant"), lambda: self.task("plant")["frames"]["readings"]["unavailable"] == 2510)
+
+    def test_a_broker_with_tls_and_client_certificates(self):
+        host, port = BROKER.split(":")
+        for name in ("broker", "client"):
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
+                            f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{host}"],
+                           cwd=self.folder, check=True, capture_output=True, timeout=TIMEOUT_S)
+        (self.folder / "broker.conf").write_text(
+            f"listener {port} {host}\nallow_anonymous true\nuser {getpass.getuser()}\nlog_type all\nclientid_prefixes plant-\n"
+            "cafile client.pem\ncertfile broker.pem\nkeyfile broker.key\nrequire_certificate true\n")
+        program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
+        self.enterContext(self.service("broker", [program, "-c", "broker.conf"], " running")).start()
+        client = {"mqtt": f"mqtts://{BROKER}", "certificate": "client.pem", "key": "client.key"}
+
+        def write_fleet(source_id="plant-in", **keys):
+            self.write_fleet(hall={"frames": {**client, "topic": "hall", "client_id": source_id, **keys},
+                                   "events": [{**client, "ca": "broker.pem", "topic": "out", "client_id": "plant-out"},
+                                              {"file": "events.jsonl"}]})
+
+        write_fleet("plant-out")
+        self.assertIn("'plant-out' is used twice", self.tideline("config", "validate", "fleet.yaml", code=3).stderr)
+        self.assertIn("`key`: broker.key cannot be used",
+                      self.run_on(json.dumps({**client, "topic": "hall", "key": "broker.key"}), code=3).stderr)
+
+        # The system's authorities do not know this broker.
+        write_fleet()
+        self.fleet_up()
+        wait_for(lambda: self.task("hall"), lambda: "has a TLS error" in (self.task("hall")["why"] or ""))
+        self.fleet.stop(signal.SIGTERM)
+        self.enterContext(unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.folder / "broker.pem")))
+        self.fleet.start()
+        wait_for(lambda: self.lines[-20:], lambda: any("Sending SUBACK to plant-in" in line for line in self.lines))
+        rows = rows_from(0, 4)
+        subprocess.run(["mosquitto_pub", "-h", host, "-p", port, "--cafile", "broker.pem", "--cert", "client.pem", "--key",
+                        "client.key", "-i", "plant-pump", "-q", "1", "-t", "hall", "-m", json.dumps(rows)], cwd=self.folder,
+                       check=True, timeout=TIMEOUT_S)
+        self.assertEqual(results(self.wait_for_events(1, "hall")), expected(rows))
+        wait_for(lambda: self.lines[-20:], lambda: any("PUBLISH from plant-out" in line and "'out'" in line for line in self.lines))
 
     def test_http_files_and_commands_in_a_fleet(self):
         rows = rows_from(0, 12)

@@ -251,7 +251,8 @@ TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
                                           {.fields = {"x"}, .is_one_sensor = true},
                                           {.fields = {"x"}, .has_long_windows = false}})
         EXPECT_EQ(file_of(text, format).readings.size(), 40U);
-      if (each.even[0] == '1') EXPECT_EQ(file_of(text, {.fields = {"x", "unit"}}).error.find("'unit'") != std::string::npos, each.is_refused);
+      if (each.even[0] == '1')
+        EXPECT_EQ(file_of(text, {.fields = {"x", "unit"}}).error.find("'unit'") != std::string::npos, each.is_refused);
     }
   for (const std::string& text : both_formats({"time", "state", "x", "y"}, 40, [](int row) {
          return std::vector<std::string>{unix_time(row / 4), row / 7 % 2 == 0 ? R"("idle")" : R"("busy")", "1", "2"};
@@ -262,7 +263,8 @@ TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
 TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
   for (const bool is_iso : {false, true})
     for (const std::string& text : both_formats({"booted", "created_at", "serial", "x", "y"}, 10, [&](int row) {
-           return std::vector<std::string>{unix_time(-99), is_iso ? "\"2024-02-13T10:00:0" + std::to_string(row) + "Z\"" : unix_time(row),
+           return std::vector<std::string>{unix_time(-99),
+                                           is_iso ? "\"2024-02-13T10:00:0" + std::to_string(row) + "Z\"" : unix_time(row),
                                            unix_time(row * 7 % 10), "1", "2"};
          })) {
       SCOPED_TRACE(text);
@@ -270,7 +272,8 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
       ASSERT_EQ(columns_of(parsed), "time: 'created_at'; not read: 'booted', 'serial'");
       EXPECT_EQ(parsed.readings.front().time.value_or(ReadingTime{}).ms, kMorningMs);
       EXPECT_EQ(stream_of(text + "\n", 50).readings.at(9).time.value_or(ReadingTime{}).ms, kMorningMs + 9000);
-      EXPECT_THAT(columns_of(file_of(text, {.fields = {"x"}, .time = "none"})), testing::StartsWith("no time; not read: 'booted'"));
+      EXPECT_THAT(columns_of(file_of(text, {.fields = {"x"}, .time = "none"})),
+                  testing::StartsWith("no time; not read: 'booted'"));
     }
   const auto two = both_formats({"received", "sent", "x", "y"}, 3, [](int row) {
     return std::vector<std::string>{unix_time(row + 1), unix_time(row), "1", "2"};

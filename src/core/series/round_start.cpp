@@ -33,6 +33,8 @@ Pause RoundStart::follow(std::size_t part, std::size_t values, std::size_t field
   if (between_ms < kClearPauseMsMin || between_ms <= (is_expected ? kExpectedFieldFactor : kOtherFieldFactor) * within_ms)
     return Pause::kUnclear;
   if (*pause_ms <= (between_ms + within_ms) / 2) return Pause::kWithinRound;
+  // After a backlog, whose pauses are all zero, even one within a round stands out.
+  if (!is_expected && *pause_ms < sorted[0] / 2) return Pause::kUnclear;
   // Once is a lost message.
   if (std::exchange(after_pause, part) == part) field = part;
   return Pause::kBetweenRounds;

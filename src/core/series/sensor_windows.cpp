@@ -189,16 +189,18 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
   sensor.part_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
   sensor.part_arrived = arrival.at;
 
-  const std::size_t first = first_field_.value_or(sensor.round.field);
-  const bool is_open = std::ranges::any_of(sensor.fields, is_in_round);
-  // After a pause any field may begin, unless it may be the rest of a round that a stall of the link has divided.
-  const bool begins = is_value(row_[first]) ? !is_open || pause != Pause::kWithinRound || is_in_round(sensor.fields[first])
-                                            : !is_open && pause == Pause::kBetweenRounds;
-  const bool is_early = !begins && (!is_open || pause == Pause::kBetweenRounds);
   const auto has_expired = [&](const Field& field) {
     const double age_ms = sensor.clock_ms - field.clock_ms.value_or(0);
     return rules_.max_age ? age_ms > rules_.max_age->count() : exceeds_gap(sensor, age_ms, is_own_time);
   };
+  const std::size_t first = first_field_.value_or(sensor.round.field);
+  const bool is_unfinished = std::ranges::any_of(sensor.fields, is_in_round);
+  const bool is_open =
+      std::ranges::any_of(sensor.fields, [&](const Field& field) { return is_in_round(field) && !has_expired(field); });
+  // After a pause any field may begin, unless it may be the rest of a round that a stall of the link has divided.
+  const bool begins = is_value(row_[first]) ? !is_open || pause != Pause::kWithinRound || is_in_round(sensor.fields[first])
+                                            : !is_unfinished && pause == Pause::kBetweenRounds;
+  const bool is_early = !begins && (!is_open || pause == Pause::kBetweenRounds);
   bool has_lost = false;
   for (std::size_t i = 0; i < row_.size(); ++i) {
     Field& field = sensor.fields[i];

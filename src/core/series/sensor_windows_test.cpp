@@ -237,7 +237,8 @@ TEST(SensorWindows, ALostMessageCostsOneRoundAndMixesNone) {
 
 TEST(SensorWindows, ClearPausesShowWhichFieldBeginsARound) {
   for (const double step_s : {0.001, 0.2})
-    for (const char* order : {"acb", "bac", "bca", "cab", "cba"}) EXPECT_EQ(joined_rounds({order}, step_s, -1).size(), 10U) << order;
+    for (const char* order : {"acb", "bac", "bca", "cab", "cba"})
+      EXPECT_EQ(joined_rounds({order}, step_s, -1).size(), 10U) << order;
   EXPECT_EQ(joined_rounds({"abc", "cba", "bac", "cab"}, 0.001, -1).size(), 10U);
   EXPECT_FALSE(check_first_field({.first = "d"}, {"a", "b"}));
 }

@@ -9,6 +9,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/platform/files.h"
+#include "core/platform/full_disk.h"
 #include "core/platform/temp_folder.h"
 #include "runtime/pipeline/kept_feeds.h"
 #include "runtime/readings/reading_feeds.h"
@@ -179,6 +181,59 @@ TEST_F(StoredReadings, WhatCannotBeStoredIsNotTaken) {
   EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4"));
 }
 
+TEST_F(StoredReadings, OnAFullDiskReadingsContinueInMemoryAndAreStoredLater) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 3)));
+  {
+    const FullDisk full;
+    ASSERT_TRUE(post(*feed_, "a", numbered(4, 4)) && post(*feed_, "a", numbered(5, 7)));
+    EXPECT_THAT(feed_->counts().spool_error, testing::HasSubstr("not durable"));
+    EXPECT_EQ(answer(next_of(*feed_)), "a: 1 2");
+  }
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(8, 8)));
+  EXPECT_EQ(feed_->counts().spool_error, "");
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 3 4", "a: 5 6", "a: 7 8"));
+}
+
+TEST_F(StoredReadings, AnAcknowledgedReadingOnlyAppendsItsOwnBytes) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 1)));
+  const fs::path spool = *fs::directory_iterator(folder());
+  const std::string before = read_file(spool, 1 << 20).value();
+  for (int n = 2; n <= 101; ++n) ASSERT_TRUE(post(*feed_, "a", numbered(n, n)));
+  const std::string after = read_file(spool, 1 << 20).value();
+  EXPECT_TRUE(after.starts_with(before) && before.starts_with("tideline input spool 3 pumps\n"));
+  EXPECT_LT(after.size() - before.size(), 100U * 100);
+}
+
+TEST_F(StoredReadings, ALogThatIsCutOffOrDamagedKeepsItsBeginning) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 2)));
+  const fs::path spool = *fs::directory_iterator(folder());
+  const std::size_t first = fs::file_size(spool);
+  ASSERT_TRUE(post(*feed_, "a", numbered(3, 4)));
+  const std::string whole = read_file(spool, 1 << 20).value();
+  const auto open_with = [&](const std::string& bytes) {
+    kept_.reset();
+    std::ofstream(spool) << bytes;
+    restart();
+    return account_of(*feed_);
+  };
+  for (std::size_t at = first; at + 1 < whole.size(); at += 5) {
+    SCOPED_TRACE(at);
+    EXPECT_EQ(open_with(whole.substr(0, at)), (SourceAccount{.received = 1, .queued = 1}));
+    EXPECT_EQ(open_with(whole.substr(0, first) + std::string(at, '\0')), (SourceAccount{.received = 1, .queued = 1}));
+    std::string flipped = whole + whole.substr(first);
+    flipped[at] = static_cast<char>(~flipped[at]);
+    EXPECT_EQ(open_with(flipped), (SourceAccount{.received = 2, .queued = 1, .lost = 1}));
+  }
+  (void)open_with("tideline input spool 4 pumps\n");
+  EXPECT_THAT(feed_->counts().why, testing::HasSubstr("a later release"));
+  kept_.reset();
+  EXPECT_EQ(read_file(spool, 1 << 20).value(), "tideline input spool 4 pumps\n");
+}
+
 TEST_F(StoredReadings, AJumpOfAnUptimeAcrossARestartIsAGap) {
   const auto post_at = [&](std::initializer_list<double> seconds) {
     restart();
@@ -232,8 +287,8 @@ TEST_F(StoredReadings, AJoinFindsTheBeginningOfItsRounds) {
   EXPECT_THAT(right_and_wrong(kNone, 4), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(kNone, 14), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(11, 0), ElementsAre(29, 0));
-  EXPECT_THAT(right_and_wrong(0, 0), ElementsAre(26, 3));
-  EXPECT_THAT(right_and_wrong(10, 0), ElementsAre(26, 3));
+  EXPECT_THAT(right_and_wrong(0, 0), ElementsAre(29, 0));
+  EXPECT_THAT(right_and_wrong(10, 0), ElementsAre(29, 0));
 }
 
 TEST_F(StoredReadings, ADamagedSpoolIsSetAsideAndCounted) {
@@ -322,15 +377,21 @@ TEST_F(StoredReadings, CrashesAndRestartsChangeNoWindow) {
   }
 }
 
-TEST_F(StoredReadings, TheStoredSampleOpens) {
+TEST_F(StoredReadings, TheStoredSamplesOpen) {
   const char* const source_folder = std::getenv("TIDELINE_SOURCE_DIR");
   ASSERT_NE(source_folder, nullptr);
-  fs::copy(fmt::format("{}/tests/stored/input-spool-2", source_folder), folder());
   source_.format.fields = {"n"};
-  restart();
-  ASSERT_TRUE(post(*feed_, "a", numbered(10, 10)));
-  EXPECT_THAT(drain(*feed_), ElementsAre("a: 3 4", "a: 5 6", "a: 7 8", "a: 9 10"));
-  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 5, .answered = 5}));
+  for (const int version : {2, 3}) {
+    SCOPED_TRACE(version);
+    ++crashes_;
+    fs::copy(fmt::format("{}/tests/stored/input-spool-{}", source_folder, version), folder());
+    restart();
+    ASSERT_TRUE(post(*feed_, "a", numbered(10, 10)));
+    crash();
+    EXPECT_THAT(drain(*feed_), ElementsAre("a: 3 4", "a: 5 6", "a: 7 8", "a: 9 10"));
+    EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 5, .answered = 5}));
+    for (const auto& file : fs::directory_iterator(folder())) EXPECT_EQ(file.path().extension(), ".log");
+  }
 }
 
 }  // namespace

@@ -293,7 +293,8 @@ void MqttConnection::pump(int timeout_ms) {
   }
   // The library takes a refused connection for a TLS handshake that needs more time.
   if ((state.revents & (POLLERR | POLLHUP)) != 0 && packets_ == packets_before)
-    return fail_with(MOSQ_ERR_ERRNO, is_accepted_ || socket_error != 0 ? ECONNRESET : ECONNREFUSED);
+    return fail_with(MOSQ_ERR_ERRNO,
+                     is_accepted_ || socket_error != 0 || has_broker_certificate(client_) ? ECONNRESET : ECONNREFUSED);
   if (const Status stored = before_ack_ ? before_ack_() : Status(); !stored)
     return fail("keeps the readings, because " + stored.error().message, false);
   if (mosquitto_want_write(client_) && !succeeds(mosquitto_loop_write(client_, 1))) return;

@@ -59,6 +59,11 @@ Status configure_tls(mosquitto* client, const AnswerSink& config) {
                                                         uses_system ? "the system's store" : printable(config.ca_file, 400))};
 }
 
+bool has_broker_certificate(mosquitto* client) {
+  const auto* const session = static_cast<const SSL*>(mosquitto_ssl_get(client));
+  return session != nullptr && SSL_get0_peer_certificate(session) != nullptr;
+}
+
 ExpectedBroker::ExpectedBroker(std::string name, AnswerSink config) : name_(std::move(name)), config_(std::move(config)) {
   expected_broker = this;
 }

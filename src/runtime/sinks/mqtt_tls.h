@@ -15,6 +15,9 @@ namespace tideline::answers {
 // Without `ca`, the system's authorities are trusted. kInvalidArgument names a file that cannot be used.
 Status configure_tls(mosquitto* client, const AnswerSink& config);
 
+// Whether the broker has sent its certificate, and so was reachable.
+bool has_broker_certificate(mosquitto* client);
+
 // For one of the addresses of a broker's name. libmosquitto announces (SNI) and verifies whatever it connects to, which is then a
 // number. While this object lives, the handshakes that this thread starts use the name instead.
 class ExpectedBroker {
