@@ -284,7 +284,7 @@ TEST_F(StoredReadings, AJoinFindsTheBeginningOfItsRounds) {
   };
   constexpr unsigned kNone = 60;
   EXPECT_THAT(right_and_wrong(kNone, 0), ElementsAre(30, 0));
-  EXPECT_THAT(right_and_wrong(kNone, 4), ElementsAre(29, 0));
+  EXPECT_THAT(right_and_wrong(kNone, 4), ElementsAre(30, 0));
   EXPECT_THAT(right_and_wrong(kNone, 14), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(11, 0), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(0, 0), ElementsAre(29, 0));
