@@ -207,7 +207,7 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
     if (clocks.size() > 1 && arrival.at) clocks.clear();
     return clocks.empty() ? Status() : Error{ErrorCode::kCancelled, {}};
   };
-  const Status resolved = resolve_written(observing, name, arrival, take);
+  Status resolved = resolve_written(observing, name, arrival, take);
   if (clocks.empty()) return resolved;
   if (clocks.size() > 1) return at_line(several_times_error(clocks[0], clocks[1]), name, 0);
   const Walk with_time = [&](const TakeReading& each) {
