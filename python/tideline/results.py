@@ -1,6 +1,6 @@
 """What a model has found, with labels and in the pixels of the image."""
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 
@@ -32,6 +32,7 @@ class Result:
     values: dict[str, float]  # the `values` of model.yaml
     alerts: list[str]  # those beyond their threshold
     batch: "list[Result]"  # of a request with several images or rows: one for each
+    reasons: dict[str, dict[str, Any]] = field(default_factory=dict)  # by alert: field, check, value, low, high and text
 
 
 def _number(value: float | None) -> float:
@@ -53,4 +54,5 @@ def _result(answer: dict[str, Any]) -> Result:
                   text=answer.get("text"),
                   values={name: _number(value) for name, value in answer.get("values", {}).items()},
                   alerts=answer.get("alerts", []),
+                  reasons=answer.get("reasons", {}),
                   batch=[_result(one) for one in answer.get("pictures") or [{"classes": row} for row in answer.get("rows", [])]])

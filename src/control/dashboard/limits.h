@@ -31,6 +31,8 @@ inline constexpr std::chrono::minutes kBetweenExpiries{10};
 // A full curve takes 2 kB, so the board has at most 80 MB of them. At its longest step, a curve covers 34 hours.
 inline constexpr std::size_t kBoardSensorsMax = 10'000;
 inline constexpr std::size_t kCurvesPerSensor = 4;
+// Another 40 MB for the fields of models that give reasons. Beyond that, a field has a curve only once an alert has named it.
+inline constexpr std::size_t kFieldCurvesMax = 20'000;
 inline constexpr std::size_t kCurvePointsMax = 120;
 inline constexpr std::int64_t kCurveStepMsMax = 1'024'000;
 inline constexpr std::size_t kPastAlertsMax = 20;

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/dashboard/limits.h"
+#include "net/results/result_json.h"
 #include "runtime/sinks/value_states.h"
 
 namespace tideline::page {
@@ -54,13 +55,34 @@ void SensorBoard::Sensor::update_alerts() {
         std::ranges::find_if(alerts, [&](const Alert& each) { return !each.end_ms && each.value == value.latest.name; });
     if (open == alerts.end()) {
       ++alert_changes;
-      alerts.push_back({.value = value.latest.name, .start_ms = time_ms, .peak = number});
+      alerts.push_back({.value = value.latest.name, .start_ms = time_ms, .peak = number, .reason = value.latest.reason});
     } else {
       open->peak = value.above && number > *value.above ? std::max(open->peak, number) : std::min(open->peak, number);
+      if (open->peak == number) open->reason = value.latest.reason;
     }
   }
   for (auto alert = alerts.begin(); alerts.size() > kPastAlertsMax && alert != alerts.end();)
     alert = alert->end_ms ? alerts.erase(alert) : alert + 1;
+}
+
+void SensorBoard::Sensor::update_fields(const std::vector<FieldReading>& readings, bool keeps_all) {
+  const auto explained =
+      std::ranges::find_if(values, [](const Value& value) { return is_alerting(value.latest) && value.latest.reason; });
+  const AlertReason* reason = explained == values.end() ? nullptr : &*explained->latest.reason;
+  if (reason != nullptr) named_field = reason->field;
+  std::vector<Value> earlier = std::exchange(fields, {});
+  for (const FieldReading& reading : readings) {
+    if (!keeps_all && reading.field != named_field) continue;
+    const auto found = std::ranges::find_if(earlier, [&](const Value& each) { return each.latest.name == reading.field; });
+    Value& field = fields.emplace_back(found == earlier.end() ? Value() : std::exchange(*found, {}));
+    field.latest = {.name = reading.field, .value = reading.value};
+    if (std::abs(reading.value) <= std::numeric_limits<float>::max()) field.curve.add(time_ms, static_cast<float>(reading.value));
+    if (reason == nullptr || reading.field != named_field) continue;
+    // The range of a variation is one of changes, not of readings.
+    const bool has_range = reason->check != "variation" && std::isfinite(reason->low) && std::isfinite(reason->high);
+    field.below = has_range ? std::optional(reason->low) : std::nullopt;
+    field.above = has_range ? std::optional(reason->high) : std::nullopt;
+  }
 }
 
 // On a full board, an alert takes the place of a sensor without one.
@@ -77,7 +99,8 @@ bool SensorBoard::make_room(bool is_alert) {
 void SensorBoard::see(const answers::Event& event, const std::vector<ValueSection>& sections, SteadyTime now) {
   std::vector<NamedValue> values;
   std::string label;
-  if (const auto* numbers = std::get_if<OutputArrays>(event.result.get())) {
+  const auto* numbers = std::get_if<OutputArrays>(event.result.get());
+  if (numbers != nullptr) {
     values = answers::shown_values(*numbers);
   } else if (const auto* classes = std::get_if<Classes>(event.result.get())) {
     if (!classes->rows.empty() && !classes->rows.front().empty()) label = classes->rows.front().front().name();
@@ -109,6 +132,7 @@ void SensorBoard::see(const answers::Event& event, const std::vector<ValueSectio
       value.curve.add(event.taken_ms, static_cast<float>(value.latest.value));
   }
   sensor.update_alerts();
+  if (numbers != nullptr) sensor.update_fields(numbers->readings, sensors_.size() * numbers->readings.size() <= kFieldCurvesMax);
 }
 
 void SensorBoard::set_tasks(std::map<std::string, Task> tasks, SteadyTime now) {
@@ -138,6 +162,19 @@ std::vector<SensorBoard::Row> SensorBoard::rows(SteadyTime now) const {
   return all;
 }
 
+nlohmann::json SensorBoard::Value::json(bool with_curve) const {
+  nlohmann::json json{{"name", latest.name}};
+  if (std::isfinite(latest.value)) json["value"] = latest.value;
+  if (!latest.unit.empty()) json["unit"] = latest.unit;
+  if (above) json["above"] = *above;
+  if (below) json["below"] = *below;
+  if (is_alerting(latest)) json["alert"] = true;
+  if (is_alerting(latest) && latest.reason) json["reason"] = reason_json(*latest.reason);
+  if (!with_curve) return json;
+  for (const SensorCurve::Point& point : curve.points) json["curve"].push_back({point.time_ms, point.low, point.high});
+  return json;
+}
+
 nlohmann::json SensorBoard::row_json(const Row& row, bool with_history) {
   constexpr std::array kStates{"alert", "silent", "normal", "ended"};
   const auto& [task, source, name] = row.entry->first;
@@ -150,22 +187,15 @@ nlohmann::json SensorBoard::row_json(const Row& row, bool with_history) {
   if (!name.empty()) json["sensor"] = name;
   if (row.is_silent) json["silent"] = true;
   if (!sensor.label.empty()) json["label"] = sensor.label;
-  for (const Value& value : sensor.values) {
-    nlohmann::json& each = json["values"].emplace_back();
-    each["name"] = value.latest.name;
-    if (std::isfinite(value.latest.value)) each["value"] = value.latest.value;
-    if (!value.latest.unit.empty()) each["unit"] = value.latest.unit;
-    if (value.above) each["above"] = *value.above;
-    if (value.below) each["below"] = *value.below;
-    if (is_alerting(value.latest)) each["alert"] = true;
-    if (!with_history) continue;
-    for (const SensorCurve::Point& point : value.curve.points) each["curve"].push_back({point.time_ms, point.low, point.high});
-  }
+  for (const Value& value : sensor.values) json["values"].push_back(value.json(with_history));
   if (!with_history) return json;
+  for (const Value& field : sensor.fields)
+    if (field.latest.name == sensor.named_field) json["reading"] = field.json(true);
   for (const Alert& alert : sensor.alerts) {
     nlohmann::json& each = json["alerts"].emplace_back() = {{"value", alert.value}, {"start_ms", alert.start_ms}};
     if (std::isfinite(alert.peak)) each["peak"] = alert.peak;
     if (alert.end_ms) each["end_ms"] = *alert.end_ms;
+    if (alert.reason) each["reason"] = reason_json(*alert.reason);
   }
   return json;
 }

@@ -67,6 +67,7 @@ class SensorBoard {
     NamedValue latest;
     std::optional<double> above, below;
     SensorCurve curve;
+    nlohmann::json json(bool with_curve) const;
     Status read(const nlohmann::json& json);
   };
   struct Alert {
@@ -74,6 +75,7 @@ class SensorBoard {
     std::int64_t start_ms = 0;
     double peak = 0;
     std::optional<std::int64_t> end_ms = {};
+    std::optional<AlertReason> reason = {};  // at the peak
     Status read(const nlohmann::json& json);
   };
   struct Sensor {
@@ -81,10 +83,13 @@ class SensorBoard {
     std::int64_t time_ms = 0;
     std::string label;  // of a classifier
     std::vector<Value> values;
+    std::vector<Value> fields;  // the model's input, each with its normal range at its latest alert
+    std::string named_field;    // by the latest alert
     std::vector<Alert> alerts;  // the oldest first
     std::uint64_t alert_changes = 0;
     bool is_restored = false;  // and has had no result since
     void update_alerts();
+    void update_fields(const std::vector<FieldReading>& readings, bool keeps_all);
   };
   using Sensors = std::map<Key, Sensor>;
   struct Row {

@@ -42,6 +42,32 @@ TEST(SensorBoard, AlertsComeFirstAndThenSilentSensors) {
   EXPECT_TRUE(board.summary(at_second(60)).is_null());
 }
 
+TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
+  SensorBoard board;
+  const auto report = [&](double score, double heat, std::int64_t second) {
+    const AlertReason reason{.field = "heat", .check = "level", .value = heat, .low = 10, .high = 30};
+    const OutputArrays result{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1, .reason = reason}},
+                              .readings = {{"flow", 5}, {"heat", heat}}};
+    board.see({.task = "pumps", .taken_ms = 1000 * second, .result = std::make_shared<ModelResult>(result)},
+              {{.name = "anomaly", .above = 1}}, at_second(second));
+    return board.list("", 1, at_second(second))["sensors"][0];
+  };
+  EXPECT_FALSE(report(0.5, 25, 1).contains("reading"));
+  report(3, 50, 2);
+  const nlohmann::json row = report(2, 40, 3);
+  EXPECT_EQ(row["values"][0]["reason"]["text"], "heat is 40; normal is 10 to 30");
+  EXPECT_EQ(row["alerts"][0]["reason"]["value"], 50);
+  EXPECT_EQ(row["reading"].dump(), R"({"above":30.0,"below":10.0,"curve":[[1000,25.0,25.0],[2000,50.0,50.0],[3000,40.0,40.0]],)"
+                                   R"("name":"heat","value":40.0})");
+  const SensorBoard::Key key{"pumps", "", ""};
+  SensorBoard restored;
+  ASSERT_TRUE(restored.restore(key, board.record(key, at_second(3), 3000), at_second(3), 3000));
+  EXPECT_EQ(restored.list("", 1, at_second(3))["sensors"][0], row);
+  const nlohmann::json calm = report(0.5, 25, 4);
+  EXPECT_FALSE(calm["values"][0].contains("reason"));
+  EXPECT_EQ(calm["reading"]["value"], 25);
+}
+
 TEST(SensorBoard, AFullBoardStillShowsANewAlert) {
   SensorBoard board;
   for (std::size_t i = 0; i <= kBoardSensorsMax; ++i) report_level(board, std::to_string(i), 1, 0);

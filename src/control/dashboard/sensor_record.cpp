@@ -26,6 +26,20 @@ Status read_record_list(JsonMap& map, std::string_view key, const Read& read) {
   return {};
 }
 
+Result<std::optional<AlertReason>> read_record_reason(JsonMap& parent) {
+  if (!parent.has("reason")) return std::optional<AlertReason>();
+  TIDELINE_TRY(const nlohmann::json* json, parent.object("reason"));
+  JsonMap map(*json, kRecordName, "reason");
+  AlertReason reason;
+  TIDELINE_TRY(reason.field, map.text("field"));
+  TIDELINE_TRY(reason.check, map.text("check"));
+  for (const auto& [key, number] : {std::pair{"value", &reason.value}, {"low", &reason.low}, {"high", &reason.high}}) {
+    const Result<double> stored = map.number(key);  // null if it was not finite
+    *number = stored ? *stored : kNoNumber;
+  }
+  return std::optional(std::move(reason));
+}
+
 }  // namespace
 
 Status SensorBoard::Value::read(const nlohmann::json& json) {
@@ -34,6 +48,7 @@ Status SensorBoard::Value::read(const nlohmann::json& json) {
   TIDELINE_TRY(latest.value, map.number_or("value", kNoNumber));
   TIDELINE_TRY(latest.unit, map.text_or("unit", ""));
   TIDELINE_TRY(latest.is_alert, map.boolean_or("alert", false));
+  TIDELINE_TRY(latest.reason, read_record_reason(map));
   for (const auto& [key, limit] : {std::pair{"above", &above}, {"below", &below}}) {
     if (!map.has(key)) continue;
     TIDELINE_TRY(*limit, map.number(key));
@@ -55,6 +70,7 @@ Status SensorBoard::Alert::read(const nlohmann::json& json) {
   TIDELINE_TRY(value, map.text("value"));
   TIDELINE_TRY(start_ms, map.integer("start_ms", -kAnyTimeMs, kAnyTimeMs));
   TIDELINE_TRY(peak, map.number_or("peak", kNoNumber));
+  TIDELINE_TRY(reason, read_record_reason(map));
   if (!map.has("end_ms")) return {};
   TIDELINE_TRY(end_ms, map.integer("end_ms", -kAnyTimeMs, kAnyTimeMs));
   return {};
@@ -99,6 +115,11 @@ Status SensorBoard::restore(const Key& key, std::string_view record, SteadyTime 
   TIDELINE_TRY(sensor.label, map.text_or("label", ""));
   TIDELINE_CHECK_OK(read_record_list(map, "values", [&](const auto& each) { return sensor.values.emplace_back().read(each); }));
   TIDELINE_CHECK_OK(read_record_list(map, "alerts", [&](const auto& each) { return sensor.alerts.emplace_back().read(each); }));
+  if (map.has("reading")) {
+    TIDELINE_TRY(const nlohmann::json* reading, map.object("reading"));
+    TIDELINE_CHECK_OK(sensor.fields.emplace_back().read(*reading));
+    sensor.named_field = sensor.fields.front().latest.name;
+  }
   const std::lock_guard lock(mutex_);
   if (sensors_.size() >= kBoardSensorsMax) return Error{ErrorCode::kOverloaded, "the dashboard follows no more sensors"};
   sensors_.emplace(key, std::move(sensor));

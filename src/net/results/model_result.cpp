@@ -1,7 +1,10 @@
 #include "net/results/model_result.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
+
+#include <fmt/format.h>
 
 namespace tideline {
 namespace {
@@ -65,6 +68,21 @@ ModelResult rounded(ModelResult result) {
     for (std::vector<ScoredClass>& row : classes->rows)
       for (ScoredClass& prediction : row) round_score(prediction);
   return result;
+}
+
+std::string describe(const AlertReason& reason) {
+  // Enough digits to tell the limits apart, also of a narrow range far from zero.
+  const double size = std::max(std::abs(reason.low), std::abs(reason.high)) / (reason.high - reason.low);
+  const int digits = size >= 1 ? static_cast<int>(std::min(7.0, 3 + std::ceil(std::log10(size)))) : 3;
+  const auto text = [&](double number) {
+    return std::abs(number) >= 1000 && std::abs(number) < 1e9 && digits <= 4 ? fmt::format("{:.0f}", number)
+                                                                             : fmt::format("{:.{}g}", number, digits);
+  };
+  const std::string value = text(reason.value), range = text(reason.low) + " to " + text(reason.high);
+  if (reason.check == "stuck") return fmt::format("{} is stuck at {}; normally it varies from {}", reason.field, value, range);
+  if (reason.check == "variation") return fmt::format("{} changes by {} per reading; normal is {}", reason.field, value, range);
+  if (reason.check == "relation") return fmt::format("{} is {}; the other fields suggest {}", reason.field, value, range);
+  return fmt::format("{} is {}; normal is {}", reason.field, value, range);
 }
 
 }  // namespace tideline

@@ -59,13 +59,30 @@ struct Classes {
   bool is_text = false;
 };
 
+// The field that contributes most to an anomaly score (docs/formats/model.md#reasons).
+struct AlertReason {
+  std::string field = {};
+  std::string check = {};  // one of kReasonCheckNames
+  double value = 0;
+  double low = 0;  // the normal range of `value`
+  double high = 0;
+};
+// "temperature is 38.2; normal is 54.1 to 106.5"
+std::string describe(const AlertReason& reason);
+
+struct FieldReading {
+  std::string field = {};
+  double value = 0;
+};
+
 // One of the `values` of model.yaml.
 struct NamedValue {
   std::string name = {};
   double value = 0;
   std::string unit = {};
   std::string device_class = {};
-  std::optional<bool> is_alert = {};  // none: it has no threshold
+  std::optional<bool> is_alert = {};       // none: it has no threshold
+  std::optional<AlertReason> reason = {};  // if the model gives one, also without an alert
 };
 
 // The outputs of a model whose steps end with neither boxes nor classes.
@@ -77,6 +94,7 @@ struct OutputArrays {
   };
   std::vector<Array> arrays = {};
   std::vector<NamedValue> named = {};
+  std::vector<FieldReading> readings = {};  // the window's last, if the model gives a reason
 };
 
 using ModelResult = std::variant<OutputArrays, Detections, Classes>;

@@ -104,6 +104,8 @@ Json json_of(const OutputArrays& outputs) {
     if (value.is_alert && !json.contains("alerts")) json["alerts"] = Json::array();
     if (value.is_alert.value_or(false)) json["alerts"].push_back(value.name);
   }
+  for (const NamedValue& value : outputs.named)
+    if (value.reason && value.is_alert.value_or(false)) json["reasons"][value.name] = reason_json(*value.reason);
   return json;
 }
 
@@ -111,6 +113,15 @@ Json json_of(const OutputArrays& outputs) {
 
 Json result_json(const ModelResult& result) {
   return std::visit([](const auto& kind) { return json_of(kind); }, result);
+}
+
+Json reason_json(const AlertReason& reason) {
+  return {{"field", reason.field},
+          {"check", reason.check},
+          {"value", finite_or_null(reason.value)},
+          {"low", finite_or_null(reason.low)},
+          {"high", finite_or_null(reason.high)},
+          {"text", describe(reason)}};
 }
 
 void add_origin(const ResultOrigin& origin, Json& object) {

@@ -11,6 +11,9 @@ namespace tideline {
 // `answer` of docs/formats/event.schema.json. Numbers that are not finite become null.
 nlohmann::ordered_json result_json(const ModelResult& result);
 
+// An entry of its `reasons`.
+nlohmann::ordered_json reason_json(const AlertReason& reason);
+
 // Sets those of the keys `exit`, `gate`, `repeated` and `age_ms` that apply.
 void add_origin(const ResultOrigin& origin, nlohmann::ordered_json& object);
 

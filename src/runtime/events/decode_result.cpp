@@ -11,6 +11,7 @@
 #include "models/input/picture_batch.h"
 #include "models/output/boxes.h"
 #include "models/output/output_steps.h"
+#include "models/output/reason_output.h"
 #include "models/output/text_boxes.h"
 
 namespace tideline {
@@ -183,7 +184,12 @@ class ResultDecoder {
 
   OutputArrays arrays() const {
     OutputArrays result;
+    const TensorView* reason = nullptr;
     for (const TensorView& output : outputs_) {
+      if (is_reason(output)) {
+        reason = &output;
+        continue;
+      }
       OutputArrays::Array& array = result.arrays.emplace_back();
       array.spec = *output.spec;
       if (array.spec.dtype == DType::kString) array.strings = few_strings_of(output);
@@ -200,7 +206,30 @@ class ResultDecoder {
                               .device_class = section.device_class,
                               .is_alert = section.has_threshold() ? std::optional(section.is_alert(value)) : std::nullopt});
     }
+    if (reason != nullptr) add_reason(*reason, result);
     return result;
+  }
+
+  bool is_reason(const TensorView& output) const {
+    return !signature_.reason_fields.empty() && !signature_.named_values.empty() && output.spec->name == kReasonOutput &&
+           output.spec->dtype == DType::kFloat32 &&
+           output.bytes.size() == (kReasonHeadSize + signature_.reason_fields.size()) * sizeof(float);
+  }
+
+  // REQUIRES: is_reason(output).
+  void add_reason(const TensorView& output, OutputArrays& result) const {
+    const std::vector<std::string>& fields = signature_.reason_fields;
+    const std::vector<float> numbers = values_of<float>(output);
+    for (std::size_t i = 0; i < fields.size(); ++i)
+      result.readings.push_back({fields[i], to_float_digits(numbers[kReasonHeadSize + i])});
+    const ReasonHead head = values_of<ReasonHead>({output.spec, output.bytes.first(sizeof(ReasonHead))}).front();
+    const auto is_index = [](float number, std::size_t count) { return number >= 0 && number < static_cast<float>(count); };
+    if (!is_index(head.check, kReasonCheckNames.size()) || !is_index(head.field, fields.size())) return;
+    result.named.front().reason = {.field = fields[static_cast<std::size_t>(head.field)],
+                                   .check = std::string(kReasonCheckNames.at(static_cast<std::size_t>(head.check))),
+                                   .value = to_float_digits(head.value),
+                                   .low = to_float_digits(head.low),
+                                   .high = to_float_digits(head.high)};
   }
 
   const ModelSignature& signature_;

@@ -8,6 +8,7 @@
 #include "core/base/json.h"
 #include "core/base/text.h"
 #include "models/load/load.h"
+#include "models/output/reason_output.h"
 #include "planning/choose/gated_exits.h"
 
 namespace tideline {
@@ -48,6 +49,7 @@ Result<ModelSignature> read_signature(const nlohmann::json& json) {
   if (json.contains("values")) {
     TIDELINE_TRY(signature.named_values, parse_value_sections(json.at("values").get<std::string>()));
   }
+  signature.reason_fields = json.value("reason_fields", signature.reason_fields);
   json.at("exits").get_to(signature.exits);
   json.at("gates").get_to(signature.gates);
   json.at("labels").get_to(signature.labels);
@@ -83,6 +85,8 @@ ModelSignature signature_of(const LoadedModel& loaded) {
   signature.steps = chain.output_steps;
   signature.labels = loaded.labels;
   signature.named_values = loaded.named_values;
+  if (chain.signal && std::ranges::count(signature.endings.front(), kReasonOutput, &ModelSignature::Output::name) > 0)
+    signature.reason_fields = chain.signal->field_names;
   const auto image = picture_tensor(chain);
   if (!image) return signature;
   signature.input = chain.input;
@@ -116,6 +120,7 @@ nlohmann::json signature_json(const ModelSignature& signature) {
   if (signature.image_input > 0) json["image_input"] = signature.image_input;
   if (!signature.steps.empty()) json["steps"] = write_output_steps(signature.steps);
   if (!signature.named_values.empty()) json["values"] = write_value_sections(signature.named_values);
+  if (!signature.reason_fields.empty()) json["reason_fields"] = signature.reason_fields;
   if (!signature.devices.empty()) json.update({{"devices", signature.devices}, {"is_probability", signature.is_probability}});
   return json;
 }

@@ -39,6 +39,7 @@ struct ModelSignature {
   // For text boxes, which are scaled from one to the other: the model's input and its map.
   std::vector<std::int64_t> input_shape = {}, map_shape = {};
   std::vector<ValueSection> named_values = {};
+  std::vector<std::string> reason_fields = {};  // the input's fields, if the model has a kReasonOutput
   // Of a group. Its stored results are the scores of an exit, to which `steps` are still to be applied.
   std::vector<std::string> devices = {};
   std::vector<bool> is_probability = {};  // by ending

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "models/model/model_config.h"
+#include "models/output/reason_output.h"
 #include "net/results/result_json.h"
 #include "runtime/events/decode_result.h"
 #include "runtime/sinks/task_states.h"
@@ -101,6 +102,39 @@ TEST(NamedValues, BecomeSensorsOfHomeAssistant) {
   EXPECT_THAT(state_after(0.8F, 300), testing::IsEmpty());
   states.look(start + std::chrono::seconds(2));
   EXPECT_THAT(states.take_new()["home/pump/state"], testing::HasSubstr("805"));
+}
+
+TEST(NamedValues, AnAlertHasItsReasonInEventsAndInHomeAssistant) {
+  const ModelSignature written{.endings = {{{"score"}, {std::string(kReasonOutput)}}},
+                               .named_values = {{.name = "anomaly", .above = 1}},
+                               .reason_fields = {"flow", "heat"}};
+  const ModelSignature signature = parse_signature(write_signature(written)).value();
+  const auto event_of = [&](float score, std::vector<float> reason) {
+    std::vector<Tensor> outputs(2);
+    outputs[0].spec = {"score", DType::kFloat32, {1, 1}};
+    outputs[0].data = Buffer::copy_of(std::as_bytes(std::span(&score, 1)));
+    outputs[1].spec = {std::string(kReasonOutput), DType::kFloat32, {1, std::ssize(reason)}};
+    outputs[1].data = Buffer::copy_of(std::as_bytes(std::span(reason)));
+    return answers::Event{
+        .task = "pump", .source = "gw1", .result = std::make_shared<const ModelResult>(decode_result(signature, outputs, {}))};
+  };
+  const answers::Event alert = event_of(2, {0, 1, 38.2F, 54.1F, 106.5F, 5, 37});
+  EXPECT_EQ(result_json(*alert.result)["reasons"]["anomaly"].dump(),
+            R"({"field":"heat","check":"level","value":38.2,"low":54.1,"high":106.5,)"
+            R"("text":"heat is 38.2; normal is 54.1 to 106.5"})");
+  EXPECT_FALSE(result_json(*event_of(0.5F, {0, 1, 60, 54, 106, 5, 60}).result).contains("reasons"));
+  // The numbers come from another node.
+  for (const std::vector<float>& damaged :
+       {std::vector<float>{0, 2, 0, 0, 0, 0, 0}, {4, 0, 0, 0, 0, 0, 0}, {NAN, -1, 0, 0, 0, 0, 0}, {0, 0}})
+    EXPECT_FALSE(result_json(*event_of(2, damaged).result).contains("reasons"));
+
+  answers::TaskStates states({.topic = "home/{task}"}, "");
+  states.expect("pump", "gw1", 100, true);
+  states.see(alert, {});
+  auto messages = states.take_new();
+  EXPECT_THAT(messages["homeassistant/binary_sensor/tideline_home_pump/alert_anomaly/config"],
+              testing::HasSubstr("value_json['reasons']['anomaly']"));
+  EXPECT_EQ(nlohmann::json::parse(messages["home/pump/state"])["reasons"]["anomaly"]["field"], "heat");
 }
 
 TEST(NamedValues, ASensorThatSendsBatchesStaysOnline) {

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "core/base/hash.h"
+#include "net/results/result_json.h"
 
 namespace tideline::answers {
 namespace {
@@ -73,6 +74,10 @@ std::vector<ValueEntity> value_entities(const std::vector<NamedValue>& values, c
                         {{"name", value.name + " alert"},
                          {"state_topic", state_topic},
                          {"value_template", fmt::format("{{{{ value_json['alerts']['{}'] }}}}", value.name)}}});
+    if (!value.reason) continue;
+    entities.back().config.update(
+        {{"json_attributes_topic", state_topic},
+         {"json_attributes_template", fmt::format("{{{{ value_json['reasons']['{}'] | tojson }}}}", value.name)}});
   }
   return entities;
 }
@@ -83,6 +88,7 @@ std::string value_state(const std::vector<NamedValue>& values, const Counts& ale
     // null renders as "None", which Home Assistant shows as unknown.
     state["values"][value.name] = std::isfinite(value.value) ? Json(value.value) : Json(nullptr);
     if (value.is_alert) state["alerts"][value.name] = alerts.contains(value.name) ? "ON" : "OFF";
+    if (value.reason) state["reasons"][value.name] = value.is_alert.value_or(false) ? reason_json(*value.reason) : Json::object();
   }
   return write_json(state);
 }

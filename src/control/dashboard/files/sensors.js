@@ -27,13 +27,14 @@ function amount(number, unit) {
 }
 
 /** "level is 9 A, above 5 A" @param {SensorValue} value @returns {string} */
-export function alertText({ name, value, unit, above, below }) {
+export function alertText({ name, value, unit, above, below, reason }) {
+  if (reason) return reason.text;
   const isLow = below !== undefined && (above === undefined || (value ?? 0) < below);
   return `${name} is ${amount(value, unit)}, ${isLow ? 'below' : 'above'} ${amount(isLow ? below : above, unit)}`;
 }
 
-/** @param {SensorValue} value @returns {Element[]} */
-function plot({ name, unit, above, below, curve }) {
+/** @param {SensorValue} value @param {boolean} marksBeyond @returns {Element[]} */
+function plot({ name, unit, above, below, curve }, marksBeyond) {
   if (!curve) return [];
   const limits = [above, below].filter((limit) => limit !== undefined);
   const numbers = curve.flatMap(([, low, high]) => [low, high]);
@@ -56,7 +57,7 @@ function plot({ name, unit, above, below, curve }) {
     { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': `Curve of ${name}` },
     ...limits.map((limit) => svg('path', { class: 'threshold', d: `M0,${y(limit)}H100` })),
     svg('path', { class: 'curve', d: `M${outline.join('L')}Z` }),
-    svg('path', { class: 'beyond', d: dots.join('') }),
+    svg('path', { class: 'beyond', d: marksBeyond ? dots.join('') : '' }),
   );
   return [el('div', {}, chart, el('small', {}, range))];
 }
@@ -73,7 +74,17 @@ function valueLine(value) {
     el('strong', { class: value.alert && 'bad' }, amount(value.value, value.unit)),
     el('small', {}, limits.length > 0 ? `alerts ${limits.join(' or ')}` : 'no threshold'),
   );
-  return el('div', { class: 'value' }, text, ...plot(value));
+  return el('div', { class: 'value' }, text, ...plot(value, true));
+}
+
+/**
+ * The field that the latest alert named. Its range is that of an average, so single readings beyond it are not marked.
+ * @param {SensorValue} reading @returns {Element}
+ */
+function readingLine(reading) {
+  const range = reading.above === undefined ? '' : `normal ${amount(reading.below)} to ${amount(reading.above)} at the last alert`;
+  const text = el('div', {}, `${reading.name} `, el('strong', {}, amount(reading.value)), el('small', {}, range));
+  return el('div', { class: 'value' }, text, ...plot(reading, false));
 }
 
 /** @param {Element} row @param {Sensor} sensor */
@@ -85,10 +96,15 @@ function update(row, sensor) {
     el('strong', {}, sensor.sensor ?? sensor.task),
     el('small', {}, `${sensor.sensor ? sensor.task : sensor.source}, last result ${moment(sensor.time_ms)}`),
   );
-  values.replaceChildren(sensor.label ?? '', ...sensor.values.map(valueLine));
-  const alerts = (sensor.alerts ?? []).map(({ value, start_ms, end_ms, peak }) => {
+  values.replaceChildren(
+    sensor.label ?? '',
+    ...sensor.values.flatMap(({ reason }) => (reason ? [el('p', { class: 'reason' }, reason.text)] : [])),
+    ...sensor.values.map(valueLine),
+    ...(sensor.reading ? [readingLine(sensor.reading)] : []),
+  );
+  const alerts = (sensor.alerts ?? []).map(({ value, start_ms, end_ms, peak, reason }) => {
     const length = end_ms === undefined ? 'ongoing' : stay(end_ms - start_ms);
-    return el('li', {}, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}`);
+    return el('li', {}, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}${reason ? ` (${reason.text})` : ''}`);
   });
   set(history, { hidden: alerts.length === 0 });
   say(history.children[0], many(alerts.length, 'recent alert'));

@@ -55,10 +55,10 @@
  *   turned?: boolean, sensor?: string}} Answer
  * @typedef {{delivered: number, queued: number, lost: number, error?: string, last_error?: string}} SiteSink
  * @typedef {{name: string, value?: number, unit?: string, above?: number, below?: number, alert?: boolean,
- *   curve?: [time_ms: number, low: number, high: number][]}} SensorValue
+ *   reason?: {text: string}, curve?: [time_ms: number, low: number, high: number][]}} SensorValue
  * @typedef {{task: string, source: string, sensor?: string, state: 'alert' | 'silent' | 'normal' | 'ended', silent?: boolean,
- *   time_ms: number, label?: string, values: SensorValue[],
- *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number}[]}} Sensor
+ *   time_ms: number, label?: string, values: SensorValue[], reading?: SensorValue,
+ *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number, reason?: {text: string}}[]}} Sensor
  * @typedef {object} Site
  * @property {1} version
  * @property {string} site
