@@ -109,9 +109,9 @@ class TrainSeries(unittest.TestCase):
         self.assertEqual((result["anomalous"], result["detected"], result["auc"]), (4, 4, 1))
         self.assertEqual(result["false_alerts"] + 4, (self.run_served(windows(faulty))[0] > result["threshold"]).sum())
 
-    def test_an_anomaly_detector_needs_no_job_and_retraining_keeps_edits(self):
+    def test_an_autoencoder_needs_no_job_and_retraining_keeps_edits(self):
         rows = self.write("pump.csv", self.wave(300, 10.3), "power,flow,hours", range(300))
-        report = self.tideline(f"train --anomaly pump.csv --window {LENGTH} --out out -o json")
+        report = self.tideline(f"train --anomaly --autoencoder pump.csv --window {LENGTH} --out out -o json")
         self.assertEqual(report["sensor_model"]["fields"], ["power", "flow"])
         threshold = report["sensor_model"]["thresholds"]["above"]
         held_out = np.stack([rows[k:k + LENGTH] for k in range(240, 301 - LENGTH)])

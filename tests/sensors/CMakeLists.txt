@@ -1,3 +1,4 @@
 # Readings from files, commands, a real MQTT broker and HTTP, through `run` and fleets.
 tideline_python_test(sensors_test sensors_test.py QUICK)
+tideline_python_test(anomaly_test anomaly_test.py QUICK ONNXRUNTIME)
 tideline_python_test(coap_test coap_test.py)

@@ -25,15 +25,18 @@ struct SensorRuns {
   std::optional<series::ReadingTime> last_time;
 };
 
-void hold_out(SensorRuns& sensor, Recording& recording) {
+void hold_out(const std::string& name, SensorRuns& sensor, Recording& recording) {
+  bool is_run_divided = false;
   std::size_t left = (sensor.readings - sensor.readings / 5) * recording.fields.size();
   for (ReadingRun& run : sensor.runs) {
     const std::size_t kept = std::min(left, run.size());
     left -= kept;
     if (kept < run.size()) recording.test.emplace_back(run.begin() + static_cast<std::ptrdiff_t>(kept), run.end());
+    is_run_divided |= kept > 0 && kept < run.size();
     run.resize(kept);
     if (kept > 0) recording.train.push_back(std::move(run));
   }
+  recording.sensors.push_back({name, recording.train.size(), recording.test.size(), is_run_divided});
 }
 
 }  // namespace
@@ -116,7 +119,7 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
 
   Recording recording;
   recording.fields = format.fields;
-  for (auto& [name, sensor] : sensors) hold_out(sensor, recording);
+  for (auto& [name, sensor] : sensors) hold_out(name, sensor, recording);
   std::ranges::sort(intervals);
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
   const series::ReadingCounts& counts = windows.counts();

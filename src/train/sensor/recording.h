@@ -14,6 +14,12 @@ namespace tideline::train {
 using ReadingRun = std::vector<float>;
 
 struct Recording {
+  struct Sensor {
+    std::string name;
+    std::size_t train_end = 0, test_end = 0;  // its runs follow those of the previous sensor, and end here
+    bool is_run_divided = false;              // its first run in `test` continues its last in `train`
+  };
+  std::vector<Sensor> sensors;
   std::vector<std::string> fields;
   std::vector<ReadingRun> train;
   std::vector<ReadingRun> test;  // the last fifth of each sensor's readings

@@ -16,6 +16,7 @@
 #include "core/yaml_edit/yaml_edit.h"
 #include "models/output/value_section.h"
 #include "models/zoo/series.h"
+#include "train/sensor/closed_form.h"
 #include "train/sensor/recording.h"
 
 namespace tideline::train {
@@ -29,7 +30,7 @@ constexpr std::uint32_t kUsualWindow = 32, kLeastWindow = 8;
 constexpr std::size_t kWindowsMin = 20;
 // These bound the training time, whatever the length of the file.
 constexpr std::size_t kWindowsMax = 30'000, kSteps = 4000, kBatch = 32, kEpochsMax = 100;
-// New normal data exceeds the held-out scores now and then, and a site scores far more windows than a test does.
+// New normal data exceeds an autoencoder's held-out scores now and then, and a site scores far more windows than a test does.
 constexpr double kScoreMargin = 2;
 // Of the recorded range, on either side.
 constexpr double kRangeMargin = 0.1;
@@ -50,13 +51,18 @@ struct ModelFolder {
   Json report = Json::object();
 };
 
-Result<ModelFolder> read_model_folder(const std::string& path) {
-  ModelFolder folder;
-  TIDELINE_TRY(folder.config, read_file(path + "/model.yaml", limits::kYamlFileBytesMax));
-  TIDELINE_TRY(const YamlNode root, parse_yaml(folder.config, path + "/model.yaml"));
+Result<ModelFolder> folder_of_config(std::string config, const std::string& file) {
+  ModelFolder folder{.config = std::move(config)};
+  TIDELINE_TRY(const YamlNode root, parse_yaml(folder.config, file));
   TIDELINE_TRY(YamlMap map, root.map());
   TIDELINE_TRY(folder.input, read_signal_section(map.required("input")));
   TIDELINE_TRY(folder.values, read_value_sections(map.required("values")));
+  return folder;
+}
+
+Result<ModelFolder> read_model_folder(const std::string& path) {
+  TIDELINE_TRY(std::string config, read_file(path + "/model.yaml", limits::kYamlFileBytesMax));
+  TIDELINE_TRY(ModelFolder folder, folder_of_config(std::move(config), path + "/model.yaml"));
   TIDELINE_TRY(const std::string report, read_file(path + "/report.json", limits::kConfigFileBytesMax));
   TIDELINE_TRY(folder.report, parse_json(report, path + "/report.json"));
   return folder;
@@ -75,6 +81,10 @@ Result<std::optional<ModelFolder>> find_earlier_model(SensorModelRequest& reques
   const Json made = member(earlier.report, "/sensor_model"), horizon = member(made, "/horizon");
   if (!made.is_object() || member(made, "/forecast") != (request.forecast ? Json(*request.forecast) : Json()))
     return invalid(refusal);
+  // The two scores have different scales, so an edited threshold would not carry over.
+  const bool is_closed_form = member(made, "/method") == kClosedFormMethod;
+  if (request.autoencoder && is_closed_form) return invalid(refusal);
+  request.autoencoder = !request.forecast && !is_closed_form;
   if (horizon.is_number_unsigned() && horizon <= kHorizonMax) {
     // The indices of its values count the steps of the horizon.
     if (request.horizon && horizon != *request.horizon) return invalid(refusal + ", or --horizon " + horizon.dump());
@@ -126,17 +136,9 @@ Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Rec
   }
 }
 
-// Writes the job's untrained model and its data into `folder`.
-Result<Job> prepare_job(const SensorModelRequest& request, const Recording& recording, const std::string& folder) {
-  TIDELINE_TRY(const std::uint32_t window, choose_window(request, recording));
-  SeriesSize size{.fields = std::ssize(recording.fields), .length = window};
-  // A code as large as the window would reconstruct anomalies too.
-  size.outputs = static_cast<int>(request.horizon ? *request.horizon : std::min<std::int64_t>(8, size.fields * window / 4));
-  TIDELINE_TRY(const TrainedModel start, series_model(request.forecast ? "series-forecaster" : "series-autoencoder", size, 1));
-  TIDELINE_CHECK_OK(check_writable(request.out, start.onnx.size()));
-  TIDELINE_CHECK_OK(write_file_atomic(folder + "/start.onnx", start.onnx));
-  TIDELINE_CHECK_OK(write_file_atomic(folder + "/train.csv", recording.csv(recording.train)));
-  TIDELINE_CHECK_OK(write_file_atomic(folder + "/test.csv", recording.csv(recording.test)));
+// The job that trains a network, from the files that train_network() writes into `folder`.
+Result<Job> network_job(const SensorModelRequest& request, const Recording& recording, std::uint32_t window,
+                        const std::string& folder) {
   const std::size_t windows = recording.count_windows(recording.train, window + request.horizon.value_or(0));
   // A hop that divides the machine's period would show the model only some of its phases.
   std::size_t hop = 1 + windows / kWindowsMax;
@@ -165,7 +167,8 @@ Result<Job> prepare_job(const SensorModelRequest& request, const Recording& reco
 // `above` and `below`.
 Json suggest_thresholds(const SensorModelRequest& request, const Recording& recording, const Json& result) {
   const auto rounded = [](double value) { return Json::parse(fmt::format("{:.6g}", value)); };
-  if (!request.forecast) return {{"above", rounded(kScoreMargin * result.at("anomaly").at("suggested_threshold").get<double>())}};
+  const double margin = request.autoencoder ? kScoreMargin : 1;
+  if (!request.forecast) return {{"above", rounded(margin * result.at("anomaly").at("suggested_threshold").get<double>())}};
   const auto field = static_cast<std::size_t>(std::ranges::find(recording.fields, *request.forecast) - recording.fields.begin());
   const auto [low, high] = recording.range_of(field);
   const Json above = rounded(high + kRangeMargin * (high - low)), below = rounded(low - kRangeMargin * (high - low));
@@ -214,26 +217,64 @@ Result<std::string> merge_config(const ModelFolder& trained, const std::optional
   return config;
 }
 
+struct NewModel {
+  ModelFolder folder;
+  std::string onnx;
+  std::optional<ClosedForm> closed_form = {};
+};
+
+Result<NewModel> train_network(const SensorModelRequest& request, const Recording& recording, std::uint32_t window,
+                               const SensorModelControl& control) {
+  SeriesSize size{.fields = std::ssize(recording.fields), .length = window};
+  // A code as large as the window would reconstruct anomalies too.
+  size.outputs = static_cast<int>(request.horizon ? *request.horizon : std::min<std::int64_t>(8, size.fields * window / 4));
+  TIDELINE_TRY(const TrainedModel start, series_model(request.forecast ? "series-forecaster" : "series-autoencoder", size, 1));
+  TIDELINE_CHECK_OK(check_writable(request.out, start.onnx.size()));
+  TIDELINE_TRY(const TempFolder work, TempFolder::make("tideline-sensor"));
+  const std::string folder = std::filesystem::absolute(work.path()).string();
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/start.onnx", start.onnx));
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/train.csv", recording.csv(recording.train)));
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/test.csv", recording.csv(recording.test)));
+  TIDELINE_TRY(const Job job, network_job(request, recording, window, folder));
+  TIDELINE_CHECK_OK(control.run(job, work.path()));
+  NewModel trained;
+  TIDELINE_TRY(trained.folder, read_model_folder(folder + "/trained"));
+  TIDELINE_TRY(trained.onnx, read_file(folder + "/trained/model.onnx", limits::kTrainModelBytesMax));
+  const Json result = member(trained.folder.report, "/final");
+  if (!member(result, request.forecast ? "/baselines/mean/mae" : "/anomaly/suggested_threshold").is_number())
+    return invalid("the trained model gives no finite results on the held-out readings: remove extreme values from the file");
+  warn_of_weak_result(result, control);
+  return trained;
+}
+
+Result<NewModel> fit_closed_form(const SensorModelRequest& request, const Recording& recording, std::uint32_t window,
+                                 const SensorModelControl& control) {
+  TIDELINE_TRY(ClosedForm fitted, ClosedForm::fit(recording, window));
+  TIDELINE_CHECK_OK(check_writable(request.out, fitted.onnx().size()));
+  TIDELINE_TRY(ModelFolder folder, folder_of_config(fitted.config(), "the generated model.yaml"));
+  TIDELINE_TRY(const Job job, network_job(request, recording, window, "."));
+  folder.report = fitted.report(job, request.file);
+  for (const std::string& note : fitted.notes()) control.note(note);
+  return NewModel{std::move(folder), fitted.onnx(), std::move(fitted)};
+}
+
 }  // namespace
 
 Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelControl& control) {
   TIDELINE_TRY(auto earlier, find_earlier_model(request));
   if (request.forecast && !request.horizon) request.horizon = 1;
   TIDELINE_TRY(const Recording recording, read_request(request, earlier ? earlier->input : SignalSection(), control));
-  TIDELINE_TRY(const TempFolder work, TempFolder::make("tideline-sensor"));
-  TIDELINE_TRY(const Job job, prepare_job(request, recording, std::filesystem::absolute(work.path()).string()));
+  TIDELINE_TRY(const std::uint32_t window, choose_window(request, recording));
   if (!recording.is_clean) control.note(recording.account);
-  TIDELINE_CHECK_OK(control.run(job, work.path()));
-  TIDELINE_TRY(const ModelFolder trained, read_model_folder(work.path() + "/trained"));
-  TIDELINE_TRY(const std::string onnx, read_file(work.path() + "/trained/model.onnx", limits::kTrainModelBytesMax));
-  const Json result = member(trained.report, "/final");
-  if (!member(result, request.forecast ? "/baselines/mean/mae" : "/anomaly/suggested_threshold").is_number())
-    return invalid("the trained model gives no finite results on the held-out readings: remove extreme values from the file");
-  warn_of_weak_result(result, control);
+  const auto train = request.forecast || request.autoencoder ? train_network : fit_closed_form;
+  TIDELINE_TRY(const NewModel model, train(request, recording, window, control));
+  const ModelFolder& trained = model.folder;
 
   Json made{{"fields", recording.fields},
             {"window", trained.input.length},
-            {"suggested", suggest_thresholds(request, recording, result)}};
+            {"suggested", suggest_thresholds(request, recording, trained.report.at("final"))}};
+  if (!request.forecast) made["method"] = model.closed_form ? kClosedFormMethod : "autoencoder";
+  if (model.closed_form) made.update(model.closed_form->summary());
   if (request.forecast) made.update({{"forecast", *request.forecast}, {"horizon", *request.horizon}});
   if (!request.readings.empty()) made["readings"] = request.readings;
   // The file may have been edited during training.
@@ -241,9 +282,14 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   TIDELINE_TRY(const std::string config, merge_config(trained, earlier, recording.interval_ms, made));
   Json report = trained.report;
   report.update({{"sensor_model", made}, {"model", request.out + "/model.onnx"}});
-  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.onnx", onnx));
+  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.onnx", model.onnx));
   TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.yaml", config));
   TIDELINE_CHECK_OK(write_file_atomic(request.out + "/report.json", text_of_json(report) + "\n"));
+  if (model.closed_form) {
+    const std::string page = model.closed_form->page(std::filesystem::path(request.file).filename().string(),
+                                                     made.at("thresholds").value("above", kAnomalyThreshold));
+    TIDELINE_CHECK_OK(write_file_atomic(request.out + "/report.html", page));
+  }
   return report;
 }
 

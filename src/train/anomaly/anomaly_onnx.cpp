@@ -1,0 +1,249 @@
+// The model as a graph of standard operators. It gives the scores of anomaly_scores().
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include <fmt/format.h>
+#include <onnx/onnx_pb.h>
+
+#include "models/output/reason_output.h"
+#include "train/anomaly/anomaly_model.h"
+
+namespace tideline::train {
+namespace {
+
+using Names = std::vector<std::string>;
+using Sizes = std::vector<std::int64_t>;
+
+// What the reason says if a check has the highest score.
+struct Explanation {
+  ReasonCheck check;
+  std::size_t field;
+  float low, high;  // standardised, and relative to the expected value
+};
+
+class AnomalyGraph {
+ public:
+  explicit AnomalyGraph(const AnomalyModel& model)
+      : model_(model), graph_(*proto_.mutable_graph()), window_(static_cast<std::int64_t>(model.window)) {}
+
+  std::string finish() && {
+    constexpr std::int64_t kIrVersion = 7, kOpset = 13;
+    proto_.set_ir_version(kIrVersion);
+    proto_.add_opset_import()->set_version(kOpset);
+    proto_.set_producer_name("tideline");
+    graph_.set_name("anomaly");
+    declare(*graph_.add_input(), "input", {window_, std::ssize(model_.mean)});
+    input_ = op("Clip", {"input", floats({-kDeviationsMax}, {}), floats({kDeviationsMax}, {})});
+    add_levels();
+    const std::string changes = op("Abs", {op("Sub", {rows(input_, 1, window_), rows(input_, 0, window_ - 1)})});
+    if (!model_.variations.empty()) add_variations(changes);
+    if (!model_.stucks.empty()) add_stucks(changes);
+    const std::string scores = join(scores_);
+    output(reduce("ReduceMax", scores, true), "score", 1);
+    output(reason(scores), std::string(kReasonOutput), kReasonHeadSize + model_.mean.size());
+    return proto_.SerializeAsString();
+  }
+
+ private:
+  static void declare(onnx::ValueInfoProto& info, const std::string& name, const Sizes& sizes) {
+    info.set_name(name);
+    auto& type = *info.mutable_type()->mutable_tensor_type();
+    type.set_elem_type(onnx::TensorProto::FLOAT);
+    type.mutable_shape()->add_dim()->set_dim_param("batch");
+    for (const std::int64_t size : sizes) type.mutable_shape()->add_dim()->set_dim_value(size);
+  }
+
+  void output(const std::string& tensor, const std::string& name, std::size_t width) {
+    op("Identity", {tensor});
+    graph_.mutable_node()->rbegin()->set_output(0, name);
+    declare(*graph_.add_output(), name, {static_cast<std::int64_t>(width)});
+  }
+
+  std::string op(const char* type, const Names& inputs,
+                 const std::vector<std::pair<const char*, std::int64_t>>& attributes = {}) {
+    onnx::NodeProto& node = *graph_.add_node();
+    node.set_op_type(type);
+    node.set_name(fmt::format("{}_{}", type, graph_.node_size()));
+    for (const std::string& input : inputs) node.add_input(input);
+    node.add_output(node.name());
+    for (const auto& [name, value] : attributes) {
+      onnx::AttributeProto& attribute = *node.add_attribute();
+      attribute.set_name(name);
+      attribute.set_type(onnx::AttributeProto::INT);
+      attribute.set_i(value);
+    }
+    return node.name();
+  }
+
+  // Over axis 1.
+  std::string reduce(const char* type, const std::string& tensor, bool keeps_axis = false) {
+    std::string name = op(type, {tensor}, {{"keepdims", keeps_axis ? 1 : 0}});
+    onnx::AttributeProto& axes = *graph_.mutable_node()->rbegin()->add_attribute();
+    axes.set_name("axes");
+    axes.set_type(onnx::AttributeProto::INTS);
+    axes.add_ints(1);
+    return name;
+  }
+
+  onnx::TensorProto& constant(onnx::TensorProto::DataType type, const Sizes& shape) {
+    onnx::TensorProto& tensor = *graph_.add_initializer();
+    tensor.set_name(fmt::format("constant_{}", graph_.initializer_size()));
+    tensor.set_data_type(type);
+    tensor.mutable_dims()->Add(shape.begin(), shape.end());
+    return tensor;
+  }
+  std::string floats(const Column& values, const Sizes& shape) {
+    onnx::TensorProto& tensor = constant(onnx::TensorProto::FLOAT, shape);
+    tensor.mutable_float_data()->Add(values.begin(), values.end());
+    return tensor.name();
+  }
+  std::string integers(const Sizes& values, const Sizes& shape) {
+    onnx::TensorProto& tensor = constant(onnx::TensorProto::INT64, shape);
+    tensor.mutable_int64_data()->Add(values.begin(), values.end());
+    return tensor.name();
+  }
+  // One number for each item.
+  template <typename Items, typename Get>
+  std::string each(const Items& items, const Get& get) {
+    Column values;
+    for (const auto& item : items) values.push_back(std::invoke(get, item));
+    return floats(values, {std::ssize(values)});
+  }
+
+  std::string join(const Names& tensors, std::int64_t axis = 1) { return op("Concat", tensors, {{"axis", axis}}); }
+  std::string rows(const std::string& tensor, std::int64_t begin, std::int64_t end) {
+    return op("Slice", {tensor, integers({begin}, {1}), integers({end}, {1}), integers({1}, {1})});
+  }
+  std::string last_row(const std::string& tensor) { return op("Gather", {tensor, integers({window_ - 1}, {})}, {{"axis", 1}}); }
+  std::string columns(const std::string& tensor, const Sizes& positions) {
+    return op("Gather", {tensor, integers(positions, {std::ssize(positions)})}, {{"axis", 2}});
+  }
+  template <typename Checks>
+  std::string fields(const std::string& tensor, const Checks& checks) {
+    Sizes positions;
+    for (const auto& check : checks) positions.push_back(static_cast<std::int64_t>(check.field));
+    return columns(tensor, positions);
+  }
+  std::string as_number(const std::string& truth) { return op("Cast", {truth}, {{"to", onnx::TensorProto::FLOAT}}); }
+
+  // Each tensor is [batch, checks]. Without `expected`, the limits of the explanations are absolute.
+  void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "") {
+    scores_.push_back(scores);
+    values_.push_back(values);
+    expected_.push_back(expected.empty() ? op("Sub", {values, values}) : expected);
+  }
+
+  // For each level check, its field or the residual of its relation.
+  std::string level_sources() {
+    const std::int64_t count = std::ssize(model_.mean);
+    Sizes positions;
+    Column weights;
+    for (const LevelCheck& check : model_.levels) {
+      positions.push_back(check.weights.empty() ? static_cast<std::int64_t>(check.field) : count + std::ssize(weights) / count);
+      weights.insert(weights.end(), check.weights.begin(), check.weights.end());
+    }
+    if (weights.empty()) return columns(input_, positions);
+    const std::string matrix = op("Transpose", {floats(weights, {std::ssize(weights) / count, count})});
+    return columns(join({input_, op("MatMul", {input_, matrix})}, 2), positions);
+  }
+
+  void add_levels() {
+    const std::vector<LevelCheck>& checks = model_.levels;
+    const std::string own = fields(input_, checks);
+    const std::string in_mode = op(
+        "And", {op("Greater", {own, each(checks, &LevelCheck::from)}), op("LessOrEqual", {own, each(checks, &LevelCheck::to)})});
+    const std::string signals = op("Mul", {op("Sub", {level_sources(), each(checks, &LevelCheck::mode)}), as_number(in_mode)});
+    const auto add = [&](std::size_t span, float LevelCheck::*radius) {
+      const auto mean = [&](const std::string& tensor) {
+        return reduce("ReduceMean", rows(tensor, window_ - static_cast<std::int64_t>(span), window_));
+      };
+      const std::string distances = op("Sub", {mean(signals), each(checks, &LevelCheck::centre)}), values = mean(own);
+      add_checks(op("Div", {op("Abs", {distances}), each(checks, radius)}), values, op("Sub", {values, distances}));
+      for (const LevelCheck& check : checks)
+        explanations_.push_back(
+            {check.weights.empty() ? ReasonCheck::kLevel : ReasonCheck::kRelation, check.field, -(check.*radius), check.*radius});
+    };
+    add(model_.span(), &LevelCheck::radius);
+    add(1, &LevelCheck::single_radius);
+  }
+
+  void add_variations(const std::string& changes) {
+    const std::vector<VariationCheck>& checks = model_.variations;
+    const std::string own = fields(changes, checks);
+    const std::string means = reduce("ReduceMean", op("Min", {own, each(checks, &VariationCheck::cap)}));
+    const auto least = [](const VariationCheck& check) { return check.low > 0 ? check.low / kQuietScoreMax : 1; };
+    const std::string quiet = op("Div", {each(checks, &VariationCheck::low), op("Max", {means, each(checks, least)})});
+    add_checks(op("Max", {op("Div", {means, each(checks, &VariationCheck::high)}), quiet}), reduce("ReduceMean", own));
+    for (const VariationCheck& check : checks)
+      explanations_.push_back({ReasonCheck::kVariation, check.field, check.low, check.high});
+  }
+
+  void add_stucks(const std::string& changes) {
+    const std::vector<StuckCheck>& checks = model_.stucks;
+    Column counted;
+    for (std::size_t at = 1; at < model_.window; ++at)
+      for (const StuckCheck& check : checks) counted.push_back(at + check.length > model_.window ? 1 : 0);
+    const std::string largest =
+        reduce("ReduceMax", op("Mul", {fields(changes, checks), floats(counted, {window_ - 1, std::ssize(checks)})}));
+    const std::string values = last_row(fields(input_, checks));
+    const std::string is_active = op(
+        "And", {op("Greater", {values, each(checks, &StuckCheck::from)}), op("Less", {values, each(checks, &StuckCheck::to)})});
+    const std::string is_stuck = op("And", {op("LessOrEqual", {largest, floats({0}, {})}), is_active});
+    add_checks(op("Mul", {as_number(is_stuck), floats({kStuckScore}, {})}), values);
+    for (const StuckCheck& check : checks) {
+      const auto scaled = [&](double value) {
+        return static_cast<float>((value - model_.mean[check.field]) / model_.std[check.field]);
+      };
+      const Moments& recorded = model_.recorded[check.field];
+      explanations_.push_back({ReasonCheck::kStuck, check.field, scaled(recorded.min), scaled(recorded.max)});
+    }
+  }
+
+  // Rounds to about a thousandth of `std`, so that a reading of 0 does not come back as 1e-7.
+  static float rounding_for(float std) { return std::pow(10.0F, std::clamp(3 - std::floor(std::log10(std)), -20.0F, 20.0F)); }
+  std::string in_own_unit(const std::string& tensor, const std::string& std, const std::string& mean,
+                          const std::string& rounding) {
+    const std::string rounded = op("Round", {op("Mul", {op("Add", {op("Mul", {tensor, std}), mean}), rounding})});
+    return op("Add", {op("Div", {rounded, rounding}), floats({0}, {})});  // the sum turns -0 into 0
+  }
+
+  std::string reason(const std::string& scores) {
+    // A faulty field breaks the relations of the others too. So relations rank just above 1, behind any other check that fails.
+    constexpr float kRankSlope = 1e-4F;
+    const std::string ceilings =
+        each(explanations_, [](const Explanation& one) { return one.check == ReasonCheck::kRelation ? 1 : kNoLimit / 2; });
+    const std::string ranks = op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})});
+    const std::string best = op("ArgMax", {ranks}, {{"axis", 1}, {"keepdims", 1}});
+    const auto chosen = [&](const Names& parts) { return op("GatherElements", {join(parts), best}, {{"axis", 1}}); };
+    const auto fact = [&](const auto& get) { return op("Gather", {each(explanations_, get), best}); };
+    const std::string expected = chosen(expected_);
+    const std::string numbers =
+        join({chosen(values_), op("Add", {expected, fact(&Explanation::low)}), op("Add", {expected, fact(&Explanation::high)})});
+    const std::string std = fact([&](const Explanation& one) { return model_.std[one.field]; });
+    const std::string mean =
+        fact([&](const Explanation& one) { return one.check == ReasonCheck::kVariation ? 0 : model_.mean[one.field]; });
+    const std::string rounding = fact([&](const Explanation& one) { return rounding_for(model_.std[one.field]); });
+    return join({fact([](const Explanation& one) { return static_cast<float>(one.check); }),
+                 fact([](const Explanation& one) { return static_cast<float>(one.field); }),
+                 in_own_unit(numbers, std, mean, rounding),
+                 in_own_unit(last_row(input_), each(model_.std, std::identity()), each(model_.mean, std::identity()),
+                             each(model_.std, rounding_for))});
+  }
+
+  const AnomalyModel& model_;
+  onnx::ModelProto proto_;
+  onnx::GraphProto& graph_;
+  std::int64_t window_;
+  std::string input_;
+  Names scores_, values_, expected_;
+  std::vector<Explanation> explanations_;  // in the order of the joined tensors
+};
+
+}  // namespace
+
+std::string anomaly_onnx(const AnomalyModel& model) { return AnomalyGraph(model).finish(); }
+
+}  // namespace tideline::train

@@ -1,0 +1,164 @@
+"""`train --anomaly` on generated machines. NumPy fits the same model, and Python's onnxruntime runs the written file."""
+import json
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+from xml.etree import ElementTree
+
+import numpy as np
+import onnxruntime
+from anomaly_reference import Model
+from numpy.lib.stride_tricks import sliding_window_view
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+FIELDS = ["power", "flow", "heat", "setpoint"]
+WINDOW = 32
+
+
+def pump(count, seed):
+    """It runs for 150 of 200 readings. Power and flow follow its load, and the room has a daily cycle."""
+    random, step = np.random.default_rng(seed), np.arange(count)
+    load = (step % 200 < 150) * (1 + 0.05 * np.sin(step / 9))
+    noise = random.normal(0, (0.05, 0.2, 0.1), (count, 3)) * np.c_[load, load, np.ones(count)]
+    return np.round(np.c_[np.c_[10 * load, 50 * load, 20 + 4 * np.sin(step * np.pi / 144)] + noise, np.full(count, 7)], 3)
+
+
+def with_fault(name):
+    """100 readings of a running pump, whose second half has the fault."""
+    rows = pump(100, 3)
+    late = rows[50:]
+    if name == "hot":
+        late[:, 2] += 10
+    elif name == "half load":
+        late[:, :2] *= 0.7
+    elif name == "leak":
+        late[:, 1] -= 2.5
+    elif name == "rattle":
+        late[:, 2] += 0.5 * (-1) ** np.arange(50)
+    elif name == "frozen":
+        late[:, 2] = late[0, 2]
+    elif name == "reset":
+        late[:, 3] = 8
+    elif name == "spike":
+        late[-1, 2] = 1e30
+    return rows
+
+
+class Anomaly(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def tideline(self, *words, exit_code=0):
+        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def write(self, name, *machines):
+        """Their rows alternate, and the column `device` names them."""
+        rows = [f"{1770000000 + 300 * k},pump-{n},{','.join(map(str, rows[k]))}\n"
+                for k in range(max(map(len, machines))) for n, rows in enumerate(machines) if k < len(rows)]
+        (self.folder / name).write_text(",".join(["time", "device", *FIELDS[:machines[0].shape[1]]]) + "\n" + "".join(rows))
+
+    def train(self, *machines, options=()):
+        self.write("normal.csv", *machines)
+        self.printed = self.tideline("train", "--anomaly", "normal.csv", "--readings", "{sensor: device}", "--out", "out", *options)
+        return json.loads((self.folder / "out/report.json").read_text())
+
+    def results(self, *machines):
+        """The last result of each machine."""
+        self.write("new.csv", *machines)
+        self.tideline("run", "out/model.onnx", "--input", "{file: new.csv, sensor: device}", "--events", "events.jsonl")
+        events = map(json.loads, (self.folder / "events.jsonl").read_text().splitlines())
+        last = {event["sensor"]: event["answer"] for event in events}
+        (self.folder / "events.jsonl").unlink()
+        return [last[f"pump-{n}"] for n in range(len(machines))]
+
+    def scores(self, rows, window=WINDOW):
+        config = (self.folder / "out/model.yaml").read_text()
+        mean, std = (np.array(json.loads(re.search(rf"{key}: (.*)", config)[1]), "f") for key in ("mean", "std"))
+        windows = sliding_window_view((rows.astype("f") - mean) / std, window, axis=0).transpose(0, 2, 1)
+        return onnxruntime.InferenceSession(self.folder / "out/model.onnx").run(["score"], {"input": windows})[0][:, 0]
+
+    def test_the_file_and_the_report_agree_with_numpy(self):
+        drift = np.round(np.random.default_rng(1).normal(0, 1, (400, 2)).cumsum(0), 1)
+        faults = np.concatenate([with_fault(name) for name in ("hot", "half load", "leak", "rattle", "frozen", "reset")])
+        for normal, new, window in (pump(2500, 1), faults, WINDOW), (pump(300, 1), faults, 8), (drift, 20 * drift, 12):
+            with self.subTest(rows=len(normal)):
+                (self.folder / "out/model.yaml").unlink(missing_ok=True)
+                report = self.train(normal, options=("--window", str(window)))
+                np.testing.assert_allclose(self.scores(new, window), Model(normal, window).scores(new), 2e-3, 1e-4)
+                self.assertLess(self.scores(normal, window).max(), 1)
+                cut = len(normal) * 4 // 5
+                held_out, told = Model(normal[:cut], window).scores(normal[cut:]), report["final"]["anomaly"]
+                np.testing.assert_allclose([told["samples"], told["median_score"], told["largest_score"]],
+                                           [len(held_out), np.sort(held_out)[len(held_out) // 2], held_out.max()], 2e-3)
+
+    def test_each_kind_of_fault_alerts_with_its_reason(self):
+        self.train(pump(2500, 1))
+        self.assertLess(self.scores(pump(20_000, 2)).max(), 1)
+        expected = {"hot": ("heat", "level"), "half load": ("power|flow", "level"), "leak": ("power|flow", "relation"),
+                    "rattle": ("heat", "variation"), "frozen": ("heat", "stuck"), "reset": ("setpoint", "level"),
+                    "spike": ("heat", "level")}
+        normal, *results = self.results(*map(with_fault, ["none", *expected]))
+        self.assertEqual((normal["alerts"], "reasons" in normal), ([], False))
+        self.assertEqual([output["name"] for output in normal["outputs"]], ["score"])
+        reasons = {}
+        for (name, (field, check)), result in zip(expected.items(), results):
+            with self.subTest(name):
+                reason = reasons[name] = result["reasons"]["anomaly"]
+                self.assertRegex(f"{reason['field']} {reason['check']}", f"^({field}) {check}$")
+                self.assertEqual(reason["low"] <= reason["value"] <= reason["high"], check == "stuck", reason)
+                self.assertAlmostEqual(result["values"]["anomaly"] / self.scores(with_fault(name))[-1], 1, 4)
+        self.assertAlmostEqual(reasons["hot"]["value"], with_fault("hot")[-24:, 2].mean(), 2)
+        self.assertTrue(12 < reasons["hot"]["low"] < 16 and 24 < reasons["hot"]["high"] < 28, reasons["hot"])
+        self.assertAlmostEqual(reasons["rattle"]["value"], np.abs(np.diff(with_fault("rattle")[-WINDOW:, 2])).mean(), 2)
+        self.assertAlmostEqual(reasons["frozen"]["value"], with_fault("frozen")[-1, 2], 3)
+        self.assertEqual(reasons["reset"]["text"], "setpoint is 8; normal is 6.93 to 7.07")
+
+    def test_no_window_spans_two_machines(self):
+        random = np.random.default_rng(1)
+        north, south = (np.round(random.normal(level, 1, (300, 1)), 2) for level in (10, 90))
+        report = self.train(north, south)
+        self.assertEqual(report["final"]["anomaly"]["samples"], 2 * (60 - WINDOW + 1))
+        results = self.results(north[:WINDOW], south[:WINDOW], south[:WINDOW] - 10)
+        self.assertEqual([result["alerts"] for result in results], [[], [], ["anomaly"]])
+
+    def test_retraining_keeps_edits_and_the_page_shows_them(self):
+        self.train(pump(1000, 1), options=("--window", "16"))
+        config = self.folder / "out/model.yaml"
+        config.write_text(re.sub(r"above: .*", "above: 1.25}  # agreed", config.read_text()).replace("hop: 1", "hop: 3"))
+        faulty = pump(1000, 1) + [1000, 0, 0, 0]
+        faulty[900, 2] = 999
+        report = self.train(faulty)
+        self.assertRegex(config.read_text(), r"(?s)mean: \[1007.*length: 16, hop: 3.*above: 1.25}  # agreed")
+        self.assertRegex(self.printed, r"above 1.25 \(your edit is kept")
+        self.assertIn("extreme readings widen the normal range of 'heat'", self.printed)
+        self.assertIn(f"{report['sensor_model']['held_out_alerts']} of 185 windows of the last fifth", self.printed)
+        page = ElementTree.parse(self.folder / "out/report.html").getroot()
+        self.assertEqual(len(page.findall(".//{*}svg")), 1 + len(FIELDS))
+        self.assertIn("above 1.25", "".join(page.itertext()))
+
+    def test_refusals(self):
+        self.train(pump(200, 1))
+        self.write("wild.csv", np.r_[pump(200, 1), np.full((1, 4), 1e38)])
+        for words, message in {"--anomaly --autoencoder normal.csv --out out": "another kind of model",
+                               "--autoencoder --forecast power normal.csv": "needs --anomaly",
+                               "--anomaly normal.csv --window 100": "too short", "--anomaly wild.csv": "extreme values"}.items():
+            self.assertIn(message, self.tideline("train", *words.split(), exit_code=3))
+
+    def test_the_report_has_the_keys_of_an_autoencoder(self):
+        def keys(value):
+            if isinstance(value, list):
+                return {path for item in value for path in keys(item)}
+            items = value.items() if isinstance(value, dict) else ()
+            return {(key, *path) for key, item in items for path in {(), *keys(item)}}
+
+        stored = pathlib.Path(__file__).resolve().parents[1] / "stored/sensor-model-1/anomaly/report.json"
+        self.assertEqual(keys(json.loads(stored.read_text())) - keys(self.train(pump(200, 1))), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
