@@ -132,7 +132,7 @@ Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Rec
       return window;
     if (request.window || window <= kLeastWindow)
       return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({})",
-                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account));
+                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account(window, 1)));
   }
 }
 
@@ -184,6 +184,12 @@ void warn_of_weak_result(const Json& result, const SensorModelControl& control) 
     control.note("the model does not beat the simple baseline; try a longer recording, or another --window");
 }
 
+std::uint32_t choose_hop(const std::optional<ModelFolder>& earlier, std::uint32_t length, double interval_ms) {
+  if (earlier) return earlier->input.length == length ? earlier->input.hop : std::min(earlier->input.hop, length);
+  // About one result a second from a fast sensor, and every reading in two windows.
+  return static_cast<std::uint32_t>(std::clamp(interval_ms > 0 ? 1000 / interval_ms : 1, 1.0, length / 2.0));
+}
+
 // model.yaml for the new weights. `made` has the `suggested` thresholds, and gets those that are in effect.
 Result<std::string> merge_config(const ModelFolder& trained, const std::optional<ModelFolder>& earlier, double interval_ms,
                                  Json& made) {
@@ -193,11 +199,9 @@ Result<std::string> merge_config(const ModelFolder& trained, const std::optional
       {"input.mean", fmt::format("[{}]", fmt::join(input.mean, ", "))},
       {"input.std", fmt::format("[{}]", fmt::join(input.std, ", "))}};
   if (base.input.field_names != input.field_names) edits.emplace_back("input.fields", text_of_json(input.field_names));
-  // About one result a second from a fast sensor, and every reading in two windows.
-  const auto hop = static_cast<std::uint32_t>(std::clamp(interval_ms > 0 ? 1000 / interval_ms : 1, 1.0, input.length / 2.0));
   if (!earlier || base.input.length != input.length)
-    edits.emplace_back("input.window", fmt::format("{{length: {}, hop: {}}}", input.length,
-                                                   earlier ? std::min(base.input.hop, input.length) : hop));
+    edits.emplace_back("input.window",
+                       fmt::format("{{length: {}, hop: {}}}", input.length, choose_hop(earlier, input.length, interval_ms)));
   made["thresholds"] = Json::object();
   for (const auto& [key, limit] : {std::pair{"above", &ValueSection::above}, {"below", &ValueSection::below}}) {
     if (base.values.empty()) break;
@@ -265,7 +269,8 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   if (request.forecast && !request.horizon) request.horizon = 1;
   TIDELINE_TRY(const Recording recording, read_request(request, earlier ? earlier->input : SignalSection(), control));
   TIDELINE_TRY(const std::uint32_t window, choose_window(request, recording));
-  if (!recording.is_clean) control.note(recording.account);
+  if (!recording.columns.empty()) control.note("columns: " + recording.columns);
+  control.note(recording.account(window, choose_hop(earlier, window, recording.interval_ms)));
   const auto train = request.forecast || request.autoencoder ? train_network : fit_closed_form;
   TIDELINE_TRY(const NewModel model, train(request, recording, window, control));
   const ModelFolder& trained = model.folder;
