@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Today's programs run and retrain the model folders of sensor-model-1 (README.md). `--write FOLDER` writes such a sample."""
+"""Today's programs run and retrain the model folders of sensor-model-1 and -2 (README.md). `--write FOLDER` writes the latter."""
 import json
 import math
 import pathlib
@@ -12,8 +12,9 @@ from release_sample import read_json, write_json
 from processes import frozen_costs
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "sensor-model-1"
-# By folder: the kind of model, and the options that only its first training is given.
-MODELS = {"anomaly": (["--anomaly"], []), "forecast": (["--forecast", "power"], ["--horizon", "2"])}
+CLOSED_FORM = SAMPLE.with_name("sensor-model-2")
+# By folder: the kind of model.
+MODELS = {"anomaly": ["--anomaly"], "forecast": ["--forecast", "power"]}
 FIRST_OPTIONS = ["--window", "8", "--fields", "power,flow", "--readings", "{sensor: pump}"]
 
 
@@ -22,8 +23,8 @@ def write_readings(folder, count, level):
         f"east,{level + 50 * math.sin(n / 2):.2f},{5 + math.cos(n / 2):.2f},{n % 3}\n" for n in range(count)))
 
 
-def answers(folder, name):
-    write_readings(folder, 10, 530)
+def answers(folder, name, level=530):
+    write_readings(folder, 10, level)
     tideline(folder, "run", f"{name}/model.onnx", "--input", "pump.csv", "--events", "events.jsonl")
     lines = (folder / "events.jsonl").read_text().splitlines()
     (folder / "events.jsonl").unlink()
@@ -33,9 +34,9 @@ def answers(folder, name):
 def write_sample(target):
     target.mkdir()
     write_readings(target, 160, 500)
-    for name, (kind, options) in MODELS.items():
-        tideline(target, "train", *kind, "pump.csv", *FIRST_OPTIONS, *options, "--out", name)
-    write_json(target / "recorded.json", {name: answers(target, name) for name in MODELS})
+    tideline(target, "train", "--anomaly", "pump.csv", *FIRST_OPTIONS, "--out", "anomaly")
+    write_json(target / "recorded.json", answers(target, "anomaly", 700))
+    (target / "anomaly/report.html").unlink()
     (target / "pump.csv").unlink()
 
 
@@ -48,6 +49,16 @@ class StoredSensorModels(release_test.Case):
         folder = self.enterContext(release_test.private_copy(SAMPLE))
         self.assert_kept({name: answers(folder, name) for name in MODELS}, read_json(SAMPLE / "recorded.json"), delta=1e-2)
 
+    def test_a_closed_form_gives_the_same_reasons_and_is_retrained_as_one(self):
+        folder = self.enterContext(release_test.private_copy(CLOSED_FORM))
+        self.assert_kept(answers(folder, "anomaly", 700), read_json(CLOSED_FORM / "recorded.json"), delta=1e-2)
+        write_readings(folder, 170, 700)
+        tideline(folder, "train", "--anomaly", "pump.csv", "--out", "anomaly")
+        before, now = (read_json(each / "anomaly/report.json")["sensor_model"] for each in (CLOSED_FORM, folder))
+        for key in "method", "fields", "window", "readings":
+            self.assertEqual(now[key], before[key], key)
+        self.assertEqual([answer["alerts"] for answer in answers(folder, "anomaly", 700)], [[]] * 3)
+
 
 class Training(unittest.TestCase):
     """Needs tideline-train."""
@@ -56,7 +67,7 @@ class Training(unittest.TestCase):
         """Returns `sensor_model` of the stored report and of the new one."""
         folder = self.enterContext(release_test.private_copy(SAMPLE))
         write_readings(folder, 170, 1500)
-        tideline(folder, "train", *MODELS[name][0], "pump.csv", "--out", name)
+        tideline(folder, "train", *MODELS[name], "pump.csv", "--out", name)
         return (read_json(each / name / "report.json")["sensor_model"] for each in (SAMPLE, folder))
 
     def test_retraining_keeps_the_options_and_replaces_the_suggested_thresholds(self):
@@ -65,6 +76,7 @@ class Training(unittest.TestCase):
                 before, now = self.retrain(name)
                 for key in before.keys() - {"suggested", "thresholds"}:
                     self.assertEqual(now[key], before[key], key)
+                self.assertNotEqual(now.get("method"), "closed-form")
                 self.assertEqual(now["thresholds"], now["suggested"])
                 for key, value in before["thresholds"].items():
                     self.assertNotEqual(now["thresholds"][key], value, key)
