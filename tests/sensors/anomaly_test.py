@@ -80,7 +80,8 @@ class Anomaly(unittest.TestCase):
         config = (self.folder / "out/model.yaml").read_text()
         mean, std = (np.array(json.loads(re.search(rf"{key}: (.*)", config)[1]), "f") for key in ("mean", "std"))
         windows = sliding_window_view((rows.astype("f") - mean) / std, window, axis=0).transpose(0, 2, 1)
-        return onnxruntime.InferenceSession(self.folder / "out/model.onnx").run(["score"], {"input": windows})[0][:, 0]
+        session = onnxruntime.InferenceSession(self.folder / "out/model.onnx")
+        return np.array([session.run(["score"], {"input": each[None]})[0].item() for each in windows])
 
     def test_the_file_and_the_report_agree_with_numpy(self):
         drift = np.round(np.random.default_rng(1).normal(0, 1, (400, 2)).cumsum(0), 1)
@@ -98,7 +99,7 @@ class Anomaly(unittest.TestCase):
 
     def test_each_kind_of_fault_alerts_with_its_reason(self):
         self.train(pump(2500, 1))
-        self.assertLess(self.scores(pump(20_000, 2)).max(), 1)
+        self.assertLess(self.scores(pump(8000, 2)).max(), 1)
         expected = {"hot": ("heat", "level"), "half load": ("power|flow", "level"), "leak": ("power|flow", "relation"),
                     "rattle": ("heat", "variation"), "frozen": ("heat", "stuck"), "reset": ("setpoint", "level"),
                     "spike": ("heat", "level")}

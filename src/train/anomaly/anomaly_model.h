@@ -93,7 +93,7 @@ struct AnomalyEvaluation {
 // REQUIRES: a window.
 AnomalyEvaluation evaluate_anomaly_model(const AnomalyModel& model, const FieldColumns& readings);
 
-// From `input` [batch, window, fields], which is standardised, to `score` [batch, 1] and kReasonOutput.
+// From `input` [1, window, fields], which is standardised, to `score` [1, 1] and kReasonOutput.
 std::string anomaly_onnx(const AnomalyModel& model);
 
 }  // namespace tideline::train

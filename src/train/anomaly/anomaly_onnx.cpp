@@ -52,7 +52,7 @@ class AnomalyGraph {
     info.set_name(name);
     auto& type = *info.mutable_type()->mutable_tensor_type();
     type.set_elem_type(onnx::TensorProto::FLOAT);
-    type.mutable_shape()->add_dim()->set_dim_param("batch");
+    type.mutable_shape()->add_dim()->set_dim_value(1);
     for (const std::int64_t size : sizes) type.mutable_shape()->add_dim()->set_dim_value(size);
   }
 
@@ -129,7 +129,7 @@ class AnomalyGraph {
   }
   std::string as_number(const std::string& truth) { return op("Cast", {truth}, {{"to", onnx::TensorProto::FLOAT}}); }
 
-  // Each tensor is [batch, checks]. Without `expected`, the limits of the explanations are absolute.
+  // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute.
   void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "") {
     scores_.push_back(scores);
     values_.push_back(values);

@@ -104,7 +104,8 @@ function update(row, sensor) {
   );
   const alerts = (sensor.alerts ?? []).map(({ value, start_ms, end_ms, peak, reason }) => {
     const length = end_ms === undefined ? 'ongoing' : stay(end_ms - start_ms);
-    return el('li', {}, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}${reason ? ` (${reason.text})` : ''}`);
+    const why = reason ? [el('small', {}, reason.text)] : [];
+    return el('li', {}, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}`, ...why);
   });
   set(history, { hidden: alerts.length === 0 });
   say(history.children[0], many(alerts.length, 'recent alert'));
