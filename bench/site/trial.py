@@ -49,6 +49,8 @@ from scores import score_of
 from setting import DEADLINE_S, DOWNLINK_KBIT, ONE_THREAD, Json, Options, key_of, sleep_until
 from traces import KINDS, rates_of
 
+SCRIPT_WARM_UP_S = 7  # They reach their full rate within 2 s.
+
 
 def settle(run: Run, until: float) -> bool:
     """Waits until Tideline's status has shown no preparation for 20 s."""
@@ -78,7 +80,8 @@ def cold_start(options: Options, scene: Scene, trace: str, folder: Path) -> Json
 def warm_run(options: Options, scene: Scene, trace: str, folder: Path, side: str) -> Json:
     if side == "tideline":
         shutil.copytree(prepared_site(options), folder, dirs_exist_ok=True)
-    with Run(options, scene, folder, Capacity(trace, options.kbit, options.duration), options.warm_up) as run:
+    warm_up = options.warm_up if side == "tideline" else SCRIPT_WARM_UP_S
+    with Run(options, scene, folder, Capacity(trace, options.kbit, options.duration), warm_up) as run:
         if side == "tideline":
             run.start_tideline()
             for moment in range(0, options.duration + 1, 10):
@@ -126,7 +129,7 @@ def parse_options() -> Options:
     add("--table", action="store_true", help="print the medians as a Markdown table instead of the JSON lines")
     add("--side", nargs="+", default=["tideline", "video", "hybrid"], choices=["cold", "tideline", "video", "hybrid"])
     add("--duration", type=int, default=60, help="counted seconds")
-    add("--warm-up", type=int, default=22, help="seconds from a side's start to the trace")
+    add("--warm-up", type=int, default=22, help="seconds from Tideline's start to the trace")
     add("--cold-limit", type=int, default=1200, help="counted seconds of a cold start, at most")
     add("--kbit", type=int, default=250, help="the uplink's mean rate")
     add("--stated-kbit", type=int, help="the rate in the cluster file, if it is another")
