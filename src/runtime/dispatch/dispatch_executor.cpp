@@ -128,9 +128,8 @@ void DispatchExecutor::warm_standbys(const InferRequest& request) {
   for (const auto& route : usable_) {
     if (route->terms.share > 0 || !warm_.insert(route->id).second) continue;
     const auto attempt = std::make_shared<Attempt>(*this, 0, 0, route, request);
-    attempt->is_standby = true;
     attempt->ended_before = traffic_.started - traffic_.in_flight;
-    attempt->prepare(contract_.priority);
+    attempt->prepare(true, contract_.priority);
     running_.insert(attempt.get());
     if (!hub_.run_in_pool(attempt)) running_.erase(attempt.get());
   }

@@ -60,6 +60,20 @@ TEST(DispatchExecutor, RetriesOnlyWhatTheRouteHasCaused) {
   }
 }
 
+TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
+  std::vector<std::uint16_t> ranks;
+  const auto note_rank = [&](const InferRequest& request) {
+    ranks.push_back(request.spare_rank);
+    return InferResponse();
+  };
+  DispatchExecutor dispatching(hub(), {});
+  // Its burst is two frames.
+  dispatching.offer({.priority = 7, .guaranteed_hz = 1e-6, .deadline = std::chrono::hours(1), .may_drop = true},
+                    {route(1, note_rank)});
+  for (int n = 0; n < 3; ++n) ASSERT_TRUE(dispatching.run({}));
+  EXPECT_THAT(ranks, testing::ElementsAre(0, 0, spare_rank_of(7)));
+}
+
 TEST(DispatchExecutor, RetriesWhatADrainingNodeRefuses) {
   DispatchExecutor dispatching(hub(), {});
   dispatching.offer(kOnce, {route(1, fails(ErrorCode::kOverloaded, "[node] this node is shutting down")), standby(2, works)});

@@ -48,10 +48,11 @@ struct DispatchHub::Attempt {
   std::optional<CancelToken::Watch> by_abort = {};
   std::optional<Result<std::unique_ptr<Executor::Pending>>> pending = {};
 
-  // Gives it a token of its own, which the route's abort cancels. A standby runs as spare work of that priority.
-  void prepare(std::int64_t priority) {
+  // Gives it a token of its own, which the route's abort cancels. Spare work is not charged to a node's reservation, and
+  // yields there to guaranteed frames and to higher priorities.
+  void prepare(bool is_spare, std::int64_t priority) {
     request.cancel = CancelToken();
-    if (is_standby) request.spare_rank = spare_rank_of(priority);
+    if (is_spare) request.spare_rank = spare_rank_of(priority);
     by_abort.emplace(route->abort.source(), [cancel = request.cancel] { cancel.cancel(); });
   }
 };
@@ -169,7 +170,9 @@ class DispatchHub::Request final : public Executor::Pending {
     if (action.is_standby && owner_.contract_.may_duplicate && !owner_.options_.choose) attempt->queued_on = action.route;
     attempt->request = request_;
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
-    attempt->prepare(owner_.contract_.priority);
+    const Contract& contract = owner_.contract_;
+    const bool exceeds_guarantee = !action.is_guaranteed && contract.may_drop && contract.guaranteed_hz > 0;
+    attempt->prepare(action.is_standby || exceeds_guarantee, contract.priority);
     if (action.is_hedge) ++owner_.traffic_.hedges;
     if (!action.is_hedge && failures_ > 0) ++owner_.traffic_.retries;
     if (!first_route_) first_route_ = action.route;

@@ -55,7 +55,7 @@ struct Dispatcher::Candidate {
   // The least goes first.
   auto rank() const {
     return std::tuple(is_optional, !is_guaranteed, route->is_standby(), !is_by_deadline, is_by_deadline ? 0 : -priority, is_hedge,
-                      is_by_deadline ? due.count() : served);
+                      is_by_deadline ? due.count() : served * route->cost().count(), served);
   }
 };
 
@@ -271,6 +271,8 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   if (!removed) return;
   const Attempt& ended = removed.mapped();
   const bool is_measured = ending.kind == kResult || ending.kind == kTimeout;
+  // The node reports the time of its lost work too.
+  const bool was_preempted = ended.engine != nullptr && ended.engine->was_preempted(attempt);
   if (ended.engine != nullptr) ended.engine->end(attempt);
   if (ended.link != nullptr && ended.link->end(now, attempt, is_measured)) shortfalls_[ended.link] = now + kShortfallTime;
   const auto owner = tasks_.find(ended.task);
@@ -281,10 +283,10 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   const bool has_result = ending.kind == kResult || ending.kind == kShortCut;
   if (const auto route = std::ranges::find(task.routes, ended.route, &RouteState::id); route != task.routes.end() && is_measured)
     route->observe(now, {.took = now - ended.began,
-                         .was_alone = ended.was_alone,
+                         .was_alone = ended.was_alone && !was_preempted,
                          .has_won = has_frame && has_result,
                          .is_on_time = has_result && now <= ended.due,
-                         .engine_time = ending.engine_time});
+                         .engine_time = was_preempted ? std::nullopt : ending.engine_time});
   if (!has_frame) return;
   std::erase(frame->second.attempts, attempt);
   if (frame->second.is_waiting()) ++task.waiting;
@@ -341,7 +343,14 @@ void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
     const bool has_successor =
         frame_id < task.newest || (infers_successors && now > frame.submission.arrived + kSuccessorPeriods * period);
     // A running frame may still give a late result, until it holds up another one.
-    const bool is_stale = frame.is_waiting() ? has_successor : now >= frame.due && frame_id < task.newest_complete;
+    // A preempted run would take the engine's next idle time from a newer frame.
+    const auto is_preempted = [&](AttemptId attempt) {
+      const Attempt& running = attempts_.at(attempt);
+      return running.engine != nullptr && running.engine->was_preempted(attempt);
+    };
+    const bool holds_up_another =
+        frame_id < task.newest_complete || (frame_id < task.newest && std::ranges::any_of(frame.attempts, is_preempted));
+    const bool is_stale = frame.is_waiting() ? has_successor : now >= frame.due && holds_up_another;
     if (!is_stale || frame.submission.is_ordered) continue;
     const bool is_guaranteed = frame.has_started ? frame.is_guaranteed : task.guarantee.has_token(now);
     if (is_guaranteed) note_shortfall(now, task);

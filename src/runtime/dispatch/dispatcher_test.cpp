@@ -73,6 +73,73 @@ TEST_F(Decisions, ABacklogThatMayNotBeDroppedGoesAfterTheFreshFramesOfOtherTasks
   EXPECT_EQ(only_action(10'000).task, task_);
 }
 
+// A camera whose runs of 300 ms are all beyond its guarantee, beside a task with a guarantee and runs of 60 ms.
+class SharedEngine : public Decisions {
+ protected:
+  static std::vector<RouteOffer> local(double ms) {
+    return {{kLocal, {.latency = Millis(ms), .engine = "gateway", .engine_time = Millis(ms)}}};
+  }
+  void SetUp() override {
+    contract_.guaranteed_hz = 0;
+    routes_ = local(300);
+    offer();
+    // It waits for 154 ms at most.
+    dispatcher_.offer(sensor_, {.guaranteed_hz = 100, .deadline = Millis(500)}, local(60));
+  }
+  void read_sensor(double now) { dispatcher_.submit(Millis(now), sensor_, {.arrived = Millis(now)}); }
+  void finish(double now, const Action& run) { dispatcher_.end(Millis(now), run.attempt, {}); }
+
+  const TaskId sensor_ = dispatcher_.add_task();
+};
+
+TEST_F(SharedEngine, AGuaranteedFrameWaitsForASpareRunThatEndsSoonUnlessThatIsOverdue) {
+  submit(0);
+  only_action(0);
+  read_sensor(200);
+  EXPECT_THAT(step(200), IsEmpty());
+  EXPECT_EQ(only_action(460).task, sensor_);
+}
+
+TEST_F(SharedEngine, APreemptedRunIsGivenUpAtItsDeadlineForANewerFrame) {
+  const FrameId preempted = submit(0);
+  only_action(0);
+  read_sensor(50);
+  finish(110, only_action(50));
+  submit(900);
+  EXPECT_THAT(step(900), IsEmpty());
+  const std::vector<Action> actions = step(1000);
+  ASSERT_THAT(actions, SizeIs(2));
+  EXPECT_EQ(std::pair(actions[0].kind, actions[0].frame), std::pair(Kind::kDrop, preempted));
+  EXPECT_EQ(actions[1].kind, Kind::kCancel);
+}
+
+TEST_F(SharedEngine, InAShortfallTheTaskThatHasUsedTheLeastTimeGoesFirst) {
+  contract_.guaranteed_hz = 5;
+  offer();
+  for (const double now : {0, 100, 200}) {
+    read_sensor(now);
+    finish(now + 60, only_action(now));
+  }
+  // Two frames of the camera, of which one is late.
+  submit(300);
+  finish(600, only_action(300));
+  submit(600);
+  finish(1700, only_action(600));
+  submit(1700);
+  read_sensor(1700);
+  EXPECT_EQ(step(1700).at(0).task, sensor_);
+}
+
+TEST_F(SharedEngine, ARunThatHasWaitedOnTheNodeDoesNotLengthenItsQueue) {
+  contract_.guaranteed_hz = 5;
+  offer();
+  submit(0);
+  dispatcher_.end(Millis(600), only_action(0).attempt, {.engine_time = Millis(300)});
+  submit(600);
+  submit(600);
+  EXPECT_THAT(step(600), SizeIs(1));
+}
+
 TEST_F(Decisions, ALateFrameIsDroppedOnlyWhenItHoldsUpAnotherResult) {
   contract_.may_duplicate = false;
   offer();

@@ -105,7 +105,9 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
     // Frames for a link go before the runs that start with them, which would otherwise always keep the engine from them.
     if (work.continues && !other.continues && claim.began == now) continue;
     const bool is_preemptible = other.is_spare && !other.continues;
-    if (is_preemptible && other.time > kBriefRun && (work.is_spare || other.time <= work.patience)) ++awaited_runs;
+    // A run that is overdue by as much is preempted too.
+    const Millis left = claim.was_preempted ? other.time : std::chrono::abs(other.time - (now - claim.began));
+    if (is_preemptible && other.time > kBriefRun && (work.is_spare || left <= work.patience)) ++awaited_runs;
     if (work.is_spare || !is_preemptible) load += other.time / span;
   }
   return awaited_runs < workers_ && load < kEngineLoadMax * workers_;
@@ -115,6 +117,15 @@ bool EngineLane::is_occupied() const {
   return std::ranges::count_if(claims_, [](const auto& entry) { return !entry.second.work.continues; }) >= workers_;
 }
 
-void EngineLane::begin(Millis now, AttemptId attempt, const Work& work) { claims_[attempt] = {now, work}; }
+bool EngineLane::was_preempted(AttemptId attempt) const {
+  const auto claim = claims_.find(attempt);
+  return claim != claims_.end() && claim->second.was_preempted;
+}
+
+void EngineLane::begin(Millis now, AttemptId attempt, const Work& work) {
+  if (!work.is_spare && is_occupied())
+    for (auto& [id, claim] : claims_) claim.was_preempted = claim.work.is_spare && !claim.work.continues;
+  claims_[attempt] = {.began = now, .work = work};
+}
 
 }  // namespace tideline::dispatch

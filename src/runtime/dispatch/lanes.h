@@ -68,13 +68,15 @@ class EngineLane {
     Millis latency{0};       // of the whole route
     bool continues = false;  // over a link, after its part here
     bool is_spare = false;   // the node would preempt it for a guaranteed frame
-    Millis patience{0};      // it waits for spare runs of up to this length, instead of preempting them
+    Millis patience{0};      // it waits for spare runs that end within this time, instead of preempting them
   };
 
   void set_workers(int workers) { workers_ = workers; }
   bool has_room(Millis now, const Work& work) const;
   // Whether a run that begins now would wait for another one that ends here.
   bool is_occupied() const;
+  // Guaranteed work has begun while this spare run had the last worker, so the node starts it again later.
+  bool was_preempted(AttemptId attempt) const;
 
   void begin(Millis now, AttemptId attempt, const Work& work);
   void end(AttemptId attempt) { claims_.erase(attempt); }
@@ -83,6 +85,7 @@ class EngineLane {
   struct Claim {
     Millis began{0};
     Work work;
+    bool was_preempted = false;
   };
 
   int workers_ = 1;

@@ -61,7 +61,10 @@ void RouteState::set_terms(const RouteTerms& next, std::optional<Millis> deadlin
 }
 
 EngineLane::Work RouteState::engine_work(bool is_spare) const {
-  return {.time = engine_time, .latency = least, .continues = link != nullptr, .is_spare = is_spare, .patience = allowance};
+  // A run that has waited on the node must not pass for one that leaves the engine idle on its way.
+  const Millis beyond_engine = std::max(Millis(0), terms.latency - terms.engine_time);
+  const Millis latency = link != nullptr || terms.latency <= Millis(0) ? least : std::min(least, engine_time + beyond_engine);
+  return {.time = engine_time, .latency = latency, .continues = link != nullptr, .is_spare = is_spare, .patience = allowance};
 }
 
 bool RouteState::has_room(Millis now, bool is_spare) const {

@@ -54,6 +54,8 @@ struct RouteState {
 
   void set_terms(const RouteTerms& next, std::optional<Millis> deadline);
   bool is_standby() const { return terms.share <= 0; }
+  // For which a frame occupies its bottleneck.
+  Millis cost() const { return link != nullptr ? terms.link_time : terms.engine_time; }
   LinkLane::Work link_work() const { return {terms.link_time, least, is_standby()}; }
   EngineLane::Work engine_work(bool is_spare) const;
   bool is_within_limit(Millis now) const { return terms.rate_max_hz <= 0 || limit.has_token(now); }
