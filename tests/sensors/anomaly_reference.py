@@ -44,8 +44,9 @@ def modes(values):
 
 
 class Model:
-    def __init__(self, normal, window=32):
+    def __init__(self, normal, window=32, interval_s=0):
         self.window, self.rows = window, len(normal)
+        self.spans_beyond = 0.6 / min(1, max(self.rows / 1000, self.rows * interval_s / 86400)) ** 2
         self.normal = normal.astype("f").astype("d")
         self.mean, self.std = self.normal.mean(0).astype("f"), self.normal.std(0).astype("f")
         self.is_constant = np.ptp(self.normal, axis=0) == 0
@@ -55,17 +56,22 @@ class Model:
         """The last `span` values of each window."""
         return sliding_window_view(values, span)[self.window - span:]
 
-    def level(self, values, margin, floor):
+    def level(self, values, margin, floor, is_bounded=False):
         normal, span = values[:self.rows], self.window * 3 // 4
-        means = np.abs(self.last(values, span).mean(1) - normal.mean())
-        reach = means[:self.rows - self.window + 1].max()
+        means, centre = self.last(values, span).mean(1), normal.mean()
+        reach = np.abs(means[:self.rows - self.window + 1] - centre).max()
         samples, repeats = coverage(normal)
         unseen = min(3.2 * normal.std() * (15 / samples) ** 2, reach * (1 + 3 / samples if repeats else 10))
         noise = np.minimum(np.abs(np.diff(normal)), change_cap(normal)).mean()
         margin *= min(2, len(self.mean) ** 0.25)
         radius = max(margin * (max(1.03 * reach, unseen) + 0.45 * noise), floor)
-        single = np.abs(values - normal.mean())
-        return np.maximum(means / radius, single[self.window - 1:] / (1.5 * max(radius, margin * single[:self.rows].max())))
+        if is_bounded:
+            beyond = self.spans_beyond * np.ptp(normal)
+            low, high = max(centre - radius, normal.min() - beyond), min(centre + radius, normal.max() + beyond)
+            centre, radius = (low + high) / 2, (high - low) / 2
+        single = np.abs(values - centre)
+        return np.maximum(np.abs(means - centre) / radius,
+                          single[self.window - 1:] / (1.5 * max(radius, margin * single[:self.rows].max())))
 
     def variation(self, values):
         cap = change_cap(values[:self.rows])
@@ -94,7 +100,9 @@ class Model:
         """One score for each window of `readings`."""
         scaled = ((np.concatenate([self.normal, readings]).astype("f") - self.mean) / self.std).astype("d")
         normal = scaled[:self.rows]
-        inverse = np.linalg.inv(normal.T @ normal / self.rows + 1e-4 * np.eye(len(self.mean)))
+        steps, own = np.diff(normal, axis=0), np.eye(len(self.mean), dtype=bool)
+        is_steady = (steps > 0).any(0) == (steps < 0).any(0)
+        inverse = np.linalg.inv(normal.T @ normal / self.rows * (np.outer(is_steady, is_steady) | own) + 1e-4 * own)
         checks = []
         for field, values in enumerate(scaled.T):
             if self.is_constant[field]:
@@ -103,7 +111,7 @@ class Model:
             changes = np.abs(np.diff(normal[:, field]))
             step = changes[changes > 0].min()
             floor = max(step / 2, 1e-3)
-            checks += [self.level(values, 1, floor), self.variation(values), self.stuck(values, step)]
+            checks += [self.level(values, 1, floor, is_bounded=True), self.variation(values), self.stuck(values, step)]
             if inverse[field, field] > 2.5:
                 checks.append(self.level(scaled @ inverse[field] / inverse[field, field], 1.5, floor))
             if levels := modes(normal[:, field]):

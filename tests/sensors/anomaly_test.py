@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -15,7 +16,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 FIELDS = ["power", "flow", "heat", "setpoint"]
-WINDOW = 32
+WINDOW, INTERVAL_S = 32, 300
 
 
 def pump(count, seed):
@@ -56,14 +57,14 @@ class Anomaly(unittest.TestCase):
         self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
-    def write(self, name, *machines):
+    def write(self, name, *machines, interval_s=INTERVAL_S):
         """Their rows alternate, and the column `device` names them."""
-        rows = [f"{1770000000 + 300 * k},pump-{n},{','.join(map(str, rows[k]))}\n"
+        rows = [f"{1770000000 + interval_s * k},pump-{n},{','.join(map(str, rows[k]))}\n"
                 for k in range(max(map(len, machines))) for n, rows in enumerate(machines) if k < len(rows)]
         (self.folder / name).write_text(",".join(["time", "device", *FIELDS[:machines[0].shape[1]]]) + "\n" + "".join(rows))
 
-    def train(self, *machines, options=()):
-        self.write("normal.csv", *machines)
+    def train(self, *machines, options=(), interval_s=INTERVAL_S):
+        self.write("normal.csv", *machines, interval_s=interval_s)
         self.printed = self.tideline("train", "--anomaly", "normal.csv", "--readings", "{sensor: device}", "--out", "out", *options)
         return json.loads((self.folder / "out/report.json").read_text())
 
@@ -90,10 +91,10 @@ class Anomaly(unittest.TestCase):
             with self.subTest(rows=len(normal)):
                 (self.folder / "out/model.yaml").unlink(missing_ok=True)
                 report = self.train(normal, options=("--window", str(window)))
-                np.testing.assert_allclose(self.scores(new, window), Model(normal, window).scores(new), 2e-3, 1e-4)
+                np.testing.assert_allclose(self.scores(new, window), Model(normal, window, INTERVAL_S).scores(new), 2e-3, 1e-4)
                 self.assertLess(self.scores(normal, window).max(), 1)
                 cut = len(normal) * 4 // 5
-                held_out, told = Model(normal[:cut], window).scores(normal[cut:]), report["final"]["anomaly"]
+                held_out, told = Model(normal[:cut], window, INTERVAL_S).scores(normal[cut:]), report["final"]["anomaly"]
                 np.testing.assert_allclose([told["samples"], told["median_score"], told["largest_score"]],
                                            [len(held_out), np.sort(held_out)[len(held_out) // 2], held_out.max()], 2e-3)
 
@@ -118,6 +119,48 @@ class Anomaly(unittest.TestCase):
         self.assertAlmostEqual(reasons["rattle"]["value"], np.abs(np.diff(with_fault("rattle")[-WINDOW:, 2])).mean(), 2)
         self.assertAlmostEqual(reasons["frozen"]["value"], with_fault("frozen")[-1, 2], 3)
         self.assertEqual(reasons["reset"]["text"], "setpoint is 8; normal is 6.93 to 7.07")
+
+    def test_a_long_recording_bounds_the_range_of_a_slow_field(self):
+        for rows, interval_s, is_long in (8760, 1, True), (336, 3600, True), (336, 1, False):
+            with self.subTest(rows=rows, interval_s=interval_s):
+                shutil.rmtree(self.folder / "out", ignore_errors=True)
+                normal = np.round(np.random.default_rng(1).normal(0, 1, (rows, 4)), 2)
+                normal[:, 0] += 20 + 25 * np.sin(np.arange(rows) * 2 * np.pi / rows)
+                told = self.train(normal, interval_s=interval_s)["sensor_model"]["normal"][0]
+                low, high, span = normal[:, 0].min(), normal[:, 0].max(), np.ptp(normal[:, 0])
+                beyond = 0.6 if is_long else 0.6 * (1000 / rows) ** 2
+                np.testing.assert_allclose([told["low"], told["high"]], [low - beyond * span, high + beyond * span], 1e-3)
+                for level in low - span, high + span:
+                    faulty = normal[:WINDOW] + [level - normal[:WINDOW, 0].mean(), 0, 0, 0]
+                    self.assertEqual(self.scores(faulty)[0] > 1, is_long)
+
+    def test_counters_and_sparse_columns_are_left_out(self):
+        row = np.arange(1000)
+        noise = np.round(np.random.default_rng(1).normal(60, 1, 1000), 2)
+        counts, sparse = "only count up", "mostly have no number"
+        cases = {"date": (20170701 + row // 250, counts), "hours": (row // 400, counts), "late step": (1200 + row // 900, counts),
+                 "restart": (row % 900, counts), "valve": (row // 500, None), "setpoint": (50 + 5 * (row // 500), None),
+                 "stages": (row // 300 % 3, None), "absent": (row * np.nan, sparse),
+                 "laboratory": (np.where(row % 60 == 0, noise, np.nan), sparse)}
+        for name, (column, why) in cases.items():
+            with self.subTest(name):
+                shutil.rmtree(self.folder / "out", ignore_errors=True)
+                self.assertEqual(self.train(np.c_[noise, column])["sensor_model"]["fields"], FIELDS[:1 if why else 2])
+                self.assertEqual(re.findall("left out columns that (.*): 'flow'", self.printed), [why] if why else [])
+
+    def test_a_date_that_steps_only_in_gaps_is_left_out(self):
+        rows = [f"{1770000000 + 86400 * (k // 200) + 60 * (k % 200)},{k % 7},{260201 + k // 200}\n" for k in range(1000)]
+        (self.folder / "shifts.csv").write_text("time,power,day\n" + "".join(rows))
+        self.assertIn("only count up: 'day'", self.tideline("train", "--anomaly", "shifts.csv", "--out", "out"))
+
+    def test_a_drifting_field_predicts_no_other(self):
+        hours = np.arange(1000) // 100
+        normal = np.round(np.c_[hours + np.random.default_rng(1).normal(0, 0.1, 1000), hours], 2)
+        report = self.train(normal, options=("--fields", "power,flow"))
+        self.assertEqual(["relation" in field["checks"] for field in report["sensor_model"]["normal"]], [False, False])
+        later = normal[:WINDOW] + [0, 40]
+        np.testing.assert_allclose(self.scores(later), Model(normal, WINDOW, INTERVAL_S).scores(later), 2e-3)
+        self.assertEqual(self.results(later)[0]["reasons"]["anomaly"]["field"], "flow")
 
     def test_no_window_spans_two_machines(self):
         random = np.random.default_rng(1)

@@ -17,6 +17,9 @@ constexpr double kWideningMax = 10, kSamplesInCycle = 3;
 constexpr double kFittedMargin = 1.5, kSingleMargin = 1.5;
 // Each field is another chance of a false alert, so ranges grow with the fourth root of their number, up to this factor.
 constexpr double kFieldsMarginMax = 2;
+// Whatever the margins, a field's range ends this share of its recorded span beyond the recording, if that is long in readings
+// or in time. A shorter one allows more.
+constexpr double kSpansBeyond = 0.6, kLongReadings = 1000, kLongMs = 24 * 3600e3;
 // In standard deviations; well above the rounding of float32.
 constexpr double kRadiusMin = 1e-3;
 // The other fields must explain this share of a field's variance.
@@ -26,9 +29,16 @@ constexpr std::size_t kRelatedFieldsMax = 256, kReadingsForEachWeight = 10;
 // A field that never changed may change by this share of its value, or by this much from 0.
 constexpr double kConstantTolerance = 0.01;
 
+double spans_beyond(const FieldColumns& normal) {
+  const auto readings = static_cast<double>(normal.columns.front().size());
+  const double share = std::min(1.0, std::max(readings / kLongReadings, readings * normal.interval_ms / kLongMs));
+  return kSpansBeyond / (share * share);
+}
+
 class AnomalyFit {
  public:
-  AnomalyFit(const FieldColumns& normal, std::size_t window) : stretches_(normal.stretches), model_{.window = window} {
+  AnomalyFit(const FieldColumns& normal, std::size_t window)
+      : stretches_(normal.stretches), spans_beyond_(spans_beyond(normal)), model_{.window = window} {
     for (const Column& column : normal.columns) {
       const Moments& all = model_.recorded.emplace_back(moments_of(column));
       const double std = all.min < all.max ? all.std : kConstantTolerance * (all.mean == 0 ? 1 : std::abs(all.mean));
@@ -68,9 +78,16 @@ class AnomalyFit {
     const double noise = (is_plain ? noises_[check.field] : noise_of(signal, stretches_)).mean;
     margin *= std::min(kFieldsMarginMax, std::pow(static_cast<double>(columns_.size()), 0.25));
     const double least = is_constant(check.field) ? 1 : std::max(kRadiusMin, noises_[check.field].step / 2.0);
-    const double radius = std::max(least, margin * (std::max(kReachMargin * reach, unseen) + kNoiseMargin * noise));
-    const double single_reach = std::max(all.max - all.mean, all.mean - all.min);
-    check.centre = static_cast<float>(all.mean);
+    double centre = all.mean;
+    double radius = std::max(least, margin * (std::max(kReachMargin * reach, unseen) + kNoiseMargin * noise));
+    if (is_plain && !is_constant(check.field)) {
+      const double beyond = spans_beyond_ * (all.max - all.min);
+      const double low = std::max(centre - radius, all.min - beyond), high = std::min(centre + radius, all.max + beyond);
+      centre = (low + high) / 2;
+      radius = (high - low) / 2;
+    }
+    const double single_reach = std::max(all.max - centre, centre - all.min);
+    check.centre = static_cast<float>(centre);
     check.radius = static_cast<float>(radius);
     check.single_radius = static_cast<float>(kSingleMargin * std::max(radius, margin * single_reach));
     check.is_slow = unseen > 3 * reach;
@@ -89,7 +106,10 @@ class AnomalyFit {
   void add_relations() {
     const std::size_t fields = columns_.size();
     if (fields > kRelatedFieldsMax || columns_.front().size() < kReadingsForEachWeight * fields) return;
-    const std::vector<std::vector<double>> precision = precision_of(columns_);
+    // A drifting field leaves its recorded range, and would take the predictions of healthy fields with it.
+    std::vector<bool> drifts(fields);
+    for (std::size_t field = 0; field < fields; ++field) drifts[field] = is_drift(columns_[field], stretches_);
+    const std::vector<std::vector<double>> precision = precision_of(columns_, drifts);
     for (std::size_t field = 0; field < fields; ++field) {
       const double own = precision[field][field];
       if (is_constant(field) || 1 - 1 / own <= kRelationExplainedMin) continue;
@@ -151,6 +171,7 @@ class AnomalyFit {
   }
 
   Stretches stretches_;
+  double spans_beyond_;
   AnomalyModel model_;
   std::vector<Column> columns_;
   std::vector<Noise> noises_;

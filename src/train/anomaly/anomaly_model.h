@@ -24,6 +24,7 @@ inline constexpr float kQuietScoreMax = 4, kStuckScore = 5;
 struct FieldColumns {
   std::vector<Column> columns;
   std::vector<Stretch> stretches = {};
+  double interval_ms = 0;  // between readings; 0: they have no time
 
   // `rows` is [readings, fields]. `continues`: they follow the last stretch without a gap.
   void append(std::span<const float> rows, std::size_t sensor, bool continues);
@@ -38,7 +39,7 @@ struct LevelCheck {
   float centre = 0;
   float radius = 0;         // for the signal's mean over the model's span
   float single_radius = 0;  // for its last value
-  bool is_slow = false;     // the recording is too short for this signal, so the radius is much wider than its recorded range
+  bool is_slow = false;     // the recording has few independent samples of this signal, so its range is uncertain
 
   bool is_mode() const { return from != -kNoLimit || to != kNoLimit; }
 };

@@ -133,14 +133,28 @@ std::optional<Modes> modes_of(const Column& values, Stretches stretches, const N
   return switches >= 2 || stretches.front().sensor != stretches.back().sensor ? std::optional(modes) : std::nullopt;
 }
 
-std::vector<std::vector<double>> precision_of(std::span<const Column> columns) {
+bool is_drift(const Column& values, Stretches stretches) {
+  bool rises = false, falls = false;
+  for (std::size_t i = 0; i < stretches.size(); ++i) {
+    const bool continues = i > 0 && stretches[i - 1].sensor == stretches[i].sensor;
+    for (std::size_t at = stretches[i].begin + (continues ? 0 : 1); at < stretches[i].end; ++at) {
+      rises |= values[at] > values[at - 1];
+      falls |= values[at] < values[at - 1];
+      if (rises && falls) return false;
+    }
+  }
+  return rises || falls;
+}
+
+std::vector<std::vector<double>> precision_of(std::span<const Column> columns, const std::vector<bool>& is_ignored) {
   // Keeps the matrix positive definite if fields are copies or sums of others, so the elimination needs no pivoting.
   constexpr double kRidge = 1e-4;
   const std::size_t size = columns.size();
   std::vector matrix(size, std::vector<double>(size));
   for (std::size_t i = 0; i < size; ++i) {
     for (std::size_t j = 0; j <= i; ++j)
-      matrix[i][j] = matrix[j][i] = sum_of_products<float>(columns[i], columns[j]) / static_cast<double>(columns[i].size());
+      if (i == j || (!is_ignored[i] && !is_ignored[j]))
+        matrix[i][j] = matrix[j][i] = sum_of_products<float>(columns[i], columns[j]) / static_cast<double>(columns[i].size());
     matrix[i][i] += kRidge;
   }
   // Gauss-Jordan elimination in place.

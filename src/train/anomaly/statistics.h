@@ -61,7 +61,11 @@ struct Modes {
 };
 std::optional<Modes> modes_of(const Column& values, Stretches stretches, const Noise& noise);
 
-// The inverse of the columns' correlation matrix, by rows. REQUIRES: standardised columns.
-std::vector<std::vector<double>> precision_of(std::span<const Column> columns);
+// Whether the values change, and only in one direction. Differences between sensors are no changes.
+bool is_drift(const Column& values, Stretches stretches);
+
+// The inverse of the columns' correlation matrix, by rows. An ignored column counts as uncorrelated with all others.
+// REQUIRES: standardised columns.
+std::vector<std::vector<double>> precision_of(std::span<const Column> columns, const std::vector<bool>& is_ignored);
 
 }  // namespace tideline::train

@@ -16,7 +16,7 @@ namespace {
 enum class RecordingPart : std::uint8_t { kTrain, kTest, kAll };
 
 FieldColumns columns_of(const Recording& recording, RecordingPart part) {
-  FieldColumns result{.columns = std::vector<Column>(recording.fields.size())};
+  FieldColumns result{.columns = std::vector<Column>(recording.fields.size()), .interval_ms = recording.interval_ms};
   std::size_t train = 0, test = 0;
   for (std::size_t number = 0; number < recording.sensors.size(); ++number) {
     const Recording::Sensor& sensor = recording.sensors[number];
@@ -111,9 +111,8 @@ std::vector<std::string> ClosedForm::notes() const {
     if (std::max(all.max - all.mean, all.mean - all.min) > kExtreme * model_.std[field]) extreme.push_back(about_.fields[field]);
   }
   if (!slow.empty())
-    notes.push_back(
-        fmt::format("the recording shows few rises and falls of {}, so only a gross change of level alerts; record longer",
-                    quoted_names(slow)));
+    notes.push_back(fmt::format("the recording shows few rises and falls of {}, so the normal range is uncertain; record longer",
+                                quoted_names(slow)));
   if (!extreme.empty())
     notes.push_back(fmt::format("extreme readings widen the normal range of {}; if they are faults, cut them out and train again",
                                 quoted_names(extreme)));

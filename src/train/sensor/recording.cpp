@@ -26,6 +26,21 @@ struct SensorRuns {
   std::optional<series::ReadingTime> last_time;
 };
 
+// The changes of one field over consecutive runs.
+struct Steps {
+  std::size_t rises = 0, falls = 0;
+  float first = NAN, last = NAN;
+
+  void add(const ReadingRun& run, std::size_t field, std::size_t fields) {
+    for (std::size_t at = field; at < run.size(); at += fields) {
+      if (std::isnan(first)) first = run[at];
+      if (run[at] > last) ++rises;
+      if (run[at] < last) ++falls;
+      last = run[at];
+    }
+  }
+};
+
 void hold_out(const std::string& name, SensorRuns& sensor, Recording& recording) {
   bool is_run_divided = false;
   std::size_t left = (sensor.readings - sensor.readings / 5) * recording.fields.size();
@@ -74,16 +89,29 @@ std::string Recording::csv(std::span<const ReadingRun> runs) const {
 }
 
 bool Recording::is_counter(std::size_t field) const {
-  // A setpoint may be raised a few times.
-  constexpr std::size_t kRisesMin = 20;
-  std::size_t rises = 0;
-  for (const ReadingRun& run : train)
-    for (std::size_t at = field + fields.size(); at < run.size(); at += fields.size()) {
-      if (run[at] < run[at - fields.size()]) return false;
-      if (run[at] > run[at - fields.size()]) ++rises;
+  // After so many rises, a fall at a gap or in the last fifth is a counter's restart.
+  constexpr std::size_t kClearRises = 20;
+  // Of the value. A date or an hour meter steps by less, and a valve or a setpoint by more.
+  constexpr double kCountingStep = 0.01;
+  std::size_t clear_rises = 0, next_train = 0, next_test = 0;
+  bool counts_up = false, restarts = false;
+  for (const Sensor& sensor : sensors) {
+    Steps steps;
+    for (; next_train < sensor.train_end; ++next_train) {
+      Steps own;
+      own.add(train[next_train], field, fields.size());
+      if (own.falls > 0) return false;
+      clear_rises += own.rises;
+      steps.add(train[next_train], field, fields.size());
     }
-  return rises >= kRisesMin;
+    for (; next_test < sensor.test_end; ++next_test) steps.add(test[next_test], field, fields.size());
+    restarts |= steps.falls > 0;
+    counts_up |= steps.rises > 1 || (steps.rises == 1 && steps.last - steps.first < kCountingStep * std::abs(steps.first));
+  }
+  return restarts ? clear_rises >= kClearRises : counts_up;
 }
+
+bool Recording::is_sparse(std::size_t field) const { return 2 * numbers[field] < std::ranges::max(numbers); }
 
 series::ValueRange Recording::range_of(std::size_t field) const {
   series::ValueRange range{HUGE_VAL, -HUGE_VAL};
@@ -117,8 +145,11 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   std::map<std::string, SensorRuns> sensors;
   std::vector<double> intervals;
   series::ColumnNotes columns;
+  std::vector<std::size_t> numbers(format.fields.size());
   const series::TakeReading take = [&](const series::Reading& reading) {
     (void)columns.add(reading);
+    for (std::size_t i = 0; i < std::min(numbers.size(), reading.values.size()); ++i)
+      if (std::isfinite(reading.values[i])) ++numbers[i];
     windows.add(reading, {}, [&](const std::string& name, const series::SampleWindow& row) {
       SensorRuns& sensor = sensors[name];
       if (row.follows_gap || sensor.runs.empty()) sensor.runs.emplace_back();
@@ -144,6 +175,7 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   for (auto& [name, sensor] : sensors) hold_out(name, sensor, recording);
   std::ranges::sort(intervals);
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
+  recording.numbers = std::move(numbers);
   recording.counts = windows.counts();
   recording.columns = columns.describe();
   return recording;

@@ -28,14 +28,17 @@ struct Recording {
   std::string columns;                   // which one is the time, and which are not read
   series::ReadingCounts counts;          // for windows of one reading
   std::vector<std::size_t> run_lengths;  // in readings, before the test's part was held out
+  std::vector<std::size_t> numbers;      // for each field, the readings in which it has one
 
   // How many readings a run with such windows uses, and why not the others. Advises `gap: never` where gaps cost many.
   std::string account(std::size_t length, std::size_t hop) const;
   std::size_t count_windows(std::span<const ReadingRun> runs, std::size_t length) const;
   // With the number of each run in the column kRunColumn.
   std::string csv(std::span<const ReadingRun> runs) const;
-  // Whether the field only counts up, as a row number or an hour meter does.
+  // Whether the field only counts up, as a row number, an hour meter or a date does. One large step is a change of state.
   bool is_counter(std::size_t field) const;
+  // Whether the field has a number in fewer than half as many readings as another field.
+  bool is_sparse(std::size_t field) const;
   series::ValueRange range_of(std::size_t field) const;
 };
 inline constexpr std::string_view kRunColumn = "tideline_run";

@@ -98,6 +98,17 @@ Result<std::optional<ModelFolder>> find_earlier_model(SensorModelRequest& reques
   return std::optional(std::move(earlier));
 }
 
+Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Recording& recording) {
+  for (std::uint32_t window = request.window.value_or(kUsualWindow);; window /= 2) {
+    const std::size_t span = window + request.horizon.value_or(0);
+    if (std::min(recording.count_windows(recording.train, span), recording.count_windows(recording.test, span)) >= kWindowsMin)
+      return window;
+    if (request.window || window <= kLeastWindow)
+      return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({})",
+                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account(window, 1)));
+  }
+}
+
 Result<Recording> read_request(const SensorModelRequest& request, SignalSection input, const SensorModelControl& control) {
   RecordingOptions options{.input = std::move(input)};
   options.input.field_names = request.fields;
@@ -112,28 +123,24 @@ Result<Recording> read_request(const SensorModelRequest& request, SignalSection 
     return invalid(fmt::format("--forecast: '{}' is none of the fields: {}", printable(*request.forecast),
                                printable(fmt::format("{}", fmt::join(recording.fields, ", ")), 400)));
   if (!request.fields.empty()) return recording;
+  const auto leave_out = [&](bool (Recording::*is_unfit)(std::size_t) const, std::string_view why) -> Status {
+    std::vector<std::string> unfit, kept;
+    for (std::size_t i = 0; i < recording.fields.size(); ++i)
+      ((recording.*is_unfit)(i) && recording.fields[i] != request.forecast ? unfit : kept).push_back(recording.fields[i]);
+    if (unfit.empty()) return {};
+    const std::string note = fmt::format("left out columns that {}: '{}'; --fields chooses the columns", why,
+                                         printable(fmt::format("{}", fmt::join(unfit, "', '")), 400));
+    if (kept.empty()) return invalid("no column remains: " + note);
+    control.note(note);
+    options.input.field_names = std::move(kept);
+    TIDELINE_TRY(recording, read_recording(request.file, options));
+    return {};
+  };
+  // A reading needs all its fields, so one sparse column can leave too few.
+  if (!choose_window(request, recording)) TIDELINE_CHECK_OK(leave_out(&Recording::is_sparse, "mostly have no number"));
   // A counter leaves its recorded range for good, so every later window would be an anomaly.
-  std::vector<std::string> counters;
-  for (std::size_t i = 0; i < recording.fields.size(); ++i)
-    (recording.is_counter(i) && recording.fields[i] != request.forecast ? counters : options.input.field_names)
-        .push_back(recording.fields[i]);
-  if (counters.empty()) return recording;
-  const std::string note = fmt::format("left out columns that only count up: '{}'; --fields chooses the columns",
-                                       printable(fmt::format("{}", fmt::join(counters, "', '")), 400));
-  if (options.input.field_names.empty()) return invalid("no column remains: " + note);
-  control.note(note);
-  return read_recording(request.file, options);
-}
-
-Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Recording& recording) {
-  for (std::uint32_t window = request.window.value_or(kUsualWindow);; window /= 2) {
-    const std::size_t span = window + request.horizon.value_or(0);
-    if (std::min(recording.count_windows(recording.train, span), recording.count_windows(recording.test, span)) >= kWindowsMin)
-      return window;
-    if (request.window || window <= kLeastWindow)
-      return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({})",
-                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account(window, 1)));
-  }
+  TIDELINE_CHECK_OK(leave_out(&Recording::is_counter, "only count up"));
+  return recording;
 }
 
 // The job that trains a network, from the files that train_network() writes into `folder`.
