@@ -70,6 +70,7 @@ Status InputSpool::commit(const std::string& record) {
     return {};
   }
   if (now < retry_at_) return written;
+  if (file_.is_disk_full()) file_.mark_behind();
   const std::string why =
       written.error().message + (file_.is_disk_full() ? "; input continues in memory, and is not durable" : "");
   if (std::exchange(error_, why).empty()) log(LogLevel::kWarning, fmt::format("task '{}': {}; retrying", name_, error_));

@@ -71,6 +71,7 @@ Result<LogContent> parse_log_file(std::string_view bytes) {
     content.entries += entry;
     bytes.remove_prefix(kEntryHeadBytes + length);
   }
+  content.is_behind = !bytes.empty();
   // The first entry was synced.
   content.is_damaged = content.is_damaged || content.entries.empty();
   return content;
@@ -121,6 +122,7 @@ Result<LogContent> LogFile::read() {
     return Error{content.error().code,
                  fmt::format("cannot open the input spool {}: {}", printable(path_, 400), content.error().message)};
   file_ = std::move(file);
+  whole_bytes_ = content->is_behind ? 0 : bytes.size();
   return content;
 }
 
@@ -135,13 +137,15 @@ Status LogFile::replace(std::string_view entry) {
   if (!file) return system_error("create");
   TIDELINE_CHECK_OK(lock(file));
   Status done = ::ftruncate(file.get(), 0) == 0 ? Status() : system_error("write");
-  if (done) done = write(file, fmt::format("{}{} {}\n", kLogMagic, kLogVersion, printable(name_, 400)) + with_head(entry));
+  const std::string bytes = fmt::format("{}{} {}\n", kLogMagic, kLogVersion, printable(name_, 400)) + with_head(entry);
+  if (done) done = write(file, bytes);
   if (done && (::fdatasync(file.get()) != 0 || ::rename(next.c_str(), path_.c_str()) != 0)) done = system_error("write");
   if (!done) {
     ::unlink(next.c_str());
     return done;
   }
   file_ = std::move(file);
+  whole_bytes_ = bytes.size();
   // Without it, a power cut only brings back the previous file.
   (void)sync_folder(folder);
   return {};
@@ -149,7 +153,18 @@ Status LogFile::replace(std::string_view entry) {
 
 Status LogFile::append(std::string_view entry) {
   is_disk_full_ = false;
-  return write(file_, with_head(entry));
+  TIDELINE_CHECK_OK(write(file_, with_head(entry)));
+  whole_bytes_ += kEntryHeadBytes + entry.size();
+  return {};
+}
+
+// A hole of one byte reads as an entry that was cut off. A failed append() may have left one already.
+void LogFile::mark_behind() {
+  struct stat own = {};
+  if (whole_bytes_ == 0 || !file_ || ::fstat(file_.get(), &own) != 0) return;
+  if (static_cast<std::size_t>(own.st_size) == whole_bytes_ && ::ftruncate(file_.get(), own.st_size + 1) != 0) return;
+  whole_bytes_ = 0;
+  (void)::fdatasync(file_.get());
 }
 
 bool LogFile::is_in_place() const {

@@ -18,6 +18,7 @@ namespace tideline {
 struct LogContent {
   std::string entries;      // joined
   bool is_damaged = false;  // ... up to the damage. A last entry that was cut off is no damage
+  bool is_behind = false;   // bytes follow the last whole entry, so later entries are missing
 };
 // Of a whole file.
 Result<LogContent> parse_log_file(std::string_view bytes);
@@ -33,6 +34,8 @@ class LogFile {
   Status replace(std::string_view entry);
   // REQUIRES: replace() has succeeded, and no call has failed since.
   Status append(std::string_view entry);
+  // Records that entries are missing, until the next replace(). It needs no free block.
+  void mark_behind();
   // False when the file has been deleted or replaced by somebody else.
   bool is_in_place() const;
   // Whether the last write has failed for lack of space.
@@ -48,6 +51,7 @@ class LogFile {
   const std::string path_;
   const std::string name_;
   Descriptor file_;
+  std::size_t whole_bytes_ = 0;  // the size at which the file ends with a whole entry; 0: it is behind
   bool is_disk_full_ = false;
 };
 

@@ -62,6 +62,16 @@ std::uint64_t windows_since_position(const proto::InputLog& log) {
                        : 1 + (readings - 1) / std::max<std::uint64_t>(1, log.records(0).checkpoint().readings().rules().hop());
 }
 
+// The readings that follow must not complete the log's partial windows and joins.
+void add_gap(proto::InputLog& log) {
+  const proto::InputRecord& last = *log.records().rbegin();
+  proto::InputRecord gap;
+  gap.set_clock_ns(last.clock_ns());
+  gap.set_wall_ms(last.wall_ms());
+  gap.set_is_gap(true);
+  log.add_records()->Swap(&gap);
+}
+
 // Only the wall clock knows how long the process was down.
 std::chrono::milliseconds time_since(const proto::InputRecord& last) {
   const std::int64_t now_ms = wall_ms();
@@ -122,6 +132,14 @@ void StoredFeed::load() {
   proto::InputLog records;
   const bool is_read =
       records.ParseFromString(stored->entries) && !records.records().empty() && records.records(0).has_checkpoint();
+  if (is_read && stored->is_behind) {
+    add_gap(records);
+    if (!stored->is_damaged)
+      log(LogLevel::kWarning,
+          fmt::format("task '{}': its input spool fell behind, as on a full disk or in a power cut; its counts "
+                      "are incomplete, and partial windows are dropped",
+                      name_));
+  }
   if (is_read) restore(records);
   if (stored->is_damaged || (!is_read && !stored->entries.empty())) {
     log(LogLevel::kWarning,

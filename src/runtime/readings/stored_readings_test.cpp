@@ -196,6 +196,30 @@ TEST_F(StoredReadings, OnAFullDiskReadingsContinueInMemoryAndAreStoredLater) {
   EXPECT_THAT(drain(*feed_), ElementsAre("a: 3 4", "a: 5 6", "a: 7 8"));
 }
 
+TEST_F(StoredReadings, ARestartFromASpoolThatFellBehindIsAGap) {
+  // A failed append leaves a part of its entry. After a restart, the checkpoint fails and leaves nothing.
+  for (const bool needs_checkpoint : {false, true})
+    for (const bool is_crash : {false, true}) {
+      SCOPED_TRACE(fmt::format("checkpoint: {}, crash: {}", needs_checkpoint, is_crash));
+      kept_.reset();
+      ++crashes_;
+      restart();
+      ASSERT_TRUE(post(*feed_, "a", numbered(1, 3)));
+      if (needs_checkpoint) restart();
+      {
+        const FullDisk full(fs::file_size(*fs::directory_iterator(folder())) + 1);
+        ASSERT_TRUE(post(*feed_, "a", numbered(4, 200)));
+        if (!is_crash) kept_.reset();
+      }
+      is_crash ? crash() : restart();
+      ASSERT_TRUE(post(*feed_, "a", numbered(201, 203)));
+      EXPECT_EQ(feed_->counts().readings.value_or(series::ReadingCounts()).gaps, 1U);
+      restart();
+      ASSERT_TRUE(post(*feed_, "a", numbered(204, 204)));
+      EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 201 202", "a: 203 204"));
+    }
+}
+
 TEST_F(StoredReadings, AnAcknowledgedReadingOnlyAppendsItsOwnBytes) {
   restart();
   ASSERT_TRUE(post(*feed_, "a", numbered(1, 1)));
