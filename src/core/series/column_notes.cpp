@@ -6,12 +6,15 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/series/sensor_column.h"
 
 namespace tideline::series {
 namespace {
 
 // A sender chooses the keys.
 constexpr std::size_t kNotedNamesMax = 200, kNotedNameBytesMax = 80;
+// The first readings show whether a column takes turns.
+constexpr std::size_t kFollowedReadings = 32;
 
 std::string list_of_names(const std::vector<std::string>& names) {
   std::string text;
@@ -38,13 +41,26 @@ bool ColumnNotes::add(const Reading& reading) {
   if (reading.written) note(times_, reading.written->name);
   if (reading.unused)
     for (const UnusedCell& cell : *reading.unused) note(unused_, cell.name);
-  return has_changed;
+  return follow_turns(reading) || has_changed;
+}
+
+bool ColumnNotes::follow_turns(const Reading& reading) {
+  if (!reading.unused || !reading.sensor.empty() || followed_ == kFollowedReadings) return false;
+  for (const UnusedCell& cell : *reading.unused)
+    if (std::ranges::count(unused_, cell.name) > 0 && !cell.text.empty())
+      first_cells_[cell.name].push_back(cell.text.substr(0, kNotedNameBytesMax));
+  if (++followed_ < kFollowedReadings) return false;
+  for (const auto& [name, cells] : std::exchange(first_cells_, {}))
+    if (in_turns_.empty() && cells.size() == kFollowedReadings && take_strict_turns(cells)) in_turns_ = name;
+  return !in_turns_.empty();
 }
 
 std::string ColumnNotes::describe() const {
   if (!has_readings_) return {};
   std::string text = times_.empty() ? "no time" : "time: " + list_of_names(times_);
   if (!unused_.empty()) text += "; not read: " + list_of_names(unused_) + (has_more_ ? " and more" : "");
+  if (!in_turns_.empty())
+    text += fmt::format("; the values of '{0}' take turns: if they name machines, set `sensor: {0}`", printable(in_turns_));
   return text;
 }
 

@@ -178,11 +178,11 @@ Result<CsvLayout> find_any_header(Rows rows, std::span<const char> delimiters) {
 bool is_unix_time(const std::string& cell) { return unix_time_of(cell).has_value(); }
 
 // Whether TimeChoice would take it for the time.
-bool is_unix_clock(const std::vector<Cells>& data, std::size_t column) {
+bool is_unix_clock(const std::vector<Cells>& data, std::size_t column, const std::string& name) {
   if (!is_column_of(data, column, is_unix_time)) return false;
   TimeChoice choice;
   for (const Cells& row : data)
-    if (column < row.size()) choice.observe({.possible_times = {{.number = unix_time_of(row[column])}}}, {});
+    if (column < row.size()) choice.observe({.possible_times = {{.number = unix_time_of(row[column]), .name = name}}}, {});
   return !choice.clocks().empty();
 }
 
@@ -201,7 +201,7 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
   const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
   // Unless the model needs that column.
   for (std::size_t i = 0; i < names.size() && names.size() > std::max<std::size_t>(wanted, 1); ++i) {
-    if (layout.time || !format.time.empty() || !is_unix_clock(data, layout.fields[i])) continue;
+    if (layout.time || !format.time.empty() || !is_unix_clock(data, layout.fields[i], names[i])) continue;
     layout.fields.erase(layout.fields.begin() + static_cast<std::ptrdiff_t>(i));
     names.erase(names.begin() + static_cast<std::ptrdiff_t>(i));
     break;

@@ -23,6 +23,8 @@ using ReadingJson = nlohmann::json;
 
 // Of one object: a batch repeats its possible times in each reading.
 constexpr std::size_t kUnusedKeysMax = 256, kUnusedBytesMax = 200, kPossibleTimesMax = 8;
+// Of a text, in which the order of its keys is looked up.
+constexpr std::size_t kKeyOrderBytesMax = 4096;
 constexpr double kAbsent = std::numeric_limits<double>::quiet_NaN();
 
 // Python writes NaN, and C nan, where JSON has only null.
@@ -84,8 +86,12 @@ std::string text_of_value(const ReadingJson* json) {
 
 class JsonWalker {
  public:
-  JsonWalker(std::size_t line, const ReadingFormat& format, const TakeReading& take)
-      : line_(line), format_(format), take_(take), pattern_(parse_time_pattern(format.time)) {}
+  JsonWalker(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take)
+      : beginning_(text.substr(0, kKeyOrderBytesMax)),
+        line_(line),
+        format_(format),
+        take_(take),
+        pattern_(parse_time_pattern(format.time)) {}
 
   bool malformed(std::string_view why) const {
     Reading reading{.line = line_};
@@ -180,8 +186,8 @@ class JsonWalker {
     return unused;
   }
 
-  // Of the unused keys, those with a date or a Unix time.
-  static std::vector<std::string> find_possible_times(const ReadingJson& object, const std::vector<UnusedCell>& unused) {
+  // Of the unused keys, those with a date or a Unix time, in the order of the text as columns are.
+  std::vector<std::string> find_possible_times(const ReadingJson& object, const std::vector<UnusedCell>& unused) const {
     std::vector<std::string> keys;
     for (const UnusedCell& cell : unused) {
       const auto date = is_number_cell(cell.text) ? std::nullopt : parse_time_cell(cell.text, DateOrder::kUnknown);
@@ -190,6 +196,7 @@ class JsonWalker {
           date ? date->is_usually_day_first || is_whole_number(cell.text.substr(0, 4)) : unix_time_of(cell.text).has_value();
       if (is_time && keys.size() < kPossibleTimesMax && object.contains(cell.name)) keys.push_back(cell.name);
     }
+    std::ranges::sort(keys, {}, [&](const std::string& key) { return std::pair(beginning_.find('"' + key + '"'), key); });
     return keys;
   }
 
@@ -239,6 +246,7 @@ class JsonWalker {
     return true;
   }
 
+  std::string_view beginning_;
   std::size_t line_;
   const ReadingFormat& format_;
   const TakeReading& take_;
@@ -258,7 +266,7 @@ bool looks_like_json(std::string_view text) {
 bool is_json(std::string_view text) { return !parse_leniently(text).is_discarded(); }
 
 bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take) {
-  const JsonWalker walker(line, format, take);
+  const JsonWalker walker(text, line, format, take);
   const ReadingJson json = parse_leniently(text);
   return json.is_discarded() ? walker.malformed(fmt::format("expected JSON, found '{}'", printable(text, 60)))
                              : walker.walk(json);

@@ -238,6 +238,8 @@ TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
   for (const Case& each : {Case{R"("north")", R"("south")", 2, 0, true},
                            {R"("north")", R"("south")", 1, 80, true},
                            {"1", "2", 2, 80, true},
+                           {"1", "2", 2, 4, true},
+                           {R"("A")", R"("B")", 1, 4, true},
                            {"1", "2", 2, 0, false},
                            {R"("NW")", R"("W")", 1, 0, false}})
     for (const std::string& text : both_formats({"time", "unit", "x", "y"}, 40, [&](int row) {
@@ -251,6 +253,7 @@ TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
                                           {.fields = {"x"}, .is_one_sensor = true},
                                           {.fields = {"x"}, .has_long_windows = false}})
         EXPECT_EQ(file_of(text, format).readings.size(), 40U);
+      if (!each.is_refused) EXPECT_THAT(columns_of(file_of(text)), HasSubstr("if they name machines, set `sensor: unit`"));
       if (each.even[0] == '1')
         EXPECT_EQ(file_of(text, {.fields = {"x", "unit"}}).error.find("'unit'") != std::string::npos, each.is_refused);
     }
@@ -276,7 +279,7 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
                   testing::StartsWith("no time; not read: 'booted'"));
     }
   const auto two = both_formats({"received", "sent", "x", "y"}, 3, [](int row) {
-    return std::vector<std::string>{unix_time(row + 1), unix_time(row), "1", "2"};
+    return std::vector<std::string>{unix_time(9 * row), unix_time(row), "1", "2"};
   });
   for (const std::string& text : two) EXPECT_THAT(file_of(text).error, HasSubstr("set `time: received` or `time: sent`"));
   const std::string epoch = "epoch,x\n1707818400,1\n1707818401,2\n";
@@ -289,6 +292,39 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
     parse_message(R"({"x":1,"y":2,"installed":"2020-05-17","at":)" + unix_time(second) + "}", kXy, clock, {.at = SteadyTime()},
                   live.take());
   EXPECT_EQ(columns_of(live), "time: 'at'; not read: 'installed'");
+}
+
+TEST_F(ReadingParser, AMeterIsNoTime) {
+  const auto meter = [](int row) { return std::to_string(1'200'000'000 + 10 * row); };
+  for (const std::string name : {"energy_wh", "run_time", "mass_t"})
+    for (const std::string& text : both_formats({name, "x", "y"}, 10, [&](int row) {
+           return std::vector<std::string>{meter(row), "1", "2"};
+         }))
+      EXPECT_EQ(columns_of(file_of(text)), "no time; not read: '" + name + "'");
+  EXPECT_THAT(*parse_field_names("energy_wh,x\n1200000000,1\n1200000037,2\n", "f.csv", {}), ElementsAre("energy_wh", "x"));
+
+  const auto live = [](double late_ms, std::optional<Millis> waited) {
+    Parsed parsed;
+    SourceClock clock(kXy);
+    for (const int second : {0, 1, 2})
+      parse_message(R"({"x":1,"y":2,"n":)" + unix_time(second) + "}", kXy, clock,
+                    {.at = SteadyTime(), .wall_ms = kMorningMs + late_ms, .waited = waited}, parsed.take());
+    return columns_of(parsed);
+  };
+  EXPECT_EQ(live(5000, {}), "time: 'n'");
+  EXPECT_EQ(live(1e8, Millis(1e8)), "time: 'n'");
+  EXPECT_EQ(live(1e8, {}), "no time; not read: 'n'");
+  EXPECT_EQ(live(-1e8, {}), "no time; not read: 'n'");
+}
+
+TEST_F(ReadingParser, OfTimesThatAdvanceAlikeTheFirstInTextIsTaken) {
+  const auto iso = [](int second) { return "\"2024-02-13T10:00:0" + std::to_string(second) + "Z\""; };
+  for (const bool is_iso : {false, true})
+    for (const std::string& text : both_formats({"epoch", "sent", "received", "x", "y"}, 8, [&](int row) {
+           return std::vector<std::string>{unix_time(row), is_iso ? iso(row) : unix_time(row),
+                                           is_iso ? iso(row + 1) : unix_time(row + 1), "1", "2"};
+         }))
+      EXPECT_THAT(columns_of(file_of(text)), testing::StartsWith(is_iso ? "time: 'sent';" : "time: 'epoch';")) << text;
 }
 
 TEST_F(ReadingParser, RowNamesWithoutAHeaderCellAreSkipped) {

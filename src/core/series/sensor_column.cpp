@@ -4,6 +4,7 @@
 #include <cmath>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -20,15 +21,18 @@ namespace {
 constexpr std::size_t kCheckedCellsMax = 1 << 18, kCheckedColumnsMax = 256;
 // Neighbouring rows differ so many times as much as a row and the previous one of its machine.
 constexpr double kZigzagFactor = 3;
+// Where a column takes strict turns, any excess counts that noise does not explain: this much over the root of the rows.
+constexpr double kZigzagNoise = 4;
+constexpr std::size_t kTurnValuesMax = 16;
 
 std::string_view time_text_of(const Reading& reading) {
   if (reading.written) return reading.written->text;
   return reading.possible_times.empty() ? std::string_view() : reading.possible_times.front().text;
 }
 
-// Whether some field, other than `own`, is much smoother within the groups than in the order of the rows.
+// Whether some field, other than `own`, is `factor` times as smooth within the groups as in the order of the rows.
 bool zigzags(const std::vector<Reading>& rows, const std::vector<std::optional<std::size_t>>& previous,
-             std::optional<std::size_t> own) {
+             std::optional<std::size_t> own, double factor) {
   for (std::size_t field = 0; field < rows.front().values.size(); ++field) {
     double mixed = 0, apart = 0;
     for (std::size_t i = 1; i < rows.size() && field != own; ++i) {
@@ -36,7 +40,7 @@ bool zigzags(const std::vector<Reading>& rows, const std::vector<std::optional<s
       mixed += std::abs(rows[i].values[field] - rows[i - 1].values[field]);
       apart += std::abs(rows[i].values[field] - rows[*previous[i]].values[field]);
     }
-    if (mixed > kZigzagFactor * apart) return true;
+    if (mixed > factor * apart) return true;
   }
   return false;
 }
@@ -68,9 +72,11 @@ Status check_column(const std::vector<Reading>& rows, std::string_view name, con
   const bool separates_ties = separated >= 2 && 20 * ties >= rows.size() && 10 * separated >= 9 * ties;
   // A number may count the readings of a second, and a text may be the direction of the wind or the day of the week.
   const auto day = parse_time_cell(time_text_of(rows.front()), DateOrder::kUnknown);
-  const bool takes_turns =
-      is_text ? 2 * changes >= rows.size() && (!day || day->has_time_of_day) : separates_ties && all_cells(is_whole_number);
-  if (!(is_text && separates_ties) && !(takes_turns && zigzags(rows, previous, own))) return {};
+  const bool is_daily = day && !day->has_time_of_day;
+  const bool takes_turns = is_text ? 2 * changes >= rows.size() && !is_daily : separates_ties && all_cells(is_whole_number);
+  const bool is_strict = takes_turns && !is_daily && !time_text_of(rows.front()).empty() && take_strict_turns(cells);
+  const double factor = is_strict ? 1 + kZigzagNoise / std::sqrt(static_cast<double>(rows.size())) : kZigzagFactor;
+  if (!(is_text && separates_ties) && !(takes_turns && zigzags(rows, previous, own, factor))) return {};
   return several_sensors_error(name, latest.begin()->first, std::next(latest.begin())->first);
 }
 
@@ -78,9 +84,19 @@ Status check_column(const std::vector<Reading>& rows, std::string_view name, con
 
 Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other) {
   return {ErrorCode::kInvalidArgument,
-          fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`, as in --input '{{file: FILE, "
-                      "sensor: {0}}}' or --readings '{{sensor: {0}}}'; `sensor: none` reads all rows as one series",
+          fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`. For run and watch, write "
+                      "'{{file: FILE, sensor: {0}}}' in place of FILE; for train, add --readings '{{sensor: {0}}}'. "
+                      "`sensor: none` reads all rows as one series",
                       printable(column, 80), printable(one, 40), printable(other, 40))};
+}
+
+bool take_strict_turns(const std::vector<std::string>& cells) {
+  const std::size_t values = std::set<std::string_view>(cells.begin(), cells.end()).size();
+  if (values < 2 || values > kTurnValuesMax || cells.size() < 2 * values) return false;
+  std::size_t in_turn = 0;
+  for (std::size_t i = values; i < cells.size(); ++i)
+    in_turn += cells[i] == cells[i - values] && cells[i] != cells[i - 1] ? 1U : 0U;
+  return 10 * in_turn >= 9 * (cells.size() - values);
 }
 
 Status SensorColumnCheck::add(const Reading& reading) {

@@ -17,6 +17,9 @@ inline constexpr std::size_t kCheckedRun = 1024, kCheckedPeriod = 16 * kCheckedR
 
 Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other);
 
+// Whether a few values follow each other in a fixed order, apart from a lost row now and then.
+bool take_strict_turns(const std::vector<std::string>& cells);
+
 class SensorColumnCheck {
  public:
   // `fields`: their names, if they have any.

@@ -182,7 +182,7 @@ SourceClock::~SourceClock() = default;
 
 Status SourceClock::resolve(Reading& reading, const ReadingArrival& arrival) {
   if (!reading.possible_times.empty()) {
-    state_->choice.observe(reading, arrival.sensor);
+    state_->choice.observe(reading, arrival);
     if (const auto clocks = state_->choice.clocks(); clocks.size() == 1) take_time(reading, clocks[0]);
   }
   state_->compact.count(reading, false);
@@ -199,7 +199,7 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
     bool has_possible_times = false;
     TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
       has_possible_times = has_possible_times || !reading.possible_times.empty();
-      if (!arrival.is_retained) state_->choice.observe(reading, arrival.sensor);
+      if (!arrival.is_retained) state_->choice.observe(reading, arrival);
       return each(reading);
     }));
     if (has_possible_times) clocks = state_->choice.clocks();

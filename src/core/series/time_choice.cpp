@@ -1,11 +1,13 @@
 #include "core/series/time_choice.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <functional>
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
@@ -19,10 +21,40 @@ constexpr std::size_t kLatestTimesMax = 200'000;
 constexpr std::size_t kReadingsPerTimeMax = 16;
 // Ids go up and down. A clock steps back in at most one of so many changes.
 constexpr std::size_t kChangesPerStepBack = 5;
+// Between a live time and its arrival.
+constexpr double kNearArrivalMs = 15 * 60'000;
 
-// In any unit, for comparisons within one column.
+constexpr std::array<std::string_view, 22> kTimeWords{
+    "at",    "created", "date", "datetime",  "epoch", "logged", "measured", "received", "recorded", "sampled", "sent",
+    "stamp", "t",       "time", "timestamp", "ts",    "unix",   "unixtime", "updated",  "utc",      "when",    "zeit"};
+// "run_time" is a meter.
+constexpr std::array<std::string_view, 8> kMeterWords{"count", "elapsed", "on", "operating", "run", "running", "total", "up"};
+
+// Of "created_at" or "createdAt", in lower case.
+std::vector<std::string> words_of(std::string_view name) {
+  const auto is_small = [](char each) { return each >= 'a' && each <= 'z'; };
+  const std::string lower = lower_case(name);
+  std::vector<std::string> words;
+  for (std::size_t i = 0; i < name.size(); ++i) {
+    if (!is_small(lower[i])) continue;
+    if (i == 0 || !is_small(lower[i - 1]) || (is_small(name[i - 1]) && !is_small(name[i]))) words.emplace_back();
+    words.back() += lower[i];
+  }
+  return words;
+}
+
+bool has_time_word(std::string_view name) {
+  std::vector<std::string> words = words_of(name);
+  // After another word, "t" is a unit or a tariff, and "at" within a name is a place.
+  for (std::size_t i = 0; i < words.size(); ++i)
+    if ((words[i] == "t" && i > 0) || (words[i] == "at" && i + 1 < words.size())) words[i].clear();
+  const auto has_any = [&](const auto& list) { return std::ranges::find_first_of(words, list) != words.end(); };
+  return has_any(kTimeWords) && !has_any(kMeterWords);
+}
+
+// In milliseconds.
 std::optional<double> position_of(const WrittenTime& time) {
-  if (time.number) return time.number;
+  if (time.number) return *time.number * format_of_number(*time.number, ClockKind::kUnix, 0).unit_ms;
   const auto cell = parse_time_cell(time.text, DateOrder::kUnknown);
   if (!cell) return std::nullopt;
   return *std::ranges::find_if(cell->ms, [](const auto& ms) { return ms.has_value(); });
@@ -41,32 +73,45 @@ std::optional<double> unix_time_of(std::string_view text) {
   return format.is_date && number * format.unit_ms >= 1e12 ? std::optional(number) : std::nullopt;
 }
 
-void TimeChoice::observe(const Reading& reading, std::string_view topic) {
+void TimeChoice::observe(const Reading& reading, const ReadingArrival& arrival) {
   if (latest_.size() > kLatestTimesMax) latest_.clear();
   for (const WrittenTime& time : reading.possible_times) {
     auto column = std::ranges::find(columns_, time.name, &Column::name);
     const std::optional<double> position = position_of(time);
     if (!position || (column == columns_.end() && columns_.size() == kTimeColumnsMax)) continue;
-    if (column == columns_.end()) column = columns_.insert(column, {.name = time.name});
-    const WrittenTime& first = reading.possible_times.front();
-    column->copies_first = column->copies_first && &time != &first && time.text == first.text;
+    if (column == columns_.end())
+      column = columns_.insert(
+          column, {.name = time.name, .is_number = time.number.has_value(), .has_time_word = has_time_word(time.name)});
+    column->is_prompt = arrival.wall_ms && *position <= *arrival.wall_ms + kNearArrivalMs &&
+                        *position >= *arrival.wall_ms - arrival.waited.value_or(Millis(0)).count() - kNearArrivalMs;
     const std::hash<std::string_view> hash;
     const auto [latest, is_new] =
-        latest_.try_emplace(31 * (31 * hash(topic) + hash(reading.sensor)) + hash(time.name), *position);
+        latest_.try_emplace(31 * (31 * hash(arrival.sensor) + hash(reading.sensor)) + hash(time.name), *position);
     if (is_new) continue;
     ++column->steps;
+    column->prompt_steps += column->is_prompt ? 1U : 0U;
+    column->advance_ms += *position - latest->second;
     if (*position != latest->second) ++(*position > latest->second ? column->rises : column->falls);
     latest->second = *position;
   }
 }
 
+bool TimeChoice::Column::is_clock() const {
+  if (is_number && !has_time_word && !is_prompt && 2 * prompt_steps <= steps) return false;
+  const std::size_t changes = rises + falls;
+  return changes > 0 && kReadingsPerTimeMax * changes >= steps && kChangesPerStepBack * std::min(rises, falls) <= changes;
+}
+
 std::vector<std::string> TimeChoice::clocks() const {
+  const bool has_text = std::ranges::any_of(columns_, [](const Column& each) { return !each.is_number && each.is_clock(); });
   std::vector<std::string> names;
+  double first_ms = 0;
   for (const Column& column : columns_) {
-    const std::size_t changes = column.rises + column.falls;
-    const bool advances = changes > 0 && kReadingsPerTimeMax * changes >= column.steps &&
-                          kChangesPerStepBack * std::min(column.rises, column.falls) <= changes;
-    if (!column.copies_first && advances) names.push_back(column.name);
+    if (!column.is_clock() || (has_text && column.is_number)) continue;
+    // As the start and the end of an interval do, or the times of sending and receiving.
+    const bool keeps_pace = first_ms != 0 && column.advance_ms / first_ms >= 0.5 && column.advance_ms / first_ms <= 2;
+    if (names.empty()) first_ms = column.advance_ms;
+    if (!keeps_pace) names.push_back(column.name);
   }
   return names;
 }

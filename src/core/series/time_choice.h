@@ -1,5 +1,6 @@
-// TimeChoice: finds the time by its values, where no name or setting shows it: the one unused column or key whose dates or Unix
-// times advance. The same for CSV and JSON. Not thread-safe.
+// TimeChoice: finds the time where no known name or setting shows it: an unused column or key whose dates or Unix times advance.
+// A meter advances too, so a number also needs a word for time in its name, or values near their arrival. The same for CSV and
+// JSON. Not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -19,18 +20,24 @@ std::optional<double> unix_time_of(std::string_view text);
 
 class TimeChoice {
  public:
-  // Follows the reading's possible times. `topic`: of its arrival.
-  void observe(const Reading& reading, std::string_view topic);
-  // The names of those that have advanced so far.
+  // Follows the reading's possible times.
+  void observe(const Reading& reading, const ReadingArrival& arrival);
+  // The name of the time so far, if there is one, and then those of other times that advance at another pace.
   std::vector<std::string> clocks() const;
 
  private:
   struct Column {
     std::string name;
+    bool is_number = false;
+    bool has_time_word = false;
+    bool is_prompt = false;  // its latest value was near its arrival
+    std::size_t prompt_steps = 0;
     std::size_t steps = 0;
     std::size_t rises = 0;
     std::size_t falls = 0;
-    bool copies_first = true;  // it has always had the text of the reading's first possible time, and is not that one
+    double advance_ms = 0;
+
+    bool is_clock() const;
   };
   std::vector<Column> columns_;
   std::unordered_map<std::size_t, double> latest_;  // by the hash of topic, sensor and name
