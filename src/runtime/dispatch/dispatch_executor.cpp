@@ -68,9 +68,14 @@ void DispatchExecutor::publish_routes() {
   }
   hub_.dispatcher_.offer(task_, contract_, offers);
   usable_.swap(usable);
+  const auto may_starve = [&](RouteId standby) {
+    assert_held(hub_.mutex_);
+    if (offers.front().terms.engine.empty() && standby == offers.front().id) return true;
+    // Behind the requests of the route that has replaced it. A live frame is dropped when it holds up their results.
+    return !contract_.may_drop && std::ranges::count(routes_, standby, &Route::id) == 0;
+  };
   for (Attempt* attempt : running_)
-    if (!offers.empty() && offers.front().terms.engine.empty() && attempt->queued_on == offers.front().id &&
-        !std::exchange(attempt->is_promoted, true))
+    if (!offers.empty() && attempt->queued_on && may_starve(*attempt->queued_on) && !std::exchange(attempt->is_promoted, true))
       hub_.cancel(*attempt);
   (void)hub_.step();
 }

@@ -75,6 +75,39 @@ TEST(DispatchExecutor, ATimeoutIsRetriedOnlyOnANewRoute) {
   EXPECT_EQ(pending->wait().value().plan, 2U);
 }
 
+TEST(DispatchExecutor, ATimeoutOnALinkIsRetriedOnTheStandby) {
+  DispatchHub own;
+  DispatchExecutor dispatching(own, {.renews_timeout = true});
+  // Neither is overdue within the test.
+  const Route silent = route(1, fails(ErrorCode::kDeadlineExceeded), {.latency = std::chrono::hours(1), .link = "up"});
+  dispatching.offer({}, {silent, standby(2, works)});
+  EXPECT_EQ(dispatching.run({.timeout = std::chrono::hours(1)}).value().plan, 2U);
+  EXPECT_EQ(dispatching.traffic().retries, 1U);
+  EXPECT_FALSE(dispatching.has_failed(1));
+}
+
+TEST(DispatchExecutor, ARequestLeavesAStandbyThatWasReplaced) {
+  std::promise<void> has_begun;
+  DispatchHub own;
+  DispatchExecutor dispatching(own, {});
+  const auto starves = [&](const InferRequest& request) {
+    has_begun.set_value();
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kDeadlineExceeded, "it got no worker"};
+  };
+  const auto silent = [](const InferRequest& request) {
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  };
+  const Route planned = route(1, silent, {.latency = Millis(1)});
+  dispatching.offer({}, {planned, standby(2, starves)});
+  auto response = std::async(std::launch::async, [&] { return dispatching.run({.timeout = std::chrono::hours(1)}); });
+  has_begun.get_future().wait();
+  dispatching.offer({}, {route(3, works)});
+  planned.abort.cancel();
+  EXPECT_EQ(response.get().value().plan, 3U);
+}
+
 TEST(DispatchExecutor, VideoFailsButMovesTheNextRequest) {
   DispatchExecutor dispatching(hub(), {});
   dispatching.offer(kOnce, {route(1, fails(ErrorCode::kDisconnected)), standby(2, works)});

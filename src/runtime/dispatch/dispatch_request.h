@@ -191,8 +191,34 @@ class DispatchHub::Request final : public Executor::Pending {
     last_error_ = outcome.error();
     if (is_route_at_fault) ++failures_;
     if (running_ > 0) return;
+    if (const auto other = last_error_->code == ErrorCode::kDeadlineExceeded ? route_around(route.id) : std::nullopt;
+        other && !is_route_at_fault && ++failures_ < kAttemptsMax)
+      return resubmit(*other);
     if (!is_route_at_fault || failures_ >= kAttemptsMax || request_.frame.is_video) return fail(*last_error_);
     if (owner_.options_.renews_timeout) timeout_from_ = dispatch_now();
+  }
+
+  // For a request that has timed out on that route's link and must not be lost. The route stays in use: a silence is no proof
+  // that its node is down.
+  std::optional<RouteId> route_around(RouteId id) const TIDELINE_REQUIRES(hub_.mutex_) {
+    const DispatchOptions& options = owner_.options_;
+    const bool may_repeat = owner_.contract_.may_duplicate && !request_.frame.is_video;
+    if (!options.retries || !options.renews_timeout || owner_.contract_.may_drop || !may_repeat) return std::nullopt;
+    const auto silent = std::ranges::find(owner_.usable_, id, &Route::id);
+    if (silent == owner_.usable_.end() || (*silent)->terms.link.empty()) return std::nullopt;
+    const auto local = std::ranges::find_if(owner_.usable_, [](const auto& route) { return route->terms.link.empty(); });
+    return local == owner_.usable_.end() ? std::nullopt : std::optional((*local)->id);
+  }
+
+  // It has waited for a whole timeout, so it does not wait for room there.
+  void resubmit(RouteId route) TIDELINE_REQUIRES(hub_.mutex_) {
+    Submission again = submission();
+    again.preferred = route;
+    again.forced_at = timeout_from_ = dispatch_now();
+    hub_.dispatcher_.withdraw(owner_.task_, frame_);
+    auto entry = hub_.requests_.extract(frame_);
+    entry.key() = frame_ = hub_.dispatcher_.submit(timeout_from_, owner_.task_, again);
+    hub_.requests_.insert(std::move(entry));
   }
 
   void finish(const Attempt& winner, const Route& route, InferResponse response) TIDELINE_REQUIRES(hub_.mutex_) {
