@@ -67,6 +67,17 @@ Codec codec_of(const wire::StartStream& request) {
   return stages.empty() ? Codec{} : stages.front().codec_out;
 }
 
+// Whether frames that were taken for one plan can run under the next. Pixels must not cross a link, and a piece of video needs
+// the decoder of its predecessors.
+bool takes_frames_of(const wire::StartStream& next, const wire::StartStream& present) {
+  return (next.takes_pixels || !present.takes_pixels) && !is_video(codec_of(next)) && !is_video(codec_of(present));
+}
+
+bool keeps_session(const StreamPlans& present, const StreamStore::Stream& next, const StreamPlace& place) {
+  const auto cluster = cluster_of(place.node, place.address, next.request.parts);
+  return present.first && cluster && present.first->has_session_for(*cluster, session_owner(next));
+}
+
 // `publisher` may be null.
 bool sinks_need_images(const EventSource* publisher) {
   return publisher != nullptr && std::ranges::any_of(publisher->sinks, &answers::AnswerSink::wants_pictures);
@@ -387,8 +398,10 @@ Status CameraStream::change(const Begun& next, Start start) {
   const Begun previous = now_;
   Status done = try_change(next, start);
   if (lacks_room(done, *next)) {
+    // Otherwise the next plan without its shares is the better one to stay on.
+    const bool previous_works = !plans_.is_on_fallback();
     done = hand_over(next);
-    if (!done && now_ != previous) (void)hand_over(previous);
+    if (!done && now_ != previous && previous_works) (void)hand_over(previous);
   }
   const std::lock_guard lock(mutex_);
   // What goes on as before has no trouble.
@@ -401,15 +414,16 @@ bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& 
   if (const auto program = StreamProgram::read(next.request, next.inputs); plans_.tiles || (program && program->task.tiles))
     return true;
   // Within one session the client makes room itself.
-  const auto cluster = cluster_of(place_.node, place_.address, next.request.parts);
-  return cluster && !plans_.first->has_session_for(*cluster, session_owner(next));
+  return !keeps_session(plans_, next, place_);
 }
 
 Status CameraStream::hand_over(const Begun& next) {
   const std::weak_ptr<const void> previous = plans_.first ? plans_.first->session() : std::weak_ptr<const void>();
   const auto unreserved = std::make_shared<StreamStore::Stream>(StreamStore::Stream{next->request, next->inputs, next->owner});
   unreserved->request.parts = without_shares(next->request.parts);
-  if (!try_change(unreserved, Start::kFirstPlan)) {
+  if (Status changed = try_change(unreserved, Start::kFirstPlan); !changed) {
+    // Giving up the present plan would not make a node reachable.
+    if (changed.error().code != ErrorCode::kOverloaded) return changed;
     // Memory or connections are lacking too. No frames are taken meanwhile.
     Plans released;
     const std::lock_guard lock(mutex_);
@@ -468,8 +482,12 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   if (terms) set_drop_rule(*terms, request, camera.get(), !task.state.empty());
   const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
+  Plans present = plans_;
+  // Such frames end on the routes that they were taken for.
+  if ((hosted != hosted_ || !takes_frames_of(request, now_->request)) && !keeps_session(plans_, *next, place_))
+    present.routes.reset();
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, hosted->program.install(plans_, request, caller, terms, start, stop_));
+  TIDELINE_TRY(Plans plans, hosted->program.install(present, request, caller, terms, start, stop_));
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);

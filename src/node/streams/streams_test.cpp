@@ -368,6 +368,44 @@ TEST_F(StreamsTest, AGuaranteeIsNoLimitAndItsChangeKeepsTheCamera) {
   EXPECT_EQ(failures_, 0U);
 }
 
+TEST_F(StreamsTest, WaitingFramesMoveToAPlanOverOtherNodes) {
+  // After their first bursts, both routes leave the frames waiting, as a silent link and a full engine do.
+  dispatch_ = {.interval_us = 20'000,
+               .contract = {.guaranteed_hz = 50, .deadline = Millis(3'600'000), .may_duplicate = false},
+               .first = {.rate_max_hz = 1e-6},
+               .fallback = {.share = 0, .rate_max_hz = 1e-6}};
+  fallback_ = all_on("gateway");
+  ASSERT_TRUE(begin(plan()));
+  ASSERT_TRUE(soon([&] {
+    return streams_
+               ->read(
+                   {.streams = {{id_, 0, 0}}}, [] { return true; }, "")
+               .news.streams.at(0)
+               .pictures > 4;
+  }));
+  dispatch_->first = {};
+  fallback_.reset();
+  ASSERT_TRUE(begin(all_on("gateway")));
+  expect_answers(20);
+  EXPECT_EQ(last_node_, "gateway");
+  EXPECT_EQ(failures_, 0U);
+}
+
+TEST_F(StreamsTest, APlanThatGetsNoSharesStaysIfThePreviousOneIsDown) {
+  shares_["gateway"].compute_ppm = 100'000;
+  fallback_ = all_on("camera");
+  ASSERT_TRUE(begin(plan()));
+  ClusterClient other(*transport_, cluster_);
+  ASSERT_TRUE(other.deploy(*model_, chain_, all_on("gateway"), CancelToken(), {}, shares_));
+  nodes_[2].reset();
+  ASSERT_TRUE(results_come_from("camera"));
+  shares_["gateway"].compute_ppm = 950'000;
+  fallback_.reset();
+  ASSERT_EQ(begin(all_on("gateway")).error().code, ErrorCode::kOverloaded);
+  EXPECT_TRUE(results_come_from("gateway"));
+  EXPECT_EQ(failures_, 0U);
+}
+
 TEST_F(StreamsTest, ADamagedFrameFailsAloneAndCausesNoFallback) {
   fallback_ = all_on("gateway");
   ASSERT_TRUE(begin(all_on("server")));

@@ -75,15 +75,15 @@ Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, co
   if (!installed && (start == Start::kFirstPlan || !has_fallback)) return installed.error();
   if (!terms) return plans;
   std::shared_ptr<StreamPlan> fallback = routes ? routes->fallback() : nullptr;
-  // Over other nodes, frames that were taken for the present plan must end on it: they may be pieces of video.
-  const bool keeps_routes = routes && plans.first == first && has_fallback == (fallback != nullptr);
+  // A frame that waited in replaced routes would starve behind those of the new ones, and hold up their results.
+  const bool keeps_routes = routes && (routes->takes_fallback() || !has_fallback);
   plans.routes = keeps_routes ? routes : std::make_shared<StreamRoutes>(caller.transport, request.task, has_fallback);
   parts.parts = request.fallback_parts;
   parts.roots = request.fallback_roots;
   parts.variant = request.fallback_variant;
   if (!has_fallback)
     fallback.reset();
-  else if (!keeps_routes || !fallback->has_session_for(remaining, caller.owner) || !fallback->runs(parts))
+  else if (!keeps_routes || !fallback || !fallback->has_session_for(remaining, caller.owner) || !fallback->runs(parts))
     fallback = std::make_shared<StreamPlan>(caller.transport, std::move(remaining), std::move(parts), caller.owner);
   TIDELINE_CHECK_OK(plans.routes->follow(*terms, plans.first, fallback, stop));
   return plans;

@@ -20,6 +20,7 @@ constexpr std::chrono::seconds kFallbackInstallWait{3};
 
 StreamRoutes::StreamRoutes(Transport& transport, const std::string& task, bool has_fallback)
     : log_prefix_(fmt::format("task '{}': ", printable(task))),
+      takes_fallback_(has_fallback),
       first_health_([this](const CancelToken& stop) { return restore(true, stop); }, kReinstalling),
       fallback_health_([this](const CancelToken& stop) { return restore(false, stop); }, kReinstalling),
       dispatcher_(transport.shared<dispatch::DispatchHub>(), dispatch_options(has_fallback)) {}
@@ -55,6 +56,8 @@ Status StreamRoutes::follow(const HostedDispatch& terms, const std::shared_ptr<S
   const bool needs_fallback = fallback && fallback_.route == 0;
   publish();
   lock.unlock();
+  for (const Slot& slot : previous)
+    if (slot.plan != first) slot.replaced.cancel();
   if (needs_fallback) {
     fallback_health_.report_failure({ErrorCode::kNotFound, "[streams] the fall-back plan is not installed"});
     if (fallback_health_.check_now())
@@ -98,12 +101,14 @@ Status StreamRoutes::restore(bool is_first, const CancelToken& stop) {
     std::shared_ptr<StreamPlan> plan;
     MutexLock lock(mutex_);
     Slot& slot = is_first ? first_ : fallback_;
-    if (is_closed_ || slot.route != 0) return {};
+    if (is_closed_ || slot.route != 0 || !slot.plan) return {};
     plan = slot.plan;
+    const CancelToken cancel = slot.replaced;
     lock.unlock();
+    const auto by_stop = stop.watch([cancel] { cancel.cancel(); });
     const bool has_failed_before = plan->error().has_value();
-    Status installed = plan->install(stop);
-    if (!installed && !is_first && !has_failed_before && !stop.cancelled())
+    Status installed = plan->install(cancel);
+    if (!installed && !is_first && !has_failed_before && !cancel.cancelled())
       log(LogLevel::kWarning, fmt::format("{}cannot install the fall-back plan: {}", log_prefix_, installed.error().message));
     const std::uint64_t revision = plan->revision();
     lock.lock();

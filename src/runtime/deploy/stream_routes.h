@@ -15,20 +15,22 @@ namespace tideline::streams {
 
 class StreamRoutes final : public Executor {
  public:
-  // Without a fall-back plan, a request whose route is down fails at once. `transport` must outlive it.
+  // If it begins without a fall-back plan, it can get none, and a request whose route is down fails at once. `transport` must
+  // outlive it.
   StreamRoutes(Transport& transport, const std::string& task, bool has_fallback);
   ~StreamRoutes() override;
   StreamRoutes(const StreamRoutes&) = delete;
   StreamRoutes& operator=(const StreamRoutes&) = delete;
 
   // The caller has tried to install `first`. `fallback` is installed here, unless it is the present one. Fails only if neither
-  // is installed, with the error of `first`. REQUIRES: `fallback` is null exactly if there is none.
+  // is installed, with the error of `first`. REQUIRES: `fallback` is null unless takes_fallback().
   Status follow(const HostedDispatch& terms, const std::shared_ptr<StreamPlan>& first,
                 const std::shared_ptr<StreamPlan>& fallback, const CancelToken& cancel);
 
   // This must outlive the request.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return dispatcher_.start(request); }
 
+  bool takes_fallback() const { return takes_fallback_; }
   // Null: there is none.
   std::shared_ptr<StreamPlan> fallback() const;
   bool is_on_fallback() const;
@@ -42,6 +44,7 @@ class StreamRoutes final : public Executor {
     std::shared_ptr<StreamPlan> plan = nullptr;
     dispatch::RouteId route = 0;  // 0: it is not installed
     std::uint64_t revision = 0;   // of the plan, when it got that id
+    CancelToken replaced = {};    // ends an installation, which would keep the plan's shares
   };
 
   dispatch::DispatchOptions dispatch_options(bool has_fallback);
@@ -50,6 +53,7 @@ class StreamRoutes final : public Executor {
   void publish() TIDELINE_REQUIRES(mutex_);
 
   const std::string log_prefix_;
+  const bool takes_fallback_;
   mutable Mutex mutex_;
   HostedDispatch terms_ TIDELINE_GUARDED_BY(mutex_);
   Slot first_ TIDELINE_GUARDED_BY(mutex_);
