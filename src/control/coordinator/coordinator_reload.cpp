@@ -293,7 +293,9 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
                      : std::make_shared<TaskTally>(stored != nullptr ? stored->counters : TaskCounters{}, *setup_.clock);
     if (stored != nullptr && stored->model_sha256 != models[task.task.model]->key) task.tally->forget_latencies();
     if (present == nullptr || task.removed) continue;
-    task.was_admitted = present->was_admitted && task.task.rate_hz <= present->task.rate_hz;
+    // A higher rate needs admission, unless the task has only a part of its rate anyway.
+    const bool is_lowered = present->place && present->rate_share < 1;
+    task.was_admitted = present->was_admitted && (is_lowered || task.task.rate_hz <= present->task.rate_hz);
     task.predecessor = std::move(present->runner ? present->runner : present->predecessor);
     task.runs_locally = present->runs_locally || present->needs_local();
     task.computing_nodes = present->computing_nodes;

@@ -414,5 +414,20 @@ TEST(Recovery, ALoweredRateSurvivesARestartAndAnEdit) {
   EXPECT_TRUE(site.first_task().runs()) << site.story();
 }
 
+TEST(Recovery, AnEditDuringAnOutageStopsNoTaskThatRuns) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"a", {.rate_hz = 12}}, {"b", {.rate_hz = 12}}}});
+  site.restart();
+  site.set_up(kCloud, false);
+  for (const unsigned rate_hz : {12U, 11U, 13U}) {
+    site.configuration.tasks["b"].rate_hz = rate_hz;
+    site.reload();
+    // Beyond the next review.
+    site.run(60s, 2s);
+    site.expect_hosts_to_follow_the_plan();
+    for (const TaskView& task : site.view()->tasks) EXPECT_TRUE(task.runs() && task.rate_share < 1) << site.story();
+  }
+}
+
 }  // namespace
 }  // namespace tideline::fleet

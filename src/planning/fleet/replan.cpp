@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/tile_admission.h"
 #include "planning/fleet/variant_admission.h"
@@ -85,6 +86,8 @@ class Replanning {
   // Tasks that agree in this are admitted or refused alike.
   using Demand = std::tuple<TaskKind, std::int64_t, std::optional<double>>;
   static Demand demand_of(const FleetTask& task) { return {kind_of(task), task.priority, task.min_accuracy}; }
+
+  std::string key_of(std::size_t task) const { return equality_key(site_, site_.tasks[task], history_[task].full_rate_hz); }
 
   Replanned finish(FleetPlan plan) {
     for (auto& [j, why] : reasons_)
@@ -212,7 +215,6 @@ class Replanning {
     std::iota(order.begin(), order.end(), std::size_t{0});
     std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
     const auto may_lower = [&](std::size_t j) { return !site_.tasks[j].tiled && history_[j].may_lower_rate; };
-    const auto key_of = [&](std::size_t j) { return equality_key(site_, site_.tasks[j], history_[j].full_rate_hz); };
     std::map<std::string, std::vector<std::size_t>> equals;
     for (const std::size_t j : order)
       if (may_lower(j)) equals[key_of(j)].push_back(j);
@@ -223,9 +225,26 @@ class Replanning {
       const std::vector<std::size_t> group = std::exchange(equals[key_of(j)], {});
       if (group.size() > 1 && group.size() <= kEqualTasksMax && admit_at_common_rate(group))
         raise_separate_rates(group);
-      else if (!admit_at_common_rate({j}))
+      else if (!admit_at_common_rate({j}) && !admit_beside_lowered(j))
         refused.insert(demand);
     }
+  }
+
+  // Tasks of its priority that were lowered before it have taken all that its gateways had left. They share that with it.
+  bool admit_beside_lowered(std::size_t task) {
+    std::set<std::size_t> gateways;
+    for (std::size_t source = 0; source < site_.tasks[task].sources.size(); ++source)
+      for (const SitePath& path : paths_of(site_, site_.tasks[task], source)) gateways.insert(path.gateway);
+    std::vector<std::size_t> group{task};
+    for (std::size_t j = 0; j < placement_.size(); ++j) {
+      const FleetTask& other = site_.tasks[j];
+      if (!placement_[j] || other.priority != site_.tasks[task].priority || other.rate_hz >= history_[j].full_rate_hz) continue;
+      if (std::ranges::any_of(*placement_[j], [&](const TaskRoute& route) { return gateways.contains(route.gateway); }))
+        group.push_back(j);
+    }
+    if (group.size() == 1 || group.size() > kEqualTasksMax || !admit_at_common_rate(group)) return false;
+    raise_separate_rates(group);
+    return true;
   }
 
   // A task with a gateway to itself need not wait for the others.
@@ -238,7 +257,8 @@ class Replanning {
         (void)admit_at_common_rate({j});
   }
 
-  // False if not even the lowest rate fits; nothing has changed then.
+  // All get the same share of their full rates. Those that are not equal to the first one keep their models. False if not even
+  // the lowest rate fits; nothing has changed then.
   bool admit_at_common_rate(const std::vector<std::size_t>& group) {
     struct Lowered {
       std::vector<std::pair<std::size_t, double>> models_and_rates;  // by task of the group
@@ -251,11 +271,11 @@ class Replanning {
       return state;
     };
     const ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
+    std::vector<std::size_t> equals = group;
+    std::erase_if(equals, [&, first = key_of(group.front())](std::size_t j) { return key_of(j) != first; });
     const auto try_rate = [&](std::size_t model, std::uint32_t steps) -> std::optional<Lowered> {
-      for (const std::size_t j : group) {
-        site_.tasks[j].model = model;
-        site_.tasks[j].rate_hz = history_[j].full_rate_hz * steps / kRateSteps;
-      }
+      for (const std::size_t j : equals) site_.tasks[j].model = model;
+      for (const std::size_t j : group) site_.tasks[j].rate_hz = history_[j].full_rate_hz * steps / kRateSteps;
       Lowered tried = present();
       tried.placement = placement_;
       for (const std::size_t j : group) tried.placement[j].reset();
