@@ -441,7 +441,16 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     installed = install(*next, patience);
     if (!installed) {
       uninstall(*next);
-      const Status restored = install(*before, kNoDeadline);
+      Status restored = install(*before, kNoDeadline);
+      if (!restored && restored.error().code == ErrorCode::kOverloaded) {
+        // Another session has taken its shares meanwhile. Its requests can run without them until the next attempt.
+        Deployed unreserved;
+        unreserved.epoch = before->epoch;
+        unreserved.parts = before->parts;
+        for (Deployed::Part& part : unreserved.parts)
+          for (wire::ProgramStage& stage : part.stages) stage.share = {};
+        restored = install(unreserved, kNoDeadline);
+      }
       if (!restored) {
         const MutexLock lock(mutex_);
         deployed_ = nullptr;
