@@ -369,25 +369,16 @@ TEST_F(StreamsTest, AGuaranteeIsNoLimitAndItsChangeKeepsTheCamera) {
 }
 
 TEST_F(StreamsTest, WaitingFramesMoveToAPlanOverOtherNodes) {
-  // After their first bursts, both routes leave the frames waiting, as a silent link and a full engine do.
-  dispatch_ = {.interval_us = 20'000,
-               .contract = {.guaranteed_hz = 50, .deadline = Millis(3'600'000), .may_duplicate = false},
-               .first = {.rate_max_hz = 1e-6},
-               .fallback = {.share = 0, .rate_max_hz = 1e-6}};
+  dispatch_ = {.interval_us = 20'000, .contract = {.guaranteed_hz = 50, .deadline = Millis(20'000)}, .fallback = {.share = 0}};
   fallback_ = all_on("gateway");
   ASSERT_TRUE(begin(plan()));
-  ASSERT_TRUE(soon([&] {
-    return streams_
-               ->read(
-                   {.streams = {{id_, 0, 0}}}, [] { return true; }, "")
-               .news.streams.at(0)
-               .pictures > 4;
-  }));
-  dispatch_->first = {};
+  nodes_[2].reset();
+  nodes_[1].reset();
+  // Frames arrive that neither route can take.
+  std::this_thread::sleep_for(std::chrono::milliseconds(100));
   fallback_.reset();
-  ASSERT_TRUE(begin(all_on("gateway")));
-  expect_answers(20);
-  EXPECT_EQ(last_node_, "gateway");
+  ASSERT_TRUE(begin(all_on("camera")));
+  EXPECT_TRUE(results_come_from("camera"));
   EXPECT_EQ(failures_, 0U);
 }
 
@@ -402,6 +393,8 @@ TEST_F(StreamsTest, APlanThatGetsNoSharesStaysIfThePreviousOneIsDown) {
   shares_["gateway"].compute_ppm = 950'000;
   fallback_.reset();
   ASSERT_EQ(begin(all_on("gateway")).error().code, ErrorCode::kOverloaded);
+  const auto is_wanted = [] { return true; };
+  EXPECT_EQ(streams_->read({.streams = {{id_, run_, done_}}}, is_wanted, "").news.streams.at(0).trouble, "");
   EXPECT_TRUE(results_come_from("gateway"));
   EXPECT_EQ(failures_, 0U);
 }
