@@ -368,6 +368,37 @@ TEST_F(StreamsTest, AGuaranteeIsNoLimitAndItsChangeKeepsTheCamera) {
   EXPECT_EQ(failures_, 0U);
 }
 
+TEST_F(StreamsTest, WaitingFramesMoveToAPlanOverOtherNodes) {
+  dispatch_ = {.interval_us = 20'000, .contract = {.guaranteed_hz = 50, .deadline = Millis(20'000)}, .fallback = {.share = 0}};
+  fallback_ = all_on("gateway");
+  ASSERT_TRUE(begin(plan()));
+  nodes_[2].reset();
+  nodes_[1].reset();
+  // Frames arrive that neither route can take.
+  std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  fallback_.reset();
+  ASSERT_TRUE(begin(all_on("camera")));
+  EXPECT_TRUE(results_come_from("camera"));
+  EXPECT_EQ(failures_, 0U);
+}
+
+TEST_F(StreamsTest, APlanThatGetsNoSharesStaysIfThePreviousOneIsDown) {
+  shares_["gateway"].compute_ppm = 100'000;
+  fallback_ = all_on("camera");
+  ASSERT_TRUE(begin(plan()));
+  ClusterClient other(*transport_, cluster_);
+  ASSERT_TRUE(other.deploy(*model_, chain_, all_on("gateway"), CancelToken(), {}, shares_));
+  nodes_[2].reset();
+  ASSERT_TRUE(results_come_from("camera"));
+  shares_["gateway"].compute_ppm = 950'000;
+  fallback_.reset();
+  ASSERT_EQ(begin(all_on("gateway")).error().code, ErrorCode::kOverloaded);
+  const auto is_wanted = [] { return true; };
+  EXPECT_EQ(streams_->read({.streams = {{id_, run_, done_}}}, is_wanted, "").news.streams.at(0).trouble, "");
+  EXPECT_TRUE(results_come_from("gateway"));
+  EXPECT_EQ(failures_, 0U);
+}
+
 TEST_F(StreamsTest, ADamagedFrameFailsAloneAndCausesNoFallback) {
   fallback_ = all_on("gateway");
   ASSERT_TRUE(begin(all_on("server")));
