@@ -148,7 +148,8 @@ class FleetMetrics(unittest.TestCase):
         self.write_site()
         self.write_fleet("lenet5.onnx")
         fleet = json.loads((self.folder / "fleet.yaml").read_text())
-        fleet["tasks"] = [{"name": "t", "model": "digits", "source": "gateway", "rate": "6/min", "deadline": "60s", "count": 50}]
+        # Fifty fit if they do without standbys.
+        fleet["tasks"] = [{"name": "t", "model": "digits", "source": "gateway", "rate": "6/min", "deadline": "60s", "count": 120}]
         # Each event takes new descriptors.
         fleet["answers"] = [{"post": f"http://{self.host}:8080/"}]
         write_json(self.folder / "fleet.yaml", fleet)
