@@ -226,6 +226,9 @@ class CameraStream::Current final : public Source, public Executor {
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
     if (camera_ != previous) first_ms_.reset();
+    // Both readers were open for a while, so what the new one holds may be older than the last frame of the previous one.
+    if (previous && camera_ && camera_ != previous && !camera_->is_lossless() && !is_video(codec_of(now_->request)))
+      (void)camera_->wait(Clock::now(), stream_.stop_);
     const double rate_hz = rate_of(interval_us_);
     if (hosted_ != was_hosted || program.task.state.empty()) {
       routes_ = std::make_shared<Routes>(stream_);
