@@ -66,10 +66,13 @@ class LocalStart(unittest.TestCase):
         self.proxy.passed_bytes = 50_000
         self.proxy.released.clear()
 
-    def expect_local_results(self, more):
+    def expect_results_during_upload(self, more):
         self.wait_for(lambda: "uploading to node 'server'" in json.dumps(self.task()))
         count = self.text("events.jsonl").count("\n") + more
         self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
+
+    def expect_local_results(self, more):
+        self.expect_results_during_upload(more)
         self.wait_for(lambda: (self.task()["state"], self.task()["nodes"]) == ("running", ["gateway"]))
 
     def write_site(self, bandwidth):
@@ -181,7 +184,10 @@ class LocalStart(unittest.TestCase):
         self.spawn_fleet({"rate": "12/s", "deadline": "1s", "max_loss": "20%"}, config="m.yaml", input="frames",
                          profiles={"gateway": "gateway.json", "server": "server.json"})
         self.wait_for(lambda: "reloaded" in self.text("caller.log"))
-        self.expect_local_results(15)
+        # It keeps its exact routes, of which one may end on the server.
+        self.expect_results_during_upload(15)
+        self.assertEqual(self.task()["state"], "running")
+        self.assertNotIn("h264", self.text("events.jsonl"))
         self.proxy.released.set()
         self.wait_for(lambda: "h264" in self.text("events.jsonl"))
 
