@@ -46,7 +46,7 @@ def modes(values):
 class Model:
     def __init__(self, normal, window=32, interval_s=0):
         self.window, self.rows = window, len(normal)
-        self.spans_beyond = 0.6 / min(1, max(self.rows / 1000, self.rows * interval_s / 86400)) ** 2
+        self.spans_beyond = 0.6 / min(1, max(self.rows / 1000, self.rows * interval_s / 3600)) ** 2
         self.normal = normal.astype("f").astype("d")
         self.mean, self.std = self.normal.mean(0).astype("f"), self.normal.std(0).astype("f")
         self.is_constant = np.ptp(self.normal, axis=0) == 0

@@ -121,7 +121,7 @@ class Anomaly(unittest.TestCase):
         self.assertEqual(reasons["reset"]["text"], "setpoint is 8; normal is 6.93 to 7.07")
 
     def test_a_long_recording_bounds_the_range_of_a_slow_field(self):
-        for rows, interval_s, is_long in (8760, 1, True), (336, 3600, True), (336, 1, False):
+        for rows, interval_s, is_long in (8760, 1, True), (480, 60, True), (336, 1, False):
             with self.subTest(rows=rows, interval_s=interval_s):
                 shutil.rmtree(self.folder / "out", ignore_errors=True)
                 normal = np.round(np.random.default_rng(1).normal(0, 1, (rows, 4)), 2)
@@ -137,21 +137,42 @@ class Anomaly(unittest.TestCase):
     def test_counters_and_sparse_columns_are_left_out(self):
         row = np.arange(1000)
         noise = np.round(np.random.default_rng(1).normal(60, 1, 1000), 2)
-        counts, sparse = "only count up", "mostly have no number"
-        cases = {"date": (20170701 + row // 250, counts), "hours": (row // 400, counts), "late step": (1200 + row // 900, counts),
-                 "restart": (row % 900, counts), "valve": (row // 500, None), "setpoint": (50 + 5 * (row // 500), None),
+        counts, sparse, unclear = "count up or down", "mostly have no number", "change mostly in one direction"
+        cases = {"date": (20170701 + row // 250, counts), "hours": (1200 + row // 60, counts),
+                 "step below float32": (1234567890 + row // 600, counts), "down": (2000 - row // 60, counts),
+                 "late restart": (row % 900, counts), "reboot": (np.where(row < 300, 400 + row, row - 300), counts),
+                 "dropout": (np.where(row == 310, 0, 5310 + row // 20), counts),
+                 "jitter": (88000 + 2 * row - 3 * (row == 300), counts),
+                 "warm-up": (np.round(62 - 40 * np.exp(-row / 200)), unclear), "tank": (41 + row // 400, unclear),
+                 "sawtooth": (row % 500, unclear), "valve": (row // 500, unclear), "setpoint": (50 + 5 * (row // 400), unclear),
                  "stages": (row // 300 % 3, None), "absent": (row * np.nan, sparse),
                  "laboratory": (np.where(row % 60 == 0, noise, np.nan), sparse)}
         for name, (column, why) in cases.items():
             with self.subTest(name):
                 shutil.rmtree(self.folder / "out", ignore_errors=True)
-                self.assertEqual(self.train(np.c_[noise, column])["sensor_model"]["fields"], FIELDS[:1 if why else 2])
-                self.assertEqual(re.findall("left out columns that (.*): 'flow'", self.printed), [why] if why else [])
+                fields = self.train(np.c_[noise, column])["sensor_model"]["fields"]
+                self.assertEqual(fields, FIELDS[:1 if why in (counts, sparse) else 2])
+                self.assertEqual(re.findall("columns that (.*): 'flow'.*--fields", self.printed), [why] if why else [])
 
-    def test_a_date_that_steps_only_in_gaps_is_left_out(self):
-        rows = [f"{1770000000 + 86400 * (k // 200) + 60 * (k % 200)},{k % 7},{260201 + k // 200}\n" for k in range(1000)]
+    def test_of_several_shifts_the_date_is_left_out_and_the_warm_up_is_kept(self):
+        rows = [f"{1770000000 + 86400 * day + 60 * k},{round(62 - 40 * np.exp(-k / 30))},{260201 + day}\n"
+                for day in range(5) for k in range(200)]
         (self.folder / "shifts.csv").write_text("time,power,day\n" + "".join(rows))
-        self.assertIn("only count up: 'day'", self.tideline("train", "--anomaly", "shifts.csv", "--out", "out"))
+        self.assertIn("count up or down: 'day';", self.tideline("train", "--anomaly", "shifts.csv", "--out", "out"))
+        self.assertGreater(self.scores(np.full((WINDOW, 1), 140.0))[0], 1)
+
+    def test_a_column_is_a_counter_only_if_it_counts_in_every_machine_in_which_it_changes(self):
+        row = np.arange(500)
+        noise = np.round(np.random.default_rng(1).normal(60, 1, 500), 2)
+        for other, fields in (0 * row, 1), (np.minimum(row, 40), 2):
+            shutil.rmtree(self.folder / "out", ignore_errors=True)
+            self.assertEqual(self.train(np.c_[noise, row], np.c_[noise, other])["sensor_model"]["fields"], FIELDS[:fields])
+
+    def test_a_counter_is_found_in_joined_readings(self):
+        rows = [f"{1770000000 + 60 * k},,{1200 + k // 20}\n{1770000000 + 60 * k},{k % 7},\n" for k in range(400)]
+        (self.folder / "parts.csv").write_text("time,power,hours\n" + "".join(rows))
+        printed = self.tideline("train", "--anomaly", "parts.csv", "--readings", "{invalid: join}", "--out", "out")
+        self.assertIn("count up or down: 'hours';", printed)
 
     def test_a_drifting_field_predicts_no_other(self):
         hours = np.arange(1000) // 100

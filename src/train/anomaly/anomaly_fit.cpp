@@ -19,7 +19,7 @@ constexpr double kFittedMargin = 1.5, kSingleMargin = 1.5;
 constexpr double kFieldsMarginMax = 2;
 // Whatever the margins, a field's range ends this share of its recorded span beyond the recording, if that is long in readings
 // or in time. A shorter one allows more.
-constexpr double kSpansBeyond = 0.6, kLongReadings = 1000, kLongMs = 24 * 3600e3;
+constexpr double kSpansBeyond = 0.6, kLongReadings = 1000, kLongMs = 3600e3;
 // In standard deviations; well above the rounding of float32.
 constexpr double kRadiusMin = 1e-3;
 // The other fields must explain this share of a field's variance.

@@ -20,25 +20,60 @@ namespace {
 constexpr Bytes kFileBytesMax = Bytes{1} << 30;
 constexpr std::size_t kIntervalsSampled = 10'000;
 
-struct SensorRuns {
-  std::vector<ReadingRun> runs;
-  std::size_t readings = 0;
-  std::optional<series::ReadingTime> last_time;
+// The changes of one field of one sensor, across gaps. In double precision, because float32 rounds away a date's steps.
+class Changes {
+ public:
+  // `parsed` is the latest reading's value, which is not the `used` one if the row was joined or completed from earlier readings.
+  void add(float used, double parsed) {
+    const double value = static_cast<float>(parsed) == used ? parsed : static_cast<float>(last_) == used ? last_ : used;
+    const double step = is_change_.empty() ? 0 : value - last_;
+    is_change_.push_back(step != 0);
+    if (step != 0) {
+      Direction& direction = step > 0 ? up_ : down_;
+      ++direction.count;
+      direction.distance += std::abs(step);
+      has_fine_step_ |= std::abs(step) < kFineStep * std::abs(value);
+    }
+    range_ = {std::min(range_.min, value), std::max(range_.max, value)};
+    last_ = value;
+  }
+
+  Trend trend() const {
+    const std::size_t count = up_.count + down_.count;
+    if (count == 0) return Trend::kConstant;
+    const Direction& forward = up_.count > down_.count ? up_ : down_;
+    if (100 * forward.count < kOneWayPercent * count) return Trend::kBothWays;
+    const auto late = std::count(is_change_.end() - std::ssize(is_change_) / 5, is_change_.end(), true);
+    // Half of the average rate.
+    const bool continues = static_cast<std::size_t>(late) >= count / 10;
+    const bool repeats = range_.max - range_.min < kSpanOfDistanceMin * forward.distance;
+    return continues && !repeats && (count >= kChangesMin || has_fine_step_) ? Trend::kCounter : Trend::kOneWay;
+  }
+
+ private:
+  struct Direction {
+    std::size_t count = 0;
+    double distance = 0;
+  };
+  static constexpr std::size_t kOneWayPercent = 95;
+  // A field that passes through the same values twice has 0.5.
+  static constexpr double kSpanOfDistanceMin = 0.6;
+  // Fewer changes may be those of a coarse sensor or a setpoint, unless one is below this share of the value, as a date's is.
+  static constexpr std::size_t kChangesMin = 10;
+  static constexpr double kFineStep = 0.0005;
+
+  Direction up_, down_;
+  std::vector<bool> is_change_;  // for each reading
+  series::ValueRange range_{HUGE_VAL, -HUGE_VAL};
+  double last_ = 0;
+  bool has_fine_step_ = false;
 };
 
-// The changes of one field over consecutive runs.
-struct Steps {
-  std::size_t rises = 0, falls = 0;
-  float first = NAN, last = NAN;
-
-  void add(const ReadingRun& run, std::size_t field, std::size_t fields) {
-    for (std::size_t at = field; at < run.size(); at += fields) {
-      if (std::isnan(first)) first = run[at];
-      if (run[at] > last) ++rises;
-      if (run[at] < last) ++falls;
-      last = run[at];
-    }
-  }
+struct SensorRuns {
+  std::vector<ReadingRun> runs;
+  std::vector<Changes> changes;  // for each field
+  std::size_t readings = 0;
+  std::optional<series::ReadingTime> last_time;
 };
 
 void hold_out(const std::string& name, SensorRuns& sensor, Recording& recording) {
@@ -88,29 +123,6 @@ std::string Recording::csv(std::span<const ReadingRun> runs) const {
   return text + "\n";
 }
 
-bool Recording::is_counter(std::size_t field) const {
-  // After so many rises, a fall at a gap or in the last fifth is a counter's restart.
-  constexpr std::size_t kClearRises = 20;
-  // Of the value. A date or an hour meter steps by less, and a valve or a setpoint by more.
-  constexpr double kCountingStep = 0.01;
-  std::size_t clear_rises = 0, next_train = 0, next_test = 0;
-  bool counts_up = false, restarts = false;
-  for (const Sensor& sensor : sensors) {
-    Steps steps;
-    for (; next_train < sensor.train_end; ++next_train) {
-      Steps own;
-      own.add(train[next_train], field, fields.size());
-      if (own.falls > 0) return false;
-      clear_rises += own.rises;
-      steps.add(train[next_train], field, fields.size());
-    }
-    for (; next_test < sensor.test_end; ++next_test) steps.add(test[next_test], field, fields.size());
-    restarts |= steps.falls > 0;
-    counts_up |= steps.rises > 1 || (steps.rises == 1 && steps.last - steps.first < kCountingStep * std::abs(steps.first));
-  }
-  return restarts ? clear_rises >= kClearRises : counts_up;
-}
-
 bool Recording::is_sparse(std::size_t field) const { return 2 * numbers[field] < std::ranges::max(numbers); }
 
 series::ValueRange Recording::range_of(std::size_t field) const {
@@ -155,6 +167,9 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
       if (row.follows_gap || sensor.runs.empty()) sensor.runs.emplace_back();
       sensor.runs.back().insert(sensor.runs.back().end(), row.values.begin(), row.values.end());
       ++sensor.readings;
+      sensor.changes.resize(format.fields.size());
+      for (std::size_t i = 0; i < sensor.changes.size(); ++i)
+        sensor.changes[i].add(row.values[i], i < reading.values.size() ? reading.values[i] : NAN);
       if (reading.time && sensor.last_time && intervals.size() < kIntervalsSampled)
         intervals.push_back(reading.time->ms - sensor.last_time->ms);
       sensor.last_time = reading.time;
@@ -172,7 +187,12 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
 
   Recording recording;
   recording.fields = format.fields;
-  for (auto& [name, sensor] : sensors) hold_out(name, sensor, recording);
+  recording.trends.resize(format.fields.size(), Trend::kConstant);
+  for (auto& [name, sensor] : sensors) {
+    hold_out(name, sensor, recording);
+    for (std::size_t i = 0; i < sensor.changes.size(); ++i)
+      recording.trends[i] = std::max(recording.trends[i], sensor.changes[i].trend());
+  }
   std::ranges::sort(intervals);
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
   recording.numbers = std::move(numbers);

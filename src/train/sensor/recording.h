@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
@@ -13,6 +14,14 @@ namespace tideline::train {
 
 // Readings of one sensor without a gap, as [readings, fields].
 using ReadingRun = std::vector<float>;
+
+// How a field changes. Where sensors differ, the later value applies, so that a doubt keeps the field in the model.
+enum class Trend : std::uint8_t {
+  kConstant,
+  kCounter,  // up or down to the end of the recording, as a row number, an hour meter or a date
+  kOneWay,   // nearly always in one direction, but it levels off, repeats its values or changes too rarely to tell
+  kBothWays,
+};
 
 struct Recording {
   struct Sensor {
@@ -29,14 +38,14 @@ struct Recording {
   series::ReadingCounts counts;          // for windows of one reading
   std::vector<std::size_t> run_lengths;  // in readings, before the test's part was held out
   std::vector<std::size_t> numbers;      // for each field, the readings in which it has one
+  std::vector<Trend> trends;             // for each field
 
   // How many readings a run with such windows uses, and why not the others. Advises `gap: never` where gaps cost many.
   std::string account(std::size_t length, std::size_t hop) const;
   std::size_t count_windows(std::span<const ReadingRun> runs, std::size_t length) const;
   // With the number of each run in the column kRunColumn.
   std::string csv(std::span<const ReadingRun> runs) const;
-  // Whether the field only counts up, as a row number, an hour meter or a date does. One large step is a change of state.
-  bool is_counter(std::size_t field) const;
+  bool is_counter(std::size_t field) const { return trends[field] == Trend::kCounter; }
   // Whether the field has a number in fewer than half as many readings as another field.
   bool is_sparse(std::size_t field) const;
   series::ValueRange range_of(std::size_t field) const;

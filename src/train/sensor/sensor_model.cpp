@@ -139,7 +139,14 @@ Result<Recording> read_request(const SensorModelRequest& request, SignalSection 
   // A reading needs all its fields, so one sparse column can leave too few.
   if (!choose_window(request, recording)) TIDELINE_CHECK_OK(leave_out(&Recording::is_sparse, "mostly have no number"));
   // A counter leaves its recorded range for good, so every later window would be an anomaly.
-  TIDELINE_CHECK_OK(leave_out(&Recording::is_counter, "only count up"));
+  TIDELINE_CHECK_OK(leave_out(&Recording::is_counter, "count up or down"));
+  std::vector<std::string> unclear;
+  for (std::size_t i = 0; i < recording.fields.size(); ++i)
+    if (recording.trends[i] == Trend::kOneWay && !request.forecast) unclear.push_back(recording.fields[i]);
+  if (!unclear.empty())
+    control.note(
+        fmt::format("kept columns that change mostly in one direction: '{}'; omit any counter with --fields, or it will alert",
+                    printable(fmt::format("{}", fmt::join(unclear, "', '")), 400)));
   return recording;
 }
 
