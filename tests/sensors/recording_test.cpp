@@ -17,7 +17,7 @@ TEST(Recording, CountsReadingsAsARunDoesAndNamesOmittedColumns) {
   std::string text = "epoch,level,flow,heat\n";
   for (int row = 0, time = 1'772'600'000; row < 400; ++row) {
     time += row <= 200 && row % 7 == 0 ? 36'000 : 600;
-    text += fmt::format("{},{},{},5 C\n", time, row % 9, row < 120 ? "" : "1");
+    text += fmt::format("{},{},{},5 C\n", time, row % 19, row < 120 ? "" : "1");
   }
   const TempFolder folder = TempFolder::make("recording").value();
   const std::string file = folder.path() + "/tank.csv";

@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "core/series/column_notes.h"
+#include "core/series/sensor_column.h"
 
 namespace tideline::series {
 namespace {
@@ -278,10 +279,10 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
       EXPECT_THAT(columns_of(file_of(text, {.fields = {"x"}, .time = "none"})),
                   testing::StartsWith("no time; not read: 'booted'"));
     }
-  const auto two = both_formats({"received", "sent", "x", "y"}, 3, [](int row) {
+  const auto two = both_formats({"received_at", "sent_at", "x", "y"}, 3, [](int row) {
     return std::vector<std::string>{unix_time(9 * row), unix_time(row), "1", "2"};
   });
-  for (const std::string& text : two) EXPECT_THAT(file_of(text).error, HasSubstr("set `time: received` or `time: sent`"));
+  for (const std::string& text : two) EXPECT_THAT(file_of(text).error, HasSubstr("set `time: received_at` or `time: sent_at`"));
   const std::string epoch = "epoch,x\n1707818400,1\n1707818401,2\n";
   EXPECT_THAT(*parse_field_names(epoch, "f.csv", {}), ElementsAre("x"));
   EXPECT_EQ(columns_of(file_of(epoch, {.width = 2})), "no time");
@@ -294,9 +295,34 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
   EXPECT_EQ(columns_of(live), "time: 'at'; not read: 'installed'");
 }
 
+TEST_F(ReadingParser, AKnownWholeNameMakesANumberTheTime) {
+  for (const std::string name : {"created", "sampleTime", "measured_at", "epoch_s", "Zeitstempel"})
+    for (const std::string& text : both_formats({"energy_received", name, "x", "y"}, 10, [](int row) {
+           return std::vector<std::string>{unix_time(3 * row), unix_time(10 * row), "1", "2"};
+         }))
+      EXPECT_EQ(columns_of(file_of(text)), "time: '" + name + "'; not read: 'energy_received'");
+}
+
+TEST_F(ReadingParser, AFewValuesThatChangeOftenGetTheAdviceInAnyOrder) {
+  for (const std::string_view order : {"12", "112", "1221211221"})
+    for (const std::string& text : both_formats({"time", "unit", "x"}, 100, [&](int row) {
+           const char unit = row < 40 ? '1' : order[static_cast<std::size_t>(row) % order.size()];
+           return std::vector<std::string>{unix_time(30 * row), {unit}, std::to_string(row % 2) + ".5"};
+         })) {
+      const auto line_with = [&](const ReadingFormat& format) {
+        return apply_format_to_advice(columns_of(file_of(text, format)), format);
+      };
+      EXPECT_EQ(line_with({.fields = {"x"}}), "time: 'time'; not read: 'unit'" + sensor_advice("unit"));
+      EXPECT_EQ(line_with({.fields = {"x", "unit"}}), "time: 'time'" + sensor_advice("unit"));
+      EXPECT_EQ(line_with({.fields = {"x", "unit"}, .is_one_sensor = true}), "time: 'time'");
+      EXPECT_EQ(line_with({.fields = {"x"}, .sensor = "unit"}), "time: 'time'");
+    }
+}
+
 TEST_F(ReadingParser, AMeterIsNoTime) {
   const auto meter = [](int row) { return std::to_string(1'200'000'000 + 10 * row); };
-  for (const std::string name : {"energy_wh", "run_time", "mass_t"})
+  for (const std::string name :
+       {"energy_wh", "run_time", "mass_t", "energy_received", "received_kwh", "parts_created", "received"})
     for (const std::string& text : both_formats({name, "x", "y"}, 10, [&](int row) {
            return std::vector<std::string>{meter(row), "1", "2"};
          }))
@@ -320,7 +346,7 @@ TEST_F(ReadingParser, AMeterIsNoTime) {
 TEST_F(ReadingParser, OfTimesThatAdvanceAlikeTheFirstInTextIsTaken) {
   const auto iso = [](int second) { return "\"2024-02-13T10:00:0" + std::to_string(second) + "Z\""; };
   for (const bool is_iso : {false, true})
-    for (const std::string& text : both_formats({"epoch", "sent", "received", "x", "y"}, 8, [&](int row) {
+    for (const std::string& text : both_formats({"epoch", "sent", "received_at", "x", "y"}, 8, [&](int row) {
            return std::vector<std::string>{unix_time(row), is_iso ? iso(row) : unix_time(row),
                                            is_iso ? iso(row + 1) : unix_time(row + 1), "1", "2"};
          }))

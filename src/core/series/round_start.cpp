@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <utility>
 
 namespace tideline::series {
 namespace {
@@ -26,6 +25,9 @@ Pause RoundStart::follow(std::size_t part, std::size_t values, std::size_t field
   if (rounds == kRoundsCompared) pauses_ms = sorted;
   pauses_ms.insert(pauses_ms.end(), values - 1, 0);
   if (rounds == 0) return Pause::kUnclear;
+  // Only pauses in consecutive rounds show another order.
+  const bool followed_pause = after_pause == part;
+  if (followed_pause && rounds == kRoundsCompared) after_pause = field;
 
   std::ranges::partial_sort(sorted, sorted.begin() + static_cast<std::ptrdiff_t>(2 * rounds), std::greater());
   const float between_ms = sorted[rounds / 2], within_ms = sorted[rounds + rounds / 2];
@@ -36,7 +38,8 @@ Pause RoundStart::follow(std::size_t part, std::size_t values, std::size_t field
   // After a backlog, whose pauses are all zero, even one within a round stands out.
   if (!is_expected && *pause_ms < sorted[0] / 2) return Pause::kUnclear;
   // Once is a lost message.
-  if (std::exchange(after_pause, part) == part) field = part;
+  if (followed_pause) field = part;
+  after_pause = part;
   return Pause::kBetweenRounds;
 }
 

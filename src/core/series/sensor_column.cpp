@@ -24,6 +24,9 @@ constexpr double kZigzagFactor = 3;
 // Where a column takes strict turns, any excess counts that noise does not explain: this much over the root of the rows.
 constexpr double kZigzagNoise = 4;
 constexpr std::size_t kTurnValuesMax = 16;
+// Two machines in random order change in every second row.
+constexpr std::size_t kRowsPerTurnMax = 3;
+constexpr std::string_view kAdviceStart = "; the values of '";
 
 std::string_view time_text_of(const Reading& reading) {
   if (reading.written) return reading.written->text;
@@ -43,6 +46,16 @@ bool zigzags(const std::vector<Reading>& rows, const std::vector<std::optional<s
     if (mixed > factor * apart) return true;
   }
   return false;
+}
+
+// Whether a few values follow each other in a fixed order, apart from a lost row now and then.
+bool take_strict_turns(const std::vector<std::string>& cells) {
+  const std::size_t values = std::set<std::string_view>(cells.begin(), cells.end()).size();
+  if (values < 2 || values > kTurnValuesMax || cells.size() < 2 * values) return false;
+  std::size_t in_turn = 0;
+  for (std::size_t i = values; i < cells.size(); ++i)
+    in_turn += cells[i] == cells[i - values] && cells[i] != cells[i - 1] ? 1U : 0U;
+  return 10 * in_turn >= 9 * (cells.size() - values);
 }
 
 // `cells`: of the column, for each row. `own`: the field that it is.
@@ -90,13 +103,29 @@ Error several_sensors_error(std::string_view column, std::string_view one, std::
                       printable(column, 80), printable(one, 40), printable(other, 40))};
 }
 
-bool take_strict_turns(const std::vector<std::string>& cells) {
-  const std::size_t values = std::set<std::string_view>(cells.begin(), cells.end()).size();
-  if (values < 2 || values > kTurnValuesMax || cells.size() < 2 * values) return false;
-  std::size_t in_turn = 0;
-  for (std::size_t i = values; i < cells.size(); ++i)
-    in_turn += cells[i] == cells[i - values] && cells[i] != cells[i - 1] ? 1U : 0U;
-  return 10 * in_turn >= 9 * (cells.size() - values);
+std::size_t count_turns(const std::vector<std::string>& cells) {
+  std::size_t changes = 0;
+  for (std::size_t i = 1; i < cells.size(); ++i) changes += cells[i] != cells[i - 1] ? 1U : 0U;
+  const std::set<std::string_view> values(cells.begin(), cells.end());
+  const bool are_names =
+      std::ranges::all_of(values, [](std::string_view cell) { return is_whole_number(cell) || !is_number_cell(cell); });
+  return are_names && values.size() <= kTurnValuesMax && kRowsPerTurnMax * changes >= cells.size() ? changes : 0;
+}
+
+std::string sensor_advice(std::string_view column) {
+  return fmt::format("{0}{1}' take turns: if they name machines, set `sensor: {1}`", kAdviceStart, printable(column));
+}
+
+std::string field_label(std::size_t field) { return fmt::format("field {}", field + 1); }
+
+std::string apply_format_to_advice(std::string line, const ReadingFormat& format) {
+  const std::size_t start = line.rfind(kAdviceStart);
+  if (start == std::string::npos) return line;
+  if (format.is_one_sensor) return line.substr(0, start);
+  for (std::size_t field = 0; field < std::max(format.fields.size(), format.width); ++field)
+    if (line.ends_with(sensor_advice(field_label(field))))
+      return line.substr(0, start) + (field < format.fields.size() ? sensor_advice(format.fields[field]) : "");
+  return line;
 }
 
 Status SensorColumnCheck::add(const Reading& reading) {

@@ -17,8 +17,14 @@ inline constexpr std::size_t kCheckedRun = 1024, kCheckedPeriod = 16 * kCheckedR
 
 Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other);
 
-// Whether a few values follow each other in a fixed order, apart from a lost row now and then.
-bool take_strict_turns(const std::vector<std::string>& cells);
+// How often neighbouring cells differ, if a few values change in a large share of the rows, as those of machines do. Otherwise 0.
+std::size_t count_turns(const std::vector<std::string>& cells);
+// The end of the line about columns that suggests `sensor`.
+std::string sensor_advice(std::string_view column);
+// What ColumnNotes calls a field, since a reading has no names for its values.
+std::string field_label(std::size_t field);
+// Gives that field its name in the line about columns. Removes the advice where the format leaves no doubt.
+std::string apply_format_to_advice(std::string line, const ReadingFormat& format);
 
 class SensorColumnCheck {
  public:

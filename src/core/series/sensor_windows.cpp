@@ -26,6 +26,9 @@ constexpr std::chrono::minutes kSensorIdle{10};
 constexpr std::uint64_t kRateReadings = 256;
 constexpr double kRateMs = 10'000;  // for clocks that count whole seconds
 constexpr double kRateFactorMax = 1.25;
+// So many joined rounds show an order. A longer pause within a round is lost messages rather than a busy host.
+constexpr std::size_t kOrderedRounds = 3;
+constexpr double kJitterMsMax = 1000;
 
 bool is_value(float value) { return !std::isnan(value); }
 
@@ -178,10 +181,15 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
     pause_ms = std::abs(Millis(*arrival.at - *sensor.part_arrived).count());
   const auto part = static_cast<std::size_t>(std::ranges::find_if(row_, is_value) - row_.begin());
   const auto values = static_cast<std::size_t>(std::ranges::count_if(row_, is_value));
-  const Pause pause =
+  const bool has_kept_order = sensor.run >= kOrderedRounds && sensor.round.after_pause == sensor.round.field;
+  Pause pause =
       first_field_ || values == row_.size() ? Pause::kUnclear : sensor.round.follow(part, values, row_.size(), pause_ms);
   const auto has_value = [](const Field& field) { return field.value.has_value(); };
   const auto is_in_round = [](const Field& field) { return field.value && !field.is_early; };
+  // A single pause does not end a round while the order has been consistent.
+  if (pause == Pause::kBetweenRounds && has_kept_order && pause_ms < kJitterMsMax && !sensor.fields[part].value &&
+      std::ranges::any_of(sensor.fields, is_in_round))
+    pause = Pause::kUnclear;
   // Only this pause shows that the waiting values were one round, in another order than was expected.
   if (pause == Pause::kBetweenRounds && sensor.fields[part].is_early && std::ranges::all_of(sensor.fields, has_value))
     use_waiting_values(sensor, reading, emit);

@@ -205,6 +205,27 @@ TEST(SensorWindows, AJoinKeepsASlowLastFieldAndTheBacklogOfAStall) {
   EXPECT_EQ(stalled.windows.size(), 5U);
 }
 
+TEST(SensorWindows, SinglePausesDoNotEndTheRoundsOfAFastJoin) {
+  for (const double between_s : {0.009, 0.012}) {
+    SeparateFields fields({.on_invalid = OnInvalid::kJoin});
+    double seconds = 0;
+    for (int round = 1; round <= 100; ++round) {
+      fields.add('a', seconds += between_s);
+      fields.add('b', seconds += round % 10 == 0 ? 0.03 : 0);
+      fields.add('c', seconds);
+    }
+    EXPECT_EQ(fields.windows.size(), 100U);
+    EXPECT_EQ(fields.counts()[Outcome::kMissing], 0U);
+  }
+}
+
+TEST(SensorWindows, AnOutageAcrossTwoSlowRoundsMixesNone) {
+  SeparateFields fields({.on_invalid = OnInvalid::kJoin});
+  int second = 0;
+  for (const char* burst : {"abc", "abc", "abc", "abc", "a", "bc", "abc"}) fields.add_burst(burst, second += 5);
+  EXPECT_EQ(fields.windows, (Windows{{5, 5, 5}, {10, 10, 10}, {15, 15, 15}, {20, 20, 20}, {35, 35, 35}}));
+}
+
 // A round a second, in that order. `lost`: the number of a message. Returns the rounds that have a reading; none may be mixed.
 std::vector<int> joined_rounds(const std::vector<std::string>& orders, double step_s, int lost, const std::string& first = "") {
   SeparateFields fields({.on_invalid = OnInvalid::kJoin, .first = first});

@@ -9,6 +9,7 @@
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
+#include "core/series/cells.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
 
@@ -24,32 +25,25 @@ constexpr std::size_t kChangesPerStepBack = 5;
 // Between a live time and its arrival.
 constexpr double kNearArrivalMs = 15 * 60'000;
 
-constexpr std::array<std::string_view, 22> kTimeWords{
-    "at",    "created", "date", "datetime",  "epoch", "logged", "measured", "received", "recorded", "sampled", "sent",
-    "stamp", "t",       "time", "timestamp", "ts",    "unix",   "unixtime", "updated",  "utc",      "when",    "zeit"};
-// "run_time" is a meter.
-constexpr std::array<std::string_view, 8> kMeterWords{"count", "elapsed", "on", "operating", "run", "running", "total", "up"};
+// Whole names, without separators. A word proves nothing: "energy_received" and "run_time" are meters, and so may "received" be.
+constexpr auto kUnixTimeNames = std::to_array<std::string_view>(
+    {"at",      "clock",     "created",    "createdat",  "dt",         "epoch",     "epochtime",  "eventtime",
+     "logged",  "loggedat",  "measuredat", "receivedat", "recordedat", "sampledat", "sampletime", "sentat",
+     "t",       "time",      "timestamp",  "ts",         "tst",        "unix",      "unixtime",   "unixtimestamp",
+     "updated", "updatedat", "utc",        "utctime",    "when",       "zeit",      "zeitstempel"});
+constexpr auto kUnixTimeUnits = std::to_array<std::string_view>({"", " s", " ms", " us", " ns", " utc"});
 
-// Of "created_at" or "createdAt", in lower case.
-std::vector<std::string> words_of(std::string_view name) {
-  const auto is_small = [](char each) { return each >= 'a' && each <= 'z'; };
-  const std::string lower = lower_case(name);
-  std::vector<std::string> words;
-  for (std::size_t i = 0; i < name.size(); ++i) {
-    if (!is_small(lower[i])) continue;
-    if (i == 0 || !is_small(lower[i - 1]) || (is_small(name[i - 1]) && !is_small(name[i]))) words.emplace_back();
-    words.back() += lower[i];
-  }
-  return words;
-}
-
-bool has_time_word(std::string_view name) {
-  std::vector<std::string> words = words_of(name);
-  // After another word, "t" is a unit or a tariff, and "at" within a name is a place.
-  for (std::size_t i = 0; i < words.size(); ++i)
-    if ((words[i] == "t" && i > 0) || (words[i] == "at" && i + 1 < words.size())) words[i].clear();
-  const auto has_any = [&](const auto& list) { return std::ranges::find_first_of(words, list) != words.end(); };
-  return has_any(kTimeWords) && !has_any(kMeterWords);
+bool has_time_name(std::string_view name) {
+  std::string words = lower_case(name);
+  std::ranges::replace_if(
+      words, [](char each) { return std::string_view("_-.()[]").find(each) != std::string_view::npos; }, ' ');
+  const std::string_view whole = trim_blanks(words);
+  return is_time_name(name) || std::ranges::any_of(kUnixTimeUnits, [&](std::string_view unit) {
+           if (!whole.ends_with(unit)) return false;
+           std::string joined(whole.substr(0, whole.size() - unit.size()));
+           std::erase(joined, ' ');
+           return std::ranges::count(kUnixTimeNames, joined) > 0;
+         });
 }
 
 // In milliseconds.
@@ -81,7 +75,7 @@ void TimeChoice::observe(const Reading& reading, const ReadingArrival& arrival) 
     if (!position || (column == columns_.end() && columns_.size() == kTimeColumnsMax)) continue;
     if (column == columns_.end())
       column = columns_.insert(
-          column, {.name = time.name, .is_number = time.number.has_value(), .has_time_word = has_time_word(time.name)});
+          column, {.name = time.name, .is_number = time.number.has_value(), .has_time_name = has_time_name(time.name)});
     column->is_prompt = arrival.wall_ms && *position <= *arrival.wall_ms + kNearArrivalMs &&
                         *position >= *arrival.wall_ms - arrival.waited.value_or(Millis(0)).count() - kNearArrivalMs;
     const std::hash<std::string_view> hash;
@@ -97,7 +91,7 @@ void TimeChoice::observe(const Reading& reading, const ReadingArrival& arrival) 
 }
 
 bool TimeChoice::Column::is_clock() const {
-  if (is_number && !has_time_word && !is_prompt && 2 * prompt_steps <= steps) return false;
+  if (is_number && !has_time_name && !is_prompt && 2 * prompt_steps <= steps) return false;
   const std::size_t changes = rises + falls;
   return changes > 0 && kReadingsPerTimeMax * changes >= steps && kChangesPerStepBack * std::min(rises, falls) <= changes;
 }

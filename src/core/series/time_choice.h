@@ -1,5 +1,5 @@
 // TimeChoice: finds the time where no known name or setting shows it: an unused column or key whose dates or Unix times advance.
-// A meter advances too, so a number also needs a word for time in its name, or values near their arrival. The same for CSV and
+// A meter advances too, so a number also needs a known name of a time, or values near their arrival. The same for CSV and
 // JSON. Not thread-safe.
 #pragma once
 
@@ -29,7 +29,7 @@ class TimeChoice {
   struct Column {
     std::string name;
     bool is_number = false;
-    bool has_time_word = false;
+    bool has_time_name = false;
     bool is_prompt = false;  // its latest value was near its arrival
     std::size_t prompt_steps = 0;
     std::size_t steps = 0;

@@ -11,6 +11,7 @@
 #include "core/series/cells.h"
 #include "core/series/column_notes.h"
 #include "core/series/reading_parser.h"
+#include "core/series/sensor_column.h"
 #include "core/series/sensor_windows.h"
 
 namespace tideline::train {
@@ -145,7 +146,7 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   std::ranges::sort(intervals);
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
   recording.counts = windows.counts();
-  recording.columns = columns.describe();
+  recording.columns = series::apply_format_to_advice(columns.describe(), format);
   return recording;
 }
 

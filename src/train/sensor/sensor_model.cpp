@@ -131,8 +131,9 @@ Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Rec
     if (std::min(recording.count_windows(recording.train, span), recording.count_windows(recording.test, span)) >= kWindowsMin)
       return window;
     if (request.window || window <= kLeastWindow)
-      return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({})",
-                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.account(window, 1)));
+      return invalid(fmt::format("{} is too short: windows of {} need about {} readings without a gap ({}{}{})",
+                                 printable(request.file, 400), window, 5 * (span + kWindowsMin), recording.columns,
+                                 recording.columns.empty() ? "" : "; ", recording.account(window, 1)));
   }
 }
 
