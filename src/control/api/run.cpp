@@ -144,8 +144,9 @@ class Run {
       if (counts.ended && !counts.why.empty() && !end.error) return Error{ErrorCode::kInvalidArgument, counts.why};
       if (report_.answered == 0 && !end.error && !report_.last_failure)
         return Error{counts.is_away && counts.readings->read == 0 ? ErrorCode::kDisconnected : ErrorCode::kInvalidArgument,
-                     fmt::format("no window of {} readings was completed; {}", loaded_.chain.signal->length,
-                                 counts.is_away ? counts.why : series::describe(*counts.readings))};
+                     fmt::format("no window of {} readings was completed; {}{}{}", loaded_.chain.signal->length,
+                                 counts.is_away ? counts.why : series::describe(*counts.readings),
+                                 counts.readings->columns.empty() ? "" : "; ", counts.readings->columns)};
     }
     // A camera has no end of its own, so an interruption is the intended one.
     if (live_ != nullptr && end.error && end.error->code == ErrorCode::kCancelled && report_.answered > 0) return std::nullopt;
