@@ -191,7 +191,7 @@ class JsonWalker {
     std::vector<std::string> keys;
     for (const UnusedCell& cell : unused) {
       const auto date = is_number_cell(cell.text) ? std::nullopt : parse_time_cell(cell.text, DateOrder::kUnknown);
-      // The order of 01/02/2026 may be open, which must not cost readings whose time nobody has asked for.
+      // An ambiguous date, such as 01/02/2026, is no candidate: parsing it could reject readings that need no time.
       const bool is_time =
           date ? date->is_usually_day_first || is_whole_number(cell.text.substr(0, 4)) : unix_time_of(cell.text).has_value();
       if (is_time && keys.size() < kPossibleTimesMax && object.contains(cell.name)) keys.push_back(cell.name);
