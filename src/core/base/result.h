@@ -36,13 +36,17 @@ inline constexpr ErrorCode kLastErrorCode = ErrorCode::kPermissionDenied;
 
 std::string_view to_string(ErrorCode code);
 
+// Tells apart errors with the same code where the runtime reacts differently. Its values are internal; zero means none.
+enum class ErrorReason : std::uint16_t;
+
 struct [[nodiscard]] Error {
   ErrorCode code = ErrorCode::kInternal;
   // One sentence: what was expected, what was found, which setting to change; "[module]" in front.
   std::string message;
+  ErrorReason reason = {};
 };
 
-// The error with "context: " put before its message; the code is kept.
+// The error with "context: " put before its message; the code and the reason are kept.
 Error with_context(Error error, std::string_view context);
 
 // Ends the program: a value was taken from a Result that holds an error, or the other way round, which is a defect of the caller.
