@@ -9,8 +9,8 @@
 #include "planning/schedule/generator.h"
 #include "planning/schedule/online/run.h"
 #include "planning/schedule/policy.h"
-#include "planning/schedule/queueing/queueing.h"
 #include "planning/schedule/result_file.h"
+#include "research/schedule/queueing/queueing.h"
 
 using namespace tideline;
 using namespace tideline::schedule;

@@ -9,7 +9,7 @@
 #include "node/streams/cameras_file.h"
 #include "node/streams/sinks_file.h"
 #include "planning/cluster/routes.h"
-#include "planning/placement/application.h"
+#include "research/placement/application.h"
 
 using namespace tideline;
 

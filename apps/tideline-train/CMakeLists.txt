@@ -8,7 +8,7 @@ add_executable(tideline-train
   cmd_compress_training.cpp ../tideline/compress_command.cpp ../tideline/compress_report.cpp)
 target_link_libraries(tideline-train PRIVATE
   tideline_cli tideline_base tideline_platform tideline_report tideline_train_report tideline_train_session tideline_transport
-  tideline_authority tideline_compress_run tideline_train_tune tideline_train_leakage tideline_choose
+  tideline_authority tideline_compress_all tideline_train_tune tideline_train_leakage tideline_choose
   CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
 tideline_runs_once(tideline-train)
 tideline_use_unity(tideline-train)

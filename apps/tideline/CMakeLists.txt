@@ -64,9 +64,9 @@ target_link_libraries(tideline PRIVATE
   tideline_serve tideline_sound
   tideline_frigate
   tideline_operator
-  tideline_compress_run
+  tideline_compress_all
   tideline_train_sensor
-  tideline_placement
+  tideline_placement tideline_sim_adapt tideline_sim_fleet
   tideline_doctor tideline_health
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 foreach(target IN ITEMS tideline_cli tideline_cli_run tideline)

@@ -15,7 +15,7 @@
 #include "core/platform/temp_folder.h"
 #include "hub_models.h"
 #include "model_options.h"
-#include "models/compress/run/methods.h"
+#include "research/compress/all_methods.h"
 #include "runtime/camera/video_sample.h"
 #include "runtime/pipeline/live_input.h"
 #include "runtime/sound/sound_input.h"
@@ -86,7 +86,7 @@ Status prepare_and_compress(Context& context, CompressArguments arguments) {
 
 std::string compress_footer() {
   std::string text = "Methods, and their options for --set (* needs tideline-train):\n";
-  for (const compression::Method& method : compression::methods()) {
+  for (const compression::Method& method : compression::all_methods()) {
     text += fmt::format("  {}{}: {}\n", method.name, method.needs_training ? " *" : "", method.summary);
     for (const compression::Option& option : method.options)
       text +=

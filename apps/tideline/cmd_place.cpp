@@ -15,9 +15,9 @@
 #include "overwriting.h"
 #include "place_network.h"
 #include "planning/fleet/fleet_loader.h"
-#include "planning/placement/place.h"
-#include "planning/placement/placed_fleet.h"
-#include "planning/placement/problem.h"
+#include "research/placement/place.h"
+#include "research/placement/placed_fleet.h"
+#include "research/placement/problem.h"
 
 namespace tideline::app {
 namespace {

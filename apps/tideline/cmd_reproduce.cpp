@@ -10,8 +10,8 @@
 #include "core/base/units.h"
 #include "core/platform/files.h"
 #include "core/report/table.h"
-#include "planning/reproduce/li2018_figures.h"
-#include "planning/reproduce/neurosurgeon.h"
+#include "research/reproduce/li2018_figures.h"
+#include "research/reproduce/neurosurgeon.h"
 
 namespace tideline::app {
 namespace {

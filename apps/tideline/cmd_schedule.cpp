@@ -19,11 +19,11 @@
 #include "planning/schedule/dual.h"
 #include "planning/schedule/extended/extended.h"
 #include "planning/schedule/generator.h"
-#include "planning/schedule/measured/from_profiles.h"
 #include "planning/schedule/online/run.h"
 #include "planning/schedule/policy.h"
-#include "planning/schedule/queueing/queueing.h"
 #include "planning/schedule/result_file.h"
+#include "research/schedule/measured/from_profiles.h"
+#include "research/schedule/queueing/queueing.h"
 
 namespace tideline::app {
 namespace {

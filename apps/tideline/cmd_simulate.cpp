@@ -12,9 +12,9 @@
 #include "core/platform/source.h"
 #include "planning/schedule/checker.h"
 #include "planning/schedule/extended/extended.h"
-#include "planning/schedule/queueing/queueing.h"
 #include "planning/schedule/result_file.h"
-#include "planning/sim/edge_queues.h"
+#include "research/schedule/queueing/queueing.h"
+#include "research/sim/edge_queues.h"
 
 namespace tideline::app {
 namespace {

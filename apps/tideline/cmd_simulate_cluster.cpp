@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
-#include "runtime/adapt/simulator.h"
+#include "research/sim/adapt/simulator.h"
 
 namespace tideline::app {
 namespace {

@@ -9,9 +9,9 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "hub_models.h"
-#include "models/compress/run/methods.h"
 #include "models/load/config_copy.h"
 #include "page_file.h"
+#include "research/compress/all_methods.h"
 
 namespace tideline::app {
 namespace {
@@ -133,7 +133,7 @@ std::vector<std::string> compress_words(const CompressArguments& arguments) {
 
 Result<compression::Request> compress_request(const CompressArguments& arguments) {
   compression::Request request{.model = arguments.model, .sources = arguments.sources, .recipe = {}, .seed = arguments.seed};
-  TIDELINE_TRY(request.recipe, compression::parse_recipe(compression::methods(), arguments.methods, arguments.assignments));
+  TIDELINE_TRY(request.recipe, compression::parse_recipe(compression::all_methods(), arguments.methods, arguments.assignments));
   if (arguments.max_loss) {
     TIDELINE_TRY(request.max_loss, compression::parse_loss(*arguments.max_loss));
   }

@@ -10,7 +10,6 @@
 #include "commands.h"
 #include "control/launch/fleet_load.h"
 #include "control/trial/run_trial.h"
-#include "control/trial/simulate_run.h"
 #include "control/trial/stretched.h"
 #include "core/base/log.h"
 #include "core/base/quantities.h"
@@ -23,6 +22,7 @@
 #include "http_options.h"
 #include "model_options.h"
 #include "page_file.h"
+#include "research/sim/fleet/simulate_run.h"
 #include "trial_nodes.h"
 #include "trial_report.h"
 

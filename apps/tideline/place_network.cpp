@@ -12,8 +12,8 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "planning/placement/constrained_path.h"
-#include "planning/placement/fog_sites.h"
+#include "research/placement/constrained_path.h"
+#include "research/placement/fog_sites.h"
 #include "task_options.h"
 
 namespace tideline::app {

@@ -19,11 +19,11 @@
 
 #include "core/base/check.h"
 #include "core/platform/host.h"
-#include "models/compress/xnor/binarise.h"
 #include "models/engine/binary/popcount.h"
 #include "models/engine/engine.h"
 #include "models/model/graph_build.h"
 #include "models/model/onnx_nodes.h"
+#include "research/compress/xnor/binarise.h"
 
 namespace tideline::compression {
 namespace {

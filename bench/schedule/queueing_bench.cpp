@@ -9,9 +9,9 @@
 
 #include "planning/schedule/generator.h"
 #include "planning/schedule/policy.h"
-#include "planning/schedule/queueing/queueing.h"
-#include "planning/schedule/queueing/simulated_best_fixture.h"
 #include "planning/schedule/random.h"
+#include "research/schedule/queueing/queueing.h"
+#include "research/schedule/queueing/simulated_best_fixture.h"
 
 namespace {
 

@@ -1,5 +1,5 @@
 // An independent judge of admission: it sends requests through a site one by one. It knows the site's numbers and shares no code
-// with src/planning/fleet or src/planning/sim.
+// with src/planning/fleet or src/research/sim.
 //
 // Engines run the request that is due first on the next free worker, without preemption. A link is shared equally by the
 // connections that send. Periodic sources are restarted many times with other phases. A task meets its deadline if at most one of

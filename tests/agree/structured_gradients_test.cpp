@@ -1,9 +1,9 @@
 // The gradients with which `hash` and `fastfood` are trained, against differences of ONNX Runtime's results.
 #include <numeric>
 
-#include "models/compress/structured/fastfood.h"
-#include "models/compress/structured/hash.h"
-#include "models/compress/structured/method_fixture.h"
+#include "research/compress/structured/fastfood.h"
+#include "research/compress/structured/hash.h"
+#include "research/compress/structured/method_fixture.h"
 #include "train/engine/net.h"
 
 namespace tideline::compression::test {

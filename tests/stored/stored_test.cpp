@@ -33,8 +33,8 @@
 #include "planning/schedule/certify.h"
 #include "planning/schedule/extended/extended.h"
 #include "planning/schedule/online/run.h"
-#include "planning/schedule/queueing/queueing.h"
 #include "planning/schedule/result_file.h"
+#include "research/schedule/queueing/queueing.h"
 #include "train/job/job.h"
 #include "train/run/checkpoint.h"
 

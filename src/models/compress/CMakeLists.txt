@@ -9,8 +9,4 @@ tideline_test(compress_graph_test
 add_subdirectory(algebra)
 add_subdirectory(int8)
 add_subdirectory(bottleneck)
-add_subdirectory(sparse)
-add_subdirectory(svd)
-add_subdirectory(xnor)
-add_subdirectory(structured)
 add_subdirectory(run)

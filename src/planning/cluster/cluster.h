@@ -56,7 +56,7 @@ struct Node {
   std::string device = {};            // as core/base/device.h writes it; empty: not stated, which `local` takes as "cpu"
   std::optional<int> workers = {};    // concurrent runs; plans read it through workers_of() of planning/cost/workers.h
   bool omits_threads = false;         // the file has no `threads`, so a real node with any number agrees with it
-  double availability = 1;            // this and `price` are for planning/placement
+  double availability = 1;            // this and `price` are for research/placement
   std::optional<double> price = {};   // of a core for an hour
   bool operator==(const Node&) const = default;
 };
@@ -72,7 +72,7 @@ struct Link {
   std::string host;
   std::uint16_t port = 0;
   bool metered = true;      // its bytes count as upload
-  double availability = 1;  // this and `price` are for planning/placement
+  double availability = 1;  // this and `price` are for research/placement
   double price = 0;         // of a gigabyte
   bool operator==(const Link&) const = default;
 };

@@ -1,5 +1,5 @@
 // Goal: a fleet's plan keeps what it promises on the site that the file describes, and says why not where it does not.
-// Method: a site of hand-worked numbers; what the plan reserves is added up again; the simulator's judgement is in schedule/.
+// Method: a site of hand-worked numbers; what the plan reserves is added up again; the simulator's judgement is in research/.
 #include "planning/fleet/plan_fleet.h"
 
 #include <gmock/gmock.h>
@@ -7,7 +7,6 @@
 
 #include "planning/fleet/test_site.h"
 #include "planning/schedule/checker.h"
-#include "planning/schedule/queueing/queueing.h"
 
 namespace tideline::fleet {
 namespace {

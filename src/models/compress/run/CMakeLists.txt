@@ -1,6 +1,6 @@
 tideline_library(compress_run ONCE
   SOURCES compress.cpp judge.cpp methods.cpp recipe.cpp sample_set.cpp
   DEPENDS tideline_compress tideline_output
-  PRIVATE tideline_compress_int8 tideline_compress_bottleneck tideline_compress_sparse tideline_compress_svd tideline_compress_xnor tideline_compress_structured
+  PRIVATE tideline_compress_int8 tideline_compress_bottleneck
           tideline_codec tideline_compress_algebra tideline_data tideline_platform fmt::fmt)
 tideline_test(compress_run_test SOURCES recipe_test.cpp DEPENDS tideline_compress_run)

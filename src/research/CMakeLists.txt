@@ -1,0 +1,8 @@
+add_subdirectory(compress)
+add_subdirectory(placement)
+add_subdirectory(reproduce)
+add_subdirectory(schedule/measured)
+add_subdirectory(schedule/queueing)
+add_subdirectory(sim)
+add_subdirectory(sim/adapt)
+add_subdirectory(sim/fleet)
