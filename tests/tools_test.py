@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -82,6 +83,29 @@ class Lint(InFolder):
             done = self.call(sys.executable, "-B", f"tools/{tool}")
             self.assertEqual(done.returncode, 1)
             self.assertIn("commit 1234567 is missing", done.stdout)
+
+
+class Layers(InFolder):
+    """The rules of tools/tidy, with the project's order of layers and one library in each."""
+
+    def problems(self, layer, other, is_linked):
+        """What tidy reports if a source file of `layer` includes a header of `other`."""
+        shutil.copytree(ROOT / "tools", self.folder / "tools", dirs_exist_ok=True)
+        self.write("src/CMakeLists.txt", (ROOT / "src/CMakeLists.txt").read_text())
+        self.write(f"src/{other}/part/CMakeLists.txt", f"tideline_library({other})")
+        self.write(f"src/{layer}/part/CMakeLists.txt", f"tideline_library({layer} PRIVATE {f'tideline_{other}' * is_linked})")
+        tidy, found = runpy.run_path(str(self.folder / "tools/tidy")), []
+        tidy["check_walls"](found)
+        tidy["check_line"](f"src/{layer}/part/a.cpp", 1, f'#include "{other}/part/b.h"', found)
+        shutil.rmtree(self.folder / "src")
+        return "\n".join(found)
+
+    def test_research_may_use_every_layer_and_none_may_use_it(self):
+        for layer in {path.name for path in (ROOT / "src").iterdir() if path.is_dir()} - {"research"}:
+            with self.subTest(layer):
+                self.assertEqual(self.problems("research", layer, is_linked=True), "")
+                self.assertIn("is not built on research/part/", self.problems(layer, "research", is_linked=False))
+                self.assertIn("which is in a higher layer", self.problems(layer, "research", is_linked=True))
 
 
 class Skips(InFolder):
