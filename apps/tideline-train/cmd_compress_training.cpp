@@ -1,8 +1,8 @@
 // tideline-train compress: `tideline compress` for the methods that train.
 #include <memory>
 
-#include "../tideline/compress_command.h"
-#include "../tideline/signals.h"
+#include "../tideline/cli/signals.h"
+#include "../tideline/compress/compress_command.h"
 #include "train/tune/tuner.h"
 #include "train_commands.h"
 

@@ -4,9 +4,9 @@
 
 #include <unistd.h>
 
-#include "../tideline/page_file.h"
-#include "../tideline/privacy_command.h"
-#include "../tideline/signals.h"
+#include "../tideline/cli/page_file.h"
+#include "../tideline/cli/signals.h"
+#include "../tideline/privacy/privacy_command.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"

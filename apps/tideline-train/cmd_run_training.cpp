@@ -3,9 +3,9 @@
 #include <memory>
 #include <optional>
 
-#include "../tideline/page_file.h"
-#include "../tideline/signals.h"
-#include "../tideline/train_options.h"
+#include "../tideline/cli/page_file.h"
+#include "../tideline/cli/signals.h"
+#include "../tideline/options/train_options.h"
 #include "core/base/units.h"
 #include "train/report/page.h"
 #include "train/report/report.h"

@@ -9,8 +9,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "../tideline/signals.h"
-#include "../tideline/trust_option.h"
+#include "../tideline/cli/signals.h"
+#include "../tideline/options/trust_option.h"
 #include "core/base/limits.h"
 #include "core/base/units.h"
 #include "train/protocol/guarded.h"

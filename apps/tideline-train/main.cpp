@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "../tideline/output.h"
-#include "../tideline/signals.h"
+#include "../tideline/cli/output.h"
+#include "../tideline/cli/signals.h"
 #include "core/platform/open_files.h"
 #include "core/version/version.h"
 #include "train_commands.h"

@@ -1,17 +1,21 @@
+# The folders are not libraries: a target's sources are compiled together, so names in anonymous namespaces must differ across them.
+
 # Options, output and signals, shared with tideline-train.
 add_library(tideline_cli STATIC
-  command.cpp command_line.cpp help.cpp output.cpp overwriting.cpp page_file.cpp pages.cpp signals.cpp
-  train_options.cpp trust_option.cpp)
+  command.cpp cli/command_line.cpp cli/help.cpp cli/output.cpp cli/overwriting.cpp cli/page_file.cpp cli/pages.cpp
+  cli/signals.cpp options/train_options.cpp options/trust_option.cpp)
+target_include_directories(tideline_cli PUBLIC .)
 target_link_libraries(tideline_cli PUBLIC
   tideline_flags tideline_authority tideline_base tideline_platform tideline_report tideline_transport tideline_version
   CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
 
 # main(), `local run` and `node`, shared with tideline-demo.
 add_library(tideline_cli_run STATIC
-  main.cpp cmd_devices.cpp cmd_local.cpp cmd_node.cpp
-  completion.cpp fixed_plans.cpp http_options.cpp hub_models.cpp metrics_option.cpp model_options.cpp node_private.cpp
-  plan_page.cpp plan_print.cpp plan_question.cpp private_report.cpp quota_options.cpp run_answers.cpp run_page.cpp run_reader.cpp
-  run_report.cpp run_session.cpp run_timeline.cpp task_options.cpp)
+  main.cpp diagnose/cmd_devices.cpp local/cmd_local.cpp node/cmd_node.cpp shell/completion.cpp local/fixed_plans.cpp
+  options/http_options.cpp options/hub_models.cpp options/metrics_option.cpp options/model_options.cpp node/node_private.cpp
+  plan/plan_page.cpp plan/plan_print.cpp plan/plan_question.cpp plan/private_report.cpp node/quota_options.cpp
+  run/run_answers.cpp run/run_page.cpp run/run_reader.cpp run/run_report.cpp run/run_session.cpp run/run_timeline.cpp
+  options/task_options.cpp)
 target_link_libraries(tideline_cli_run PUBLIC
   tideline_cli tideline_api tideline_autoconfig tideline_explain tideline_health tideline_http tideline_hub tideline_local
   tideline_private_plan tideline_readings tideline_streams)
@@ -19,40 +23,41 @@ target_link_libraries(tideline_cli_run PUBLIC
 # One line per command, so that two changes seldom meet.
 add_executable(tideline
   commands.cpp
-  cmd_inspect.cpp
-  cmd_init.cpp photo_answer.cpp way_trials.cpp
-  cmd_zoo.cpp
-  cmd_watch.cpp
-  cmd_schedule.cpp
-  cmd_reproduce.cpp cmd_simulate.cpp cmd_simulate_cluster.cpp
-  cmd_plan.cpp plan_group.cpp
-  cmd_sweep.cpp
-  cmd_detector.cpp
-  cmd_config.cpp
-  cmd_calibrate.cpp
-  cmd_profile.cpp profile_nodes.cpp
-  cmd_serve.cpp
-  cmd_status.cpp
-  cmd_doctor.cpp
-  cmd_completion.cpp
-  cmd_manual.cpp manual.cpp
-  cmd_codec.cpp
-  cmd_trust.cpp trust_show.cpp
-  cmd_evaluate.cpp evaluate_exits.cpp evaluate_page.cpp evaluate_targets.cpp
-  add_exit.cpp cmd_train.cpp
-  cmd_run.cpp
-  cmd_fleet.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_status.cpp fleet_up.cpp task_notes.cpp
-  local_fleet.cpp trial_nodes.cpp trial_report.cpp
-  cmd_tiles.cpp tiles_report.cpp tiles_sources.cpp tiles_sources_report.cpp
-  cmd_together.cpp together_cluster.cpp together_run.cpp
-  cmd_compress.cpp compress_command.cpp compress_report.cpp
-  new_head.cpp train_job.cpp train_sensor.cpp
-  cmd_operator.cpp
-  plan_private.cpp
-  cmd_privacy.cpp privacy_command.cpp trainer_child.cpp
-  cmd_place.cpp place_network.cpp
-  site_options.cpp
-  plan_overview.cpp)
+  inspect/cmd_inspect.cpp
+  init/cmd_init.cpp init/photo_answer.cpp init/way_trials.cpp
+  zoo/cmd_zoo.cpp
+  watch/cmd_watch.cpp
+  research/cmd_schedule.cpp
+  research/cmd_reproduce.cpp research/cmd_simulate.cpp research/cmd_simulate_cluster.cpp
+  plan/cmd_plan.cpp plan/plan_group.cpp
+  plan/cmd_sweep.cpp
+  serve/cmd_detector.cpp
+  diagnose/cmd_config.cpp
+  profile/cmd_calibrate.cpp
+  profile/cmd_profile.cpp profile/profile_nodes.cpp
+  serve/cmd_serve.cpp
+  diagnose/cmd_status.cpp
+  diagnose/cmd_doctor.cpp
+  shell/cmd_completion.cpp
+  shell/cmd_manual.cpp shell/manual.cpp
+  profile/cmd_codec.cpp
+  trust/cmd_trust.cpp trust/trust_show.cpp
+  evaluate/cmd_evaluate.cpp evaluate/evaluate_exits.cpp evaluate/evaluate_page.cpp evaluate/evaluate_targets.cpp
+  train/add_exit.cpp train/cmd_train.cpp
+  run/cmd_run.cpp
+  fleet/cmd_fleet.cpp fleet/fleet_page.cpp fleet/fleet_print.cpp local/fleet_run_page.cpp fleet/fleet_status.cpp
+  fleet/fleet_up.cpp fleet/task_notes.cpp
+  local/local_fleet.cpp local/trial_nodes.cpp local/trial_report.cpp
+  tiles/cmd_tiles.cpp tiles/tiles_report.cpp tiles/tiles_sources.cpp tiles/tiles_sources_report.cpp
+  multiview/cmd_together.cpp multiview/together_cluster.cpp multiview/together_run.cpp
+  compress/cmd_compress.cpp compress/compress_command.cpp compress/compress_report.cpp
+  train/new_head.cpp train/train_job.cpp train/train_sensor.cpp
+  fleet/cmd_operator.cpp
+  plan/plan_private.cpp
+  privacy/cmd_privacy.cpp privacy/privacy_command.cpp cli/trainer_child.cpp
+  place/cmd_place.cpp place/place_network.cpp
+  options/site_options.cpp
+  plan/plan_overview.cpp)
 target_link_libraries(tideline PRIVATE
   tideline_cli_run tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo
   tideline_cluster tideline_tiles tideline_transport tideline_engine tideline_profile tideline_plan tideline_measure tideline_cost
@@ -79,7 +84,8 @@ if(TIDELINE_OPTIMISE STREQUAL "requests")
     target_link_options(tideline PRIVATE "LINKER:--whole-archive,$<TARGET_FILE:tideline_${name}>,--no-whole-archive")
   endforeach()
 endif()
-tideline_test(inspect_command_test SOURCES cmd_inspect_test.cpp DEPENDS tideline_model onnx_proto nlohmann_json::nlohmann_json LABEL e2e)
+tideline_test(inspect_command_test SOURCES inspect/cmd_inspect_test.cpp DEPENDS tideline_model onnx_proto
+  nlohmann_json::nlohmann_json LABEL e2e)
 if(TIDELINE_TESTS)
   add_dependencies(inspect_command_test tideline)
 endif()

@@ -8,11 +8,11 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
+#include "cli/overwriting.h"
+#include "cli/pages.h"
 #include "core/base/error_list.h"
 #include "core/base/text.h"
-#include "overwriting.h"
-#include "pages.h"
-#include "trust_option.h"
+#include "options/trust_option.h"
 
 namespace tideline::app {
 

@@ -12,7 +12,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "command_line.h"
+#include "cli/command_line.h"
 #include "core/base/cancel.h"
 #include "core/base/control.h"
 #include "core/base/result.h"

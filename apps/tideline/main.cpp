@@ -5,15 +5,15 @@
 
 #include <fmt/format.h>
 
+#include "cli/output.h"
+#include "cli/signals.h"
+#include "cli/usage_secrets.h"
 #include "commands.h"
-#include "completion.h"
 #include "core/base/frozen_costs.h"
 #include "core/platform/open_files.h"
 #include "core/version/version.h"
-#include "output.h"
-#include "signals.h"
-#include "task_options.h"
-#include "usage_secrets.h"
+#include "options/task_options.h"
+#include "shell/completion.h"
 
 namespace tideline::app {
 namespace {

@@ -63,7 +63,7 @@ class Help(unittest.TestCase):
         self.assertIn("did you mean 'watch'?", self.tideline("help wach", 2))
 
     def test_common_options_lead(self):
-        table = re.findall(r'{"([a-z ]+)", "(-.*)"}', (SOURCE / "apps/tideline/help.cpp").read_text(encoding="utf-8"))
+        table = re.findall(r'{"([a-z ]+)", "(-.*)"}', (SOURCE / "apps/tideline/cli/help.cpp").read_text(encoding="utf-8"))
         self.assertGreater(len(table), 20)
         for command, options in table:
             with self.subTest(command):

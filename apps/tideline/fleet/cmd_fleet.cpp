@@ -1,0 +1,150 @@
+// tideline fleet: many tasks on one site.
+#include <algorithm>
+#include <cstdio>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "commands.h"
+#include "control/launch/fleet_load.h"
+#include "control/site/invitations.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "fleet_print.h"
+#include "options/model_options.h"
+#include "options/site_options.h"
+#include "options/trust_option.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
+
+namespace tideline::app {
+namespace {
+
+struct FleetArguments {
+  std::string file;
+  std::string out;
+  FleetPlanArguments plan;
+  site::InviteRequest invitation;
+};
+
+Result<fleet::FleetProfiles> load_with_profiles(Context& context, const FleetArguments& arguments, fleet::Fleet& fleet) {
+  TIDELINE_TRY(const auto host, open_host(context, arguments.file));
+  // A fleet without `cluster` is profiled without a node.
+  TIDELINE_TRY(fleet, host->folder() ? host->load_fleet(context.interrupted) : fleet::load_fleet(arguments.file));
+  return load_fleet_to_plan(caller_of(context), fleet, arguments.plan.profile_seconds);
+}
+
+Status invite_machine(const Context& context, const FleetArguments& arguments) {
+  const auto folder = site::folder_of(arguments.file);
+  if (!folder)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{} is no site of `tideline watch --site`; for other fleets see docs/operate/certificates.md",
+                             printable(arguments.file, 400))};
+  TIDELINE_TRY(const site::Invited invited, site::invite(*folder, arguments.invitation));
+  if (context.output == Output::kJson)
+    fmt::print("{}\n", nlohmann::json{{"name", invited.name},
+                                      {"command", invited.command},
+                                      {"token", invited.token.empty() ? nlohmann::json() : nlohmann::json(invited.token)}}
+                           .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  else if (invited.token.empty())
+    fmt::print(
+        "Copy the folder {} to the new machine over a private channel, and run there:\n\n  {}\n\nIts certificate lasts a year.\n",
+        printable(arguments.invitation.out, 400), invited.command);
+  else
+    fmt::print("On the new machine, run:\n\n  {}\n\nand paste this token, which works once, within an hour:\n\n  {}\n\n",
+               invited.command, invited.token);
+  print_note(context, site::is_running(*folder)
+                          ? fmt::format("the site adds node '{}' as soon as that responds; `tideline doctor {}` checks it",
+                                        invited.name, printable(*folder, 400))
+                          : "start the site too: tideline watch --site " + printable(*folder, 400));
+  return {};
+}
+
+Status write_fleet_instance(Context& context, const FleetArguments& arguments) {
+  fleet::Fleet fleet;
+  TIDELINE_TRY(const fleet::FleetProfiles profiles, load_with_profiles(context, arguments, fleet));
+  TIDELINE_TRY(const fleet::SiteInstance site, fleet::site_instance(fleet, profiles));
+  const std::string text = schedule::write_instance(site.instance);
+  if (arguments.out.empty()) {
+    fmt::print("{}", text);
+    return {};
+  }
+  TIDELINE_CHECK_OK(write_file_atomic(arguments.out, text));
+  const auto models = site.instance.models.size();
+  if (context.output == Output::kJson)
+    fmt::print("{}\n", nlohmann::json{{"file", arguments.out},
+                                      {"servers", site.instance.servers.size()},
+                                      {"tasks", site.instance.tasks.size()},
+                                      {"models", models}}
+                           .dump());
+  else
+    fmt::print("{}: {} tasks of {} models on {} servers; work is in milliseconds of the gateways\n", arguments.out,
+               site.instance.tasks.size(), models, site.instance.servers.size());
+  return {};
+}
+
+Status plan(Context& context, const FleetArguments& arguments) {
+  fleet::Fleet fleet;
+  TIDELINE_TRY(const fleet::FleetProfiles profiles, load_with_profiles(context, arguments, fleet));
+  TIDELINE_TRY(const fleet::FleetPlan planned,
+               fleet::plan_fleet(fleet, profiles, plan_options(fleet, arguments.plan, context.interrupted)));
+  if (context.output == Output::kJson)
+    fmt::print("{}\n", fleet_plan_json(fleet, planned).dump());
+  else
+    print_fleet_plan(fleet, planned);
+  return {};
+}
+
+}  // namespace
+
+void add_fleet_command(CLI::App& app, Context& context) {
+  CLI::App* command = app.add_subcommand("fleet", "Plan, deploy and supervise many inference tasks");
+  command->require_subcommand(1);
+  const auto arguments = std::make_shared<FleetArguments>();
+  const auto add = [&](const char* name, const char* help) {
+    CLI::App* each = command->add_subcommand(name, help);
+    add_fleet_argument(*each, arguments->file);
+    add_output_option(*each, context);
+    return each;
+  };
+  CLI::App* plan_command =
+      add("plan", "Decide which tasks are admitted, where each runs, and how much link and CPU capacity it reserves");
+  add_fleet_plan_options(*plan_command, arguments->plan);
+  plan_command->footer(
+      "Examples:\n  tideline fleet plan site/fleet.yaml\n  tideline fleet plan site/fleet.yaml --model paper --policy fixed:2 -o "
+      "json");
+  add_trust_option(*plan_command, context);
+  on_run(*plan_command, context, [arguments, &context] { return plan(context, *arguments); });
+  CLI::App* instance_command = add("instance", "Export the fleet as an instance file for `tideline schedule`");
+  instance_command->add_option("--out", arguments->out, "Output file")->type_name("FILE");
+  instance_command->footer(
+      "Example:\n  tideline fleet instance fleet.yaml --out city.json\n  tideline schedule city.json --model queueing --arrivals "
+      "periodic --cloud-gflops 1000");
+  add_trust_option(*instance_command, context);
+  on_run(*instance_command, context, [arguments, &context] { return write_fleet_instance(context, *arguments); });
+  add_fleet_up_commands(*command, context);
+
+  CLI::App* invite_command = add("invite", "Print the command and the token that add another machine to a site");
+  site::InviteRequest& invitation = arguments->invitation;
+  invite_command->add_option("NAME", invitation.name, "Name of the new node (default: server, server2, ...)");
+  invite_command
+      ->add_option("--listen", invitation.listen,
+                   "This machine's address, where nodes join and renew their certificates from now on (default port: 7410)")
+      ->type_name("HOST[:PORT]");
+  invite_command
+      ->add_option("--address", invitation.address, "The new node's address (default: the host that it joins from, port 7411)")
+      ->type_name("[HOST][:PORT]");
+  invite_command
+      ->add_option("--out", invitation.out, "For a machine that cannot reach this one: write its trust folder instead of a token")
+      ->type_name("FOLDER")
+      ->excludes("--listen");
+  invite_command->footer(
+      "Examples:\n"
+      "  tideline fleet invite home --listen 192.0.2.10\n"
+      "  tideline fleet invite home --address server.example.org --out server-trust");
+  on_run(*invite_command, context, [arguments, &context] { return invite_machine(context, *arguments); });
+}
+
+}  // namespace tideline::app

@@ -1,0 +1,129 @@
+#include "fleet_page.h"
+
+#include <cstdio>
+#include <filesystem>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/address.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "options/http_options.h"
+
+namespace tideline::app {
+namespace {
+
+constexpr int kHistoryDaysMax = 3650;
+// Room for a few snapshots.
+constexpr Bytes kHistoryBytesMin = 1'000'000;
+
+Result<std::optional<page::HistorySettings>> history_settings(const PageArguments& arguments, const std::string& file) {
+  const bool is_off = arguments.address == "off" || arguments.history_days == 0;
+  if (is_off && (arguments.history_days > 0 || arguments.history_bytes))
+    return Error{ErrorCode::kInvalidArgument, arguments.address == "off"
+                                                  ? "[page] the visit history is part of the dashboard: remove --dashboard off"
+                                                  : "[page] --history-bytes has no effect with --history-days 0"};
+  if (is_off) return std::optional<page::HistorySettings>();
+  page::HistorySettings settings{.file = file};
+  if (arguments.history_days) settings.retention.age = std::chrono::days(*arguments.history_days);
+  if (!arguments.history_bytes) return std::optional(settings);
+  const auto bytes = parse_bytes(*arguments.history_bytes);
+  if (!bytes) return with_context(bytes.error(), "--history-bytes");
+  if (*bytes < kHistoryBytesMin)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--history-bytes must be at least {}", format_bytes(kHistoryBytesMin))};
+  settings.retention.bytes = *bytes;
+  return std::optional(settings);
+}
+
+}  // namespace
+
+void add_page_option(CLI::App& command, PageArguments& arguments) {
+  command
+      .add_option(
+          "--dashboard,--page", arguments.address,
+          fmt::format("Address of the web dashboard, or off (default: 127.0.0.1:{}, or the next free port)", page::kDefaultPort))
+      ->type_name("ADDRESS|off");
+  command
+      .add_option("--dashboard-url,--page-url", arguments.url,
+                  "Public URL of the dashboard behind a reverse proxy, such as https://site.example.org")
+      ->type_name("URL");
+  command.add_flag("--dashboard-edit", arguments.edits,
+                   "Draw zones on the dashboard and save them in the fleet file; beyond loopback this needs --login-file");
+  const page::VisitRetention retention;
+  command
+      .add_option("--history-days", arguments.history_days,
+                  fmt::format("Days for which the dashboard keeps visits and their snapshots; 0: none are recorded (default: {})",
+                              std::chrono::duration_cast<std::chrono::days>(retention.age).count()))
+      ->check(CLI::Range(0, kHistoryDaysMax));
+  command
+      .add_option("--history-bytes", arguments.history_bytes,
+                  fmt::format("Size of that history; the oldest visits are deleted (default: {})", format_bytes(retention.bytes)))
+      ->type_name("SIZE");
+  add_http_options(command, arguments.http);
+}
+
+Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
+                                                  const fleet::Fleet& fleet, const http::Security& security, double time_scale,
+                                                  const std::string& history_file) {
+  TIDELINE_TRY(auto history, history_settings(arguments, history_file));
+  const std::string& address = arguments.address;
+  if (arguments.edits && address == "off")
+    return Error{ErrorCode::kInvalidArgument, "--dashboard-edit needs the dashboard: remove --dashboard off"};
+  page::PublicUrl proxy;
+  if (!arguments.url.empty()) {
+    if (address == "off")
+      return Error{ErrorCode::kInvalidArgument,
+                   "[page] --dashboard-url (--page-url) needs the dashboard: remove --dashboard off"};
+    TIDELINE_TRY(proxy, page::parse_public_url(arguments.url));
+  }
+  if (address == "off") return std::unique_ptr<page::SitePage>();
+  // "home" of site/home.yaml, and "site" of site/fleet.yaml.
+  const std::filesystem::path path = std::filesystem::absolute(file);
+  const std::string stem = path.stem().string(), folder = path.parent_path().filename().string();
+  auto page = page::SitePage::open(
+      address, {.name = stem == "fleet" && !folder.empty() ? folder : stem, .cluster = fleet.cluster, .time_scale = time_scale},
+      std::move(proxy), security, std::move(history));
+  if (!page && !(address.empty() && arguments.url.empty())) return page;
+  if (!page) {
+    log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
+    return std::unique_ptr<page::SitePage>();
+  }
+  // Refused before any task starts.
+  if (arguments.edits) TIDELINE_CHECK_OK((*page)->allow_edits({}));
+  warn_if_exposed("the dashboard", (*page)->address(), security);
+  if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
+  return page;
+}
+
+std::shared_ptr<page::ZoneEditor> open_zone_editor(page::SitePage* page, const PageArguments& arguments, const std::string& file,
+                                                   page::ZoneEditor::Reload reload) {
+  if (page == nullptr || !(arguments.edits || arguments.edits_by_default)) return nullptr;
+  auto editor = std::make_shared<page::ZoneEditor>(file, std::move(reload));
+  const Status allowed = page->allow_edits(editor);
+  if (allowed) return editor;
+  report_news({"the dashboard is read-only: " + allowed.error().message}, page);
+  return nullptr;
+}
+
+void PageFollower::update() {
+  const auto view = coordinator_.view();
+  if (page_ == nullptr || (first_ && first_->site == view->site)) return;
+  showing_.reset();
+  first_ = view;
+  page_->set_cluster(view->site->cluster);
+  // The page must not see the tasks of another site before it has that site.
+  const auto newest = [this, last = view]() mutable {
+    if (auto now = coordinator_.view(); now->site == last->site) last = std::move(now);
+    return last;
+  };
+  showing_ = page_->show({.view = newest, .fleet = *view->site, .profiles = *view->profiles, .plan = plan_options_(*view->site)});
+}
+
+void report_news(const std::vector<std::string>& news, page::SitePage* page) {
+  constexpr std::size_t kNewsBytesMax = 600;
+  for (const std::string& line : news) log(LogLevel::kInfo, printable(line, kNewsBytesMax));
+  if (page != nullptr && !news.empty()) page->tell(news);
+}
+
+}  // namespace tideline::app

@@ -1,0 +1,254 @@
+// tideline plan: where each block should run, and why.
+#include <algorithm>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "commands.h"
+#include "control/api/found_config.h"
+#include "control/api/loss_budget.h"
+#include "control/api/missing_profiles.h"
+#include "core/base/text.h"
+#include "core/endpoints/reading_source.h"
+#include "core/platform/files.h"
+#include "models/load/config_lookup.h"
+#include "options/hub_models.h"
+#include "options/model_options.h"
+#include "options/task_options.h"
+#include "options/trust_option.h"
+#include "plan_group.h"
+#include "plan_overview.h"
+#include "plan_page.h"
+#include "plan_print.h"
+#include "plan_private.h"
+#include "plan_question.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/read_inputs.h"
+#include "planning/cluster/routes.h"
+#include "planning/cluster/this_machine.h"
+#include "planning/task/rules.h"
+#include "runtime/pipeline/live_input.h"
+#include "runtime/sound/sound_input.h"
+
+namespace tideline::app {
+namespace {
+
+struct Options : TaskSpec {
+  std::string table;
+  std::string plan_out;
+  std::string video;  // bytes of a picture as the camera's own video; empty: it has none
+  QuestionArguments question;
+  TwoMachines machines;
+
+  bool shows_overview() const { return machines.is_given() || choice.max_loss; }
+};
+
+Status check_overview_options(const Options& options, const PlanChoice& choice) {
+  if (!options.shows_overview()) return {};
+  const std::string flag = choice.max_loss ? "--max-loss" : "--bandwidth";
+  if (options.machines.is_given() && !(options.machines.bytes_per_s > 0.0))
+    CLI::refuse("--bandwidth", "--slowdown and --rtt need a bandwidth above 0, such as 2Mbit/s");
+  if (options.machines.is_given() && !options.cluster.empty()) CLI::refuse("--bandwidth", "replaces --cluster: give only one");
+  if (!options.table.empty() || choice.with_pairs || !choice.compare.empty())
+    CLI::refuse(flag, "cannot be used with --table, --pairs or --compare");
+  if (!choice.max_loss) return {};
+  if (options.inputs.model.model.empty() || options.inputs.model.input.empty())
+    CLI::refuse(flag, "needs a MODEL, and a camera, a video or a folder of images as --input");
+  if (choice.question.tolerance) CLI::refuse(flag, "replaces --tolerance: give only one");
+  if (!options.plan_out.empty()) CLI::refuse(flag, "its measurements expire, so it has no --plan-out: use `run --max-loss`");
+  TaskSpec spec = static_cast<const TaskSpec&>(options);
+  spec.choice = choice;
+  return check_features(features_of(spec).set(Feature::kPlanner, choice.planner != "auto"));
+}
+
+Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
+  if (options.machines.is_given()) return options.machines.cluster();
+  if (!options.cluster.empty()) return read_cluster(options.cluster);
+  print_note(context, "no --cluster given: planning for this machine alone");
+  return this_machine();
+}
+
+Status print_notes(const Context& context, const Options& options, const PlanAnswer& answer) {
+  note_made_up(context, answer.inputs.made_up_inputs);
+  if (context.quiet) return {};
+  for (const std::string& note : answer.inputs.notes) fmt::print(stderr, "note: {}\n", note);
+  TIDELINE_TRY(const Routes routes, routes_of(answer.cluster));
+  for (const std::string& note : notes_on(answer.cluster, routes)) fmt::print(stderr, "note: {}\n", note);
+  if (is_prose(context) && !options.choice.max_loss && !options.inputs.model.input.empty() && !options.question.is_given &&
+      answer.cluster.nodes.size() > 1 && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
+    print_note(context, "with a video as --input, --max-loss 3% also tries int8, JPEG, H.264 and a bottleneck");
+  if (!options.plan_out.empty()) fmt::print(stderr, "wrote {}\n", options.plan_out);
+  return {};
+}
+
+Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice& choice) {
+  const bool is_front = !choice.question.pareto.empty();
+  if (is_front && (choice.with_pairs || !options.plan_out.empty()))
+    CLI::refuse("--pareto",
+                "produces several plans, so --pairs and --plan-out do not apply; to write one of them, plan again with its "
+                "values as --limit");
+  if (!options.video.empty()) {
+    const auto bytes = parse_bytes(options.video);
+    if (!bytes || *bytes == 0)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("--video '{}': expected bytes per frame, such as 20kB", printable(options.video))};
+    choice.video_bytes = *bytes;
+  }
+  TIDELINE_TRY(Cluster idle, cluster_to_plan(context, options));
+  TIDELINE_TRY(choice.loads, loads_of(context, options.question, idle));
+  PlanInputArguments arguments = options.inputs;
+  arguments.compares_host = !is_front;
+  arguments.find_profiles = profile_finder(caller_of(context), options);
+  // With a profile, the sample image is not read.
+  const bool has_profile = !arguments.profiles.empty() || std::any_of(idle.nodes.begin(), idle.nodes.end(),
+                                                                      [](const Node& node) { return !node.profile.empty(); });
+  // Nodes that measure a model without its noise get the sample. Given profiles and --measure-here send nothing.
+  const Status used = has_profile && arguments.model.input.empty()
+                          ? check_noise_is_used(arguments.model.model, arguments.model.config)
+                          : use_config_beside(caller_of(context), arguments.model);
+  if (!used)
+    arguments.find_profiles = [used](const auto&...) -> Result<std::vector<std::string>> {
+      return with_context(used.error(), "cannot profile on the nodes");
+    };
+  std::unique_ptr<LiveInput> live;
+  if (const std::string& input = options.inputs.model.input;
+      is_live_input(input) && !series::names_readings(input) && !reads_sound(input, arguments.model.config)) {
+    TIDELINE_TRY(live, LiveInput::open({.address = input}, StepBar(context).control()));
+    arguments.model.input = live->first();
+    if (!camera::is_video_file(input))
+      caller_of(context).note(
+          "exact plans assume the size of the first frame; if that is dark or empty, give a typical image as --input");
+  }
+  std::optional<FoundConfig> found;
+  std::optional<GroupInPlan> group;
+  if (!has_profile) {
+    TIDELINE_TRY(group, find_group(context, arguments, idle, options.cluster));
+    TIDELINE_TRY(found, FoundConfig::find(caller_of(context), arguments.model));
+  }
+  std::optional<LoadedModel> loaded;
+  if (choice.planner == "min-cut") {
+    if (is_front) CLI::refuse("--planner", "min-cut optimises one --objective: remove --pareto");
+    if (arguments.model.model.empty()) CLI::refuse("--planner", "min-cut needs a MODEL");
+  }
+  if (choice.planner == "min-cut" || choice.max_loss) {
+    arguments.model.known_chains = known_chains(idle, arguments.profiles, "");
+    TIDELINE_TRY(loaded, load_model(arguments.model, StepBar(context).control()));
+  }
+  if (choice.max_loss)
+    TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, *loaded, choice, caller_of(context)));
+  TIDELINE_TRY(PlanAnswer answer, choose_plan(choice, arguments, loaded ? &*loaded : nullptr, idle, StepBar(context).control()));
+  if (group && answer.why_not.empty() && answer.front.empty()) answer.inputs.notes.push_back(group->text(answer));
+  return answer;
+}
+
+Result<PlanAnswer> plan_table(const Context& context, const Options& options, PlanChoice choice) {
+  TIDELINE_TRY(const Table table, read_table(options.table));
+  TIDELINE_TRY(choice.loads, loads_of(options.question, table.devices));
+  choice.over_walks = options.question.is_given || options.question.has_loads();
+  return choose_plan(choice, table, context.interrupted);
+}
+
+Status plan(Context& context, const Options& options) {
+  PlanChoice choice = options.choice;
+  choice.question = options.question.question;
+  choice.keep_on_source = options.question.keep_on_source;
+  if (!choice.compare.empty() && !choice.question.pareto.empty())
+    CLI::refuse("--compare", "needs a single plan to compare with: remove --pareto");
+  TIDELINE_CHECK_OK(check_overview_options(options, choice));
+  const bool is_table = !options.table.empty();
+  const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty();
+  if (!is_table && !has_model)
+    CLI::refuse("MODEL", "give a MODEL and its --cluster FILE (docs/formats/cluster.md), or a --table");
+  if (is_table && has_model) CLI::refuse("--table", "plan either a MODEL or a --table, not both");
+  if (is_table && choice.question.tolerance)
+    CLI::refuse("--tolerance", "needs a MODEL: a table states the accuracy loss of its own codecs");
+  if (is_table && !options.video.empty()) CLI::refuse("--video", "needs a MODEL: a table has its input_bytes");
+  if (is_table && !choice.result_to.empty())
+    CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
+  if (is_table && choice.tiles != "auto" && choice.tiles != "off") CLI::refuse("--tiles", "needs a MODEL: a table has no image");
+  if (is_table && !options.plan_out.empty()) CLI::refuse("--plan-out", "needs a MODEL: a table has no plan file");
+  TIDELINE_TRY(const PlanAnswer answer, is_table ? plan_table(context, options, choice) : plan_model(context, options, choice));
+  if (!answer.why_not.empty()) return print_why_not(context, answer);
+  if (!answer.front.empty()) {
+    TIDELINE_CHECK_OK(print_front(context, options.question, answer));
+  } else {
+    if (!options.plan_out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.plan_out, write_plan(answer.plan)));
+    TIDELINE_CHECK_OK(write_plan_files(context, options.question, answer));
+    if (options.shows_overview())
+      TIDELINE_CHECK_OK(print_overview(context, answer, choice.lossy.get()));
+    else
+      print_plan(context, answer);
+  }
+  return is_table ? Status() : print_notes(context, options, answer);
+}
+
+}  // namespace
+
+void add_plan_command(CLI::App& app, Context& context) {
+  CLI::App* command = app.add_subcommand("plan", "Find the best placement for each part of a model, and explain it");
+  const auto options = std::make_shared<Options>();
+  add_model_options(*command, options->inputs.model);
+  command->get_option("model")->required(false);
+  command
+      ->add_option("--cluster", options->cluster,
+                   "Cluster file with the nodes and links (docs/formats/cluster.md); default: this machine")
+      ->type_name("FILE");
+  add_two_machine_options(*command, options->machines);
+  options->entry = kAtPlan;
+  options->choice = {.with_candidates = true, .with_routes = true, .with_changes = true};
+  add_task_options(*command, *options);
+  command->add_option("--planner", options->choice.planner, "One of " + planner_names())->type_name("NAME");
+  command->add_flag("--pairs,--all", options->choice.with_pairs, "Also list the best cut for each pair of nodes");
+  command
+      ->add_option(
+          "--compare", options->choice.compare,
+          "Evaluate your own plan with the same cost model (repeatable): a plan file or, with --table, the output of -o json")
+      ->type_name("FILE")
+      ->further([](const std::string& word) { return word.ends_with(".json"); })
+      ->take_all();
+  command
+      ->add_option("--video", options->video,
+                   "Also consider sending the camera's compressed video, at this size per frame (bit rate divided by the "
+                   "analysed frame rate), such as 20kB")
+      ->type_name("BYTES");
+  command->add_option("--plan-out", options->plan_out, "Write the plan, for `tideline run --plan`")->type_name("FILE");
+  command
+      ->add_option("--table", options->table,
+                   "Plan a table of measured times instead of a model (docs/internals/formats/table.md)")
+      ->type_name("FILE");
+  add_question_options(*command, options->question);
+  add_front_options(*command, options->question);
+  const auto privately = add_private_plan_options(*command);
+  add_output_option(*command, context, true);
+  command->footer(
+      "Each candidate is shown with its cost breakdown and the change that would make it win (docs/internals/what-if.md).\n"
+      "The verdict is \"do not split\" when running everything on one node is best.\n"
+      "MODEL is optional when every node has a profile. The exit code is 4 if no placement fits the memory limits.\n\n"
+      "Examples:\n"
+      "  tideline plan det.onnx --input street.mp4 --bandwidth 1Mbit/s --slowdown 8 --max-loss 3%\n"
+      "  tideline plan det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --plan-out det.plan.json\n"
+      "  tideline plan --profile det.profile.json --cluster home.yaml -o json\n"
+      "  tideline plan det.onnx --profile camera=pi.profile.json --profile server=xeon.profile.json --cluster home.yaml\n"
+      "  tideline plan --profile det.profile.json --cluster home.yaml --out figures      (site.svg, bars.svg)\n"
+      "  tideline plan --profile det.profile.json --cluster home.yaml --report plan.html\n"
+      "  tideline plan --profile det.profile.json --cluster home.yaml --tolerance 0.01 --plan-out det.plan.json\n"
+      "  tideline plan branchy-alexnet.onnx --config branchy-alexnet.yaml --cluster home.yaml --objective accuracy --limit "
+      "latency=10ms\n"
+      "  tideline plan --profile det.profile.json --cluster home.yaml --compare mine.plan.json\n"
+      "  tideline plan --table examples/tables/alexnet.json\n"
+      "  tideline plan --table examples/tables/site.json --objective energy --limit latency=200ms\n"
+      "  tideline plan --table examples/tables/site.json --pareto latency,energy,accuracy");
+  add_trust_option(*command, context);
+  on_run(*command, context, [&context, options, command, privately]() -> Status {
+    TIDELINE_CHECK_OK(check_private_flags(*command, *options, {"--cuts", "--public-out", "--weights-out"}));
+    for (const std::string flag : {"--server", "--dealer", "--public-out", "--weights-out"})
+      if (!options->is_private && command->get_option(flag)->count() > 0)
+        return Error{ErrorCode::kInvalidArgument, flag + " needs --private"};
+    if (!options->is_private && !privately->cuts.empty()) CLI::refuse("--cuts", "needs --private; `run` places by hand");
+    TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
+    if (options->is_private) return plan_privately(context, *privately, *options);
+    return plan(context, *options);
+  });
+}
+
+}  // namespace tideline::app

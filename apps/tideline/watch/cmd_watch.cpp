@@ -1,0 +1,508 @@
+// tideline watch: a model on cameras, sound or readings, as the fleet of a lasting or a temporary site.
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "commands.h"
+#include "control/api/site_profiles.h"
+#include "control/launch/fleet_load.h"
+#include "control/tasks/fleet_models.h"
+#include "control/watch/model_choice.h"
+#include "control/watch/site_store.h"
+#include "core/base/backoff.h"
+#include "core/base/text.h"
+#include "core/endpoints/camera_address.h"
+#include "core/endpoints/sink_options.h"
+#include "core/platform/temp_folder.h"
+#include "fleet/fleet_up.h"
+#include "models/autoconfig/reading.h"
+#include "models/load/config_lookup.h"
+#include "models/load/configured.h"
+#include "net/authority/folder.h"
+#include "net/http/security.h"
+#include "options/device_option.h"
+#include "options/model_options.h"
+#include "options/site_options.h"
+#include "options/task_options.h"
+#include "options/trust_option.h"
+#include "planning/task/options.h"
+#include "runtime/camera/first_frame.h"
+#include "runtime/sound/sound_input.h"
+
+namespace tideline::app {
+namespace {
+
+struct WatchArguments {
+  std::string model;
+  std::vector<std::string> sources;
+  std::string config;
+  TaskSpec task{.entry = kAtWatch};
+  double max_rate_hz = 5;
+  bool has_rate = false;
+  double tolerance = 0;
+  std::string save;
+  std::string site;
+  std::string home_assistant;
+  std::string device;
+  PageArguments page;
+  FleetPlanArguments plan;
+
+  const std::string& lasting_folder() const { return site.empty() ? save : site; }
+};
+
+std::string absolute_path_of(const std::string& path) {
+  std::error_code ignored;
+  return path.empty() ? path : std::filesystem::absolute(path, ignored).string();
+}
+
+std::string pace_text(const watch::Pace& pace) {
+  return fmt::format("{:g} frames/s per source, deadline {:g} s", pace.rate_hz, pace.deadline.count() / 1e3);
+}
+
+// `config`: the model.yaml that will be used; empty: one for images will be inferred.
+Status settle_kind_of_input(const WatchArguments& arguments, watch::Site& site, const std::string& config) {
+  TIDELINE_TRY(const Configured configured, configure({.config = config}));
+  const auto& signal = configured.signal;
+  const std::string_view taken = !signal ? "images" : signal->is_sound() ? "sound" : "readings";
+  for (const watch::Source& source : site.sources)
+    if (const std::string_view sent = source.has_readings                   ? "readings"
+                                      : reads_sound(source.address, config) ? "sound"
+                                                                            : "images";
+        sent != taken)
+      return Error{ErrorCode::kInvalidArgument,
+                   config.empty() || site.files.contains(watch::kConfigFile)
+                       ? fmt::format("{} has {}: give --config a model.yaml with such an input section (docs/formats/model.md)",
+                                     source.shown, sent)
+                       : fmt::format("{} has {}, but the input section of {} is for {}", source.shown, sent,
+                                     printable(config, 400), taken)};
+  if (taken == "readings" && (site.task.camera_timeout || !site.task.hwaccel.empty()))
+    return Error{ErrorCode::kInvalidArgument, "--camera-timeout and --hwaccel need a camera or a video"};
+  if (taken == "sound" && arguments.has_rate)
+    return Error{ErrorCode::kInvalidArgument, "sound has a fixed rate: leave out --rate, or set `hop` in model.yaml"};
+  site.has_images = !signal;
+  if (taken == "sound") site.pace.rate_hz = site.fixed_rate_hz = signal->rate / signal->hop;
+  return {};
+}
+
+// A frame of the first source that sends one. The coordinator keeps trying the others.
+Result<std::string> sample_frame(const Context& context, const watch::Site& site) {
+  for (const watch::Source& source : site.sources) {
+    auto frame = camera::first_frame(
+        {.address = source.address, .timeout = site.task.camera_timeout.value_or(camera::kDefaultTimeout), .logs = false},
+        StepBar(context).control());
+    if (frame) return std::move(frame->bytes);
+    if (frame.error().code != ErrorCode::kDisconnected || &source == &site.sources.back())
+      return with_context(frame.error(), source.task);
+    print_note(context, fmt::format("{}: {}", source.task, printable(frame.error().message, 400)));
+  }
+  return Error{ErrorCode::kInvalidArgument, "no source given"};
+}
+
+Result<std::string> inferred_config(const Context& context, const watch::Site& site, const std::string& photo) {
+  auto reading = read_a_model(site.model, {.photo = photo, .shapes = {}}, context.interrupted);
+  if (!reading) return with_context(reading.error(), "the model needs a model.yaml (--config), and none could be generated");
+  if (site.has_default_detector)
+    watch::set_default_thresholds(*reading);
+  else
+    print_note(context, fmt::format("treating {} as {}; `tideline init` explains these settings", printable(reading->model, 200),
+                                    printable(summary(*reading), 400)));
+  if (!reading->config.output || reading->config.output->steps.empty())
+    for (const std::string& note : reading->notes) print_note(context, printable(note, 400));
+  return write_model_yaml(*reading);
+}
+
+// A fleet file takes the number of blocks, and no name.
+Status count_kept_blocks(const Context& context, const ModelArguments& model, TaskSpec& task) {
+  for (auto& [option, text] : task.texts) {
+    if (option->feature != Feature::kKeepOnSource) continue;
+    TIDELINE_TRY(const LoadedModel loaded,
+                 load_model(fleet::arguments_of({.file = model.model, .config = model.config, .input = model.input}),
+                            caller_of(context).control));
+    std::vector<std::string> names;
+    for (const Block& block : loaded.chain.blocks) names.push_back(block.name);
+    Question question;
+    TIDELINE_CHECK_OK(keep_blocks(text, names, question));
+    text = std::to_string(question.keep_on_source.value_or(0));
+  }
+  return {};
+}
+
+// The pace depends on the nodes' speeds, so this waits for those that have never been measured.
+Result<fleet::LoadedFleet> load_when_measured(const Context& context, site::Host& host, double profile_seconds) {
+  const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
+  TIDELINE_TRY(const fleet::Fleet parsed, host.load_fleet(context.interrupted));
+  Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));
+  for (std::string awaited;;) {
+    TIDELINE_TRY(fleet::LoadedFleet loaded, load_fleet_to_run(silent, parsed, fleet::Profiling::kToStart, profile_seconds));
+    const auto lacking = std::ranges::find_if(loaded.pending, [](const auto& model) { return !model.needed_nodes.empty(); });
+    if (lacking == loaded.pending.end()) return loaded;
+    const std::string& node = parsed.cluster.nodes[lacking->needed_nodes.front()].name;
+    if (std::exchange(awaited, node) != node)
+      print_note(context, fmt::format("waiting for node '{}', which is unreachable", node));
+    if (context.interrupted.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "interrupted"};
+  }
+}
+
+// The profile stays beside the cluster file, where the coordinator finds it.
+Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
+                                 site::Host& host) {
+  print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
+  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, host, arguments.plan.profile_seconds));
+  const double rate_hz = site.fixed_rate_hz > 0 ? site.fixed_rate_hz : arguments.max_rate_hz;
+  TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, rate_hz, site.fixed_deadline));
+  if (pace.rate_hz >= site.fixed_rate_hz) return pace;
+  return Error{ErrorCode::kInfeasible,
+               fmt::format("the model takes {:g} windows of sound a second, and this machine sustains {:g} for each source",
+                           site.fixed_rate_hz, pace.rate_hz)};
+}
+
+// As after `| head -1`.
+bool has_lost_its_only_reader(const fleet::FleetView& view) {
+  if (!view.site || view.sinks.size() != 1 || std::ranges::none_of(view.site->answers, answers::is_standard_output)) return false;
+  pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
+  return ::poll(&output, 1, 0) > 0;
+}
+
+Status supervise(Context& context, site::Host& host, const OwnedFleet& fleet, watch::Site site) {
+  const std::string folder = host.folder().value_or("");
+  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(host.fleet_file(), 400));
+  watch::Supervisor supervisor(std::move(site), std::chrono::steady_clock::now());
+  return run_owned_fleet(context, host, fleet, [&](const fleet::FleetView& view) -> Result<FleetStep> {
+    const double rate_hz = supervisor.site().pace.rate_hz;
+    TIDELINE_TRY(const FleetStep step, supervisor.step(view, std::chrono::steady_clock::now()));
+    if (fleet.page.address == "off" && has_lost_its_only_reader(view)) return FleetStep::kStop;
+    if (step != FleetStep::kReload) return step;
+    const watch::Pace& pace = supervisor.site().pace;
+    // A full disk must not end the site.
+    if (const auto stored = watch::store_pace(folder, pace); !stored || !*stored) {
+      print_note(context, "the rates stay as they are: " + (stored ? "they have been edited" : stored.error().message));
+      supervisor.keep_pace();
+      return FleetStep::kContinue;
+    }
+    print_note(context,
+               fmt::format("{}: changing to {}",
+                           pace.rate_hz > rate_hz ? "there is spare capacity" : "not all sources fit any more", pace_text(pace)));
+    return step;
+  });
+}
+
+Status print_site_notes(const Context& context, const Result<std::vector<std::string>>& notes) {
+  if (!notes) return notes.error();
+  for (const std::string& note : *notes) print_note(context, note);
+  return {};
+}
+
+// Everything of the command line but the models. Wrong flags should not wait for a download and a measurement.
+Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
+  if (arguments.model == "-" || arguments.config == "-")
+    return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
+  for (const std::string& source : arguments.sources)
+    if (arguments.model.empty() && watch::names_model(source, true))
+      return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
+  // The dashboard shows its events.
+  TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents, Feature::kFleetTask}));
+  for (const auto& [option, text] : arguments.task.texts) {
+    if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
+      return Error{ErrorCode::kInvalidArgument,
+                   "--limit takes only leakage here: admission sets the others for all sources together"};
+    if (arguments.sources.empty() && option->feature != Feature::kEvents && option->feature != Feature::kLatency)
+      return Error{ErrorCode::kInvalidArgument,
+                   "options of tasks apply to the sources on the command line, which has none; edit the site's fleet.yaml"};
+  }
+  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant));
+  TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
+  TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
+  site.config = absolute_path_of(arguments.config);
+  site.task = arguments.task;
+  if (const auto deadline = site.task.choice.question.limits.of(Objective::kLatency)) site.fixed_deadline = Millis(*deadline);
+  site.tolerance = arguments.tolerance;
+  if (features_of(site.task).has(Feature::kLossyCodec) != (site.tolerance > 0))
+    return Error{ErrorCode::kInvalidArgument,
+                 "a lossy --codec and --tolerance need each other, as in --codec fp16 --tolerance 0.01"};
+  std::string& leakage_file = site.task.choice.question.limits.leakage_file;
+  leakage_file = absolute_path_of(leakage_file);
+  site.task.cluster = absolute_path_of(site.task.cluster);
+  if (!site.task.cluster.empty()) {
+    TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
+    const Node& source = cluster.nodes[static_cast<std::size_t>(cluster.source)];
+    if (source.tier == Tier::kDevice) TIDELINE_CHECK_OK(check_task(site.task, {Feature::kEvents, Feature::kDeviceSource}));
+    site.node = source.name;
+  }
+  if (arguments.device != "cpu") site.device = arguments.device;
+  TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
+  if (const std::string& address = arguments.page.address; !address.empty() && address != "off" && !arguments.site.empty())
+    if (const auto parsed = parse_address(address); !parsed) return with_context(parsed.error(), "--dashboard");
+  return site;
+}
+
+Status set_first_model(const Context& context, const std::string& word, watch::Site& site) {
+  if (word.empty()) {
+    for (const watch::Source& source : site.sources)
+      if (source.has_readings || reads_sound(source.address, site.config))
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("{} has no images, so it needs a model: tideline watch MODEL SOURCE{}", source.shown,
+                                 source.has_readings ? ". `tideline train --anomaly FILE.csv --out MODEL` makes one" : "")};
+    print_note(context, watch::kDefaultDetectorNote);
+    site.has_default_detector = true;
+  }
+  TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(word, caller_of(context).control));
+  site.model = model.file;
+  site.model_name = model.name;
+  site.pinned = model.pinned;
+  if (!site.config.empty() || !model.pinned.empty()) return {};
+  const ConfigLookup found = find_config(model.file, model.config);
+  if (!found.noise) print_note(context, found.noise.error().message);
+  site.config = absolute_path_of(found.file);
+  if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
+  return {};
+}
+
+Status set_second_model(const Context& context, TaskSpec::Second& then) {
+  if (then.model.empty()) return {};
+  TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(then.model, caller_of(context).control));
+  then.config = then.config.empty() ? model.config : absolute_path_of(then.config);
+  // Its configuration is inferred from the other files of its repository.
+  then.model = then.config.empty() && !model.pinned.empty() ? model.pinned : model.file;
+  return {};
+}
+
+// Supplies the sample frame and a missing model.yaml, and leaves a draft in `folder` that can be measured.
+Status complete_draft(const Context& context, const WatchArguments& arguments, watch::Site& site, const std::string& folder) {
+  const std::string config = site.config.empty() ? site::path_in(folder, watch::kConfigFile) : site.config;
+  const auto supply_config = [&](const std::string& photo) -> Status {
+    if (site.config.empty() && !site.files.contains(watch::kConfigFile)) {
+      TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site, photo));
+    }
+    return watch::write_draft(folder, site);
+  };
+  const bool is_sound = camera::is_sound_only(site.sources.front().address);
+  if (is_sound) TIDELINE_CHECK_OK(supply_config(""));
+  TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, is_sound ? config : site.config));
+  const std::string sample = site.has_images ? site::path_in(folder, watch::kSampleFile) : "";
+  if (site.has_images) {
+    TIDELINE_TRY(site.files[watch::kSampleFile], sample_frame(context, site));
+    TIDELINE_CHECK_OK(watch::write_draft(folder, site));
+    TIDELINE_CHECK_OK(supply_config(sample));
+  }
+  TIDELINE_CHECK_OK(count_kept_blocks(context, {.model = site.model, .config = config, .input = sample}, site.task));
+  return watch::write_draft(folder, site);
+}
+
+// Where an explicit --history-days keeps the visits of a run without --site. Empty: they end with the run.
+Result<std::string> lasting_history(const Context& context, const WatchArguments& arguments, const watch::Site& site) {
+  if (arguments.page.history_days.value_or(0) == 0 || arguments.page.address == "off") return std::string();
+  if (!arguments.save.empty()) return site::path_in(arguments.save, site::kFleetFile) + ".state.visits";
+  const char* const state = std::getenv("XDG_STATE_HOME");
+  const char* const home = std::getenv("HOME");
+  const std::string base = state != nullptr && *state == '/' ? state : home != nullptr ? site::path_in(home, ".local/state") : "";
+  if (!base.starts_with('/')) return Error{ErrorCode::kInvalidArgument, "--history-days needs --site, or the variable HOME"};
+  std::set<std::string> sources;
+  for (const watch::Source& source : site.sources)
+    sources.insert(fmt::format("{} {} {} {}", source.task, source.address, source.shown, fmt::join(source.keys, " ")));
+  const std::string folder = site::path_in(base, "tideline/history");
+  TIDELINE_CHECK_OK(authority::make_private_folder(folder));
+  const std::string file = site::path_in(folder, watch::fingerprint(fmt::format("{}", fmt::join(sources, "\n"))) + ".visits");
+  print_note(context, "the visits of these sources are kept in " + printable(file, 400));
+  return file;
+}
+
+Status save_site(const Context& context, const WatchArguments& arguments, watch::Site site, const std::string& draft) {
+  const std::string& folder = arguments.lasting_folder();
+  site.max_rate_hz = site.fixed_rate_hz > 0 ? 0 : arguments.max_rate_hz;
+  TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site)));
+  print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
+                                  printable(folder, 400)));
+  if (arguments.site.empty() || !site.task.cluster.empty()) return {};
+  // Without them the model is measured again.
+  std::error_code ignored;
+  std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
+                        profiles_folder(site::path_in(folder, site::kClusterFile)), ignored);
+  print_note(context,
+             fmt::format("to add a machine: tideline fleet invite {} --listen ADDRESS_OF_THIS_MACHINE", printable(folder, 400)));
+  return {};
+}
+
+// Measures a new site in a temporary folder, and runs it there unless it is for --site.
+Status start_new_site(Context& context, const WatchArguments& arguments, watch::Site site) {
+  for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
+  if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
+  TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(set_second_model(context, site.task.then));
+  if (!arguments.lasting_folder().empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.lasting_folder(), site));
+  TIDELINE_TRY(const TempFolder temporary, TempFolder::make("tideline-watch"));
+  // The dashboard takes its title from this name.
+  const std::string draft = site::path_in(temporary.path(), "watch");
+  TIDELINE_CHECK_OK(complete_draft(context, arguments, site, draft));
+  TIDELINE_TRY(const auto host, open_host(context, site::path_in(draft, site::kFleetFile)));
+  host->ignore_running_node();
+  TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, *host));
+
+  for (const watch::Source& source : site.sources)
+    print_note(context, fmt::format("task {} reads {}", source.task, source.shown));
+  print_note(context,
+             pace_text(site.pace) +
+                 (site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
+  if (!arguments.lasting_folder().empty()) TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
+  if (!arguments.site.empty()) return {};
+  TIDELINE_CHECK_OK(watch::write_draft(draft, site));
+  TIDELINE_TRY(const std::string history, lasting_history(context, arguments, site));
+  return supervise(context, *host, {.page = arguments.page, .plan = arguments.plan, .history_file = history}, std::move(site));
+}
+
+// Applies the command line to the existing site of --site.
+Status update_site(const Context& context, const WatchArguments& arguments, watch::Site site) {
+  const std::string& folder = arguments.site;
+  if (site::is_running(folder))
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("the site is already running; `tideline fleet down {}` stops it", printable(folder, 400))};
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(site::path_in(folder, site::kFleetFile)));
+  if (!arguments.model.empty()) TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(set_second_model(context, site.task.then));
+  ModelArguments model = fleet::arguments_of(fleet.models.front());
+  if (!site.model.empty()) model.model = site.model;
+  if (!site.config.empty()) model.config = site.config;
+  TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, model.config));
+  TIDELINE_CHECK_OK(count_kept_blocks(context, model, site.task));
+  if (arguments.has_rate) site.max_rate_hz = arguments.max_rate_hz;
+  // A broken file must not replace the site's copy, nor a mistyped address become a task.
+  const auto verify = [&]() -> Status {
+    fleet::Fleet next = fleet;
+    next.models.front().file = model.model;
+    next.models.front().config = model.config;
+    if (!site.model.empty() || !site.config.empty()) TIDELINE_CHECK_OK(fleet::load_model_of(next, 0, caller_of(context).control));
+    for (const watch::Source& source : site.sources)
+      if (site.has_images && std::ranges::count(fleet.tasks, source.task, &fleet::FleetTask::name) == 0)
+        TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
+    return {};
+  };
+  return print_site_notes(context, watch::extend_site(folder, site, verify));
+}
+
+Status run_site(Context& context, const WatchArguments& arguments) {
+  const std::string file = site::path_in(arguments.site, site::kFleetFile);
+  TIDELINE_TRY(const site::Settings settings, site::read_settings(arguments.site));
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
+  // From the start, so that a machine can be added without a restart.
+  if (!context.credentials && fleet.cluster.nodes.size() == 1 && site::own_node_in(fleet.cluster, settings) != nullptr)
+    TIDELINE_CHECK_OK(site::create_trust(arguments.site, settings.own_node));
+  TIDELINE_TRY(const auto host, open_host(context, file));
+  OwnedFleet owned{.page = arguments.page, .plan = arguments.plan, .is_temporary = false};
+  owned.page.edits_by_default = true;
+  const fleet::FleetTask& first = fleet.tasks.front();
+  watch::Site site{.pace = {.rate_hz = first.rate_hz, .deadline = first.deadline},
+                   .has_images = !fleet.models.front().input.empty(),
+                   .node = fleet.cluster.nodes[static_cast<std::size_t>(fleet.cluster.source)].name,
+                   .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
+                   .max_rate_hz = settings.max_rate_hz};
+  if (settings.is_deadline_fixed) site.fixed_deadline = first.deadline;
+  Status ended = supervise(context, *host, owned, site);
+  if (ended || ended.error().code != ErrorCode::kInfeasible || site.fixed_rate_hz > 0) return ended;
+  // A coordinator does not start with a rate that is out of reach, as after a move to a slower machine.
+  WatchArguments stored = arguments;
+  stored.max_rate_hz = settings.max_rate_hz;
+  TIDELINE_TRY(site.pace, measure_pace(context, stored, site, *host));
+  TIDELINE_TRY(const bool is_stored, watch::store_pace(arguments.site, site.pace));
+  if (!is_stored) return ended;
+  print_note(context, "the stored rate does not fit: changing to " + pace_text(site.pace));
+  return supervise(context, *host, owned, std::move(site));
+}
+
+// Only options that have worked are stored: a refused one would stop every later start.
+void store_accepted_options(const Context& context, WatchArguments& arguments) {
+  site::Texts options = options_to_store(arguments.page);
+  // With --save, the dashboard's address and login concern this run only.
+  if (arguments.site.empty()) std::erase_if(options, [](const auto& option) { return !option.first.starts_with("history"); });
+  arguments.page.on_accepted = [&context, options, folder = arguments.lasting_folder()] {
+    return print_site_notes(context, watch::store_dashboard(folder, options));
+  };
+}
+
+Status run_watch(Context& context, WatchArguments arguments) {
+  if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
+    arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
+  const bool resumes = !arguments.site.empty() && site::is_site(arguments.site);
+  if (!resumes && !arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{0} has a fleet, but is no site: run it with `tideline fleet up {0}`",
+                                                          printable(arguments.site, 400))};
+  if (!resumes && arguments.sources.empty())
+    CLI::refuse("SOURCE", arguments.site.empty() ? "name a camera, a file or a broker, or resume a site with --site DIR"
+                                                 : fmt::format("there is no site in {} yet; name a source to create it",
+                                                               printable(arguments.site, 400)));
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
+  if (!arguments.lasting_folder().empty()) store_accepted_options(context, arguments);
+  TIDELINE_CHECK_OK(resumes ? update_site(context, arguments, std::move(site))
+                            : start_new_site(context, arguments, std::move(site)));
+  return arguments.site.empty() ? Status() : run_site(context, arguments);
+}
+
+}  // namespace
+
+void add_watch_command(CLI::App& app, Context& context) {
+  CLI::App& command = *app.add_subcommand("watch", "Run a model on cameras, videos, sound or readings, with a dashboard");
+  const auto arguments = std::make_shared<WatchArguments>();
+  command.add_option("model", arguments->model, "ONNX file, hf:OWNER/NAME or model folder (default: a detector from the hub)")
+      ->type_name("MODEL");
+  command
+      .add_option(
+          "sources", arguments->sources,
+          "Cameras (rtsp://.., http://.., /dev/video0), video files, sound, or readings (a .csv file, mqtt://HOST/TOPIC). "
+          "NAME=SOURCE names one")
+      ->type_name("SOURCE");
+  command
+      .add_option("--site", arguments->site, "Keep configuration, models and history in this folder, or resume the site in it")
+      ->type_name("DIR");
+  command
+      .add_option("--home-assistant", arguments->home_assistant,
+                  "Publish to Home Assistant through this MQTT broker: [USER:PASSWORD@]HOST[:PORT]")
+      ->type_name("BROKER");
+  command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
+      ->type_name("FILE");
+  command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
+      ->type_name("FILE");
+  add_trust_option(command, context);
+  add_task_options(command, arguments->task);
+  // The model and the source may follow an option that takes several values.
+  command.get_option("--events")->further([](const std::string&) { return false; });
+  for (const char* list : {"--zone", "--limit"})
+    command.get_option(list)->further([](const std::string& word) { return CLI::has_equals(word) && !watch::is_source(word); });
+  command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
+  command
+      .add_option("--tolerance", arguments->tolerance,
+                  "Error allowed for a lossy --codec, as a fraction of the largest output value")
+      ->check(CLI::Range(0.0, 1.0))
+      ->type_name("SHARE");
+  add_rate_option(
+      command, arguments->max_rate_hz,
+      "Frames, or windows of readings, per second for each source; lowered to what this machine sustains (default: 5)");
+  command.add_option("--save", arguments->save, "Write a new site to this folder, but run without it. No file is overwritten")
+      ->type_name("DIR")
+      ->excludes("--site");
+  add_device_option(command, arguments->device)->excludes("--cluster");
+  add_page_option(command, arguments->page);
+  add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
+                     "Approximate time of the background profiling");
+  command.footer(
+      "Runs until Ctrl-C, or until all videos have ended (docs/start/first-camera.md).\n"
+      "Examples:\n"
+      "  tideline watch door=rtsp://192.0.2.31/stream --site home --home-assistant 192.0.2.40\n"
+      "  tideline watch --site home\n"
+      "  tideline watch yolov8n.onnx clip.mp4 --events -\n"
+      "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");
+  on_run(command, context, [&context, &command, arguments] {
+    // As from an unset shell variable.
+    for (const char* flag : {"--site", "--home-assistant"})
+      if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
+    arguments->has_rate = command.get_option("--rate")->count() > 0;
+    return run_watch(context, *arguments);
+  });
+}
+
+}  // namespace tideline::app
