@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/box_overlap.h"
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -33,13 +34,6 @@ struct TrueBox {
   std::int64_t label = 0;
   double x1 = 0, y1 = 0, x2 = 0, y2 = 0;
 };
-
-double overlap(const TrueBox& a, const TrueBox& b) {
-  const double width = std::min(a.x2, b.x2) - std::max(a.x1, b.x1), height = std::min(a.y2, b.y2) - std::max(a.y1, b.y1);
-  if (width <= 0 || height <= 0) return 0;
-  const double common = width * height;
-  return common / ((a.x2 - a.x1) * (a.y2 - a.y1) + (b.x2 - b.x1) * (b.y2 - b.y1) - common);
-}
 
 // "class cx cy w h" in parts of the picture; more numbers are the corners of an outline.
 Result<std::vector<TrueBox>> read_boxes(const std::string& path) {
@@ -119,9 +113,10 @@ void judge(std::vector<TrueBox> truth, const std::vector<TrueBox>& found, WayTri
   trial.all += truth.size();
   for (const TrueBox& box : found) {
     const auto best = std::max_element(truth.begin(), truth.end(), [&](const TrueBox& a, const TrueBox& b) {
-      return (a.label == box.label ? overlap(a, box) : 0) < (b.label == box.label ? overlap(b, box) : 0);
+      return (a.label == box.label ? intersection_over_union(a, box) : 0) <
+             (b.label == box.label ? intersection_over_union(b, box) : 0);
     });
-    if (best != truth.end() && best->label == box.label && overlap(*best, box) >= kCovered) {
+    if (best != truth.end() && best->label == box.label && intersection_over_union(*best, box) >= kCovered) {
       ++trial.right;
       truth.erase(best);
     } else {

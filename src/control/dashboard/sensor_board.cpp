@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cmath>
 #include <limits>
 #include <utility>
@@ -10,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/dashboard/limits.h"
+#include "core/base/characters.h"
 #include "net/results/result_json.h"
 #include "runtime/sinks/value_states.h"
 
@@ -26,8 +26,7 @@ void append_point(SensorCurve& curve, const SensorCurve::Point& point) {
 }
 
 bool contains_in_any_case(std::string_view text, std::string_view part) {
-  const auto is_same = [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); };
-  return part.empty() || std::search(text.begin(), text.end(), part.begin(), part.end(), is_same) != text.end();
+  return lower_case(text).find(lower_case(part)) != std::string::npos;
 }
 
 }  // namespace

@@ -8,9 +8,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/characters.h"
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/base/trim.h"
 #include "core/platform/files.h"
 
 namespace tideline {
@@ -26,11 +28,7 @@ using TraceRow = std::map<std::string, std::string, std::less<>>;  // without em
 Error bad_trace(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // Without the spaces and quotes that spreadsheets add.
-std::string bare(std::string_view cell) {
-  constexpr std::string_view kAround = " \t\"";
-  const std::size_t first = cell.find_first_not_of(kAround);
-  return first == std::string_view::npos ? "" : std::string(cell.substr(first, cell.find_last_not_of(kAround) + 1 - first));
-}
+std::string bare(std::string_view cell) { return std::string(trim(cell, " \t\"")); }
 
 std::optional<double> plain_number(std::string_view text) {
   double value = 0;
@@ -41,8 +39,7 @@ std::optional<double> plain_number(std::string_view text) {
 Result<std::vector<std::string>> read_header(const std::vector<std::string>& cells) {
   std::vector<std::string> columns;
   for (const std::string& cell : cells) {
-    std::string column = bare(cell);
-    std::ranges::transform(column, column.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    std::string column = lower_case(bare(cell));
     if (!column.empty() &&
         (std::ranges::find(kTraceColumns, column) == kTraceColumns.end() || std::ranges::count(columns, column) > 0))
       return bad_trace(fmt::format("unknown or repeated column '{}'; the first line names columns out of {}", printable(column),

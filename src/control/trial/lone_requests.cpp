@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "control/trial/quantile.h"
+#include "core/base/quantile.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_variants.h"
 
@@ -79,9 +79,10 @@ std::vector<LoneRequest> LoneRequestMeter::measured() const {
   {
     const MutexLock lock(mutex_);
     for (const auto& [kind, samples] : samples_)
-      of_kind[kind] = {.gateway = Millis(quantile(samples.gateway_ms, 0.5)),
-                       .cloud = Millis(quantile(samples.cloud_ms, 0.5)),
-                       .rest = Millis(quantile(samples.own_ms, 0.5) + quantile(samples.send_ms, kLinksFree))};
+      of_kind[kind] = {.gateway = Millis(quantile(samples.gateway_ms, 0.5, QuantileRule::kNearestRank)),
+                       .cloud = Millis(quantile(samples.cloud_ms, 0.5, QuantileRule::kNearestRank)),
+                       .rest = Millis(quantile(samples.own_ms, 0.5, QuantileRule::kNearestRank) +
+                                      quantile(samples.send_ms, kLinksFree, QuantileRule::kNearestRank))};
   }
   std::vector<LoneRequest> alone;
   for (const MeteredSource& source : sources_) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cerrno>
 #include <filesystem>
 #include <utility>
@@ -13,6 +12,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
 
@@ -77,8 +77,7 @@ class Listing {
 }  // namespace
 
 bool is_left_by_computer(std::string_view name) {
-  std::string small(name);
-  std::transform(small.begin(), small.end(), small.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  const std::string small = lower_case(name);
   return name.starts_with('.') || name.starts_with("~$") ||
          std::find(kComputersNames.begin(), kComputersNames.end(), small) != kComputersNames.end();
 }

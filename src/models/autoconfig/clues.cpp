@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/base/yaml.h"
@@ -19,12 +20,6 @@ namespace {
 
 // Keras' layers are named after their network; more of them say nothing new.
 constexpr std::size_t kOpsRead = 48;
-
-std::string small_letters(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
-  return text;
-}
 
 bool is_side(std::int64_t dim) { return dim == kUnknownDim || (dim > 4 && dim <= limits::kImageSideMax); }
 bool is_colour(std::int64_t dim) { return dim == 1 || dim == 3; }
@@ -142,7 +137,7 @@ void compare_sizes(const Graph& graph, Clues& clues) {
 }  // namespace
 
 bool DeclaredOutput::is_named(std::initializer_list<std::string_view> words) const {
-  const std::string name = small_letters(spec.name);
+  const std::string name = lower_case(spec.name);
   return std::ranges::any_of(words, [&](std::string_view word) { return name.find(word) != std::string::npos; });
 }
 
@@ -194,7 +189,7 @@ bool Clues::is_ultralytics() const {
 bool Clues::declares_rtdetr() const {
   // Older exporters write no `head`. The description is "Ultralytics NAME model trained on PATH".
   const std::string_view head = metadata("head"), description = metadata("description");
-  const std::string name = small_letters(std::string(head.empty() ? description.substr(0, description.find(" model")) : head));
+  const std::string name = lower_case(head.empty() ? description.substr(0, description.find(" model")) : head);
   return is_ultralytics() && (name.find("rtdetr") != std::string::npos || name.find("rt-detr") != std::string::npos);
 }
 
@@ -225,7 +220,7 @@ Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
   // The backbone decides the normalisation of DEIMv2.
   if (std::ranges::any_of(graph.ops, [](const Op& op) { return op.name.find("dinov3") != std::string::npos; }))
     clues.words += " dinov3";
-  clues.words = small_letters(std::move(clues.words));
+  clues.words = lower_case(clues.words);
   find_labels(clues);
   compare_sizes(graph, clues);
   return clues;

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "models/autoconfig/reading.h"
 
@@ -22,9 +23,7 @@ std::string word(const std::string& text) {
   const bool is_letter =
       !text.empty() && ((text.front() >= 'a' && text.front() <= 'z') || (text.front() >= 'A' && text.front() <= 'Z'));
   constexpr std::array<std::string_view, 9> kMeanings{"true", "false", "yes", "no", "null", "on", "off", "y", "n"};
-  std::string small = text;
-  std::transform(small.begin(), small.end(), small.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
+  const std::string small = lower_case(text);
   if (is_letter && text.back() != ' ' && std::all_of(text.begin(), text.end(), is_plain) &&
       std::find(kMeanings.begin(), kMeanings.end(), small) == kMeanings.end())
     return text;

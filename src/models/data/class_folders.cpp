@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <unordered_map>
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/user_folder.h"
@@ -29,8 +29,7 @@ std::string joined(std::span<const std::string> names) {
 bool is_part_of_data(std::string_view name) {
   constexpr std::array<std::string_view, 10> kParts{"train", "training", "test",       "testing", "val",
                                                     "valid", "validate", "validation", "eval",    "dev"};
-  std::string small(name);
-  std::transform(small.begin(), small.end(), small.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  const std::string small = lower_case(name);
   return std::find(kParts.begin(), kParts.end(), small) != kParts.end();
 }
 

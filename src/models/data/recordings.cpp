@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cmath>
 #include <filesystem>
 #include <functional>
@@ -11,6 +10,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -30,11 +30,6 @@ constexpr std::size_t kRecordingsMax = 1'000'000;
 // Overlapping windows multiply a recording; a hop of 1 must end in a message, not in the out-of-memory killer.
 constexpr Bytes kWindowsBytesMax = Bytes{2} << 30;
 constexpr float kNoLabel = -1;
-
-std::string in_lower_case(std::string text) {
-  std::ranges::transform(text, text.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return text;
-}
 
 std::string quoted_names(std::span<const std::string> names) {
   return printable(fmt::format("'{}'", fmt::join(names, "', '")), 400);
@@ -117,7 +112,7 @@ class WindowWalk {
     std::vector<std::string> names;
     for (UserEntry& entry : *entries) {
       if (entry.is_folder) continue;
-      const std::string ending = in_lower_case(std::filesystem::path(entry.name).extension().string());
+      const std::string ending = lower_case(std::filesystem::path(entry.name).extension().string());
       (std::ranges::count(kEndings, ending) > 0 ? names : other_files_).push_back(std::move(entry.name));
     }
     if (names.empty()) return data_error(fmt::format("'{}' has no {} file", printable(top, 400), fmt::join(kEndings, " or ")));
@@ -167,7 +162,7 @@ class WindowWalk {
     if (target_.kind == TargetKind::kAnomaly) {
       constexpr std::array<std::string_view, 7> kNormal{"", "0", "0.0", "0,0", "false", "no", "normal"};
       constexpr std::array<std::string_view, 6> kAnomalous{"1", "1.0", "1,0", "true", "yes", "anomaly"};
-      const std::string word = in_lower_case(label);
+      const std::string word = lower_case(label);
       if (std::ranges::count(kNormal, word) > 0) return 0.0F;
       if (std::ranges::count(kAnomalous, word) > 0) return 1.0F;
       return data_error(fmt::format("{}:{}: '{}' is '{}'; expected 1 for an anomaly and 0 otherwise", printable(path, 400),

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/box_overlap.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 
@@ -16,12 +17,6 @@ namespace {
 
 constexpr unsigned kIouThresholds = 10;
 constexpr int kRecallSteps = 100;
-
-double iou_of(const ClassBox& a, const ClassBox& b) {
-  const double shared =
-      std::max(0.0, std::min(a.x2, b.x2) - std::max(a.x1, b.x1)) * std::max(0.0, std::min(a.y2, b.y2) - std::max(a.y1, b.y1));
-  return shared > 0 ? shared / ((a.x2 - a.x1) * (a.y2 - a.y1) + (b.x2 - b.x1) * (b.y2 - b.y1) - shared) : 0;
-}
 
 }  // namespace
 
@@ -57,7 +52,7 @@ void BoxAccuracy::add(const std::vector<ClassBox>& labelled, std::vector<ClassBo
   for (const ClassBox& box : found) {
     std::multimap<double, std::size_t, std::greater<>> by_overlap;
     for (std::size_t i = 0; i < labelled.size(); ++i)
-      if (const double iou = iou_of(box, labelled[i]); iou >= 0.5 && labelled[i].class_id == box.class_id)
+      if (const double iou = intersection_over_union(box, labelled[i]); iou >= 0.5 && labelled[i].class_id == box.class_id)
         by_overlap.emplace(iou, i);
     Match match{.score = box.score};
     for (unsigned threshold = 0; threshold < kIouThresholds; ++threshold) {

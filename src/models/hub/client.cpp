@@ -11,6 +11,7 @@
 #include "core/base/characters.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "core/base/trim.h"
 #include "core/http_client/url.h"
 #include "core/platform/files.h"
 
@@ -37,12 +38,6 @@ Result<std::chrono::seconds> timeout_from(const char* variable, std::chrono::sec
   return std::chrono::seconds(std::min(seconds, kTimeoutSecondsMax));
 }
 
-std::string without_spaces(std::string value) {
-  constexpr std::string_view kSpaces = " \t\r\n";
-  value.erase(value.find_last_not_of(kSpaces) + 1);
-  return value.erase(0, value.find_first_not_of(kSpaces));
-}
-
 bool is_refusal(ErrorCode code) {
   using enum ErrorCode;
   return code == kUnauthenticated || code == kPermissionDenied || code == kNotFound || code == kCorrupt;
@@ -61,7 +56,7 @@ std::string stored_token_path() {
 
 std::string environment_value(const char* name) {
   const char* const found = std::getenv(name);
-  return without_spaces(found == nullptr ? "" : found);
+  return std::string(trim(found == nullptr ? "" : found));
 }
 
 std::string user_cache_folder() {
@@ -100,7 +95,7 @@ Status Client::read_token(bool is_safe_to_send) {
   const bool has_login = !http_client::parse_url(endpoint_).value_or(http_client::Url()).user.empty();
   if (token_.empty() && is_safe_to_send && !ignores_file && !has_login)
     if (const auto text = read_file(stored_token_path(), kTokenFileBytesMax)) {
-      token_ = without_spaces(*text);
+      token_ = trim(*text);
       token_file_ = printable(stored_token_path(), 400);
     }
   if (std::ranges::none_of(token_, [](char each) { return each <= ' ' || each > '~'; })) return {};

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <string_view>
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/image/image.h"
 #include "core/platform/user_folder.h"
@@ -21,8 +21,7 @@ constexpr std::size_t kNamedMax = 100;
 bool is_called_picture(std::string_view name) {
   constexpr std::array<std::string_view, 14> kEndings{".jpg", ".jpeg", ".jfif", ".jpe",  ".png",  ".webp", ".gif",
                                                       ".bmp", ".tif",  ".tiff", ".heic", ".heif", ".avif", ".jp2"};
-  std::string small(name);
-  std::transform(small.begin(), small.end(), small.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  const std::string small = lower_case(name);
   return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view ending) { return small.ends_with(ending); });
 }
 

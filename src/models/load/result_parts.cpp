@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <initializer_list>
 
 #include <fmt/ranges.h>
 
+#include "core/base/characters.h"
 #include "core/base/text.h"
 
 namespace tideline {
@@ -19,9 +19,9 @@ bool is_among(std::string_view word, std::initializer_list<std::string_view> wor
   return std::ranges::find(words, word) != words.end();
 }
 
-bool mentions(std::string name, std::initializer_list<std::string_view> words) {
-  for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-  return std::ranges::any_of(words, [&](std::string_view word) { return name.find(word) != std::string::npos; });
+bool mentions(std::string_view name, std::initializer_list<std::string_view> words) {
+  const std::string small = lower_case(name);
+  return std::ranges::any_of(words, [&](std::string_view word) { return small.find(word) != std::string::npos; });
 }
 
 // The dimensions behind the batch that are longer than 1.

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/box_overlap.h"
 #include "models/output/box_matches.h"
 #include "models/output/boxes.h"
 #include "models/output/floats.h"
@@ -51,10 +52,7 @@ std::vector<std::vector<Box>> boxes_by_picture(const TensorView& tensor) {
 float same_class_overlap(const Box& a, const Box& b) {
   if (a.label != b.label) return 0;
   if (a.x1 == b.x1 && a.y1 == b.y1 && a.x2 == b.x2 && a.y2 == b.y2) return 1;
-  const float common =
-      std::max(0.0F, std::min(a.x2, b.x2) - std::max(a.x1, b.x1)) * std::max(0.0F, std::min(a.y2, b.y2) - std::max(a.y1, b.y1));
-  const float all = (a.x2 - a.x1) * (a.y2 - a.y1) + (b.x2 - b.x1) * (b.y2 - b.y1) - common;
-  return all > 0 ? common / all : 0;
+  return intersection_over_union(a, b);
 }
 
 // Greedy: each box takes the free partner that overlaps it most.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/base/trim.h"
 #include "core/platform/files.h"
 
 namespace tideline::authority {
@@ -10,11 +11,10 @@ namespace tideline::authority {
 std::string format_token(const Token& token) { return fmt::format("{}{}.{}", kTokenPrefix, token.authority.hex(), token.secret); }
 
 Result<Token> parse_token(std::string_view text) {
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf", kSpace = " \t\r\n";
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   constexpr std::size_t kDigits = 2 * kSecretBytes;
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  text.remove_prefix(std::min(text.size(), text.find_first_not_of(kSpace)));
-  text = text.substr(0, text.find_last_not_of(kSpace) + 1);
+  text = trim(text);
   if (!text.starts_with(kTokenPrefix))
     return Error{ErrorCode::kInvalidArgument, "not a join token; create one with `tideline trust token`"};
   text.remove_prefix(kTokenPrefix.size());

@@ -5,8 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/base/trim.h"
 
 namespace tideline::http {
 namespace {
@@ -14,8 +16,6 @@ namespace {
 constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::string_view kMultipart = "multipart/form-data";
 constexpr std::string_view kUrlEncoded = "application/x-www-form-urlencoded";
-
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
 Error bad_form(std::string message) { return {ErrorCode::kInvalidArgument, "[http] " + std::move(message)}; }
 
@@ -96,15 +96,9 @@ Status read_parts(std::string_view content_type, std::string_view body, std::vec
 
 }  // namespace
 
-std::string_view trimmed(std::string_view text) {
-  const auto first = text.find_first_not_of(" \t");
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
+std::string_view trimmed(std::string_view text) { return trim(text, " \t"); }
 
-bool is_same_word(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) { return lower(x) == lower(y); });
-}
+bool is_same_word(std::string_view a, std::string_view b) { return a.size() == b.size() && lower_case(a) == lower_case(b); }
 
 std::optional<std::string> parameter_of(std::string_view value, std::string_view name) {
   std::size_t at = value.find(';');

@@ -11,6 +11,7 @@
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/base/trim.h"
 #include "core/base/yaml.h"
 #include "core/platform/files.h"
 
@@ -19,12 +20,6 @@ namespace {
 
 // Signed tokens reach several kilobytes.
 constexpr std::uint64_t kTokenFileBytesMax = 64 << 10;
-
-std::string without_margins(std::string text) {
-  constexpr std::string_view kSpaces = " \t\r\n";
-  text.erase(text.find_last_not_of(kSpaces) + 1);
-  return text.erase(0, text.find_first_not_of(kSpaces));
-}
 
 Result<std::string> read_base64(const YamlNode& node) {
   TIDELINE_TRY(std::string text, node.text_or(""));
@@ -117,7 +112,7 @@ Result<Credentials> service_account(const std::string& folder) {
   Credentials credentials{.server = "https://" + to_string(*address)};
   credentials.authority.file = folder + "/ca.crt";
   credentials.token.file = folder + "/token";
-  if (const auto name = read_file(folder + "/namespace", limits::kNameBytesMax)) credentials.name_space = without_margins(*name);
+  if (const auto name = read_file(folder + "/namespace", limits::kNameBytesMax)) credentials.name_space = trim(*name);
   return credentials;
 }
 
@@ -146,7 +141,7 @@ Result<std::string> read_token(const FileOrData& token) {
   if (!token.file.empty()) {
     TIDELINE_TRY(text, read_file(token.file, kTokenFileBytesMax));
   }
-  text = without_margins(std::move(text));
+  text = std::string(trim(text));
   if ((text.empty() && !token.empty()) || std::ranges::any_of(text, [](char each) { return each <= ' ' || each > '~'; }))
     return Error{ErrorCode::kInvalidArgument, "[kube] the token is empty, or contains characters that no token has"};
   return text;

@@ -147,7 +147,6 @@ TEST(MemoryBench, WorkingSetsAscendAndEverythingIsMeasured) {
 }
 
 TEST(Samples, QuartilesAndDrift) {
-  EXPECT_EQ(quantile({4, 1, 3, 2, 5}, 0.25), 2);
   EXPECT_EQ(typical({4, 1, 3, 2, 5}), 2);
   EXPECT_EQ(half_quartiles({4, 1, 3, 2, 5}), 1);
   EXPECT_EQ(median_of({4, 1, 3, 2, 5}), 3);

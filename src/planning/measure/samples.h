@@ -5,8 +5,6 @@
 
 namespace tideline {
 
-// Linear between the two nearest. REQUIRES: !values.empty(), 0 <= q <= 1.
-double quantile(std::vector<double> values, double q);
 // REQUIRES: !values.empty().
 double median_of(std::vector<double> values);
 // The lower quartile: low enough that a neighbour's burst does not show, not the minimum, which says more about luck the more

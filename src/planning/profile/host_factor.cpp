@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/quantile.h"
+
 namespace tideline {
 namespace {
 
@@ -12,12 +14,6 @@ namespace {
 constexpr Millis kPredictedMin{0.05};
 // Predictions are good to a few percent; a tenth is no reason to move anything.
 constexpr double kNotable = 1.15;
-
-double quantile(std::vector<double> values, double q) {
-  std::sort(values.begin(), values.end());
-  const auto at = static_cast<std::size_t>(q * static_cast<double>(values.size() - 1) + 0.5);
-  return values[at];
-}
 
 struct Sum {
   std::string node;
@@ -36,9 +32,9 @@ std::vector<HostFactor> host_factors(std::span<const StageTime> stages) {
     auto sum = std::find_if(sums.begin(), sums.end(), [&](const Sum& known) { return known.node == stage.node; });
     if (sum == sums.end()) sum = sums.insert(sums.end(), Sum{.node = stage.node});
     sum->predicted += stage.predicted;
-    sum->median_ms += quantile(stage.measured_ms, 0.5);
-    sum->low_ms += quantile(stage.measured_ms, 0.25);
-    sum->high_ms += quantile(stage.measured_ms, 0.75);
+    sum->median_ms += quantile(stage.measured_ms, 0.5, QuantileRule::kNearest);
+    sum->low_ms += quantile(stage.measured_ms, 0.25, QuantileRule::kNearest);
+    sum->high_ms += quantile(stage.measured_ms, 0.75, QuantileRule::kNearest);
   }
   std::vector<HostFactor> factors;
   for (const Sum& sum : sums) {

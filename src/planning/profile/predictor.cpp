@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/quantile.h"
 #include "core/base/text.h"
 #include "planning/profile/kernel_features.h"
 #include "planning/profile/memory_time.h"
@@ -135,11 +136,6 @@ bool has_empty_kernels(const Calibration& calibration) {
                      [](const OperatorSample& sample) { return sample.kind == kEmptyKernelsKind; });
 }
 
-double quantile_of(std::vector<double> values, double q) {
-  std::sort(values.begin(), values.end());
-  return values[static_cast<std::size_t>(q * static_cast<double>(values.size() - 1))];
-}
-
 }  // namespace
 
 std::vector<std::string_view> predictor_names() { return {kKernelsName, kNeurosurgeonName}; }
@@ -157,7 +153,7 @@ Millis start_of_runs(const Calibration& calibration, const EngineOverhead& overh
       left -= overhead.kernel + std::max(kernel.time - overhead.profiled, kernel.time * kKernelShareMin);
     beyond.push_back(left.count());
   }
-  return Millis(beyond.empty() ? 0 : std::max(0.0, quantile_of(beyond, 0.5)));
+  return Millis(beyond.empty() ? 0 : std::max(0.0, quantile(beyond, 0.5, QuantileRule::kLower)));
 }
 
 // `start` is left at 0.
@@ -182,7 +178,7 @@ EngineOverhead near_overhead(const Calibration& calibration) {
     for (const SampleKernel& kernel : sample.kernels) clock += kernel.time;
     if (!sample.kernels.empty()) profiled_times.push_back(clock.count() / static_cast<double>(sample.kernels.size()));
   }
-  const Millis profiled(profiled_times.empty() ? 0 : quantile_of(profiled_times, 0.5));
+  const Millis profiled(profiled_times.empty() ? 0 : quantile(profiled_times, 0.5, QuantileRule::kLower));
   const double determinant = a11 * a22 - a12 * a12;
   // One length of chain says nothing of both: it all is the run's.
   if (determinant <= 1e-9 * a11 * a22) return {Millis(a11 > 0 ? b1 / a11 : 0), Millis(0), profiled};
@@ -272,11 +268,11 @@ PredictorError predictor_error(const Predictor& predictor, const Calibration& ca
     if (time >= kWholeCorrection) longer.push_back(sample.time / time);
   }
   if (predicted.empty()) return {};
-  if (!longer.empty()) error.factor = quantile_of(longer, 0.5);
+  if (!longer.empty()) error.factor = quantile(longer, 0.5, QuantileRule::kLower);
   std::vector<double> errors;
   for (const auto& [time, ratio] : predicted) errors.push_back(std::abs(ratio * correction(error, time) - 1));
-  error.median = quantile_of(errors, 0.5);
-  error.p90 = quantile_of(errors, 0.9);
+  error.median = quantile(errors, 0.5, QuantileRule::kLower);
+  error.p90 = quantile(errors, 0.9, QuantileRule::kLower);
   error.count = errors.size();
   return error;
 }

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/quantile.h"
 #include "planning/schedule/random.h"
 
 namespace tideline::sim {
@@ -230,14 +231,6 @@ Status check(const Instance& instance, const std::vector<std::uint32_t>& layers,
   return {};
 }
 
-double quantile(std::vector<float>& values, double q) {
-  if (values.empty()) return 0;
-  const auto at = static_cast<std::ptrdiff_t>(
-      std::min(static_cast<double>(values.size() - 1), std::floor(q * static_cast<double>(values.size()))));
-  std::nth_element(values.begin(), values.begin() + at, values.end());
-  return values[static_cast<std::size_t>(at)];
-}
-
 // The streams of every server, in the order of the tasks.
 std::vector<std::vector<Stream>> streams_of(const Instance& instance, const std::vector<std::uint32_t>& layers,
                                             const SimulateOptions& options) {
@@ -286,16 +279,16 @@ void summarise(SimulatedLatencies& result, std::vector<Totals>& totals) {
     for (double* sum : {&task.mean_s, &task.over_limit_share, &task.compute_wait_s, &task.compute_s, &task.link_wait_s,
                         &task.transfer_s, &task.cloud_s})
       *sum /= std::max(1.0, count);
-    task.median_s = quantile(total.latencies, 0.5);
-    task.p99_s = quantile(total.latencies, 0.99);
+    task.median_s = quantile_in_place(total.latencies, 0.5, QuantileRule::kNextRank);
+    task.p99_s = quantile_in_place(total.latencies, 0.99, QuantileRule::kNextRank);
     if (task.over_limit_share > 0.01) ++result.tasks_over_limit;
     all.insert(all.end(), total.latencies.begin(), total.latencies.end());
     result.tasks.push_back(task);
   }
   result.samples = all.size();
   result.over_limit_share = all.empty() ? 0 : over / static_cast<double>(all.size());
-  result.median_s = quantile(all, 0.5);
-  result.p99_s = quantile(all, 0.99);
+  result.median_s = quantile_in_place(all, 0.5, QuantileRule::kNextRank);
+  result.p99_s = quantile_in_place(all, 0.99, QuantileRule::kNextRank);
 }
 
 }  // namespace

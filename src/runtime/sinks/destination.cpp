@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/address.h"
+#include "core/base/characters.h"
 #include "core/base/hash.h"
 #include "core/base/text.h"
 
@@ -22,12 +23,6 @@ std::string short_hash(std::initializer_list<std::string> parts, std::size_t dig
   std::string text;
   for (const std::string& part : parts) text += fmt::format("{}:{}", part.size(), part);
   return sha256(text).hex().substr(0, digits);
-}
-
-std::string lower_case(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char each) { return static_cast<char>(std::tolower(each)); });
-  return text;
 }
 
 // An address that cannot be expanded is refused when its sink is opened.

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "control/tasks/task_source.h"
-#include "control/trial/quantile.h"
+#include "core/base/quantile.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/stealing_admission.h"
@@ -54,9 +54,9 @@ void add_latencies(const FleetTask& task, const std::vector<double>& latencies_m
   figures.late =
       static_cast<std::uint64_t>(std::ranges::count_if(latencies_ms, [&](double ms) { return ms > task.deadline.count(); }));
   figures.requests = latencies_ms.size() + figures.dropped;
-  figures.median_ms = quantile(latencies_ms, 0.5);
-  figures.p95_ms = quantile(latencies_ms, 0.95);
-  figures.p99_ms = quantile(latencies_ms, 0.99);
+  figures.median_ms = quantile(latencies_ms, 0.5, QuantileRule::kNearestRank);
+  figures.p95_ms = quantile(latencies_ms, 0.95, QuantileRule::kNearestRank);
+  figures.p99_ms = quantile(latencies_ms, 0.99, QuantileRule::kNearestRank);
 }
 
 // These tasks share nothing with the others.
