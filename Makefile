@@ -3,6 +3,7 @@
 #   make test    the quick tier: unit, property, agreement and compatibility tests, and an end-to-end run of each main job
 #   make test-all   both tiers;  make test-rest  only the second, which needs libtorch and a browser
 #   make test-full  test-all, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes
+#   make docs    the manual as searchable HTML, in build/docs
 #   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
@@ -16,7 +17,7 @@
 # Without training (and its libtorch): make test-all CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
 .PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
-.PHONY: test-all test-rest no-unity test-previous check-release
+.PHONY: test-all test-rest no-unity test-previous check-release docs
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
@@ -79,6 +80,11 @@ test-full: test-all
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run
 	@tests/kubernetes/run
+
+docs:
+	@tools/setup docs
+	@/usr/bin/python3 -B -m mkdocs build
+	@echo "Open build/docs/index.html in a browser."
 
 package:
 	$(if $(filter-out $(NATIVE) arm64,$(ARCHITECTURES)),$(error this machine can build packages for $(sort $(NATIVE) arm64) only))
@@ -145,4 +151,4 @@ tidy:
 
 clean:
 	rm -rf build/release build/package build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
-	rm -rf build/no-unity build/released build/check-release
+	rm -rf build/no-unity build/released build/check-release build/docs

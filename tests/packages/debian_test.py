@@ -46,7 +46,7 @@ class Checks(Case):
         self.assertEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1"])
         for name in ("third-party/onnxruntime/ThirdPartyNotices.txt", "third-party/fonts-dejavu-core/copyright", "tideline.1.gz",
                      "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera", "doc/tideline/SECURITY.md",
-                     "doc/tideline/LICENSE"):
+                     "doc/tideline/LICENSE", "doc/tideline/html/index.html", "doc/tideline/html/search_index.js"):
             self.assertIn(name, files)
         self.assertNotIn("torch", run("dpkg-deb", "--field", package, "Depends"))
         self.assertIn("libavdevice", run("dpkg-deb", "--field", package, "Recommends"))
