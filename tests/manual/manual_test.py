@@ -90,13 +90,15 @@ class Manual(unittest.TestCase):
         self.assertIn('id="a-new-page-quokkas"', text)
         self.assertIn("<code>on|off</code>", text)
         self.assertRegex(text, r"<ol> <li> <p>The first step, whose sentence ends with 94\. It goes on\.</p> "
-                               r"<pre><code>tideline --quokka on </code></pre> </li> <li> <p>The second step\.</p> <ul> <li>A detail")
+                               r"<pre><code>tideline --quokka on </code></pre> </li> "
+                               r"<li> <p>The second step\.</p> <ul> <li>A detail")
 
     def search(self, query):
         """Returns the addresses of the results, as a browser shows them."""
         address = f"{(self.manual / 'search.html').as_uri()}?{urllib.parse.urlencode({'q': query})}"
-        page = subprocess.run([os.environ.get("TIDELINE_CHROMIUM", "chromium"), "--headless", "--no-sandbox",
-                               "--disable-background-networking", f"--user-data-dir={self.checkout}/browser", "--dump-dom", address],
+        offline = ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND"]
+        page = subprocess.run([os.environ.get("TIDELINE_CHROMIUM", "chromium"), "--headless", "--no-sandbox", *offline,
+                               f"--user-data-dir={self.checkout}/browser", "--dump-dom", address],
                               check=True, capture_output=True, text=True).stdout
         return addresses(re.search(r'<ol id="results">.*</ol>', page, re.S)[0])
 

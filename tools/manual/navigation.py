@@ -36,8 +36,8 @@ def entries(index: str, pages: list[str]) -> list[dict[str, object]]:
     for page, heading in headings.items():
         if page not in LEADING:
             sections.setdefault(heading, []).append(page)
-    return [*({title: page} for page, title in LEADING.items() if page in pages),
-            *({heading: section} for heading, section in sections.items())]
+    leading = {title: page for page, title in LEADING.items() if page in pages}
+    return [{title: content} for title, content in [*leading.items(), *sections.items()]]
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:

@@ -36,7 +36,8 @@ def listing(path: Path) -> str:
     if path.is_file():
         body = block(path)
     else:
-        body = "\n".join(f"## {file.name}\n\n{block(file)}" for file in sorted(path.iterdir()) if file.suffix in LISTED_IN_FOLDERS)
+        files = sorted(file for file in path.iterdir() if file.suffix in LISTED_IN_FOLDERS)
+        body = "\n".join(f"## {file.name}\n\n{block(file)}" for file in files)
     return f"is_listing: true\n\n# {path.relative_to(ROOT)}\n\n{body}"
 
 
