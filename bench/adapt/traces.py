@@ -31,7 +31,7 @@ def faster_link(link: Json, speed: float) -> Json:
 def read_site(model: Model, speed: float) -> Json:
     """The traces' cluster, `speed` times as fast. Its file has one flow mapping per node and link."""
     entries = [{key: value.strip('"') for key, value in re.findall(r"(\w+): ([^,}]+)", line)}
-               for line in (TRACES / "site.yaml").read_text().splitlines() if line.startswith("  - {")]
+               for line in (TRACES / "cluster.yaml").read_text().splitlines() if line.startswith("  - {")]
     return {"nodes": [node | {"threads": 1, "slowdown": model.slowdown(float(node["slowdown"]) * TRACE_MODEL_MS / speed)}
                       for node in entries if "name" in node],
             "links": [faster_link(link, speed) for link in entries if "from" in link]}

@@ -1,6 +1,6 @@
 # Each topic under watch/ is a sensor with windows of its own. See README.md.
 version: 1
-cluster: site.yaml
+cluster: cluster.yaml
 models:
   - {name: exercises, file: trained/model.onnx, config: trained/model.yaml}
 events:

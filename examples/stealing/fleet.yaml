@@ -1,7 +1,7 @@
 # tideline zoo squeezenet -o examples/stealing/squeezenet.onnx
 # tideline local fleet examples/stealing/fleet.yaml --duration 20s --verify --simulate
 version: 1
-cluster: site.yaml
+cluster: cluster.yaml
 models:
   - {name: net, file: squeezenet.onnx}
 tasks:

@@ -156,10 +156,10 @@ class Adapt(unittest.TestCase):
         folder = pathlib.Path(__file__).resolve().parents[2] / "examples" / "traces"
         traces = sorted(folder.glob("*.csv"))
         self.assertEqual(len(traces), 5)
-        shutil.copy(folder / "site.yaml", self.folder)
+        shutil.copy(folder / "cluster.yaml", self.folder)
         for trace in traces:
             shutil.copy(trace, self.folder)
-            self.tideline(f"local run site.yaml model.onnx --profile profile.json --trace {trace.name} "
+            self.tideline(f"local run cluster.yaml model.onnx --profile profile.json --trace {trace.name} "
                           "--cuts 0,0 -n 1 --warmup 0")
 
     def test_it_starts_without_the_server(self):

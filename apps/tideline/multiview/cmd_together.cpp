@@ -169,8 +169,8 @@ void add_together_command(CLI::App& app, Context& context) {
   command.footer(
       "Each device sends class scores. If the combined result is not confident enough, the devices also send 1-bit features.\n"
       "Examples:\n"
-      "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --input views/\n"
-      "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --cameras door --rate 2 --events seen.jsonl\n"
+      "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster cluster.yaml --input views/\n"
+      "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster cluster.yaml --cameras door --rate 2 --events seen.jsonl\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
   add_trust_option(command, context);
   on_run(command, context, [&context, &command, arguments]() -> Status {

@@ -46,7 +46,7 @@ void add_privacy_command(CLI::App& app, Context& context) {
       "JSON: the file that --out gets (docs/formats/leakage.md).\n"
       "Examples:\n"
       "  tideline privacy resnet18.onnx --config resnet18.yaml --data photos --report privacy.html\n"
-      "  tideline plan resnet18.onnx --config resnet18.yaml --input photo.jpg --cluster site.yaml --limit leakage=0.5");
+      "  tideline plan resnet18.onnx --config resnet18.yaml --input photo.jpg --cluster cluster.yaml --limit leakage=0.5");
   on_run(command, context, [&context, arguments] { return prepare_privacy(context, *arguments); });
 }
 

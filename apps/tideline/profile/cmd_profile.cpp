@@ -540,7 +540,7 @@ void add_profile_command(CLI::App& app, Context& context) {
   command->footer(
       "Examples:\n"
       "  tideline profile resnet50.onnx --out pi.profile.json\n"
-      "  tideline profile resnet50.onnx --cluster site.yaml --node gw1\n"
+      "  tideline profile resnet50.onnx --cluster cluster.yaml --node gw1\n"
       "  tideline profile resnet50.onnx --predict pi.calibration.json --out pi.profile.json\n"
       "  tideline profile det.onnx --shape x=1,3,640,640 --threads 2 --check\n"
       "  tideline profile det.onnx --shape x=1,3,640,640 --codecs fp16,int8,int8c --out pi.profile.json\n"

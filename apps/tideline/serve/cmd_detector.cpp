@@ -129,7 +129,7 @@ void add_detector_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline detector yolov8n.onnx --config yolov8n.yaml\n"
       "  tideline detector --models /var/lib/tideline/models --allow-uploads --listen ipc:///run/frigate/detector\n"
-      "  tideline detector yolov8n.onnx --cluster site.yaml --trust /etc/tideline/trust");
+      "  tideline detector yolov8n.onnx --cluster cluster.yaml --trust /etc/tideline/trust");
   on_run(*command, context, [arguments, &context] { return run_detector(*arguments, context); });
 }
 

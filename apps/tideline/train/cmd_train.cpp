@@ -142,7 +142,7 @@ constexpr const char* kExample =
     "  tideline train --forecast power meter.csv --horizon 6 --out meter\n"
     "  tideline train resnet18.onnx --new-head photos --out pets          (photos/cat/*.jpg, photos/dog/*.jpg)\n"
     "  tideline train examples/train/fedavg.yaml --out trained\n"
-    "  tideline train gateways.yaml --cluster site.yaml --out trained     (in it: workers: [gateway-1, gateway-2])\n"
+    "  tideline train gateways.yaml --cluster cluster.yaml --out trained     (in it: workers: [gateway-1, gateway-2])\n"
     "  tideline train job.yaml --add-exit conv2.pool --out with-exit\n"
     "  tideline train --compare fedavg/report.json sync/report.json --out figures";
 
@@ -171,7 +171,7 @@ void add_local_train_command(CLI::App& local, Context& context) {
       "Examples:\n"
       "  tideline local train examples/train/fedavg.yaml --out trained\n"
       "  tideline local train examples/train/fedavg.yaml --bandwidth 5Mbit/s --rtt 30ms --slowdown 4\n"
-      "  tideline local train gateways.yaml --emulate site.yaml");
+      "  tideline local train gateways.yaml --emulate cluster.yaml");
   on_run(command, context, [&context, arguments] { return run_train(context, *arguments); });
 }
 

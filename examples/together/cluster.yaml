@@ -1,4 +1,4 @@
-# Six cameras, a gateway and a server. `tideline local up examples/together/site.yaml` starts them all on this host.
+# Six cameras, a gateway and a server. `tideline local up examples/together/cluster.yaml` starts them all on this host.
 version: 2
 nodes:
   - {name: camera-1, tier: device, address: "127.0.0.1:7431"}
