@@ -1,8 +1,7 @@
-"""The commands of the placement guide run as written, and the clusters and fleets that they write run."""
+"""The `place` commands solve or refuse an instance, and the clusters and fleets that they write run."""
 import json
 import os
 import pathlib
-import re
 import runpy
 import shlex
 import shutil
@@ -25,13 +24,6 @@ class Place(unittest.TestCase):
                               capture_output=True, text=True, timeout=300, check=False)
         self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
         return done.stdout if exit_code == 0 else done.stderr
-
-    def test_the_guide_shows_what_its_commands_print(self):
-        page = (SOURCE / "docs/guides/placement.md").read_text(encoding="utf-8")
-        examples = re.findall(r"```console\n\$ tideline (.*)\n([^`]*)```", page)
-        self.assertEqual(len(examples), 3)
-        for command, shown in examples:
-            self.assertEqual(self.tideline(command), shown)
 
     def test_an_infeasible_instance_names_its_constraint(self):
         self.assertIn("the limit on response_time is 10.0 ms", self.tideline(f"place {APP} {CITY} --limit response_time=10ms", 4))

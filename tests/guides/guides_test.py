@@ -1,4 +1,10 @@
-"""The README and the tutorials work as written: each finds the person in the photo. reader.py states what is substituted."""
+#!/usr/bin/python3 -B
+"""The README and the tutorials work as written, and each page shows what its commands print.
+
+reader.py states what is substituted. With --record, the commands plan with measured times and their output is written into the
+pages, which are then checked. Record on an idle machine. Further arguments select tests.
+"""
+import contextlib
 import json
 import pathlib
 import re
@@ -7,8 +13,9 @@ import tempfile
 import unittest
 
 import reader_files
+import transcripts
 from PIL import Image
-from reader import Reader, code_blocks
+from reader import ROOT, Reader, code_blocks
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
 from processes import frozen_costs  # noqa: E402
@@ -17,22 +24,22 @@ FIRST_MODEL = "docs/start/first-model.md"
 FIRST_CAMERA = "docs/start/first-camera.md"
 MQTT = "docs/guides/events-and-mqtt.md"
 RECORDERS = "docs/guides/recorders.md"
+SITES = "docs/guides/sites.md"
+FLEETS = "docs/guides/fleets.md"
+TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS}
+is_recording = False
 
 
-def keys_of(value):
-    if isinstance(value, dict):
-        return {key: keys_of(item) for key, item in value.items()}
-    # Only objects count: the length of `nodes` depends on the measured plan.
-    return [keys_of(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else None
-
-
-def setUpModule():
-    unittest.enterModuleContext(frozen_costs())
+@contextlib.contextmanager
+def new_reader():
+    with (contextlib.nullcontext() if is_recording else frozen_costs(), tempfile.TemporaryDirectory() as folder,
+          Reader(pathlib.Path(folder), is_recording) as reader):
+        yield reader
 
 
 class Guides(unittest.TestCase):
     def setUp(self):
-        self.reader = self.enterContext(Reader(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))))
+        self.reader = self.enterContext(new_reader())
         self.folder = self.reader.folder
 
     def command(self, pattern):
@@ -44,11 +51,6 @@ class Guides(unittest.TestCase):
     def assert_person(self, boxes, corners=("x1", "y1", "x2", "y2")):
         self.assertEqual([(box["label"], tuple(round(box[key]) for key in corners)) for box in boxes],
                          [("person", reader_files.PERSON)])
-
-    def assert_as_shown(self, page, actual):
-        """The page's JSON example has the same keys."""
-        (shown,) = [json.loads(body) for language, body in code_blocks(page) if language == "json"]
-        self.assertEqual(keys_of(actual), keys_of(shown))
 
     def assert_photo(self, path):
         with Image.open(path) as image:
@@ -76,6 +78,10 @@ class Guides(unittest.TestCase):
         self.first_model()
         self.reader.start_camera("viewer", "your password")
         self.first_camera()
+        self.reader.run("rm -r home")
+        self.reader.follow(SITES, only_recorded=True)
+        self.reader.follow(FLEETS, only_recorded=True)
+        self.reader.run("rm -r fleet.yaml.state*")
         self.reader.start_broker("192.0.2.40")
         self.mqtt()
         self.recorders()
@@ -89,8 +95,7 @@ class Guides(unittest.TestCase):
     def first_camera(self):
         self.reader.start_hub()
         self.reader.follow(FIRST_CAMERA)
-        events = [json.loads(line) for line in self.command("^tideline watch .*--events").lines()]
-        self.assert_as_shown(FIRST_CAMERA, events[0])
+        events = self.command("^tideline watch .*--events").events()
         self.assertEqual(events[0]["task"], "door")
         for event in events:
             self.assert_person(event["answer"]["boxes"])
@@ -109,7 +114,6 @@ class Guides(unittest.TestCase):
         self.assert_photo(next(self.folder.glob("snapshots/*.jpg")))
         state = self.command("^mosquitto_sub .*/state")
         self.assertEqual(json.loads(state.lines()[0]), {"count": 1, "seen": "person", "classes": {"person": 1}})
-        self.assert_as_shown(MQTT, json.loads(state.lines()[0]))
         subscribe = "mosquitto_sub -h 192.0.2.40 -t 'homeassistant/sensor/+/count/config' -C 1"
         discovery = self.reader.run(self.reader.localise(subscribe))
         self.assertIn(json.loads(discovery.lines()[0])["state_topic"], state.text.split())
@@ -124,8 +128,68 @@ class Guides(unittest.TestCase):
         for command in (self.command("^curl .*detection$"), self.command("^curl .*api_key")):
             response = json.loads(command.stdout.read_text())
             self.assert_person(response["predictions"], ("x_min", "y_min", "x_max", "y_max"))
-            self.assert_as_shown(RECORDERS, response)
+
+
+class Openings(unittest.TestCase):
+    def test_other_pages_show_what_their_commands_print(self):
+        """Each page is followed in a new checkout, with the files that its commands name."""
+        for path in sorted([ROOT / "README.md", *ROOT.glob("docs/**/*.md")]):
+            page = str(path.relative_to(ROOT))
+            found = transcripts.blocks(path.read_text())
+            commands = [line for block in found if block.options is not None for line, _ in block.commands()]
+            if commands and page not in TUTORIALS:
+                with self.subTest(page), new_reader() as reader:
+                    reader.enter_checkout()
+                    reader.install()
+                    words = " ".join(commands).split()
+                    for name in {word.rpartition("=")[2] for word in words} & reader_files.WRITERS.keys():
+                        reader_files.WRITERS[name](reader.folder / name)
+                    reader.follow(page, only_recorded=True)
+
+
+class Transcripts(unittest.TestCase):
+    TABLE = "task  latency  upload\n* door  9.90 ms  24 B\n1 task on time\n"
+
+    def stale(self, shown, output, *options):
+        return transcripts.stale_lines(shown, output, set(options))
+
+    def test_numbers_units_plurals_and_further_lines_do_not_count(self):
+        self.assertEqual(self.stale(self.TABLE, "a warning\ntask latency upload\ndoor 1.2 s 4.8 kB\n2 tasks on time\n"), [])
+
+    def test_a_renamed_column_counts(self):
+        self.assertEqual(self.stale(self.TABLE, self.TABLE.replace("upload", "traffic")), ["task  latency  upload"])
+
+    def test_a_verdict_may_differ_only_if_it_is_measured(self):
+        shown, output = "Split: 8 ms faster than everything on server.", "Do not split: everything on gateway is best."
+        self.assertEqual(self.stale(shown, output, "measured"), [])
+        self.assertEqual(self.stale(shown, output), [shown])
+
+    def test_exact_output_has_the_same_numbers(self):
+        self.assertEqual(self.stale(self.TABLE, self.TABLE, "exact"), [])
+        self.assertTrue(self.stale(self.TABLE, self.TABLE.replace("24", "25"), "exact"))
+
+    def test_output_that_was_never_recorded_is_stale(self):
+        self.assertTrue(self.stale("", self.TABLE))
+
+    def test_events_are_folded_and_compared_by_their_keys(self):
+        event = json.dumps({f"key_{letter}": {"inner": 1} for letter in "abcdefghij"}, separators=(",", ":"))
+        shown = transcripts.excerpt(f"{event}\n{event}\n{event}\n")
+        self.assertEqual(transcripts.unfolded_lines(shown), [event, "..."])
+        self.assertLessEqual(max(map(len, shown.splitlines())), transcripts.WIDTH)
+        self.assertEqual(self.stale(shown, event.replace("1", '"one","late":true')), [])
+        self.assertEqual(self.stale(shown, event.replace("inner", "other", 1)), [event])
+
+    def test_a_misplaced_comment_or_unknown_option_is_refused(self):
+        for comment in ("<!-- recorded -->\n", "<!-- recorded: stdrr -->"):
+            with self.assertRaises(AssertionError):
+                transcripts.blocks(f"# Page\n{comment}\n```console\n$ true\n```\n")
 
 
 if __name__ == "__main__":
+    if "--record" in sys.argv:
+        sys.argv.remove("--record")
+        is_recording = True
+        if not unittest.main(exit=False).result.wasSuccessful():
+            sys.exit(1)
+        is_recording = False
     unittest.main()

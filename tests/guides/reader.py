@@ -2,11 +2,12 @@
 
 A code block whose first line is `# NAME.yaml` is saved as that file. Each command of an `sh` block is run by bash and
 must succeed. After a command that ends with `&`, the reader waits until it is ready. It ends `tideline watch` with
-Ctrl-C after its first result. Other blocks are illustrations.
+Ctrl-C after its first result, unless that reads a video file. The commands of a recorded block run in the same way, and their
+output is compared with the page's or written into it (transcripts.py). Other blocks are illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
-- `yolo export` and photo.jpg are the reader's own model and photo: reader_files.py provides them.
+- `yolo export`, photo.jpg and the like are the reader's own models and inputs: reader_files.py provides them.
 - The model hub is a mock, with a stand-in for the default detector.
 - `make` is skipped, because this test is part of `make test`. build/release/bin leads to the programs under test.
 """
@@ -24,15 +25,18 @@ import sys
 import time
 
 import reader_files
+import transcripts
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "hub"))
 from mock_hub import MockHub  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROGRAMS = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve().parent
+PROGRAMS = pathlib.Path(os.environ.get("TIDELINE_BINARY", ROOT / "build/release/bin/tideline")).resolve().parent
 CAMERA = "192.0.2.31:554"
 # For anything that must happen eventually; no measure of speed.
 TIMEOUT_S = 120
+# While recording, `watch` and `fleet up` first process this many frames, so that their counters show something.
+RECORDED_FRAMES = 50
 
 
 @dataclasses.dataclass
@@ -46,12 +50,15 @@ class Command:
         """Complete lines only: the program may still be writing."""
         return self.stdout.read_text().split("\n")[:-1]
 
+    def events(self):
+        return [json.loads(line) for line in self.lines() if line.startswith("{")]
+
     def __str__(self):
         return f"$ {self.text}\n{self.stdout.read_text()[-2000:]}{self.stderr.read_text()[-2000:]}"
 
 
 def code_blocks(page):
-    return re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+    return [(block.language, block.body) for block in transcripts.blocks((ROOT / page).read_text())]
 
 
 def accepts_connections(host, port):
@@ -62,8 +69,9 @@ def accepts_connections(host, port):
 class Reader(contextlib.ExitStack):
     """Leaving it ends every process that it started."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, is_recording=False):
         super().__init__()
+        self.is_recording, self.frames = is_recording, RECORDED_FRAMES if is_recording else 1
         self.folder, self.logs = folder / "work", folder / "logs"
         self.folder.mkdir()
         self.logs.mkdir()
@@ -78,6 +86,7 @@ class Reader(contextlib.ExitStack):
         shutil.copytree(ROOT / "examples", self.folder / "examples")
         (self.folder / "build/release").mkdir(parents=True)
         (self.folder / "build/release/bin").symlink_to(PROGRAMS)
+        (self.folder / "build/third_party").symlink_to(reader_files.THIRD_PARTY)
 
     def install(self):
         self.environment["PATH"] = f"{PROGRAMS}:{self.environment['PATH']}:/usr/sbin"
@@ -104,17 +113,43 @@ class Reader(contextlib.ExitStack):
     def localise(self, text):
         return (text.replace(CAMERA, self.camera) if self.camera else text).replace("192.0.2.", self.network)
 
-    def follow(self, page, after=lambda command: None):
+    def as_on_the_page(self, output):
+        output = output.replace(self.camera, CAMERA) if self.camera else output
+        return output.replace(self.network, "192.0.2.").replace(f"{self.folder}/", "")
+
+    def follow(self, page, after=lambda command: None, only_recorded=False):
         """Calls `after` with each command, once that has finished or is ready."""
-        for language, body in code_blocks(page):
-            if name := re.match(r"# ([\w-]+\.yaml)\n", body):
-                (self.folder / name[1]).write_text(self.localise(body))
-            elif language == "sh":
-                for line in self.localise(body).replace("\\\n", "").splitlines():
+        text, recorded = (ROOT / page).read_text(), []
+        for block in transcripts.blocks(text):
+            if name := re.match(r"# ([\w-]+\.yaml)\n", block.body):
+                (self.folder / name[1]).write_text(self.localise(block.body))
+            elif block.options is not None:
+                recorded.append((block.span, self.transcript(page, block, after)))
+            elif block.language == "sh" and not only_recorded:
+                for line in self.localise(block.body).replace("\\\n", "").splitlines():
                     if command := self.type(line):
                         after(command)
+        if self.is_recording:
+            for (start, end), body in reversed(recorded):
+                text = text[:start] + body + text[end:]
+            (ROOT / page).write_text(text)
 
-    def type(self, line):
+    def transcript(self, page, block, after):
+        """Runs the commands of a recorded block, and returns its body with their present output."""
+        body = ""
+        for line, shown in block.commands():
+            output = ""
+            if command := self.type(self.localise(line).replace("\\\n", ""), "stderr" in block.options):
+                after(command)
+                # A command in the background may still be writing.
+                output = "" if command in self.background else self.as_on_the_page(command.stdout.read_text())
+            if not self.is_recording and (stale := transcripts.stale_lines(shown, output, block.options)):
+                raise AssertionError("\n".join([f"{page} shows", *stale, f"but the output is\n$ {line}\n{output}",
+                                                "Record it again with: tests/guides/guides_test.py --record"]))
+            body += f"$ {line}\n{transcripts.excerpt(output)}"
+        return body
+
+    def type(self, line, with_stderr=False):
         if line.startswith("make "):
             return None
         if line.startswith("yolo export "):
@@ -126,14 +161,14 @@ class Reader(contextlib.ExitStack):
             return None
         if line.endswith(" &"):
             return self.start_and_wait(line.removesuffix(" &"))
-        if line.startswith("tideline watch "):
-            command = self.start(line)
+        if line.startswith("tideline watch ") and ".mp4" not in line:
+            command = self.start(line, with_stderr)
             if site := re.search(r"--site (\S+)", line):
                 self.wait_for("the dashboard", lambda: "dashboard page at" in command.stderr.read_text())
                 before = self.status(site[1])["tasks"][0]["requests"]
-                self.wait_for("a result", lambda: self.status(site[1])["tasks"][0]["requests"] > before)
+                self.wait_for("a result", lambda: self.status(site[1])["tasks"][0]["requests"] >= before + self.frames)
             else:
-                self.wait_for("an event", command.lines)
+                self.wait_for("an event", lambda: len(command.events()) >= self.frames)
             self.background.remove(command)
             command.process.send_signal(signal.SIGINT)
             return self.finish(command)
@@ -142,16 +177,22 @@ class Reader(contextlib.ExitStack):
             command = self.run(line)
             self.finish(self.coordinator)
             return command
-        return self.run(line)
+        return self.finish(self.spawn(line, with_stderr))
 
     def start_and_wait(self, line):
         command = self.start(line)
-        if server := re.match(r"tideline (?:node|detector) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
+        if server := re.match(r"tideline (?:node|detector|serve) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
             self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
+        elif cluster := re.match(r"tideline local up .*--out (\S+)", line):
+            # It must remove its network namespaces itself.
+            self.callback(lambda: (command.process.terminate(), command.process.wait(TIMEOUT_S)))
+            self.wait_for(line, (self.folder / cluster[1]).exists)
         elif fleet := re.match(r"tideline fleet up (\S+)", line):
             self.coordinator = command
             self.wait_for(line, command.lines)
             self.wait_for("running tasks", lambda: all(task["state"] == "running" for task in self.status(fleet[1])["tasks"]))
+            if "listen:" not in (self.folder / fleet[1]).read_text():
+                self.wait_for("a result", lambda: self.status(fleet[1])["tasks"][0]["requests"] >= self.frames)
         elif topic := re.match(r"mosquitto_sub .*-t (\S+)", line):
             self.wait_for(line, lambda: f" {topic[1]}\n" in self.broker.stderr.read_text())
         else:
@@ -161,9 +202,10 @@ class Reader(contextlib.ExitStack):
     def status(self, fleet):
         return json.loads(self.run(f"tideline fleet status {fleet} -o json").stdout.read_text())
 
-    def spawn(self, text):
+    def spawn(self, text, with_stderr=False):
         stdout, stderr = (self.logs / f"{len(self.commands)}.{stream}" for stream in ("out", "err"))
-        with stdout.open("w") as out, stderr.open("w") as err:
+        stderr = stdout if with_stderr else stderr
+        with stdout.open("a") as out, stderr.open("a") as err:
             # bash replaces itself with a simple command, which therefore dies with the test.
             process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bash", "-e", "-o", "pipefail", "-c", text],
                                        cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=out, stderr=err,
@@ -172,8 +214,8 @@ class Reader(contextlib.ExitStack):
         self.commands.append(Command(text, process, stdout, stderr))
         return self.commands[-1]
 
-    def start(self, text):
-        self.background.append(self.spawn(text))
+    def start(self, text, with_stderr=False):
+        self.background.append(self.spawn(text, with_stderr))
         return self.background[-1]
 
     def run(self, text):
