@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/coordinator/site_edit.h"
 #include "control/launch/fleet_reload.h"
 #include "core/base/text.h"
 #include "core/base/units.h"

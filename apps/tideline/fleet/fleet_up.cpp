@@ -14,6 +14,7 @@
 
 #include "cli/signals.h"
 #include "control/coordinator/coordinator.h"
+#include "control/coordinator/site_edit.h"
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
 #include "control/site/reception.h"

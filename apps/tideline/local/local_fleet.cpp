@@ -120,13 +120,13 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
                                 .groups = loaded.groups,
                                 .plan = options,
                                 .spool_prefix = arguments.file + ".answers",
-                                .watcher = page ? page->watcher() : nullptr,
-                                .trial = fleet::Trial{.plan = plan, .settings = settings}};
+                                .watcher = page ? page->watcher() : nullptr};
+  const fleet::Trial trial{.plan = plan, .settings = settings};
   setup.fleet.cluster = local->cluster();
   setup.http_security = security;
   std::vector<fleet::LoneRequest> alone;
   if (arguments.simulate) {
-    TIDELINE_TRY(alone, fleet::calibrate_trial(setup, *transport, StepBar(context).control()));
+    TIDELINE_TRY(alone, fleet::calibrate_trial(setup, trial, *transport, StepBar(context).control()));
   }
   const auto show = [&](const fleet::Coordinator& coordinator) -> std::shared_ptr<void> {
     if (!page) return nullptr;
@@ -135,8 +135,8 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   };
   const auto report = [&](const std::vector<std::string>& news) { report_news(news, page.get()); };
   if (context.quiet) set_log_level(LogLevel::kWarning);
-  TIDELINE_TRY(fleet::TrialResult run,
-               fleet::run_trial(std::move(setup), *transport, {.on_start = show, .on_news = report}, StepBar(context).control()));
+  TIDELINE_TRY(fleet::TrialResult run, fleet::run_trial(std::move(setup), trial, *transport,
+                                                        {.on_start = show, .on_news = report}, StepBar(context).control()));
   note_unscaled_video(plan, arguments.time_scale, run);
   std::vector<fleet::TaskFigures> simulated;
   if (arguments.simulate) {

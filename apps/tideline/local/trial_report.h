@@ -7,8 +7,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "control/coordinator/trial.h"
 #include "control/trial/lone_requests.h"
+#include "control/trial/trial.h"
 #include "fleet/task_notes.h"
 
 namespace tideline::app {

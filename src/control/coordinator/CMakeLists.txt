@@ -1,11 +1,16 @@
-# A fleet that is kept up: the coordinator, its state, its control.
+# A running fleet: the coordinator and its parts (fleet_parts.h), and what they are built from.
 tideline_library(coordinator
-  SOURCES camera_gates.cpp control.cpp coordinator.cpp coordinator_adapt.cpp coordinator_control.cpp coordinator_costs.cpp coordinator_deploy.cpp coordinator_upload.cpp coordinator_news.cpp coordinator_plan.cpp coordinator_tiles.cpp
-          coordinator_trial.cpp fallback_plan.cpp fleet_controller.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
+  SOURCES coordinator.cpp fleet_parts.cpp supervisor.cpp
+          wanted/budget_revisions.cpp wanted/reload.cpp wanted/removal.cpp wanted/submission.cpp wanted/task_edit.cpp
+          wanted/wanted_fleet.cpp
+          observed/fleet_costs.cpp observed/rate_monitor.cpp observed/site_facts.cpp observed/site_health.cpp observed/site_speed.cpp
+          planning/fleet_planner.cpp planning/plan_log.cpp planning/plan_review.cpp planning/task_places.cpp
+          tasks/task_deployer.cpp tasks/task_io.cpp tasks/task_lifecycle.cpp tasks/task_uploads.cpp
+          status/make_view.cpp status/state_keeper.cpp status/status_board.cpp
+          camera_gates.cpp control.cpp fallback_plan.cpp fleet_controller.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
           group_cameras.cpp group_news.cpp link_filter.cpp result_format.cpp retired_results.cpp
           latencies.cpp node_cameras.cpp node_watch.cpp plan_costs.cpp profile_refiner.cpp site_streams.cpp state_keys.cpp store.cpp stored_routes.cpp stream_sinks.cpp task_runner.cpp task_tally.cpp
-          coordinator_reload.cpp held_model.cpp site_edit.cpp site_files.cpp site_probes.cpp task_traffic.cpp coordinator_review.cpp
-          coordinator_routes.cpp route_terms.cpp shortfall_timer.cpp coordinator_budgets.cpp
+          held_model.cpp site_edit.cpp site_files.cpp site_probes.cpp task_traffic.cpp route_terms.cpp shortfall_timer.cpp
   DEPENDS tideline_metrics tideline_multiview tideline_tasks tideline_fleet tideline_output tideline_api tideline_client tideline_transport tideline_platform tideline_base
   PRIVATE tideline_sound tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(fleet_up_test
@@ -14,4 +19,8 @@ tideline_test(fleet_up_test
   DEPENDS tideline_coordinator tideline_node tideline_platform tideline_zoo onnx_proto sqlite3 tideline_streams)
 tideline_test(recovery_test
   SOURCES recovery_test.cpp
+  DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
+tideline_test(coordinator_parts_test
+  SOURCES observed/observed_test.cpp planning/fleet_planner_test.cpp status/status_test.cpp tasks/task_deployer_test.cpp
+          tasks/task_lifecycle_test.cpp wanted/requests_test.cpp
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

@@ -78,6 +78,11 @@ Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel
   return all;
 }
 
+std::size_t equal_model(const HeldModels& models, const HeldModel& model) {
+  const auto is_equal = [&](const auto& other) { return other->name == model.name && other->fingerprint == model.fingerprint; };
+  return static_cast<std::size_t>(std::ranges::find_if(models, is_equal) - models.begin());
+}
+
 FittedVariants fitted_variants_of(const Fleet& fleet, const HeldModels& models, std::size_t full_model) {
   FittedVariants variants;
   for (std::size_t m = 0; m < models.size(); ++m)

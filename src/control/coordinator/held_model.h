@@ -30,6 +30,8 @@ struct HoldOptions {
 Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel>& models, const FleetGroups& groups,
                                const std::shared_ptr<const void>& owner, const HoldOptions& options, const Control& control);
 std::vector<std::string> keys_of(const HeldModels& models);
+// Returns the position of the model with the same name and content, or the number of models if there is none.
+std::size_t equal_model(const HeldModels& models, const HeldModel& model);
 
 // By name. Fits bring and remove such variants, so the full model that a running task holds may not have them.
 using FittedVariants = std::map<std::string, std::shared_ptr<const LoadedModel>>;

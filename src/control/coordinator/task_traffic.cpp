@@ -43,6 +43,9 @@ void TaskTraffic::add_sample(const adapt::Sample& sample) {
 void TaskTraffic::add_loss(const SiteResource& resource, Millis time) {
   Millis& lost = recent_.back().lost[resource];
   lost = std::max(lost, time);
+  auto& [sum, count] = delays_[resource];
+  sum += std::max(Millis(0), time);
+  ++count;
 }
 
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
@@ -65,10 +68,9 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   if (last.compute > Millis(0) && !expected_.contains(last.node) && std::ranges::none_of(expected_, is_divided)) return;
   if (has_reached_end) on_standby_since_.reset();
   if (answer.ending > 0 || !answer.caches.empty()) return;
-  if (has_reached_end)
-    measure(answer.stages, &answer.origin.variant);
-  else if (!on_standby_since_)
-    on_standby_since_ = heard_;
+  if (has_reached_end) return measure(answer.stages, &answer.origin.variant);
+  ++from_standby_;
+  if (!on_standby_since_) on_standby_since_ = heard_;
 }
 
 std::optional<Millis> TaskTraffic::time_on_standby() const {
@@ -158,6 +160,14 @@ void TaskTraffic::resume() {
 std::vector<adapt::Sample> TaskTraffic::take_samples() {
   const std::lock_guard lock(mutex_);
   return std::exchange(samples_, {});
+}
+
+TaskTraffic::Summary TaskTraffic::take_summary() {
+  const std::lock_guard lock(mutex_);
+  Summary summary{.from_standby = std::exchange(from_standby_, 0)};
+  for (const auto& [resource, delays] : std::exchange(delays_, {}))
+    summary.mean_delay[resource] = delays.first / static_cast<double>(delays.second);
+  return summary;
 }
 
 }  // namespace tideline::fleet

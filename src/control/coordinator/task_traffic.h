@@ -27,6 +27,10 @@ class TaskTraffic {
     // Replaces `compute` where routes differ in it: by a result's variant, and by whether it ends on this node.
     std::map<std::pair<std::string, bool>, Millis> by_route = {};
   };
+  struct Summary {
+    std::uint64_t from_standby = 0;                  // results
+    std::map<SiteResource, Millis> mean_delay = {};  // beyond the times of the profile and the cluster file
+  };
   // The task runs under a new plan. By the name of the node; empty: the plan is changing, or has no such prediction.
   void expect(std::map<std::string, Expected> by_node);
   void answered(Millis latency, Millis deadline, const RunAnswer& answer);
@@ -45,6 +49,8 @@ class TaskTraffic {
   void resume();
   // Those since the last call.
   std::vector<adapt::Sample> take_samples();
+  // Of the results since the last call.
+  Summary take_summary();
 
  private:
   struct Request {
@@ -67,6 +73,8 @@ class TaskTraffic {
   std::optional<SteadyTime> on_standby_since_;
   std::deque<Request> recent_;
   std::vector<adapt::Sample> samples_;
+  std::uint64_t from_standby_ = 0;
+  std::map<SiteResource, std::pair<Millis, std::uint64_t>> delays_;  // their sum and their number
 };
 
 }  // namespace tideline::fleet

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/trial/trial_director.h"
 #include "core/platform/temp_folder.h"
 
 namespace tideline::fleet {
@@ -30,13 +31,14 @@ std::string node_sink_summary(const answers::SinkStatus& sink) {
 }
 
 // `step`: for the progress bar.
-Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Transport& transport, const TrialHooks& hooks,
-                                    const Control& control) {
+Result<TrialResult> run_coordinator(CoordinatorSetup setup, Trial trial, const char* step, Transport& transport,
+                                    const TrialHooks& hooks, const Control& control) {
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-trial"));
   setup.state_file = folder.path() + "/state";
   if (setup.spool_prefix.empty()) setup.spool_prefix = folder.path() + "/spool";
-  const std::size_t admitted = setup.trial->plan.admitted();
-  const Millis duration = setup.trial->settings.duration;
+  const std::size_t admitted = trial.plan.admitted();
+  const Millis duration = trial.settings.duration;
+  const auto director = TrialDirector::install(std::move(trial), setup);
   TIDELINE_TRY(const auto coordinator, Coordinator::start(std::move(setup), transport, Control{.cancel = control.cancel}));
   const std::shared_ptr<void> observer = hooks.on_start ? hooks.on_start(*coordinator) : nullptr;
   const auto pass_on_news = [&] {
@@ -47,7 +49,7 @@ Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Tr
     TIDELINE_CHECK_OK(control.check());
     if (const auto failure = coordinator->failure()) return *failure;
     pass_on_news();
-    TrialProgress progress = coordinator->trial_progress();
+    TrialProgress progress = director->progress();
     note_node_sinks(*coordinator->view(), node_sinks);
     if (progress.result) {
       progress.result->sinks = coordinator->stop();
@@ -89,13 +91,15 @@ Status check_trial(const Fleet& fleet, const TrialSettings& settings) {
   return {};
 }
 
-Result<TrialResult> run_trial(CoordinatorSetup setup, Transport& transport, const TrialHooks& hooks, const Control& control) {
-  return run_coordinator(std::move(setup), "Running", transport, hooks, control);
+Result<TrialResult> run_trial(CoordinatorSetup setup, Trial trial, Transport& transport, const TrialHooks& hooks,
+                              const Control& control) {
+  return run_coordinator(std::move(setup), std::move(trial), "Running", transport, hooks, control);
 }
 
-Result<std::vector<LoneRequest>> calibrate_trial(CoordinatorSetup setup, Transport& transport, const Control& control) {
+Result<std::vector<LoneRequest>> calibrate_trial(CoordinatorSetup setup, Trial trial, Transport& transport,
+                                                 const Control& control) {
   const Fleet fleet = setup.fleet;
-  TIDELINE_TRY(const auto meter, LoneRequestMeter::make(fleet, setup.profiles, setup.trial->plan));
+  TIDELINE_TRY(const auto meter, LoneRequestMeter::make(fleet, setup.profiles, trial.plan));
   setup.spool_prefix.clear();
   setup.watcher = nullptr;
   setup.fleet.answers.clear();
@@ -106,13 +110,14 @@ Result<std::vector<LoneRequest>> calibrate_trial(CoordinatorSetup setup, Transpo
     task.then.reset();
     if (task.frames.is_submitted() || task.frames.kind == FrameOrigin::Kind::kReadings) task.frames = {};
   }
-  TrialSettings& settings = setup.trial->settings;
+  TrialSettings& settings = trial.settings;
   settings = {.duration = std::clamp(kCalibrationPart * settings.duration, kCalibrationMin, kCalibrationMax),
               .shares = settings.shares};
-  setup.trial->on_result = [&meter = *meter](const FleetTask& task, Millis latency, const RunAnswer& answer) {
+  trial.on_result = [&meter = *meter](const FleetTask& task, Millis latency, const RunAnswer& answer) {
     meter.add(task, latency, answer);
   };
-  TIDELINE_TRY(const TrialResult result, run_coordinator(std::move(setup), "Calibrating", transport, {}, control));
+  TIDELINE_TRY(const TrialResult result,
+               run_coordinator(std::move(setup), std::move(trial), "Calibrating", transport, {}, control));
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j)
     if (const TrialTask& task = result.tasks[j]; task.figures.answered() == 0 && task.first_failure)
       return with_context(*task.first_failure, fmt::format("[fleet] task '{}'", fleet.tasks[j].name));

@@ -12,8 +12,8 @@
 
 #include <vector>
 
-#include "control/coordinator/trial.h"
 #include "control/trial/lone_requests.h"
+#include "control/trial/trial.h"
 #include "core/base/result.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"

@@ -1,0 +1,134 @@
+// ManagedTask: what a coordinator knows about one task. Each section is written by the part that its comment names, and read by
+// all parts. Only the coordinator's thread uses it.
+#pragma once
+
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "control/coordinator/fleet_view.h"
+#include "control/coordinator/shortfall_timer.h"
+#include "control/coordinator/task_runner.h"
+#include "control/coordinator/task_traffic.h"
+#include "control/coordinator/tasks/task_lifecycle.h"
+#include "core/base/backoff.h"
+
+namespace tideline::fleet {
+
+// The routes on which a task is to run.
+struct Place {
+  std::vector<TaskRunner::SourcePlan> ways;
+  std::vector<std::size_t> nodes;  // on those routes
+  std::shared_ptr<const Cluster> cluster;
+};
+
+// FleetPlanner's decision about a task. The deployer clears `place` when it stops the task.
+struct TaskAssignment {
+  FleetTaskPlan plan;
+  std::optional<Place> place;
+  std::vector<std::size_t> nodes;       // of its place, or of the last one that it had
+  std::optional<TaskPlacement> home;    // as in TaskHistory
+  std::vector<std::string> tile_nodes;  // the workers of its last tiles; none once it is cut
+  double rate_share = 1;                // the guaranteed part of its rate
+  std::string rate_note;                // why that is less than 1
+  std::string variant_note;             // why its plan has a variant
+  bool has_settled_variant = false;     // It has no home, because it last ran a variant while all of its nodes worked.
+  bool was_admitted = false;            // A task that has been admitted once gets a lower rate rather than none.
+  bool lacks_capacity = false;          // as in TaskView
+};
+
+// One attempt to install a place, which runs on a thread of the deployer.
+struct DeployAttempt {
+  Place place;
+  std::shared_ptr<TaskRunner> runner;        // the one that is changed, or has been started
+  std::shared_ptr<TaskRunner> predecessor;   // It is drained when the attempt ends.
+  bool is_local = false;                     // The place is the task's gateway, until an upload has ended.
+  std::vector<std::size_t> computing_nodes;  // as in FleetTaskPlan::nodes
+  CancelToken cancel;
+  std::future<Status> result;  // The runners belong to the attempt's thread until this is ready.
+};
+
+// Sends the segments of a place to its servers, before anything is installed or stopped.
+struct SegmentUpload {
+  std::vector<Plan> plans;   // of that place
+  SteadyTime local_at;       // The task stays where it is until then, since the servers may already have the segments.
+  bool needs_local = false;  // The task's present routes cannot stay.
+  bool has_failed_locally = false;
+  CancelToken cancel;
+  std::future<Status> attempt;
+  SteadyTime retry_at;
+  bool is_done = false;
+};
+
+// What TaskDeployer has made of the assignment.
+struct TaskRun {
+  lifecycle::State life;
+  std::shared_ptr<TaskRunner> runner;
+  std::shared_ptr<TaskRunner> predecessor;   // It ran before a reload, and sends until the new runner is deployed.
+  Place deployed;                            // the runner's last place
+  std::vector<std::size_t> computing_nodes;  // of the runner's plan
+  std::shared_ptr<DeployAttempt> attempt;
+  std::unique_ptr<SegmentUpload> upload;  // If it is null, the attempt itself uploads.
+  std::optional<Place> interim;           // the task's local_place(), while an upload needs one
+  bool is_on_hold = false;                // The director has asked not to deploy the task yet.
+
+  bool awaits_upload() const { return upload && !upload->is_done; }
+  bool needs_local() const { return awaits_upload() && upload->needs_local; }
+  bool is_moving() const { return attempt || awaits_upload(); }
+  bool runs_at(const Place& place) const { return runner && !attempt && !life.is_lost && runner->ways() == place.ways; }
+};
+
+// TaskIo's connections of a task: where its frames come from, and what counts its results.
+struct TaskEndpoints {
+  std::shared_ptr<FrameFeed> feed;       // If both are null, the task sends its model's input.
+  std::shared_ptr<TaskCameras> cameras;  // Its nodes read these.
+  bool is_paused = false;                // Those nodes have been told to stop reading.
+  std::shared_ptr<TaskTally> tally;
+  std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
+
+  std::optional<FrameCounts> frame_counts() const {
+    if (cameras) return cameras->counts();
+    return feed ? std::optional(feed->counts()) : std::nullopt;
+  }
+};
+
+// FleetCosts' timer for a task that its camera's measured load has stopped. Only a running task measures its camera, so that
+// measurement must expire. Running it again can disturb other tasks, hence the back-off.
+struct CameraRemeasurement {
+  Backoff backoff{std::chrono::seconds(15), std::chrono::seconds(300)};
+  std::optional<SteadyTime> at;
+  bool is_active = false;  // The task is planned without a measurement.
+};
+
+struct ManagedTask {
+  // WantedFleet writes these four. FleetCosts adds the camera's load to `task`, and FleetPlanner the nodes to avoid.
+  FleetTask task;
+  std::string spec;         // as submitted; empty for a task of the fleet file
+  bool is_removed = false;  // It is in the fleet file, but `fleet remove` has removed it.
+  std::size_t number = 0;   // of its first source, among those of all tasks
+
+  TaskAssignment assigned;
+  TaskRun run;
+  TaskEndpoints io;
+  ShortfallTimer shortfall;  // SiteSpeed writes it.
+  CameraRemeasurement remeasurement;
+
+  const std::string& name() const { return task.name; }
+  // The life cycle's phase, as the status shows it.
+  TaskState state() const {
+    if (run.life.has_runner()) return TaskState::kRunning;
+    return run.life.phase == lifecycle::Phase::kRefused ? TaskState::kRefused : TaskState::kDown;
+  }
+  bool is_starting() const { return assigned.place && !run.runner; }
+  double present_rate_share() const { return run.interim ? run.interim->ways.front().rate_share : assigned.rate_share; }
+  // The longest time between two results that are on time.
+  Millis result_interval() const { return task.deadline + Millis(1e3 / (task.rate_hz * present_rate_share())); }
+  bool has_second_route() const {
+    return io.cameras ? io.cameras->has_standby() : run.deployed.ways.size() > task.sources.size();
+  }
+};
+using ManagedTasks = std::vector<std::unique_ptr<ManagedTask>>;
+
+}  // namespace tideline::fleet

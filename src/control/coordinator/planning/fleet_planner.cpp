@@ -1,0 +1,363 @@
+#include "control/coordinator/planning/fleet_planner.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/limits.h"
+#include "core/codec/video.h"
+#include "net/client/old_nodes.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/task_routes.h"
+#include "planning/fleet/task_variants.h"
+#include "planning/plan/image_cuts.h"
+
+namespace tideline::fleet {
+namespace {
+
+// The time for each run of the policy while others wait for the result.
+constexpr std::chrono::milliseconds kReadmitSearch{50};
+// The longest delay between plans for tasks whose deployments have failed.
+constexpr std::chrono::seconds kReplanDelayMax{10};
+
+// For a task that cannot run even alone, whether only its rate is too high, so that replicas could share it.
+bool needs_more_servers(const Fleet& site, const FleetProfiles& profiles, FleetTask task) {
+  constexpr double kRateDivisor = 1000;
+  task.rate_hz /= kRateDivisor;
+  return replicas_conflict(task).empty() && check_any_model(site, profiles, task).has_value();
+}
+
+// The sum of all reservations, each as a part of its node or link.
+double reserved_by(const std::vector<TaskRunner::SourcePlan>& ways) {
+  double total = 0;
+  for (const TaskRunner::SourcePlan& way : ways)
+    for (const auto& [node, share] : way.shares) {
+      total += static_cast<double>(share.compute_ppm) / limits::kShareMax;
+      if (share.link_total_bytes_per_s > 0)
+        total += static_cast<double>(share.link_bytes_per_s) / static_cast<double>(share.link_total_bytes_per_s);
+    }
+  return total;
+}
+
+bool is_h264(const std::string& codec_name) {
+  const auto codec = find_hop_codec(codec_name);
+  return codec && is_scaled_video(*codec);
+}
+
+}  // namespace
+
+FleetPlanner::FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed,
+                           TaskDeployer& deployer, NewsQueue& news)
+    : wanted_(wanted),
+      costs_(costs),
+      health_(health),
+      speed_(speed),
+      deployer_(deployer),
+      retry_backoff_(lifecycle::kRedeployDelay, kReplanDelayMax),
+      log_(wanted, news),
+      review_(wanted.setup().is_stepped) {}
+
+SearchOptions FleetPlanner::search_options() const {
+  const CoordinatorSetup& setup = wanted_.setup();
+  SearchOptions options{.limits = setup.readmit, .quick = setup.plan, .full = setup.plan};
+  options.quick.policy = "price";
+  options.quick.model = FleetModelKind::kQueueing;
+  options.quick.time_limit = kReadmitSearch;
+  options.quick.search_steps = 0;
+  return options;
+}
+
+PlanningInput FleetPlanner::make_input() {
+  const Fleet& whole = wanted_.fleet();
+  const FleetProfiles& profiles = costs_.profiles();
+  const Outage& outage = speed_.facts().basis;
+  PlanningInput input{.fleet = without(whole, outage), .tasks = {}, .outage = outage};
+  std::map<std::pair<TaskKind, std::optional<double>>, bool> is_possible;
+  for (std::size_t position = 0; position < wanted_.tasks().size(); ++position) {
+    ManagedTask& task = *wanted_.tasks()[position];
+    TaskAssignment& assigned = task.assigned;
+    if (task.is_removed) continue;
+    FleetTask least = task.task;
+    if (task.io.cameras && !task.io.cameras->can_run_variants()) {
+      least.min_accuracy.reset();
+      if (!assigned.plan.variant.empty()) assigned.place.reset();
+    }
+    FleetTask asked = with_variant(whole, least, assigned.place ? assigned.plan.variant : "");
+    if (assigned.place) {
+      asked.rate_hz *= assigned.rate_share;
+      asked.tiled = assigned.plan.tiled;
+    }
+    const bool has_run = assigned.home || assigned.has_settled_variant;
+    const bool may_lower_rate = (has_run || assigned.was_admitted || task.task.max_loss) && can_lower_rate(whole, least);
+    if (may_lower_rate) least.rate_hz /= kRateSteps;
+    // A reason names its task, so only the absence of one holds for all tasks of a kind.
+    bool& is_known = is_possible[{kind_of(least), least.min_accuracy}];
+    if (auto stop = is_known ? std::nullopt : what_stops(whole, input.fleet, profiles, outage, least)) {
+      if (least.min_accuracy != task.task.min_accuracy)
+        stop->error.message += "; the node that reads its camera is too old to run variants: update it";
+      assigned.lacks_capacity = needs_more_servers(input.fleet, profiles, least);
+      assigned.plan.admitted = false;
+      deployer_.stop(task, {.is_refused = !stop->is_outage, .cause = std::move(stop->error)});
+      continue;
+    }
+    is_known = true;
+    const bool has_routes = assigned.place && !assigned.plan.tiled;
+    input.tasks.push_back(position);
+    input.fleet.tasks.push_back(std::move(asked));
+    input.history.push_back({.current = has_routes ? std::optional(assigned.plan.routes) : std::nullopt,
+                             .home = assigned.home,
+                             .is_provisional = has_routes && !has_run && loss_of(whole, outage, task.task).empty(),
+                             .was_down = task.state() == TaskState::kDown && !assigned.place,
+                             .tile_nodes = assigned.tile_nodes,
+                             .full_rate_hz = task.task.rate_hz,
+                             .may_lower_rate = may_lower_rate});
+  }
+  return input;
+}
+
+Status FleetPlanner::make_first_plan(const std::function<void()>& before_deploying) {
+  const CoordinatorSetup& setup = wanted_.setup();
+  const ManagedTasks& tasks = wanted_.tasks();
+  (void)speed_.update();
+  PlanningInput input = make_input();
+  // If all tasks are impossible, there is nothing to supervise.
+  const auto is_impossible = [](const auto& task) {
+    return !task->is_removed && task->state() == TaskState::kRefused && !task->task.max_loss;
+  };
+  const bool awaits_server = std::ranges::any_of(setup.pending_profiles, &PendingProfiles::has_deferred_upload);
+  if (!setup.leadership && !awaits_server && !tasks.empty() && std::ranges::all_of(tasks, is_impossible))
+    return tasks.front()->run.life.cause;
+  if (!input.tasks.empty()) {
+    const SearchOptions search = search_options();
+    TIDELINE_CHECK_OK(check_profiles(input.fleet, costs_.profiles()));
+    TIDELINE_TRY(Replanned first,
+                 first_plan_of(input.fleet, costs_.profiles(), input.history, search.limits, search.quick, search.full));
+    before_deploying();
+    adopt(std::move(input), std::move(first));
+  }
+  has_plan_ = true;
+  return {};
+}
+
+void FleetPlanner::impose(Fleet fleet, const FleetPlan& plan) {
+  PlanningInput all{.fleet = std::move(fleet), .tasks = std::vector<std::size_t>(wanted_.tasks().size())};
+  std::iota(all.tasks.begin(), all.tasks.end(), std::size_t{0});
+  has_plan_ = is_imposed_ = true;
+  apply(all, plan);
+}
+
+void FleetPlanner::replan() {
+  PlanningInput input = make_input();
+  const SearchOptions search = search_options();
+  auto next = fleet::replan(input.fleet, costs_.profiles(), input.history, search.limits, search.quick);
+  if (next) return adopt(std::move(input), std::move(*next));
+  log(LogLevel::kWarning, next.error().message);
+  plan_ = {};
+  is_plan_due_ = true;
+}
+
+bool FleetPlanner::follow_site(bool has_new_costs) {
+  const FleetDecision decision = speed_.update();
+  if (!decision.replans && !has_new_costs) return false;
+  const char* const otherwise = decision.replans ? "the reachable sources have changed" : "profiles or cameras were measured";
+  const bool has_moved =
+      log_.record(decision.why.empty() ? otherwise : decision.why, PlanLog::StoppedTasks::kCount, [&] { replan(); });
+  if (decision.replans && !has_moved) speed_.forget_switch();
+  return true;
+}
+
+void FleetPlanner::plan_afresh(ManagedTask& task) {
+  task.assigned.home.reset();
+  task.assigned.has_settled_variant = false;
+  task.assigned.place.reset();
+  task.assigned.plan = {};
+}
+
+void FleetPlanner::inherit_admission(const ManagedTask& previous, ManagedTask& next) {
+  // A higher rate needs admission, unless the task has only a part of its rate anyway.
+  const bool is_lowered = previous.assigned.place && previous.assigned.rate_share < 1;
+  next.assigned.was_admitted = previous.assigned.was_admitted && (is_lowered || next.task.rate_hz <= previous.task.rate_hz);
+}
+
+void FleetPlanner::discard_invalid_places(bool has_new_cluster, bool has_new_policy) {
+  const Fleet& fleet = wanted_.fleet();
+  const auto is_possible = [&](const FleetTask& asked, const TaskPlacement& routes) {
+    return !has_new_policy && is_valid(fleet, costs_.profiles(), asked, routes);
+  };
+  for (const auto& task : wanted_.tasks()) {
+    TaskAssignment& assigned = task->assigned;
+    if (assigned.home && !is_possible(task->task, *assigned.home)) assigned.home.reset();
+    if (assigned.plan.tiled ? !has_new_cluster && !has_new_policy : is_possible(as_planned(fleet, *task), assigned.plan.routes))
+      continue;
+    assigned.place.reset();
+    assigned.plan = {};
+    assigned.tile_nodes.clear();
+  }
+}
+
+void FleetPlanner::replan_after_edit(bool has_new_policy) {
+  (void)health_.update();
+  (void)speed_.update();
+  if (has_new_policy) {
+    PlanningInput input = make_input();
+    const SearchOptions search = search_options();
+    if (auto first = first_plan_of(input.fleet, costs_.profiles(), input.history, search.limits, search.quick, search.full))
+      return adopt(std::move(input), std::move(*first));
+  }
+  replan();
+  for (const auto& task : wanted_.tasks())
+    if (task->assigned.place && task->run.runner && !task->run.is_moving()) deployer_.expect_traffic(*task);
+}
+
+void FleetPlanner::adopt(PlanningInput input, Replanned next) {
+  input.fleet = std::move(next.fleet);
+  apply(input, next.plan);
+  is_plan_due_ = false;
+}
+
+void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, const Reasons& reasons) {
+  log_plan("plan", wanted_, input, input.fleet, plan);
+  const PlannedSite planned{.fleet = input.fleet,
+                            .plan = plan,
+                            .cluster = std::make_shared<const Cluster>(input.fleet.cluster),
+                            .has_standbys = wanted_.setup().execution.fails_over};
+  std::vector<std::pair<double, ManagedTask*>> growth;  // of each admitted task's reservations
+  for (std::size_t i = 0; i < input.tasks.size(); ++i) {
+    ManagedTask& task = *wanted_.tasks()[input.tasks[i]];
+    task.assigned.plan = plan.tasks[i];
+    task.assigned.lacks_capacity = !plan.tasks[i].admitted;
+    task.assigned.tile_nodes.clear();
+    if (!plan.tasks[i].admitted) {
+      refuse(task, input, i, reasons);
+      continue;
+    }
+    Place place = admit(task, planned, input.outage, i);
+    const double reserved = task.run.runner && !task.run.attempt ? reserved_by(task.run.runner->ways()) : 0;
+    growth.emplace_back(reserved_by(place.ways) - reserved, &task);
+    const bool has_other_nodes = std::exchange(task.assigned.nodes, place.nodes) != place.nodes;
+    task.assigned.place = std::move(place);
+    deployer_.assign(task, has_other_nodes);
+  }
+  // Tasks that release capacity move first.
+  std::ranges::stable_sort(growth, {}, &std::pair<double, ManagedTask*>::first);
+  for (const auto& [more, task] : growth) deployer_.advance(*task);
+  plan_ = plan;
+  review_.schedule(now() + std::chrono::duration_cast<Nanos>(wanted_.setup().switch_interval));
+}
+
+void FleetPlanner::refuse(ManagedTask& task, const PlanningInput& input, std::size_t index, const Reasons& reasons) {
+  const FleetTask& asked = input.fleet.tasks[index];
+  const bool is_outage = !loss_of(wanted_.fleet(), input.outage, asked).empty();
+  std::string why = task.assigned.plan.why;
+  if (is_outage)
+    why = loss_and(wanted_.fleet(), input.outage, asked, why);
+  else if (reasons.contains(index))
+    why = reasons.at(index);
+  deployer_.stop(task, {.is_refused = !is_outage, .cause = {ErrorCode::kInfeasible, std::move(why)}});
+}
+
+Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const Outage& outage, std::size_t index) {
+  TaskAssignment& assigned = task.assigned;
+  const FleetTaskPlan& plan = assigned.plan;
+  const FleetTask& asked = planned.fleet.tasks[index];
+  const std::string loss = loss_of(wanted_.fleet(), outage, asked);
+  assigned.was_admitted = true;
+  assigned.rate_share = is_imposed_ ? 1 : asked.rate_hz / task.task.rate_hz;
+  assigned.rate_note.clear();
+  if (assigned.rate_share < 1)
+    assigned.rate_note = fmt::format("its guaranteed rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
+                                     asked.rate_hz, loss.empty() ? "the full rate no longer fits" : loss);
+  assigned.variant_note.clear();
+  if (!plan.variant.empty() && !asked.max_loss)
+    assigned.variant_note =
+        fmt::format("it runs the variant '{}', with an accuracy of {}: {}", plan.variant,
+                    planned.fleet.models[asked.model].accuracy, loss.empty() ? "the full model does not fit" : loss);
+  // A degraded place does not become the task's home.
+  const bool is_degraded = !loss.empty() || assigned.rate_share < 1;
+  if (!is_degraded) {
+    assigned.has_settled_variant = !plan.variant.empty();
+    assigned.home = plan.tiled || assigned.has_settled_variant ? std::nullopt : std::optional(plan.routes);
+  }
+  if (plan.tiled) {
+    assigned.tile_nodes = plan.tiled->tiling.nodes;
+    warn_if_failed(health_.watch_tiles(asked));
+  } else {
+    // After a failure, a route may take a path that was not watched at the start.
+    for (const TaskRoute& route : plan.routes)
+      warn_if_failed(health_.watch_path(asked.sources[route.source].node, route.gateway, route.server));
+  }
+  return place_of(speed_.facts(), planned, index, task, is_degraded);
+}
+
+void FleetPlanner::learn_from(const TaskDeployer::Failure& failure) {
+  FleetTask& task = failure.task->task;
+  TaskAssignment& assigned = failure.task->assigned;
+  if (failure.error.code == ErrorCode::kUnsupported && is_h264(assigned.plan.codec)) {
+    log(LogLevel::kWarning, fmt::format("task '{}' is planned without H.264: {}", task.name, failure.error.message));
+    std::erase_if(task.lossy.options, [](const LossyOption& option) { return is_h264(option.codec); });
+    assigned.home.reset();
+    is_plan_due_ = true;
+    return;
+  }
+  const std::optional<std::size_t> node = too_old_node(failure.error, wanted_.cluster());
+  if (!node || std::ranges::count(task.avoided, *node) > 0 || std::ranges::count(task.sources, *node, &FleetSource::node) > 0)
+    return;
+  task.avoided.push_back(*node);
+  assigned.home.reset();
+  log(LogLevel::kWarning, fmt::format("task '{}' avoids a node where it can: {}", task.name, failure.error.message));
+}
+
+bool FleetPlanner::review() {
+  const bool has_retried = retry_failed_tasks();
+  return adopt_fresh_plan() || has_retried;
+}
+
+bool FleetPlanner::retry_failed_tasks() {
+  const auto has_failed = [](const auto& task) { return task->assigned.plan.admitted && !task->assigned.place; };
+  if (!is_plan_due_ && std::ranges::none_of(wanted_.tasks(), has_failed)) {
+    if (std::ranges::none_of(wanted_.tasks(), &ManagedTask::is_starting)) retry_backoff_.reset();
+    return false;
+  }
+  const SteadyTime began = now();
+  if (began < retry_at_) return false;
+  has_retried_ = true;
+  retry_at_ = began + retry_backoff_.next();
+  (void)log_.record("tasks that were down are tried again", PlanLog::StoppedTasks::kIgnore, [&] { replan(); });
+  // The delay counts from the end of the search, which can take long in a large fleet.
+  retry_at_ += now() - began;
+  return true;
+}
+
+bool FleetPlanner::adopt_fresh_plan() {
+  const CoordinatorSetup& setup = wanted_.setup();
+  if (is_plan_due_ || !review_.is_due(now()) || log_.has_switched_within(setup.switch_interval)) return false;
+  const PlanningInput input = make_input();
+  const Replanned* const fresh = review_.fresh_plan(now(), input, costs_.snapshot(), search_options());
+  if (fresh == nullptr) return false;
+  Replanned present{.fleet = input.fleet, .plan = {}};
+  bool preempts = false;
+  for (std::size_t i = 0; i < input.tasks.size(); ++i) {
+    const TaskAssignment& assigned = wanted_.tasks()[input.tasks[i]]->assigned;
+    present.plan.tasks.push_back(assigned.plan);
+    if (assigned.place && (!fresh->plan.tasks[i].admitted || fresh->fleet.tasks[i].rate_hz < input.fleet.tasks[i].rate_hz))
+      preempts = true;
+  }
+  const bool is_forbidden = preempts && setup.readmit.evictions == 0;
+  if (is_forbidden || !is_worth_switching(present, *fresh, input.history)) {
+    log_decision("review: the plan stays, because a fresh one, which admits {} of {} tasks, {}", fresh->plan.admitted(),
+                 input.tasks.size(), is_forbidden ? "would preempt a task" : "is not clearly better");
+    return false;
+  }
+  // Otherwise the next plan would move the tasks back.
+  for (const std::size_t position : input.tasks) {
+    ManagedTask& task = *wanted_.tasks()[position];
+    if (task.assigned.home && is_valid(input.fleet, costs_.profiles(), task.task, *task.assigned.home))
+      task.assigned.home.reset();
+  }
+  (void)log_.record("a review has found a better one", PlanLog::StoppedTasks::kCount, [&] { adopt(input, *fresh); });
+  return true;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,262 @@
+#include "control/coordinator/status/make_view.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/guard.h"
+#include "core/platform/wall_time.h"
+#include "net/client/uploads.h"
+#include "planning/fleet/power_budget.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/task_routes.h"
+#include "planning/fleet/task_variants.h"
+
+namespace tideline::fleet {
+namespace {
+
+void add_upload_notes(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  std::set<std::size_t> awaited(task.task.avoided.begin(), task.task.avoided.end());
+  if (task.run.is_moving()) awaited.insert(task.assigned.nodes.begin(), task.assigned.nodes.end());
+  for (const std::size_t node : awaited)
+    std::ranges::move(parts.transport.shared<Uploads>().progress(parts.wanted.node_name(node)), std::back_inserter(view.notes));
+}
+
+void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  const BudgetKeeper& keeper = parts.budgets.keeper();
+  const LossyOptions& lossy = task.task.lossy;
+  const auto check = task.task.max_loss ? keeper.check_of(lossy.folder) : nullptr;
+  if (!check) return;
+  const std::optional<Place>& place = task.assigned.place;
+  const std::vector<MeasuredAgreement> measured = check->measured();
+  std::set<std::string> options;
+  if (place)
+    for (const TaskRunner::SourcePlan& way : place->ways)
+      if (way.terms.share > 0) options.insert(option_name(way.plan));
+  std::vector<std::string> clauses;
+  if (const TaskPlacement& routes = task.assigned.plan.routes; place && routes.size() > 1) {
+    std::vector<std::string> shares;
+    for (const TaskRoute& route : routes)
+      shares.push_back(fmt::format("{:.0f} % to {}", 100 / spacing_of(routes, route), parts.wanted.node_name(route.server)));
+    clauses.push_back(fmt::format("frames are divided, {}", fmt::join(shares, " and ")));
+  }
+  for (const std::string& option : options) {
+    if (const auto found = std::ranges::find(measured, option, &MeasuredAgreement::option); found != measured.end())
+      clauses.push_back(view.agreement.emplace_back(*found).text());
+    else if (!option.empty())
+      clauses.push_back(option + " has no checked frame with objects yet");
+    else
+      clauses.emplace_back(options.size() == 1 ? "results are exact" : "some results are exact");
+  }
+  if (std::string progress = keeper.progress_of(lossy.folder); !progress.empty())
+    clauses.push_back(std::move(progress));
+  else if (lossy.fitted_ms == 0)
+    clauses.emplace_back("waiting for a fit");
+  else if (lossy.options.empty())
+    clauses.emplace_back("no lossy option is within the budget");
+  if (!clauses.empty())
+    view.notes.push_back(fmt::format("max_loss {:g}%: {}", 100 * *task.task.max_loss, fmt::join(clauses, "; ")));
+}
+
+void add_routes(const FleetParts& parts, const ManagedTask& managed, TaskView& view) {
+  const WantedFleet& wanted = parts.wanted;
+  const Fleet& fleet = wanted.fleet();
+  const FleetProfiles& profiles = parts.costs.profiles();
+  const FleetTask& task = managed.task;
+  const TaskPlacement& routes = managed.assigned.plan.routes;
+  for (const TaskRoute& route : routes) {
+    const std::size_t source = task.sources[route.source].node;
+    // Replicas name a common gateway once.
+    if (task.sources.size() > 1 || view.gateways.empty() || view.gateways.back() != wanted.node_name(route.gateway))
+      view.gateways.push_back(wanted.node_name(route.gateway));
+    const FleetTask own = on_route(fleet, as_planned(fleet, managed), route);
+    view.routes.push_back({.source = wanted.node_name(source),
+                           .gateway = wanted.node_name(route.gateway),
+                           .server = wanted.node_name(route.server),
+                           .cut = cut_name(*profiles.of[own.model][route.server], route.blocks),
+                           .rate_hz = managed.assigned.rate_share * rate_on(task, routes, route),
+                           .variant = route.variant});
+    if (const auto path = path_of(fleet.cluster, own, route))
+      view.routes.back().codec = crossing_of(fleet, profiles, own, *path, route.blocks).codec;
+    const std::size_t before_last = route.server != route.gateway ? route.gateway : source;
+    if (task.frames.is_on_node() && !task.node && before_last != route.server &&
+        fleet.cluster.nodes[before_last].tier != Tier::kDevice && has_power_budget(fleet, before_last))
+      view.notes.push_back(
+          fmt::format("it has no fall-back plan, because node '{}' has a `power_budget`", wanted.node_name(before_last)));
+  }
+}
+
+void add_plan(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  const TaskAssignment& assigned = task.assigned;
+  view.rate_share = task.present_rate_share();
+  if (view.rate_share < assigned.rate_share - 1e-9)
+    view.notes.push_back(
+        fmt::format("its guaranteed rate is {:.3g}/s until the uploads have ended", view.rate_share * task.task.rate_hz));
+  if (!assigned.rate_note.empty()) view.notes.push_back(assigned.rate_note);
+  if (!assigned.variant_note.empty()) view.notes.push_back(assigned.variant_note);
+  view.cut = assigned.plan.cut;
+  view.variant = assigned.plan.first_variant();
+  for (const std::size_t node : assigned.plan.nodes) view.nodes.push_back(parts.wanted.node_name(node));
+  if (assigned.plan.tiled) {
+    view.tiles = tiles_word(*assigned.plan.tiled);
+    view.gateways = {parts.wanted.node_name(task.task.sources.front().node)};
+  }
+  add_routes(parts, task, view);
+}
+
+// A task that does not run its plan yet shows the nodes that it does run on, and has no latency bound.
+void add_transition(const WantedFleet& wanted, const TaskRun& run, TaskView& view) {
+  if (run.life.runs_locally) {
+    view.notes.push_back(fmt::format("it runs on its gateway until the model has reached {}", fmt::join(view.nodes, ", ")));
+    view.nodes = view.gateways;
+  } else if (run.awaits_upload()) {
+    view.notes.push_back(fmt::format("it keeps its previous plan until the model has reached {}", fmt::join(view.nodes, ", ")));
+    view.nodes.clear();
+    for (const std::size_t node : run.computing_nodes) view.nodes.push_back(wanted.node_name(node));
+  } else if (run.life.failing_since) {
+    view.notes.emplace_back("its new plan could not be deployed yet; any results come from the previous one");
+  } else {
+    return;
+  }
+  view.bound.reset();
+}
+
+std::string end_text(const FleetModel& model, const FleetTask& task, const FrameCounts& frames) {
+  if (frames.readings) return frames.why.empty() ? fmt::format("its file has ended after {} windows", frames.read) : frames.why;
+  const bool is_sound = model.features.has(Feature::kSound);
+  const std::string_view file = is_sound ? "its recording" : "its video";
+  return fmt::format("{} has ended after {} {}{}{}", task.frames.kind == FrameOrigin::Kind::kModel ? "standard input" : file,
+                     frames.read, is_sound ? "windows" : "frames", frames.why.empty() ? "" : ": ", frames.why);
+}
+
+// A task that is deployed may still give no results, because of its source or because its requests fail.
+void add_source_state(const Fleet& fleet, const ManagedTask& task, SteadyTime now, TaskView& view) {
+  const std::optional<FrameCounts>& frames = view.frames;
+  if (frames && frames->ended) {
+    view.state = TaskState::kEnded;
+    view.why = end_text(fleet.models[task.task.model], task.task, *frames);
+  } else if (frames && frames->is_away) {
+    view.state = TaskState::kAway;
+    view.why =
+        fmt::format("no {} since {}: {}", frames->readings ? "readings" : "frames", time_text(frames->away_since), frames->why);
+  } else if (auto why = task.io.tally->failing(task.task.deadline, now)) {
+    view.state = TaskState::kFailing;
+    view.why = std::move(*why);
+  } else if (frames && !task.task.devices.empty()) {
+    // It names the devices that are missing.
+    view.why = frames->why;
+  }
+}
+
+TaskView unfit_view(const UnfitTask& task, std::size_t position) {
+  const auto spec = nlohmann::json::parse(task.stored.spec, nullptr, false);
+  TaskView view{.submitted = true, .state = TaskState::kDown, .why = task.why, .stored = position};
+  view.task.name = task.stored.name;
+  if (spec.is_object() && spec.contains("model") && spec["model"].is_string()) view.model = spec["model"];
+  return view;
+}
+
+std::vector<CertificateView> certificates_of(const trust::Identity& own, const Cluster& cluster, const NodeWatch& watch) {
+  std::vector<CertificateView> certificates{{"", own.not_after, trust::expires_soon(own.not_after, own)}};
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
+    const auto status = watch.status(node);
+    if (!status || status->certificate_expiry_unix_s == 0 || is_removed_node(cluster.nodes[node])) continue;
+    const trust::WallTime expiry(std::chrono::seconds(static_cast<std::int64_t>(status->certificate_expiry_unix_s)));
+    certificates.push_back({cluster.nodes[node].name, expiry, trust::expires_soon(expiry, own)});
+  }
+  std::ranges::stable_sort(certificates, {}, &CertificateView::expiry);
+  return certificates;
+}
+
+void add_tasks(const FleetParts& parts, FleetView& fleet) {
+  const SteadyTime now = parts.clock.now();
+  const ManagedTasks& tasks = parts.wanted.tasks();
+  for (std::size_t position = 0; position < tasks.size(); ++position) {
+    const ManagedTask& task = *tasks[position];
+    if (task.is_removed) continue;
+    TaskView& view = fleet.tasks.emplace_back(make_view(parts, task));
+    view.stored = position;
+    const bool works = view.state == TaskState::kRunning || view.state == TaskState::kEnded || task.run.predecessor;
+    view.outage = task.io.tally->note_outage(parts.status.has_started() && !works, now);
+    if (const auto last = task.io.tally->last_result()) view.since_result = std::max<Nanos>(Nanos(0), now - *last);
+  }
+  std::size_t position = tasks.size();
+  for (const UnfitTask& task : parts.wanted.unfit_tasks()) fleet.tasks.push_back(unfit_view(task, position++));
+}
+
+}  // namespace
+
+TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
+  const SteadyTime now = parts.clock.now();
+  const TaskTally& tally = *task.io.tally;
+  TaskView view{.task = task.task,
+                .model = parts.wanted.fleet().models[task.task.model].name,
+                .submitted = !task.spec.empty(),
+                .state = task.state(),
+                .why = task.run.life.cause.message,
+                .is_starting = task.is_starting(),
+                .predicted = task.assigned.plan.predicted,
+                .bound = task.assigned.plan.bound,
+                .recent = tally.recent(now),
+                .last_failure = tally.last_failure(),
+                .frames = task.io.frame_counts(),
+                .totals = tally.totals(),
+                .lacks_capacity = task.assigned.lacks_capacity,
+                .achieved_hz = tally.achieved_hz(now)};
+  if (const auto& runner = task.run.runner) {
+    view.gates = runner->gates();
+    view.notes = runner->notes();
+    view.retries = runner->traffic().retries;
+    view.hedges = runner->traffic().hedges;
+    view.stealing = runner->steal_counts();
+  }
+  if (view.frames && !view.frames->spool_error.empty())
+    view.notes.push_back("its input cannot be stored: " + view.frames->spool_error);
+  add_upload_notes(parts, task, view);
+  add_budget(parts, task, view);
+  if (view.state != TaskState::kRunning) return view;
+  add_plan(parts, task, view);
+  add_transition(parts.wanted, task.run, view);
+  add_source_state(parts.wanted.fleet(), task, now, view);
+  return view;
+}
+
+std::shared_ptr<const FleetView> make_view(const FleetParts& parts) {
+  const CoordinatorSetup& setup = parts.wanted.setup();
+  const CostSnapshot costs = parts.costs.snapshot();
+  const FleetPlan& plan = parts.planner.plan();
+  const auto view = std::make_shared<FleetView>();
+  view->clock = setup.clock;
+  view->site = costs.site;
+  view->profiles = costs.profiles;
+  view->files = setup.files;
+  add_tasks(parts, *view);
+  view->silent = parts.health.silent_nodes();
+  for (std::size_t model = 0; model < setup.fleet.models.size(); ++model)
+    for (std::size_t node = 0; node < setup.fleet.cluster.nodes.size(); ++node)
+      if (const Profile* profile = costs.profiles->of[model][node]; profile != nullptr && profile->is_short)
+        view->short_profiles.push_back({setup.fleet.models[model].name, parts.wanted.node_name(node)});
+  view->policy = plan.policy.empty() ? setup.plan.policy : plan.policy;
+  view->power = plan.power;
+  view->resources = plan.resources;
+  for (const FleetResource& resource : plan.resources)
+    view->node_status.push_back(resource.is_link ? std::nullopt : parts.health.probes().status(resource.index));
+  view->switches = parts.planner.switches().latest();
+  view->switch_count = parts.planner.switches().count();
+  if (setup.credentials) {
+    view->standing = setup.credentials->standing();
+    view->certificates = certificates_of(view->standing->identity, setup.fleet.cluster, parts.health.probes());
+  }
+  view->stored = parts.state.snapshot();
+  view->at_start = parts.state.at_start();
+  view->state_error = parts.state.error();
+  view->sinks = parts.state.sinks();
+  view->internal_errors = exception_count();
+  return view;
+}
+
+}  // namespace tideline::fleet

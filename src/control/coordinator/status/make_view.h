@@ -1,0 +1,14 @@
+// Describes the parts of a coordinator as a FleetView. Only the coordinator's thread calls these functions.
+#pragma once
+
+#include <memory>
+
+#include "control/coordinator/fleet_parts.h"
+
+namespace tideline::fleet {
+
+TaskView make_view(const FleetParts& parts, const ManagedTask& task);
+// It also adds the time since the last call to the outage of each task that does not work.
+std::shared_ptr<const FleetView> make_view(const FleetParts& parts);
+
+}  // namespace tideline::fleet

@@ -1,0 +1,64 @@
+// TaskDeployer and TaskIo.
+#include "control/coordinator/parts_fixture.h"
+
+namespace tideline::fleet {
+namespace {
+
+using namespace std::chrono_literals;
+using DeployerTest = PartsTest;
+
+TEST_F(DeployerTest, EachTransitionIsLoggedWithItsEvent) {
+  start(camera("door"));
+  std::erase_if(log_, [](const std::string& line) { return !line.starts_with("task 'door'"); });
+  EXPECT_THAT(log_, testing::ElementsAre("task 'door': down -> waiting on Assigned(other_nodes=true)",
+                                         "task 'door': waiting -> starting on Checked(current=false local=false can_deploy=true)",
+                                         "task 'door': starting -> running on Deployed(local=false)"));
+}
+
+TEST_F(DeployerTest, ALostPlanIsInstalledAgainWithoutANewPlan) {
+  start(camera("door"));
+  host("door")->is_lost = true;
+  run(3s);
+  EXPECT_EQ(host("door")->deployments, 2);
+  EXPECT_EQ(task("door").run.life.phase, lifecycle::Phase::kRunning);
+  EXPECT_EQ(parts_->planner.switches().count(), 0U);
+}
+
+TEST_F(DeployerTest, ARunnerThatCannotFollowItsPlanStopsAndReturnsLater) {
+  start(camera("door"));
+  host("door")->refusal = Error{ErrorCode::kInternal, "the engine has failed"};
+  dead_ = {kServer};
+  run(3s);
+  EXPECT_EQ(task("door").state(), TaskState::kRunning);
+  run(3s);
+  EXPECT_EQ(task("door").state(), TaskState::kDown);
+  EXPECT_EQ(task("door").run.life.cause.message, "the engine has failed");
+  EXPECT_TRUE(host("door")->route.empty());
+  EXPECT_THAT(log_, has_line("its deployments have failed for too long"));
+  host("door")->refusal.reset();
+  run(15s);
+  EXPECT_THAT(host("door")->route, testing::ElementsAre("gw1"));
+}
+
+TEST_F(DeployerTest, CamerasContinueWithoutTheCoordinatorUnlessTheFleetIsTakenDown) {
+  start(camera("door"));
+  close();
+  EXPECT_FALSE(host("door")->route.empty());
+  start(camera("door"));
+  parts_->deployer.shut_down(true);
+  EXPECT_TRUE(host("door")->route.empty());
+}
+
+TEST_F(DeployerTest, ASinkCountsEachOutcomeOfARequest) {
+  start(camera("door"));
+  const RequestSink sink = parts_->io.sink_of(task("door"));
+  sink.answered(10ms, {}, true);
+  sink.answered(3s, {}, true);
+  sink.failed({ErrorCode::kDeadlineExceeded, "timeout"});
+  sink.dropped(2);
+  const TaskCounters counters = task("door").io.tally->counters();
+  EXPECT_EQ(std::tuple(counters.requests, counters.late, counters.failed, counters.dropped), std::tuple(5U, 2U, 1U, 2U));
+}
+
+}  // namespace
+}  // namespace tideline::fleet
