@@ -188,6 +188,15 @@ TEST_F(Decisions, AGuaranteedFramePreemptsOnlyASpareRunThatItCannotWaitFor) {
   }
 }
 
+TEST(EngineLaneTest, AGuaranteedRunPreemptsOnlyTheLastOfSeveralSpareRuns) {
+  EngineLane lane;
+  lane.set_workers(2);
+  for (const AttemptId spare : {1, 2}) lane.begin(Millis(0), spare, {.time = Millis(100), .is_spare = true});
+  lane.begin(Millis(10), 3, {.time = Millis(100)});
+  EXPECT_FALSE(lane.was_preempted(1));
+  EXPECT_TRUE(lane.was_preempted(2));
+}
+
 TEST_F(Decisions, AWithdrawnHedgeStartsAgainOnItsRoute) {
   submit(0);
   only_action(0);

@@ -123,8 +123,13 @@ bool EngineLane::was_preempted(AttemptId attempt) const {
 }
 
 void EngineLane::begin(Millis now, AttemptId attempt, const Work& work) {
-  if (!work.is_spare && is_occupied())
-    for (auto& [id, claim] : claims_) claim.was_preempted = claim.work.is_spare && !claim.work.continues;
+  if (!work.is_spare && is_occupied()) {
+    // The node frees one worker, by preempting the spare run that began last.
+    const auto last = std::find_if(claims_.rbegin(), claims_.rend(), [](const auto& entry) {
+      return entry.second.work.is_spare && !entry.second.work.continues && !entry.second.was_preempted;
+    });
+    if (last != claims_.rend()) last->second.was_preempted = true;
+  }
   claims_[attempt] = {.began = now, .work = work};
 }
 
