@@ -146,7 +146,9 @@ Result<CsvLayout> find_any_header(Rows rows, std::span<const char> delimiters) {
     return static_cast<std::size_t>(std::ranges::count_if(cells, is_value_cell));
   };
   for (const std::string_view row : rows) {
-    table.push_back(cells_of(uncommented(row), layout.delimiter));
+    // InfluxDB's annotations look like data and like a header.
+    const bool is_annotation = row.starts_with("#group,") || row.starts_with("#datatype,") || row.starts_with("#default,");
+    table.push_back(is_annotation ? Cells() : cells_of(uncommented(row), layout.delimiter));
     if (const std::size_t values = count_values(table.back()); values > 0) ++rows_by_values[values];
   }
   if (rows_by_values.empty())
@@ -183,7 +185,17 @@ bool is_unix_clock(const std::vector<Cells>& data, std::size_t column, const std
   TimeChoice choice;
   for (const Cells& row : data)
     if (column < row.size()) choice.observe({.possible_times = {{.number = unix_time_of(row[column]), .name = name}}}, {});
-  return !choice.clocks().empty();
+  return choice.time().has_value();
+}
+
+// Unix times without a known name are candidates too, unless they are fields.
+void add_unix_times(const std::vector<Cells>& data, CsvLayout& layout) {
+  auto& times = layout.possible_times;
+  for (std::size_t column = 0; column < layout.columns.size() && times.size() < 2 * kPossibleTimesMax; ++column)
+    if (layout.is_unused(column) && std::ranges::count(times, layout.columns[column], names_of) == 0 &&
+        is_column_of(data, column, is_unix_time))
+      times.push_back({{.name = layout.columns[column], .column = column}});
+  if (layout.time && times.size() == 1) times.clear();
 }
 
 // The columns with numbers that have no other use.
@@ -251,6 +263,10 @@ bool is_unix_time_cell(std::string_view cell) {
   return is_number_cell(cell) && cell.find_first_of(".,") >= 10 && cell.size() >= 10;
 }
 
+bool is_number_time(std::string_view text) {
+  return text.find(':') == std::string_view::npos && (is_whole_number(text) || (is_number_cell(text) && !is_time_cell(text)));
+}
+
 std::string time_of_row(const Cells& cells, const CsvLayout& layout) {
   const auto cell = [&](std::size_t column) { return column < cells.size() ? cells[column] : std::string(); };
   if (layout.time_pieces.empty()) return cell(*layout.time);
@@ -315,11 +331,10 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
     if (!format.time.empty()) {
       TIDELINE_TRY(layout->time, find_column(*layout, format.time));
     }
-    TIDELINE_CHECK_OK(find_time(data, format, *layout));
+    find_time(data, format, *layout);
   }
   if (layout->fields.empty()) TIDELINE_CHECK_OK(find_unnamed_fields(data, format, *layout));
-  for (std::size_t column = 0; !layout->time && format.time.empty() && column < layout->columns.size(); ++column)
-    if (layout->is_unused(column) && is_column_of(data, column, is_unix_time)) layout->unix_times.push_back(column);
+  if (format.time.empty()) add_unix_times(data, *layout);
   return std::move(*layout);
 }
 
@@ -356,9 +371,12 @@ Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {
   for (std::optional<std::size_t>* column : {&next.time, &next.sensor})
     if (*column) move(**column);
   if (!lacking && found > 0) {
-    next.unix_times.clear();
-    for (const std::size_t column : layout.unix_times)
-      for (const std::size_t named : columns_named(next.columns, layout.columns[column])) next.unix_times.push_back(named);
+    // A candidate that the new header lacks is dropped.
+    next.possible_times.clear();
+    for (std::vector<TimePiece> pieces : layout.possible_times) {
+      for (TimePiece& piece : pieces) move(piece.column);
+      if (!std::exchange(lacking, std::nullopt)) next.possible_times.push_back(std::move(pieces));
+    }
     layout = std::move(next);
     return true;
   }

@@ -31,8 +31,9 @@ struct CsvLayout {
   std::vector<std::size_t> labels;
   std::optional<std::size_t> time;
   std::optional<std::size_t> sensor;
-  std::vector<TimePiece> time_pieces;   // if the time is joined from columns; `time` is one of them
-  std::vector<std::size_t> unix_times;  // unused columns, if there is no `time`
+  std::vector<TimePiece> time_pieces;  // if the time is joined from columns; `time` is one of them
+  // For TimeChoice, with `time` among them; empty if there is nothing to choose.
+  std::vector<std::vector<TimePiece>> possible_times;
 
   bool is_time(std::size_t column) const;
   bool is_unused(std::size_t column) const;
@@ -40,6 +41,8 @@ struct CsvLayout {
 
 // A number with at least ten digits before its decimal mark.
 bool is_unix_time_cell(std::string_view cell);
+// Whether a time's text is a number, and no date.
+bool is_number_time(std::string_view text);
 // The row's time, joined from the columns that hold its parts. REQUIRES: layout.time.
 std::string time_of_row(const std::vector<std::string>& cells, const CsvLayout& layout);
 // Whether the row looks like data, so that the rows up to it show the layout.

@@ -9,7 +9,7 @@
 #include "core/base/text.h"
 #include "core/series/sensor_column.h"
 #include "core/series/time_cells.h"
-#include "core/series/time_choice.h"
+#include "core/series/time_columns.h"
 
 namespace tideline::series {
 namespace {
@@ -17,10 +17,6 @@ namespace {
 // The years 2000 to 2049, in days since 1900.
 constexpr double kDayNumberMin = 36'526;
 constexpr double kDayNumberMax = 54'789;
-
-bool is_number_time(std::string_view text) {
-  return text.find(':') == std::string_view::npos && (is_whole_number(text) || (is_number_cell(text) && !is_time_cell(text)));
-}
 
 }  // namespace
 
@@ -61,7 +57,8 @@ void CsvReadings::survey(std::string_view row) {
 Status CsvReadings::read_time(Reading& reading) {
   WrittenTime& time = reading.written.emplace(
       WrittenTime{.text = time_of_row(cells_, layout_), .zone_minutes = zone_minutes_, .has_other_columns = has_other_columns_});
-  if (reading.unused) time.name = layout_.time_pieces.empty() ? layout_.columns[*layout_.time] : names_of(layout_.time_pieces);
+  if (reading.unused || !reading.possible_times.empty())
+    time.name = layout_.time_pieces.empty() ? layout_.columns[*layout_.time] : names_of(layout_.time_pieces);
   const std::string& text = time.text;
   if (is_number_time(text)) {
     time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);
@@ -78,9 +75,7 @@ Status CsvReadings::read_time(Reading& reading) {
 }
 
 void CsvReadings::read_unused(Reading& reading) {
-  for (const std::size_t column : layout_.unix_times)
-    if (const auto number = unix_time_of(cell(column)))
-      reading.possible_times.push_back({.text = cells_[column], .number = number, .name = layout_.columns[column]});
+  for (const auto& pieces : layout_.possible_times) reading.possible_times.push_back(possible_time_of(cells_, pieces, numbers_));
   if ((count_ - 1) % kCheckedPeriod >= kCheckedRun) return;
   reading.unused.emplace();
   // A column without a name is a data frame's index.

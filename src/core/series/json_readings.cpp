@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,8 +22,8 @@ namespace {
 
 using ReadingJson = nlohmann::json;
 
-// Of one object: a batch repeats its possible times in each reading.
-constexpr std::size_t kUnusedKeysMax = 256, kUnusedBytesMax = 200, kPossibleTimesMax = 8;
+// Of one object.
+constexpr std::size_t kUnusedKeysMax = 256, kUnusedBytesMax = 200;
 // Of a text, in which the order of its keys is looked up.
 constexpr std::size_t kKeyOrderBytesMax = 4096;
 constexpr double kAbsent = std::numeric_limits<double>::quiet_NaN();
@@ -152,9 +153,9 @@ class JsonWalker {
     return take_(reading);
   }
 
-  // The keys of the time; empty if there is none.
-  std::vector<TimePiece> find_time(const ReadingJson& object) const {
-    if (!pattern_.empty() || format_.time == "none") return pattern_;
+  // The keys whose names are those of a time or of its parts.
+  std::vector<KeyText> find_time_keys(const ReadingJson& object) const {
+    if (!pattern_.empty() || format_.time == "none") return {};
     std::vector<KeyText> keys;
     for (auto entry = object.begin(); entry != object.end(); ++entry) {
       const bool may_be_time =
@@ -163,7 +164,38 @@ class JsonWalker {
         keys.push_back(
             {entry.key(), text_of_value(entry->is_array() && !entry->empty() ? &entry->front() : &*entry), entry->is_string()});
     }
-    return find_time_keys(keys, format_);
+    return keys;
+  }
+
+  // Each key with those that complete it, in the order of the text as columns are.
+  std::vector<std::vector<TimePiece>> complete_all(std::vector<std::string> names, const std::vector<KeyText>& keys) const {
+    std::ranges::sort(names, {}, [&](const std::string& name) { return std::pair(beginning_.find('"' + name + '"'), name); });
+    std::vector<std::vector<TimePiece>> times;
+    for (const std::string& name : names) {
+      std::vector<TimePiece> pieces = complete_time_key(name, keys, format_);
+      if (std::ranges::count(times, names_of(pieces), names_of) == 0) times.push_back(std::move(pieces));
+    }
+    return times;
+  }
+
+  static std::vector<std::string> known_names(const std::vector<KeyText>& keys) {
+    std::vector<std::string> names;
+    for (const KeyText& key : keys)
+      if (is_time_name(key.name) && names.size() < kPossibleTimesMax) names.push_back(key.name);
+    return names;
+  }
+
+  // The keys of the stated or presumed time; empty if there is none. Messages often have dates of other things, so only a known
+  // name is presumed.
+  std::vector<TimePiece> find_time(const ReadingJson& object, const std::vector<KeyText>& keys) const {
+    if (!pattern_.empty() || format_.time == "none") return pattern_;
+    if (!format_.time.empty()) return complete_time_key(format_.time, keys, format_);
+    const auto named = complete_all(known_names(keys), keys);
+    if (named.size() < 2) return named.empty() ? std::vector<TimePiece>() : named[0];
+    std::vector<WrittenTime> times;
+    times.reserve(named.size());
+    for (const auto& pieces : named) times.push_back(time_of(object, pieces, 0));
+    return named[presumed_time(times)];
   }
 
   // The top-level keys that lead to nothing that is read.
@@ -186,22 +218,24 @@ class JsonWalker {
     return unused;
   }
 
-  // Of the unused keys, those with a date or a Unix time, in the order of the text as columns are.
-  std::vector<std::string> find_possible_times(const ReadingJson& object, const std::vector<UnusedCell>& unused) const {
-    std::vector<std::string> keys;
+  // The candidates for TimeChoice: the keys with a known name, and the unused ones with a date or a Unix time.
+  std::vector<std::vector<TimePiece>> find_possible_times(const ReadingJson& object, const std::vector<KeyText>& keys,
+                                                          const std::vector<UnusedCell>& unused) const {
+    if (!format_.time.empty()) return {};
+    std::vector<std::string> names = known_names(keys);
     for (const UnusedCell& cell : unused) {
       const auto date = is_number_cell(cell.text) ? std::nullopt : parse_time_cell(cell.text, DateOrder::kUnknown);
       // An ambiguous date, such as 01/02/2026, is no candidate: parsing it could reject readings that need no time.
       const bool is_time =
           date ? date->is_usually_day_first || is_whole_number(cell.text.substr(0, 4)) : unix_time_of(cell.text).has_value();
-      if (is_time && keys.size() < kPossibleTimesMax && object.contains(cell.name)) keys.push_back(cell.name);
+      if (is_time && names.size() < 2 * kPossibleTimesMax && object.contains(cell.name)) names.push_back(cell.name);
     }
-    std::ranges::sort(keys, {}, [&](const std::string& key) { return std::pair(beginning_.find('"' + key + '"'), key); });
-    return keys;
+    return complete_all(std::move(names), keys);
   }
 
   bool read_object(const ReadingJson& object) const {
-    const std::vector<TimePiece> pieces = find_time(object);
+    const std::vector<KeyText> keys = find_time_keys(object);
+    const std::vector<TimePiece> pieces = find_time(object, keys);
     std::vector<const ReadingJson*> times;
     for (const TimePiece& piece : pieces)
       if (piece.name) times.push_back(value_at(object, *piece.name));
@@ -222,16 +256,16 @@ class JsonWalker {
     };
     if (is_batch && !std::ranges::all_of(values, has_count)) return malformed("the fields are arrays of different lengths");
     std::vector<UnusedCell> unused = find_unused(object, pieces, values);
-    const auto possible =
-        pieces.empty() && format_.time.empty() ? find_possible_times(object, unused) : std::vector<std::string>();
-    for (const std::string& key : possible) times.push_back(&object[key]);
+    auto possible = find_possible_times(object, keys, unused);
+    if (has_time && possible.size() == 1) possible.clear();
+    for (const auto& each : possible) times.push_back(value_at(object, *each.back().name));
     const bool has_each_time = is_batch && std::ranges::any_of(times, has_count);
     for (std::size_t row = 0; row < count; ++row) {
       Reading reading{.line = line_};
       for (std::size_t i = 0; i < values.size(); ++i) add(reading, is_batch ? &(*values[i])[row] : values[i], field(i));
       if (has_time) reading.written = time_of(object, pieces, has_each_time ? std::optional(row) : std::nullopt);
-      for (const std::string& key : possible)
-        reading.possible_times.push_back(time_of(object, {{.name = key}}, is_batch ? std::optional(row) : std::nullopt));
+      for (const auto& each : possible)
+        reading.possible_times.push_back(time_of(object, each, is_batch ? std::optional(row) : std::nullopt));
       if (row == 0) reading.unused = std::exchange(unused, {});
       reading.shares_time = row > 0 && !has_each_time;
       reading.sensor = text_of_value(sensor);

@@ -162,7 +162,7 @@ void take_leading_time(std::vector<std::string>& cells, std::size_t width, const
 // wanted.
 using UseWalk = std::function<Status(const SourceClock::Walk&, const std::vector<std::string>&)>;
 
-// The first walk also checks that the readings are those of one sensor.
+// The first walk also checks that no window would mix machines.
 SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::vector<std::string>& fields,
                                     std::string_view name) {
   return [&walk, &fields, name, is_checked = false](const TakeReading& take) mutable -> Status {
@@ -266,7 +266,7 @@ Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::str
 
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take) {
-  const bool may_mix = format.has_long_windows && format.sensor.empty() && !format.is_one_sensor;
+  const bool may_mix = format.has_long_windows && !format.is_one_sensor;
   return parse_text(bytes, name, format, [&](const SourceClock::Walk& walk, const std::vector<std::string>& fields) {
     return clock.resolve_all(may_mix ? with_sensor_check(walk, fields, name) : walk, name, arrival, take);
   });

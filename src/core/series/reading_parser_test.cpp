@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <functional>
+#include <tuple>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -280,7 +281,7 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
                   testing::StartsWith("no time; not read: 'booted'"));
     }
   const auto two = both_formats({"received_at", "sent_at", "x", "y"}, 3, [](int row) {
-    return std::vector<std::string>{unix_time(9 * row), unix_time(row), "1", "2"};
+    return std::vector<std::string>{unix_time(row), unix_time(9 * row), "1", "2"};
   });
   for (const std::string& text : two) EXPECT_THAT(file_of(text).error, HasSubstr("set `time: received_at` or `time: sent_at`"));
   const std::string epoch = "epoch,x\n1707818400,1\n1707818401,2\n";
@@ -303,11 +304,11 @@ TEST_F(ReadingParser, AKnownWholeNameMakesANumberTheTime) {
       EXPECT_EQ(columns_of(file_of(text)), "time: '" + name + "'; not read: 'energy_received'");
 }
 
-TEST_F(ReadingParser, AFewValuesThatChangeOftenGetTheAdviceInAnyOrder) {
-  for (const std::string_view order : {"12", "112", "1221211221"})
+TEST_F(ReadingParser, NumbersInStrictTurnsGetTheAdvice) {
+  for (const std::string_view order : {"12", "132"})
     for (const std::string& text : both_formats({"time", "unit", "x"}, 100, [&](int row) {
            const char unit = row < 40 ? '1' : order[static_cast<std::size_t>(row) % order.size()];
-           return std::vector<std::string>{unix_time(30 * row), {unit}, std::to_string(row % 2) + ".5"};
+           return std::vector<std::string>{unix_time(30 * row), {unit}, std::to_string(row) + ".5"};
          })) {
       const auto line_with = [&](const ReadingFormat& format) {
         return apply_format_to_advice(columns_of(file_of(text, format)), format);
@@ -317,6 +318,118 @@ TEST_F(ReadingParser, AFewValuesThatChangeOftenGetTheAdviceInAnyOrder) {
       EXPECT_EQ(line_with({.fields = {"x", "unit"}, .is_one_sensor = true}), "time: 'time'");
       EXPECT_EQ(line_with({.fields = {"x"}, .sensor = "unit"}), "time: 'time'");
     }
+}
+
+TEST_F(ReadingParser, MeasurementsThatChangeOftenGetNoAdvice) {
+  const std::string_view order = "1221211221";
+  for (const auto& [before, after, is_name] : {std::tuple{"10", "", false}, {"\"59.", " C\"", false}, {"\"P", "\"", true}})
+    for (const std::string& text : both_formats({"time", "other", "x", "y"}, 100, [&](int row) {
+           const std::string cell = before + std::string(order.substr(static_cast<std::size_t>(row) % order.size(), 1)) + after;
+           return std::vector<std::string>{unix_time(30 * row), cell, "1.5", "2.5"};
+         }))
+      EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'other'" + (is_name ? sensor_advice("other") : ""));
+}
+
+// As JSON, up to 14 hours after kMorningMs.
+std::string iso_time(int seconds) {
+  const auto two = [](int number) { return std::to_string(100 + number).substr(1); };
+  return "\"2024-02-13T" + two(10 + seconds / 3600) + ":" + two(seconds / 60 % 60) + ":" + two(seconds % 60) + "Z\"";
+}
+
+TEST_F(ReadingParser, DatesBeatNumbersAndThenTheMostChangesWin) {
+  using Cell = std::function<std::string(int)>;
+  const Cell dates = [](int row) { return iso_time(10 * row); }, seconds = [](int row) { return unix_time(10 * row); };
+  const auto batches = [](int rows) -> Cell { return [rows](int row) { return iso_time(row / rows * rows * 10); }; };
+  struct Case {
+    std::string time;
+    Cell time_cell;
+    std::string other;
+    Cell other_cell;
+    bool wins_from_behind = true;
+  };
+  const std::vector<Case> cases{
+      {"TimeString", dates, "Time_ms", [](int row) { return std::to_string(45'335'416'666.7 + 115.7 * row); }},
+      {"Logged", dates, "time_ms", [](int row) { return std::to_string(10'000 * row + 5); }},
+      {"Logged", dates, "time", [](int row) { return std::to_string(1'200'000'000 + 10'000 * row); }},
+      {"Recorded", dates, "Time", [](int row) { return std::to_string(30.5 + row * 7 % 5); }},
+      {"Sample Time", dates, "Batch Start Time", batches(60)},
+      {"received", dates, "last_start", batches(10)},
+      {"Logged At", dates, "timestamp", batches(2)},
+      {"ts", seconds, "last_start", batches(10)},
+      {"timestamp", dates, "uploaded", [](int row) { return iso_time(7000 + row); }},
+      {"measured", dates, "uploaded", [](int row) { return iso_time(7000 + row); }, false},
+      {"t_stamp", [](int row) { return unix_time(10 * row) + "000"; }, "energy_wh", seconds}};
+  for (const Case& each : cases)
+    for (const bool is_first : {true, false})
+      for (const std::string& text :
+           both_formats({is_first ? each.time : each.other, is_first ? each.other : each.time, "x", "y"}, 200, [&](int row) {
+             const std::string time = each.time_cell(row), other = each.other_cell(row);
+             return std::vector<std::string>{is_first ? time : other, is_first ? other : time, "1.5", "2.5"};
+           })) {
+        SCOPED_TRACE(text.substr(0, 200));
+        const Parsed parsed = file_of(text);
+        if (!is_first && !each.wins_from_behind) {
+          EXPECT_THAT(parsed.error, HasSubstr("set `time: uploaded` or `time: measured`"));
+          continue;
+        }
+        ASSERT_EQ(columns_of(parsed), "time: '" + each.time + "'; not read: '" + each.other + "'");
+        EXPECT_EQ(parsed.readings.front().time.value_or(ReadingTime{}).ms, kMorningMs);
+        EXPECT_EQ(parsed.readings.back().time.value_or(ReadingTime{}).ms, kMorningMs + 1'990'000);
+        EXPECT_EQ(stream_of(text + "\n", 500).readings.at(199).time.value_or(ReadingTime{}).ms, kMorningMs + 1'990'000);
+      }
+}
+
+TEST_F(ReadingParser, ADateThatFewReadingsHaveIsNotTheirTime) {
+  for (const std::string& text : both_formats({"time", "alarm", "x", "y"}, 200, [](int row) {
+         return std::vector<std::string>{std::to_string(row), row % 10 == 0 ? iso_time(row) : R"("")", "1.5", "2.5"};
+       }))
+    EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'alarm'");
+}
+
+TEST_F(ReadingParser, NumberedMachinesAtStaggeredTimesAreRefused) {
+  struct Case {
+    const char* name;
+    int values;
+    int apart_s;
+    int round_s;
+    int difference;  // of x between neighbouring values
+    bool is_refused;
+  };
+  for (const Case& each : {Case{"pump", 3, 20, 60, 100, true},
+                           {"unit", 24, 2, 60, 0, true},
+                           {"sequence", 16, 5, 80, 0, false},
+                           {"minute", 60, 60, 3600, 100, false},
+                           {"slot", 24, 3600, 86'400, 100, false}})
+    for (const std::string& text : both_formats({"time", each.name, "x", "y"}, 480, [&](int row) {
+           const int value = row % each.values;
+           return std::vector<std::string>{unix_time(row / each.values * each.round_s + value * each.apart_s),
+                                           std::to_string(value), std::to_string(0.5 + row + value * each.difference), "0"};
+         })) {
+      SCOPED_TRACE(each.name);
+      const std::string error = file_of(text).error;
+      EXPECT_EQ(error.find("set `sensor: " + std::string(each.name)) != std::string::npos, each.is_refused) << error;
+      EXPECT_EQ(error.find("from one machine, write `sensor: none`") != std::string::npos, each.is_refused);
+      EXPECT_EQ(file_of(text, {.fields = {"x"}, .is_one_sensor = true}).readings.size(), 480U);
+      EXPECT_EQ(file_of(text, {.fields = {"x", each.name}}).readings.size(), 480U);
+    }
+}
+
+TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {
+  for (const bool is_unique : {false, true})
+    for (const std::string& text : both_formats({"time", "line", "pump", "x"}, 80, [&](int row) {
+           return std::vector<std::string>{unix_time(row / 4 * 60), row % 4 < 2 ? R"("L1")" : R"("L2")",
+                                           "\"P" + std::to_string(row % (is_unique ? 4 : 2)) + "\"", "1.5"};
+         }))
+      EXPECT_EQ(
+          file_of(text, {.fields = {"x"}, .sensor = "pump"}).error.find("the column 'line' tells apart") == std::string::npos,
+          is_unique);
+}
+
+TEST_F(ReadingParser, InfluxAnnotationsAreNoHeader) {
+  const std::string text =
+      "#group,false,true,false,false\n#datatype,string,dateTime:RFC3339,dateTime:RFC3339,double\n#default,_result,,,\n"
+      ",result,_start,_time,x\n,,2024-02-13T00:00:00Z,2024-02-13T10:00:00Z,1\n,,2024-02-13T00:00:00Z,2024-02-13T10:00:01Z,2\n";
+  EXPECT_THAT(*parse_field_names(text, "f.csv", {}), ElementsAre("x"));
 }
 
 TEST_F(ReadingParser, AMeterIsNoTime) {
@@ -378,7 +491,7 @@ TEST_F(ReadingParser, TheTimeIsTheColumnThatShowsIt) {
   for (const char* header : {"_start,_time", "exported,measured", "date,measured"})
     EXPECT_EQ(file_of(table(header, "2024-02-01T00:00:00Z")).readings.at(0).time->ms, kMorningMs) << header;
   EXPECT_EQ(stream_of(table("_start,_time", "2024-02-01T00:00:00Z"), 9).readings.at(0).time->ms, kMorningMs);
-  const std::string both = table("sent,received", "2024-02-02T00:00:00Z");
+  const std::string both = table("sent,received", "2024-02-01T00:00:00.1Z");
   EXPECT_THAT(file_of(both).error, HasSubstr("set `time: sent` or `time: received`"));
   EXPECT_EQ(file_of(both, {.fields = {"x"}, .time = "received"}).readings.at(0).time->ms, kMorningMs);
   EXPECT_THAT(*parse_field_names(both, "f.csv", {}), ElementsAre("x", "y"));

@@ -17,7 +17,7 @@ inline constexpr std::size_t kCheckedRun = 1024, kCheckedPeriod = 16 * kCheckedR
 
 Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other);
 
-// How often neighbouring cells differ, if a few values change in a large share of the rows, as those of machines do. Otherwise 0.
+// How often neighbouring cells differ, if a few values take strict turns, or a few names change in many rows. Otherwise 0.
 std::size_t count_turns(const std::vector<std::string>& cells);
 // The end of the line about columns that suggests `sensor`.
 std::string sensor_advice(std::string_view column);
@@ -28,8 +28,9 @@ std::string apply_format_to_advice(std::string line, const ReadingFormat& format
 
 class SensorColumnCheck {
  public:
-  // `fields`: their names, if they have any.
-  explicit SensorColumnCheck(std::vector<std::string> fields) : fields_(std::move(fields)) {}
+  // `fields`: their names, if they have any. `are_guessed`: nobody has chosen them, so they are as suspect as unread columns.
+  explicit SensorColumnCheck(std::vector<std::string> fields, bool are_guessed = false)
+      : fields_(std::move(fields)), are_guessed_(are_guessed) {}
 
   // Every reading, in the order of the text.
   Status add(const Reading& reading);
@@ -37,7 +38,11 @@ class SensorColumnCheck {
   Status finish();
 
  private:
+  // `rows`: all, or those of one named sensor.
+  Status check_rows(const std::vector<Reading>& rows) const;
+
   std::vector<std::string> fields_;
+  bool are_guessed_;
   std::size_t count_ = 0;
   std::vector<Reading> run_;
 };

@@ -181,9 +181,9 @@ SourceClock::SourceClock(const ReadingFormat& format) : state_(std::make_unique<
 SourceClock::~SourceClock() = default;
 
 Status SourceClock::resolve(Reading& reading, const ReadingArrival& arrival) {
+  state_->choice.observe(reading, arrival);
   if (!reading.possible_times.empty()) {
-    state_->choice.observe(reading, arrival);
-    if (const auto clocks = state_->choice.clocks(); clocks.size() == 1) take_time(reading, clocks[0]);
+    if (const auto time = state_->choice.time()) take_time(reading, *time);
   }
   state_->compact.count(reading, false);
   state_->compact.convert(reading);
@@ -191,32 +191,31 @@ Status SourceClock::resolve(Reading& reading, const ReadingArrival& arrival) {
 }
 
 Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const ReadingArrival& arrival, const TakeReading& take) {
-  // Most texts have no possible times, so the first walk serves the survey too. It ends with an error if it finds a clock.
-  bool is_first = true;
-  std::vector<std::string> clocks;
+  // Most texts leave nothing to choose, so the first walk serves the survey too. Otherwise it ends with an error.
+  bool is_first = true, has_choice = false;
   const Walk observing = [&](const TakeReading& each) -> Status {
     if (!std::exchange(is_first, false)) return walk(each);
     bool has_possible_times = false;
     TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
       has_possible_times = has_possible_times || !reading.possible_times.empty();
       if (!arrival.is_retained) state_->choice.observe(reading, arrival);
-      return each(reading);
+      return has_possible_times || each(reading);
     }));
-    if (has_possible_times) clocks = state_->choice.clocks();
-    // A live reading has its arrival to go by.
-    if (clocks.size() > 1 && arrival.at) clocks.clear();
-    return clocks.empty() ? Status() : Error{ErrorCode::kCancelled, {}};
+    has_choice = has_possible_times;
+    return has_choice ? Error{ErrorCode::kCancelled, {}} : Status();
   };
   Status resolved = resolve_written(observing, name, arrival, take);
-  if (clocks.empty()) return resolved;
-  if (clocks.size() > 1) return at_line(several_times_error(clocks[0], clocks[1]), name, 0);
+  if (!has_choice) return resolved;
+  // A live source cannot be refused as a whole.
+  if (const Status checked = state_->choice.check(); !checked && !arrival.at) return at_line(checked.error(), name, 0);
+  const std::optional<std::string> time = state_->choice.time();
   const Walk with_time = [&](const TakeReading& each) {
     return walk([&](Reading reading) {
-      take_time(reading, clocks[0]);
+      take_time(reading, *time);
       return each(reading);
     });
   };
-  return resolve_written(with_time, name, arrival, take);
+  return resolve_written(time ? with_time : walk, name, arrival, take);
 }
 
 Status SourceClock::resolve_written(const Walk& walk, std::string_view name, const ReadingArrival& arrival,

@@ -253,8 +253,10 @@ TEST_F(SourceTimes, DurationsAndIntervalsAreNotTakenForTimes) {
   for (const std::string interval : {"06:00\u201312:00", "06:00:00-09:59:59", "0600-1800", "06 - 07"})
     EXPECT_EQ(times_of_file({"2024-02-02," + interval}, {.time = "{1} {2}"}, "day,shift").seconds, Seconds{kWinter + 21'600})
         << interval;
-  EXPECT_THAT(times_of_json(every(37, kWinter, kWinter + 900), R"("time": 1.%S, "created": "%F %T")").problem,
+  EXPECT_THAT(times_of_json(every(37, kWinter, kWinter + 900), R"("time": 1.%S, "created": "%d/%m/%Y %T")").problem,
               testing::HasSubstr("go up and down"));
+  const Seconds moments = every(37, kWinter, kWinter + 900);
+  EXPECT_EQ(times_of_json(moments, R"("time": 1.%S, "created": "%F %T")").seconds, moments);
   EXPECT_THAT(times_of_file(local_texts(every(3600, kWinter, kWinter + 36'000), "%F %H:00-%H:59")).problem,
               testing::HasSubstr("interval"));
 }

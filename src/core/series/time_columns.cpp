@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <functional>
 #include <tuple>
 #include <utility>
 
@@ -17,11 +16,6 @@
 namespace tideline::series {
 namespace {
 
-bool have_same_cells(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
-  return std::ranges::all_of(data,
-                             [&](const Cells& row) { return std::max(one, other) >= row.size() || row[one] == row[other]; });
-}
-
 // Whether the rows of data have different cells in it.
 bool varies(const std::vector<Cells>& data, std::size_t column) {
   const std::string* first = nullptr;
@@ -33,25 +27,6 @@ bool varies(const std::vector<Cells>& data, std::size_t column) {
   return false;
 }
 
-// Whether both columns advance alike, as the start and the end of an interval do, or UTC and local time.
-bool keep_pace(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
-  std::vector<std::pair<TimeCell, TimeCell>> rows;
-  for (const Cells& cells : data) {
-    if (std::max(one, other) >= cells.size()) continue;
-    const auto left = parse_time_cell(cells[one], DateOrder::kUnknown),
-               right = parse_time_cell(cells[other], DateOrder::kUnknown);
-    if (left && right) rows.emplace_back(*left, *right);
-  }
-  for (std::size_t order = 0; !rows.empty() && order < rows[0].first.ms.size(); ++order) {
-    const auto span = [&](const TimeCell& from, const TimeCell& to) {
-      return from.ms[order] && to.ms[order] ? *to.ms[order] - *from.ms[order] : 0;
-    };
-    const double left = span(rows.front().first, rows.back().first), right = span(rows.front().second, rows.back().second);
-    if (left != 0 && right / left >= 0.5 && right / left <= 2) return true;
-  }
-  return false;
-}
-
 // The digits with which the cell begins.
 std::optional<double> whole_number(const Cells& row, std::size_t column) {
   std::uint64_t number = 0;
@@ -59,29 +34,6 @@ std::optional<double> whole_number(const Cells& row, std::size_t column) {
   const std::string& cell = row[column];
   if (std::from_chars(cell.data(), cell.data() + cell.size(), number).ec != std::errc()) return std::nullopt;
   return static_cast<double>(number);
-}
-
-// Whether its numbers or times of day go up and down, as those of a duration do.
-bool is_unordered(const std::vector<Cells>& data, std::size_t column) {
-  bool rises = false, falls = false;
-  std::optional<double> previous;
-  for (const Cells& row : data) {
-    if (column >= row.size()) continue;
-    const std::optional<TimeCell> time = parse_time_cell(row[column], DateOrder::kUnknown);
-    if (time && time->kind != TimeCell::Kind::kTimeOfDay) continue;
-    std::optional<double> value = time ? time->ms[0] : whole_number(row, column);
-    if (!value) continue;
-    if (const auto number = NumberReader(0, '.').read(row[column]); !time && number && is_number_cell(row[column]))
-      value = number->number;
-    // Midnight is no step back.
-    if (previous && (!time || std::abs(*value - *previous) < kDayMs / 2)) {
-      rises = rises || *value > *previous;
-      falls = falls || *value < *previous;
-    }
-    rises = rises || !time;
-    previous = value;
-  }
-  return rises && falls;
 }
 
 // Whether neighbouring rows have the same cell in it.
@@ -263,15 +215,18 @@ void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, 
   }
 }
 
-enum class KeyKind : std::uint8_t { kOther, kDay, kTimeOfDay, kFull };
+bool is_day_key(const KeyText& key) {
+  // Only a key `date` writes a day as its midnight: any other passes midnight once a day.
+  const bool is_date = lower_case(key.name) == "date";
+  const std::string text = is_date ? without_midnight(key.text) : key.text;
+  if (const auto cell = parse_time_cell(text, DateOrder::kUnknown))
+    return cell->kind != TimeCell::Kind::kTimeOfDay && !cell->has_time_of_day;
+  return is_date && !is_unix_time_cell(text) && is_compact_date(text);
+}
 
-KeyKind kind_of_key(const KeyText& key) {
-  if (const auto cell = parse_time_cell(key.text, DateOrder::kUnknown))
-    return cell->kind == TimeCell::Kind::kTimeOfDay ? KeyKind::kTimeOfDay
-           : cell->has_time_of_day                  ? KeyKind::kFull
-                                                    : KeyKind::kDay;
-  if (is_unix_time_cell(key.text)) return KeyKind::kFull;
-  return lower_case(key.name) == "date" && is_compact_date(key.text) ? KeyKind::kDay : KeyKind::kOther;
+bool is_time_of_day_key(const KeyText& key) {
+  const auto cell = parse_time_cell(key.text, DateOrder::kUnknown);
+  return (cell && cell->kind == TimeCell::Kind::kTimeOfDay) || (key.is_string && with_colons(key.text, 0));
 }
 
 // The day with the keys that give its time of day; empty if there are none.
@@ -280,8 +235,7 @@ std::vector<TimePiece> complete_day(const KeyText& day, const std::vector<KeyTex
       std::ranges::any_of(keys, [](const KeyText& key) { return time_part_of_name(key.name) == TimePart::kSecond; });
   const auto key_of = [&](TimePart part) {
     return std::ranges::find_if(keys, [&](const KeyText& key) {
-      const bool fits =
-          part != TimePart::kTimeOfDay || kind_of_key(key) == KeyKind::kTimeOfDay || (key.is_string && with_colons(key.text, 0));
+      const bool fits = part != TimePart::kTimeOfDay || is_time_of_day_key(key);
       // In an hourly message, `min` is a minimum.
       return &key != &day && time_part_of_name(key.name) == part && fits && (has_seconds || lower_case(key.name) != "min");
     });
@@ -299,78 +253,80 @@ std::vector<TimePiece> complete_day(const KeyText& day, const std::vector<KeyTex
   return pieces;
 }
 
-}  // namespace
-
-Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
-  const TimeColumns found = find_time_columns(data, layout);
-  const std::vector<std::size_t>& days = found.days;
-  std::vector<std::size_t> candidates = found.candidates;
-  // Dates in one column, and times of day in another.
-  const bool has_pair = !days.empty() && !found.times_of_day.empty();
-  const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
-  if (!layout.time) {
-    const auto prefer = [&](const auto& is_better) {
-      if (std::ranges::any_of(candidates, is_better)) std::erase_if(candidates, std::not_fn(is_better));
-    };
-    const auto is_named = [&](std::size_t column) { return is_time_name(layout.columns[column]); };
-    if (has_pair) std::erase(candidates, days[0]);
-    // The range of a query, or the date of an export, is the same in every row.
-    prefer([&](std::size_t column) { return varies(data, column); });
-    // A day that several rows share says less than their full times.
-    const auto is_shared_day = [&](std::size_t column) { return std::ranges::count(days, column) > 0 && repeats(data, column); };
-    const auto is_full_time = [&](std::size_t column) {
-      return (is_column_of(data, column, has_colon) && !is_shared_day(column)) || is_column_of(data, column, is_unix_time_cell);
-    };
-    if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_shared_day);
-    // Beside full times, a column `time` may be a duration. A command's first row cannot show that it is none.
-    const auto is_duration = [&](std::size_t column) {
-      if (is_column_of(data, column, is_unix_time_cell)) return false;
-      if (std::ranges::count(found.times_of_day, column) > 0) return !has_pair && is_unordered(data, column);
-      return !is_column_of(data, column, is_time_cell) && is_unordered(data, column);
-    };
-    const auto is_named_date = [&](std::size_t column) {
-      return is_named(column) && is_full_time(column) && std::ranges::count(found.times_of_day, column) == 0;
-    };
-    if (data.size() == 1 && !has_pair) prefer(is_named_date);
-    if (std::ranges::any_of(candidates, [&](std::size_t column) { return is_full_time(column) && !is_duration(column); }))
-      std::erase_if(candidates, is_duration);
-    prefer(is_named);
-    const auto other = std::ranges::find_if(candidates, [&](std::size_t column) {
-      return !have_same_cells(data, candidates[0], column) && !keep_pace(data, candidates[0], column);
-    });
-    // A caller that expects no fields only asks for their names.
-    if (other != candidates.end() && !is_named(candidates[0]) && wanted > 0)
-      return several_times_error(layout.columns[candidates[0]], layout.columns[*other]);
-    if (!candidates.empty())
-      layout.time = candidates[0];
-    else if (!layout.has_header && std::ranges::count(found.free, 0U) > 0 && layout.columns.size() == wanted + 1 &&
-             is_column_of(data, 0, is_unix_time_cell))
-      layout.time = 0;
-  }
-  if (!layout.time) return {};
+// The column with those that complete it.
+std::vector<TimePiece> pieces_of(std::size_t column, const std::vector<Cells>& data, const ReadingFormat& format,
+                                 const TimeColumns& found, CsvLayout layout) {
+  layout.time = column;
   complete_time(data, format, found, layout);
   add_half_day(data, found, layout);
-  return {};
+  if (layout.time_pieces.empty()) append_to_time("", *layout.time, layout);
+  return std::move(layout.time_pieces);
 }
 
-std::vector<TimePiece> find_time_keys(const std::vector<KeyText>& keys, const ReadingFormat& format) {
-  // The last key wins, so "time" over "date", unless only an earlier one has a full time.
-  const KeyText* chosen = nullptr;
-  for (const KeyText& key : keys) {
-    if (format.time.empty() ? !is_time_name(key.name) : key.name != format.time) continue;
-    if (chosen == nullptr || kind_of_key(key) == KeyKind::kFull || kind_of_key(*chosen) != KeyKind::kFull) chosen = &key;
+// The index of the candidate that the first rows show to be the time.
+std::size_t choose_by_first_rows(const std::vector<Cells>& data, const std::vector<std::vector<TimePiece>>& candidates) {
+  if (candidates.size() == 1) return 0;
+  TimeChoice choice;
+  std::optional<std::size_t> presumed;
+  const auto is_time = [](const WrittenTime& time) { return position_of(time).has_value(); };
+  for (const Cells& row : data) {
+    Reading reading{.written = WrittenTime{}};
+    for (const auto& pieces : candidates) reading.possible_times.push_back(possible_time_of(row, pieces, NumberReader(0, '.')));
+    if (!presumed && std::ranges::any_of(reading.possible_times, is_time)) presumed = presumed_time(reading.possible_times);
+    choice.observe(reading, {});
   }
-  if (chosen == nullptr) return format.time.empty() ? std::vector<TimePiece>() : std::vector<TimePiece>{{.name = format.time}};
-  // Only a key `date` writes a day as its midnight: any other passes midnight once a day.
-  const auto is_day = [](const KeyText& key) {
-    return kind_of_key({key.name, lower_case(key.name) == "date" ? without_midnight(key.text) : key.text}) == KeyKind::kDay;
-  };
-  const auto day = keys.size() > 1 ? std::ranges::find_if(keys, is_day) : keys.end();
+  const std::optional<std::string> time = choice.time();
+  return time ? static_cast<std::size_t>(std::ranges::find(candidates, *time, names_of) - candidates.begin())
+              : presumed.value_or(0);
+}
+
+}  // namespace
+
+WrittenTime possible_time_of(const Cells& row, const std::vector<TimePiece>& pieces, NumberReader numbers) {
+  const auto cell = [&](const TimePiece& piece) { return piece.column < row.size() ? row[piece.column] : std::string(); };
+  WrittenTime time{.text = pieces.size() == 1 ? cell(pieces[0]) : join_time(pieces, cell),
+                   .zone_minutes = zone_of_names(pieces),
+                   .has_other_columns = true,
+                   .name = names_of(pieces)};
+  if (!is_number_time(time.text)) return time;
+  time.unit_ms = unit_ms_of_name(time.name);
+  if (const auto number = numbers.read(time.text)) time.number = number->number;
+  return time;
+}
+
+void find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
+  const TimeColumns found = find_time_columns(data, layout);
+  std::vector<std::size_t> columns = layout.time ? std::vector{*layout.time} : found.candidates;
+  const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
+  if (columns.empty() && !layout.has_header && std::ranges::count(found.free, 0U) > 0 && layout.columns.size() == wanted + 1 &&
+      is_column_of(data, 0, is_unix_time_cell))
+    columns = {0};
+  if (columns.empty()) return;
+  // Of too many, the first that change or have a known name remain.
+  if (columns.size() > kPossibleTimesMax) {
+    std::ranges::stable_partition(columns, [&](std::size_t column) { return varies(data, column); });
+    std::ranges::stable_partition(columns, [&](std::size_t column) { return is_time_name(layout.columns[column]); });
+    columns.resize(kPossibleTimesMax);
+  }
+  std::vector<std::vector<TimePiece>> candidates;
+  for (const std::size_t column : columns) {
+    std::vector<TimePiece> pieces = pieces_of(column, data, format, found, layout);
+    if (std::ranges::count(candidates, names_of(pieces), names_of) == 0) candidates.push_back(std::move(pieces));
+  }
+  const std::vector<TimePiece>& time = candidates[choose_by_first_rows(data, candidates)];
+  // The time of day follows its day.
+  layout.time = time[std::min<std::size_t>(1, time.size() - 1)].column;
+  if (time.size() > 1) layout.time_pieces = time;
+  if (format.time.empty()) layout.possible_times = std::move(candidates);
+}
+
+std::vector<TimePiece> complete_time_key(const std::string& name, const std::vector<KeyText>& keys, const ReadingFormat& format) {
+  const auto day = keys.size() > 1 ? std::ranges::find_if(keys, is_day_key) : keys.end();
   if (day != keys.end()) {
     std::vector<TimePiece> pieces = complete_day(*day, keys, format);
-    if (std::ranges::count(pieces, std::optional(chosen->name), &TimePiece::name) > 0) return pieces;
+    if (std::ranges::count(pieces, std::optional(name), &TimePiece::name) > 0) return pieces;
   }
-  return {{.name = chosen->name}};
+  return {{.name = name}};
 }
 
 }  // namespace tideline::series

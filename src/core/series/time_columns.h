@@ -1,10 +1,11 @@
-// Which columns of a CSV text, or keys of a JSON object, hold the time. Pure functions.
+// Which columns of a CSV text, or keys of a JSON object, may hold the time, and which complete it. Pure functions.
 #pragma once
 
 #include <cstddef>
 #include <string>
 #include <vector>
 
+#include "core/series/cells.h"
 #include "core/series/csv_layout.h"
 
 namespace tideline::series {
@@ -23,16 +24,18 @@ bool is_column_of(const std::vector<Cells>& data, std::size_t column, const Kind
   return 2 * fitting > filled;
 }
 
-// Sets `layout.time` unless it is set, and joins the columns that complete it. `data`: the first rows.
-// kInvalidArgument if two columns fit equally.
-Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout);
+// Finds the candidates for the time, and sets `layout.time` to TimeChoice's choice in `data`, the first rows. If it is set
+// already, only joins the columns that complete it.
+void find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout);
+// One candidate's time in a row.
+WrittenTime possible_time_of(const Cells& row, const std::vector<TimePiece>& pieces, NumberReader numbers);
 
 struct KeyText {
   std::string name;
   std::string text;
   bool is_string = false;
 };
-// Likewise for the sorted keys of one object, which has no other rows to compare with. Empty: it has no time.
-std::vector<TimePiece> find_time_keys(const std::vector<KeyText>& keys, const ReadingFormat& format);
+// The key `name` with those of `keys` that complete it.
+std::vector<TimePiece> complete_time_key(const std::string& name, const std::vector<KeyText>& keys, const ReadingFormat& format);
 
 }  // namespace tideline::series
