@@ -101,7 +101,7 @@ class Anomaly(unittest.TestCase):
     def test_each_kind_of_fault_alerts_with_its_reason(self):
         self.train(pump(2500, 1))
         self.assertLess(self.scores(pump(8000, 2)).max(), 1)
-        expected = {"hot": ("heat", "level"), "half load": ("power|flow", "level"), "leak": ("power|flow", "relation"),
+        expected = {"hot": ("heat", "level"), "half load": ("power|flow", "level"), "leak": ("power|flow", "mean_relation"),
                     "rattle": ("heat", "variation"), "frozen": ("heat", "stuck"), "reset": ("setpoint", "level"),
                     "spike": ("heat", "level")}
         normal, *results = self.results(*map(with_fault, ["none", *expected]))
@@ -119,6 +119,31 @@ class Anomaly(unittest.TestCase):
         self.assertAlmostEqual(reasons["rattle"]["value"], np.abs(np.diff(with_fault("rattle")[-WINDOW:, 2])).mean(), 2)
         self.assertAlmostEqual(reasons["frozen"]["value"], with_fault("frozen")[-1, 2], 3)
         self.assertEqual(reasons["reset"]["text"], "setpoint is 8; normal is 6.93 to 7.07")
+
+    def test_the_reason_of_a_switching_field_has_values_of_its_mode_or_names_the_mean(self):
+        def amps(count, level, period, running):
+            is_on = np.arange(count) % period < running
+            return np.round(is_on * np.random.default_rng(count).normal(level, 0.7, count), 1)[:, None]
+
+        self.train(amps(3000, 42, 100, 40))
+        high = self.results(amps(112, 50, 100, 40))[0]["reasons"]["anomaly"]
+        self.assertEqual(high["check"], "level")
+        self.assertAlmostEqual(high["value"], 50, delta=1)
+        self.assertTrue(36 < high["low"] < 42 < high["high"] < 48, high)
+        self.train(amps(3000, 42, 8, 3))
+        busy = self.results(amps(64, 42, 8, 7))[0]["reasons"]["anomaly"]
+        self.assertEqual(busy["check"], "mean_level")
+        self.assertRegex(busy["text"], r"^power averages 3[67][.\d]* over recent readings; a normal average is")
+
+    def test_numbered_machines_are_refused_until_the_readings_say_what_they_are(self):
+        noise = np.random.default_rng(1).normal(50, 0.3, 600)
+        rows = [f"{1770000000 + 20 * k},{k % 3 + 1},{noise[k] + 10 * (k % 3):.2f}\n" for k in range(600)]
+        (self.folder / "pumps.csv").write_text("time,pump,flow\n" + "".join(rows))
+        self.assertRegex(self.tideline("train", "--anomaly", "pumps.csv", exit_code=3), "set `sensor: pump`.*`sensor: none`")
+        for sensor in "pump", "none":
+            printed = self.tideline("train", "--anomaly", "pumps.csv", "--readings", f"{{sensor: {sensor}}}", "--out", sensor)
+            self.assertIn(f"""watch {sensor} '{{mqtt: "BROKER:1883", topic: TOPIC, sensor: {sensor}}}' --site""", printed)
+            self.assertEqual("Different quantities need their own columns" in printed, sensor == "pump")
 
     def test_a_long_recording_bounds_the_range_of_a_slow_field(self):
         for rows, interval_s, is_long in (8760, 1, True), (480, 60, True), (336, 1, False):
@@ -143,8 +168,9 @@ class Anomaly(unittest.TestCase):
                  "late restart": (row % 900, counts), "reboot": (np.where(row < 300, 400 + row, row - 300), counts),
                  "dropout": (np.where(row == 310, 0, 5310 + row // 20), counts),
                  "jitter": (88000 + 2 * row - 3 * (row == 300), counts),
-                 "warm-up": (np.round(62 - 40 * np.exp(-row / 200)), unclear), "tank": (41 + row // 400, unclear),
-                 "sawtooth": (row % 500, unclear), "valve": (row // 500, unclear), "setpoint": (50 + 5 * (row // 400), unclear),
+                 "weekend": (8123 + np.minimum(row, 700) // 12, counts), "starts": (900 + np.minimum(row, 700) // 140, counts),
+                 "cool-down": (np.round(22 + 40 * np.exp(-row / 200)), unclear), "tank": (41 - row // 400, unclear),
+                 "sawtooth": (row % 500, unclear), "setpoint": (50 - 5 * (row // 400), unclear),
                  "stages": (row // 300 % 3, None), "absent": (row * np.nan, sparse),
                  "laboratory": (np.where(row % 60 == 0, noise, np.nan), sparse)}
         for name, (column, why) in cases.items():
@@ -164,7 +190,7 @@ class Anomaly(unittest.TestCase):
     def test_a_column_is_a_counter_only_if_it_counts_in_every_machine_in_which_it_changes(self):
         row = np.arange(500)
         noise = np.round(np.random.default_rng(1).normal(60, 1, 500), 2)
-        for other, fields in (0 * row, 1), (np.minimum(row, 40), 2):
+        for other, fields in (0 * row, 1), (np.maximum(40 - row, 0), 2):
             shutil.rmtree(self.folder / "out", ignore_errors=True)
             self.assertEqual(self.train(np.c_[noise, row], np.c_[noise, other])["sensor_model"]["fields"], FIELDS[:fields])
 

@@ -3,6 +3,9 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/characters.h"
+#include "core/base/text.h"
+#include "core/platform/command_folder.h"
 #include "options/model_options.h"
 #include "options/train_options.h"
 #include "train_job.h"
@@ -15,6 +18,16 @@ std::string thresholds_text(const nlohmann::json& thresholds) {
   std::vector<std::string> parts;
   for (const auto& [key, value] : thresholds.items()) parts.push_back(fmt::format("{} {}", key, value.dump()));
   return parts.empty() ? "none" : fmt::format("{}", fmt::join(parts, " or "));
+}
+
+// The model does not store the keys of --readings, so its source needs them too.
+std::string source_to_watch(const std::string& readings) {
+  std::vector<std::string> lines = split(readings, '\n');
+  std::erase(lines, "");
+  const std::string joined = fmt::format("{}", fmt::join(lines, readings.starts_with('{') ? " " : ", "));
+  std::string_view keys = trim_blanks(joined);
+  if (keys.starts_with('{') && keys.ends_with('}')) keys = trim_blanks(keys.substr(1, keys.size() - 2));
+  return keys.empty() ? "mqtt://BROKER/TOPIC" : shell_word(fmt::format("{{mqtt: \"BROKER:1883\", topic: TOPIC, {}}}", keys));
 }
 
 void print_closed_form(const nlohmann::json& made, const std::string& out) {
@@ -62,9 +75,8 @@ void print_sensor_model(const Context& context, const nlohmann::json& trained, c
   fmt::print("\nAlerts: {}", thresholds_text(made.at("thresholds")));
   if (made.at("thresholds") != made.at("suggested"))
     fmt::print(" (your edit is kept; suggested: {})", thresholds_text(made.at("suggested")));
-  fmt::print(
-      ". Change that in {0}/model.yaml.\n\nNext, and after each change:\n  tideline watch {0} mqtt://BROKER/TOPIC --site DIR\n",
-      out);
+  fmt::print(". Change that in {0}/model.yaml.\n\nNext, and after each change:\n  tideline watch {0} {1} --site DIR\n", out,
+             source_to_watch(made.value("readings", "")));
 }
 
 }  // namespace

@@ -81,6 +81,10 @@ std::string describe(const AlertReason& reason) {
   const std::string value = text(reason.value), range = text(reason.low) + " to " + text(reason.high);
   if (reason.check == "stuck") return fmt::format("{} is stuck at {}; normally it varies from {}", reason.field, value, range);
   if (reason.check == "variation") return fmt::format("{} changes by {} per reading; normal is {}", reason.field, value, range);
+  if (reason.check == "mean_level")
+    return fmt::format("{} averages {} over recent readings; a normal average is {}", reason.field, value, range);
+  if (reason.check == "mean_relation")
+    return fmt::format("{} averages {} over recent readings; the other fields suggest {}", reason.field, value, range);
   if (reason.check == "relation") return fmt::format("{} is {}; the other fields suggest {}", reason.field, value, range);
   return fmt::format("{} is {}; normal is {}", reason.field, value, range);
 }

@@ -129,11 +129,14 @@ class AnomalyGraph {
   }
   std::string as_number(const std::string& truth) { return op("Cast", {truth}, {{"to", onnx::TensorProto::FLOAT}}); }
 
-  // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute.
-  void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "") {
+  // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute. They are divided by `shares`.
+  void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "",
+                  const std::string& shares = "") {
+    const std::string zeros = op("Sub", {values, values});
     scores_.push_back(scores);
     values_.push_back(values);
-    expected_.push_back(expected.empty() ? op("Sub", {values, values}) : expected);
+    expected_.push_back(expected.empty() ? zeros : expected);
+    shares_.push_back(shares.empty() ? op("Add", {zeros, floats({1}, {})}) : shares);
   }
 
   // For each level check, its field or the residual of its relation.
@@ -150,21 +153,40 @@ class AnomalyGraph {
     return columns(join({input_, op("MatMul", {input_, matrix})}, 2), positions);
   }
 
+  // Whether the field's mean can be unlike its readings: it has modes, or normal readings lie outside the range of that mean.
+  bool has_distinct_mean(std::size_t field) const {
+    const LevelCheck& plain = model_.levels[field];
+    const Moments& recorded = model_.recorded[field];
+    const double centre = model_.mean[field] + plain.centre * model_.std[field];
+    return std::max(recorded.max - centre, centre - recorded.min) > plain.radius * model_.std[field] ||
+           std::ranges::any_of(model_.levels, [&](const LevelCheck& check) { return check.field == field && check.is_mode(); });
+  }
+
+  ReasonCheck kind_of(const LevelCheck& check, std::size_t span) const {
+    const bool names_mean = span > 1 && !check.is_mode() && has_distinct_mean(check.field);
+    if (check.weights.empty()) return names_mean ? ReasonCheck::kMeanLevel : ReasonCheck::kLevel;
+    return names_mean ? ReasonCheck::kMeanRelation : ReasonCheck::kRelation;
+  }
+
   void add_levels() {
     const std::vector<LevelCheck>& checks = model_.levels;
     const std::string own = fields(input_, checks);
     const std::string in_mode = op(
         "And", {op("Greater", {own, each(checks, &LevelCheck::from)}), op("LessOrEqual", {own, each(checks, &LevelCheck::to)})});
-    const std::string signals = op("Mul", {op("Sub", {level_sources(), each(checks, &LevelCheck::mode)}), as_number(in_mode)});
+    const std::string counted = as_number(in_mode), own_in_mode = op("Mul", {own, counted});
+    const std::string signals = op("Mul", {op("Sub", {level_sources(), each(checks, &LevelCheck::mode)}), counted});
     const auto add = [&](std::size_t span, float LevelCheck::*radius) {
       const auto mean = [&](const std::string& tensor) {
         return reduce("ReduceMean", rows(tensor, window_ - static_cast<std::int64_t>(span), window_));
       };
-      const std::string distances = op("Sub", {mean(signals), each(checks, &LevelCheck::centre)}), values = mean(own);
-      add_checks(op("Div", {op("Abs", {distances}), each(checks, radius)}), values, op("Sub", {values, distances}));
+      const std::string distances = op("Sub", {mean(signals), each(checks, &LevelCheck::centre)});
+      // A mode is explained by its own readings, since their mean with those of the other mode is a value that never occurs.
+      const std::string shares = op("Max", {mean(counted), floats({1 / static_cast<float>(span)}, {})});
+      const std::string values = op("Div", {mean(own_in_mode), shares});
+      add_checks(op("Div", {op("Abs", {distances}), each(checks, radius)}), values,
+                 op("Sub", {values, op("Div", {distances, shares})}), shares);
       for (const LevelCheck& check : checks)
-        explanations_.push_back(
-            {check.weights.empty() ? ReasonCheck::kLevel : ReasonCheck::kRelation, check.field, -(check.*radius), check.*radius});
+        explanations_.push_back({kind_of(check, span), check.field, -(check.*radius), check.*radius});
     };
     add(model_.span(), &LevelCheck::radius);
     add(1, &LevelCheck::single_radius);
@@ -213,15 +235,16 @@ class AnomalyGraph {
   std::string reason(const std::string& scores) {
     // A faulty field breaks the relations of the others too. So relations rank just above 1, behind any other check that fails.
     constexpr float kRankSlope = 1e-4F;
-    const std::string ceilings =
-        each(explanations_, [](const Explanation& one) { return one.check == ReasonCheck::kRelation ? 1 : kNoLimit / 2; });
+    const std::string ceilings = each(explanations_, [](const Explanation& one) {
+      return one.check == ReasonCheck::kRelation || one.check == ReasonCheck::kMeanRelation ? 1 : kNoLimit / 2;
+    });
     const std::string ranks = op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})});
     const std::string best = op("ArgMax", {ranks}, {{"axis", 1}, {"keepdims", 1}});
     const auto chosen = [&](const Names& parts) { return op("GatherElements", {join(parts), best}, {{"axis", 1}}); };
     const auto fact = [&](const auto& get) { return op("Gather", {each(explanations_, get), best}); };
-    const std::string expected = chosen(expected_);
-    const std::string numbers =
-        join({chosen(values_), op("Add", {expected, fact(&Explanation::low)}), op("Add", {expected, fact(&Explanation::high)})});
+    const std::string expected = chosen(expected_), share = chosen(shares_);
+    const auto limit = [&](float Explanation::*side) { return op("Add", {expected, op("Div", {fact(side), share})}); };
+    const std::string numbers = join({chosen(values_), limit(&Explanation::low), limit(&Explanation::high)});
     const std::string std = fact([&](const Explanation& one) { return model_.std[one.field]; });
     const std::string mean =
         fact([&](const Explanation& one) { return one.check == ReasonCheck::kVariation ? 0 : model_.mean[one.field]; });
@@ -238,7 +261,7 @@ class AnomalyGraph {
   onnx::GraphProto& graph_;
   std::int64_t window_;
   std::string input_;
-  Names scores_, values_, expected_;
+  Names scores_, values_, expected_, shares_;
   std::vector<Explanation> explanations_;  // in the order of the joined tensors
 };
 

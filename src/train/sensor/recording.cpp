@@ -39,9 +39,12 @@ class Changes {
     last_ = value;
   }
 
+  const series::ValueRange& range() const { return range_; }
+
   Trend trend() const {
     const std::size_t count = up_.count + down_.count;
     if (count == 0) return Trend::kConstant;
+    if (down_.count == 0) return Trend::kCounter;
     const Direction& forward = up_.count > down_.count ? up_ : down_;
     if (100 * forward.count < kOneWayPercent * count) return Trend::kBothWays;
     const auto late = std::count(is_change_.end() - std::ssize(is_change_) / 5, is_change_.end(), true);
@@ -90,6 +93,21 @@ void hold_out(const std::string& name, SensorRuns& sensor, Recording& recording)
     if (kept > 0) recording.train.push_back(std::move(run));
   }
   recording.sensors.push_back({name, recording.train.size(), recording.test.size(), is_run_divided});
+}
+
+// Describes the first field whose readings have nothing in common between two sensors. Empty: there is none.
+std::string describe_disjoint(const std::map<std::string, SensorRuns>& sensors, const std::vector<std::string>& fields,
+                              const std::vector<Trend>& trends) {
+  for (std::size_t field = 0; field < fields.size(); ++field) {
+    if (trends[field] == Trend::kConstant) continue;
+    const auto range = [&](const auto& sensor) { return sensor.second.changes[field].range(); };
+    const auto& low = *std::ranges::min_element(sensors, {}, [&](const auto& sensor) { return range(sensor).max; });
+    const auto& high = *std::ranges::max_element(sensors, {}, [&](const auto& sensor) { return range(sensor).min; });
+    if (range(low).max < range(high).min)
+      return fmt::format("'{}' is {:g} to {:g} for '{}', but {:g} to {:g} for '{}'", printable(fields[field]), range(low).min,
+                         range(low).max, printable(low.first), range(high).min, range(high).max, printable(high.first));
+  }
+  return {};
 }
 
 }  // namespace
@@ -159,7 +177,13 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   std::vector<double> intervals;
   series::ColumnNotes columns;
   std::vector<std::size_t> numbers(format.fields.size());
+  // The parser trusts the fields, but here a machine's number may have become one.
+  const bool has_guessed_fields = options.input.field_names.empty() && !format.is_one_sensor;
+  series::SensorColumnCheck machines(format.fields, true);
+  Status checked;
   const series::TakeReading take = [&](const series::Reading& reading) {
+    if (has_guessed_fields) checked = machines.add(reading);
+    if (!checked) return false;
     (void)columns.add(reading);
     for (std::size_t i = 0; i < std::min(numbers.size(), reading.values.size()); ++i)
       if (std::isfinite(reading.values[i])) ++numbers[i];
@@ -184,6 +208,8 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
     parsed = series::parse_readings(text, file, format, take);
   }
   if (!parsed) return parsed.error();
+  if (checked) checked = machines.finish();
+  if (!checked) return series::at_line(checked.error(), file, 0);
   windows.restart(false);
 
   Recording recording;
@@ -194,6 +220,7 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
     for (std::size_t i = 0; i < sensor.changes.size(); ++i)
       recording.trends[i] = std::max(recording.trends[i], sensor.changes[i].trend());
   }
+  recording.disjoint = describe_disjoint(sensors, recording.fields, recording.trends);
   std::ranges::sort(intervals);
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
   recording.numbers = std::move(numbers);

@@ -18,7 +18,7 @@ using ReadingRun = std::vector<float>;
 // How a field changes. Where sensors differ, the later value applies, so that a doubt keeps the field in the model.
 enum class Trend : std::uint8_t {
   kConstant,
-  kCounter,  // up or down to the end of the recording, as a row number, an hour meter or a date
+  kCounter,  // only up, or one way to the end of the recording, as a row number, an hour meter or a date
   kOneWay,   // nearly always in one direction, but it levels off, repeats its values or changes too rarely to tell
   kBothWays,
 };
@@ -35,6 +35,7 @@ struct Recording {
   std::vector<ReadingRun> test;          // the last fifth of each sensor's readings
   double interval_ms = 0;                // the median; 0: the readings have no time
   std::string columns;                   // which one is the time, and which are not read
+  std::string disjoint;                  // a field whose ranges in two sensors do not overlap; empty: there is none
   series::ReadingCounts counts;          // for windows of one reading
   std::vector<std::size_t> run_lengths;  // in readings, before the test's part was held out
   std::vector<std::size_t> numbers;      // for each field, the readings in which it has one

@@ -286,6 +286,10 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   TIDELINE_TRY(const std::uint32_t window, choose_window(request, recording));
   if (!recording.columns.empty()) control.note("columns: " + recording.columns);
   control.note(recording.account(window, choose_hop(earlier, window, recording.interval_ms)));
+  if (!recording.disjoint.empty())
+    control.note(recording.disjoint +
+                 ". All sensors share the model's ranges, so one that reads like the other may not alert. Different quantities "
+                 "need their own columns, or one model each");
   const auto train = request.forecast || request.autoencoder ? train_network : fit_closed_form;
   TIDELINE_TRY(const NewModel model, train(request, recording, window, control));
   const ModelFolder& trained = model.folder;
