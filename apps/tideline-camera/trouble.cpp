@@ -8,6 +8,7 @@
 #include <netdb.h>
 
 #include "core/base/address_parts.h"
+#include "core/base/module_tags.h"
 
 namespace tideline::camera {
 namespace {
@@ -144,10 +145,7 @@ End end_of(const Session& session, const http_client::Client& request) {
 }
 
 std::string unusable_picture(const Error& error) {
-  std::string_view why = error.message;
-  // Without the tag of the component.
-  if (const std::size_t tag = why.find("] "); why.starts_with('[') && tag != std::string_view::npos) why.remove_prefix(tag + 2);
-  return fmt::format("the camera's frames are unusable: {}", why);
+  return fmt::format("the camera's frames are unusable: {}", without_tags(error.message));
 }
 
 }  // namespace tideline::camera

@@ -13,6 +13,7 @@
 #include "../tideline/options/trust_option.h"
 #include "core/base/limits.h"
 #include "core/base/units.h"
+#include "options/log_option.h"
 #include "train/protocol/guarded.h"
 #include "train/server/namespaces.h"
 #include "train/session/serve.h"
@@ -128,6 +129,7 @@ void add_worker_command(CLI::App& app, Context& context) {
           "For each worker SLOWDOWN:UP:DOWN:NANOSECONDS of an emulated site (bytes/s from and to the coordinator, round trip)")
       ->type_name("PLACE");
   add_trust_option(command, context);
+  add_log_level_option(command);
   command
       .add_option("--coordinator", arguments->coordinator,
                   "With --trust: the only certificate name that may coordinate these workers")

@@ -11,6 +11,8 @@
 #include "cli/overwriting.h"
 #include "cli/pages.h"
 #include "core/base/error_list.h"
+#include "core/base/error_phrases.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "options/trust_option.h"
 
@@ -44,10 +46,13 @@ int exit_code_of(ErrorCode code) {
   return kExitFailure;
 }
 
-nlohmann::json error_json(const Error& error) { return {{"code", to_string(error.code)}, {"message", error.message}}; }
+nlohmann::json error_json(const Error& error) {
+  return {{"code", to_string(error.code)}, {"message", without_tags(error.message)}};
+}
 
 int report(const Context& context, const Error& error) {
-  std::string lines = printable(error.message, kMessageBytesMax);
+  // A node that has started this process to measure a model reads the reason from this line.
+  std::string lines = printable(message_to_send(error), kMessageBytesMax);
   for (std::size_t at = 0; (at = lines.find(ErrorList::kSeparator, at)) != std::string::npos;)
     lines.replace(at, ErrorList::kSeparator.size(), "\n    also: ");
   fmt::print(stderr, "tideline: {}\n{}", lines, where_pages_are(error.message));
@@ -56,9 +61,9 @@ int report(const Context& context, const Error& error) {
 }
 
 void print_error_json(std::string_view code, std::string_view message) {
+  const std::string shown = without_tags(message);
   // The two keys beside "error" are those of the first versions.
-  const nlohmann::json json{
-      {"ok", false}, {"code", code}, {"message", message}, {"error", {{"code", code}, {"message", message}}}};
+  const nlohmann::json json{{"ok", false}, {"code", code}, {"message", shown}, {"error", {{"code", code}, {"message", shown}}}};
   fmt::print("{}\n", json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 

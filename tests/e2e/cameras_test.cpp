@@ -329,7 +329,7 @@ TEST_F(Cameras, WhatCannotBeReadIsSaidAtOnce) {
                fleet_of("  - {name: door, model: digits, source: gw1, rate: 5/s, deadline: 5s, frames: " + frames + "}\n"))
         .err;
   };
-  EXPECT_THAT(refusal("none.mp4"), HasSubstr("task 'door': [camera] there is no video file"));
+  EXPECT_THAT(refusal("none.mp4"), HasSubstr("task 'door': there is no video file"));
   EXPECT_THAT(refusal("\"rtsp://a:${TIDELINE_TEST_NONE}@192.0.2.30/\""),
               HasSubstr("an address uses the environment variable TIDELINE_TEST_NONE"));
 }

@@ -89,7 +89,7 @@ TEST_F(ZooCommand, MistakesAreAnsweredInOneSentence) {
   EXPECT_EQ(run("zoo resnet50 --weights w.safetensors --seed 2").exit_code, 2);
   const Outcome no_weights = run("zoo resnet50 --weights /proc/self/comm");
   EXPECT_EQ(no_weights.exit_code, 3);
-  EXPECT_NE(no_weights.err.find("[safetensors] damaged file"), std::string::npos) << no_weights.err;
+  EXPECT_NE(no_weights.err.find("damaged file"), std::string::npos) << no_weights.err;
 }
 
 }  // namespace

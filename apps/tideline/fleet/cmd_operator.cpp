@@ -9,12 +9,14 @@
 #include "commands.h"
 #include "control/launch/fleet_load.h"
 #include "control/operator/fleet_operator.h"
+#include "core/base/log_level.h"
 #include "core/base/name.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/heap.h"
 #include "fleet_print.h"
 #include "net/trust/credentials.h"
+#include "options/log_option.h"
 #include "options/metrics_option.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
@@ -32,7 +34,6 @@ struct OperatorArguments {
   std::string lease_duration = "8s";
   std::string model_bytes = "2GB";
   std::string switch_interval = "5s";
-  std::string log_level = "info";
   FleetPlanArguments plan;
   MetricsArguments metrics;
 };
@@ -100,11 +101,7 @@ Result<std::unique_ptr<http::Server>> serve_probes(const std::string& listen, co
 }
 
 Status run_operator(const OperatorArguments& arguments, Context& context) {
-  const std::string& level = arguments.log_level;
-  set_log_level(level == "error" || context.quiet ? LogLevel::kError
-                : level == "warning"              ? LogLevel::kWarning
-                : level == "debug"                ? LogLevel::kDebug
-                                                  : LogLevel::kInfo);
+  if (context.quiet) set_default_log_level(LogLevel::kError);
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
   use_one_heap_arena();
@@ -157,8 +154,7 @@ void add_operator_command(CLI::App& app, Context& context) {
       ->capture_default_str();
   add_seconds_option(*command, "--profile-time", arguments->plan.profile_seconds, 3600,
                      "Approximate time for profiling a model on a node");
-  command->add_option("--log-level", arguments->log_level, "debug, info, warning or error")
-      ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
+  add_log_level_option(*command);
   add_trust_option(*command, context);
   add_metrics_option(*command, arguments->metrics);
   command->footer(

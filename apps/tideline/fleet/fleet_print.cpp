@@ -9,6 +9,7 @@
 
 #include "control/coordinator/fleet_view.h"
 #include "core/base/energy.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "options/task_options.h"
 #include "planning/plan/tiling.h"
@@ -156,7 +157,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"predicted_ms", task.predicted ? Json(task.predicted->count()) : Json(nullptr)},
                {"bound_ms", task.bound ? Json(task.bound->count()) : Json(nullptr)},
                {"deadline_ms", fleet.tasks[j].deadline.count()},
-               {"why", task.admitted ? Json(nullptr) : Json(task.why)},
+               {"why", task.admitted ? Json(nullptr) : Json(without_tags(task.why))},
                {"routes", Json::array()},
                {"shares", Json::array()},
                {"needs", Json::array()}};
@@ -241,7 +242,7 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
   std::size_t shown = 0;
   for (std::size_t j = 0; j < plan.tasks.size() && shown < kRefusedShown; ++j) {
     if (plan.tasks[j].admitted) continue;
-    fmt::print("{}{:<24} {}\n", shown++ == 0 ? "\nrefused\n" : "", fleet.tasks[j].name, plan.tasks[j].why);
+    fmt::print("{}{:<24} {}\n", shown++ == 0 ? "\nrefused\n" : "", fleet.tasks[j].name, without_tags(plan.tasks[j].why));
   }
   if (const std::size_t refused = plan.tasks.size() - plan.admitted(); refused > shown)
     fmt::print("and {} more (-o json has all tasks)\n", refused - shown);

@@ -18,6 +18,7 @@
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
 #include "control/site/reception.h"
+#include "core/base/error_reason.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -30,6 +31,7 @@
 #include "fleet_print.h"
 #include "fleet_status.h"
 #include "net/trust/credentials.h"
+#include "options/log_option.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
 #include "options/trust_option.h"
@@ -330,7 +332,7 @@ Status reload(Context& context, const UpArguments& arguments) {
   std::error_code unknown;
   const std::string file = std::filesystem::absolute(arguments.file, unknown).string();
   const auto reply = ask(context, arguments, {.command = fleet::ControlCommand::kReload, .file = file});
-  if (!reply && reply.error().message.find("down, found 'reload'") != std::string::npos)
+  if (!reply && reply.error().reason == ErrorReason::kUnknownReload)
     return Error{ErrorCode::kUnsupported,
                  "the running coordinator is older than 0.3.0 and cannot reload: restart `tideline fleet up` to apply the edit"};
   if (!reply) return reply.error();
@@ -402,6 +404,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       "For a task with `frames: stdin`:\n"
       "  ffmpeg -loglevel error -f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
   add_trust_option(*up_command, context);
+  add_log_level_option(*up_command);
   on_run(*up_command, context, [arguments, &context]() -> Status {
     TIDELINE_TRY(const auto host, open_host(context, arguments->file));
     return up(context, *arguments, *host);

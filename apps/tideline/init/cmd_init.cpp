@@ -10,6 +10,7 @@
 
 #include "commands.h"
 #include "core/base/limits.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
@@ -127,7 +128,7 @@ nlohmann::ordered_json to_json(const Reading& reading) {
                                 {"sure", remark.certainty == Certainty::kSure},
                                 {"why", remark.why},
                                 {"check", remark.check}});
-  json["notes"] = reading.notes;
+  json["notes"] = without_tags(reading.notes);
   return json;
 }
 

@@ -11,6 +11,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "fixed_plans.h"
+#include "options/log_option.h"
 #include "options/model_options.h"
 #include "planning/choose/read_inputs.h"
 #include "run/run_session.h"
@@ -161,6 +162,7 @@ void add_local_options(CLI::App& command, LocalArguments& arguments) {
       ->capture_default_str();
   command.add_option("--store", arguments.store, "Folder for the nodes' segments (default: a temporary one)")->type_name("DIR");
   command.add_option("--logs", arguments.logs, "Folder for the nodes' logs (default: a temporary one)")->type_name("DIR");
+  add_log_level_option(command);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/text.h"
 #include "planning/choose/manual_codecs.h"
 #include "planning/choose/placement_text.h"
@@ -98,7 +99,7 @@ Result<Timeline> measure_fixed_plan(std::string name, const RunSettings& setting
     if (report && !report->ended) break;
     const Error& error = report ? *report->ended : report.error();
     if (began && elapsed() >= settings.duration) break;
-    if (!began || (!dispatch::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded)) return error;
+    if (!began || (!is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded)) return error;
     if (cancel.wait_for(kRestartPause)) return Error{ErrorCode::kCancelled, "interrupted"};
     attempt.warmup = 0;
     attempt.duration = settings.duration - elapsed();

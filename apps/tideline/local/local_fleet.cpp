@@ -13,6 +13,7 @@
 #include "control/trial/run_trial.h"
 #include "control/trial/stretched.h"
 #include "core/base/log.h"
+#include "core/base/log_level.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
@@ -21,6 +22,7 @@
 #include "fleet/fleet_print.h"
 #include "fleet_run_page.h"
 #include "options/http_options.h"
+#include "options/log_option.h"
 #include "options/model_options.h"
 #include "research/sim/fleet/simulate_run.h"
 #include "trial_nodes.h"
@@ -134,7 +136,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
         {.view = [&coordinator] { return coordinator.view(); }, .fleet = fleet, .profiles = loaded.profiles, .plan = options});
   };
   const auto report = [&](const std::vector<std::string>& news) { report_news(news, page.get()); };
-  if (context.quiet) set_log_level(LogLevel::kWarning);
+  if (context.quiet) set_default_log_level(LogLevel::kWarning);
   TIDELINE_TRY(fleet::TrialResult run, fleet::run_trial(std::move(setup), trial, *transport,
                                                         {.on_start = show, .on_news = report}, StepBar(context).control()));
   note_unscaled_video(plan, arguments.time_scale, run);
@@ -182,6 +184,7 @@ void add_local_fleet_command(CLI::App& local, Context& context) {
       ->type_name("FILE");
   add_fleet_plan_options(*command, arguments->plan);
   add_output_option(*command, context);
+  add_log_level_option(*command);
   command->footer("Example:\n  tideline local fleet site/fleet.yaml --duration 60s --verify");
   on_run(*command, context, [arguments, &context] { return run_local_fleet(context, *arguments); });
 }

@@ -10,6 +10,7 @@
 #include "core/report/svg.h"
 #include "core/report/table.h"
 #include "options/hub_models.h"
+#include "options/log_option.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
 #include "runtime/multiview/absent_devices.h"
@@ -173,6 +174,7 @@ void add_together_command(CLI::App& app, Context& context) {
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster cluster.yaml --cameras door --rate 2 --events seen.jsonl\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
   add_trust_option(command, context);
+  add_log_level_option(command);
   on_run(command, context, [&context, &command, arguments]() -> Status {
     TIDELINE_CHECK_OK(fetch_model(context, arguments->model));
     return run(context, command, *arguments);

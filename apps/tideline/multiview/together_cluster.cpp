@@ -7,7 +7,9 @@
 #include <fmt/format.h>
 
 #include "control/api/task_events.h"
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
+#include "core/base/module_tags.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -31,10 +33,6 @@ constexpr double kCameraRateDefault = 1;
 // One failure may be that of a single frame set. So many in a row end a run: of files if the nodes do not respond, and of cameras
 // if the error is one that no retry mends.
 constexpr int kGroupFailuresMax = 3;
-
-bool is_permanent(const Error& error) {
-  return error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kUnsupported;
-}
 
 // Prints who is missing and why, whenever that changes.
 class GroupStatusLine {
@@ -80,7 +78,7 @@ struct GroupResults {
     auto outputs = group_outputs(events.signature.steps, group_result(*done.response).probabilities);
     if (!outputs)
       return fmt::print(stderr, "tideline: no event for {}: {}\n", printable(moment),
-                        printable(outputs.error().message, kMessageBytesMax));
+                        printable(without_tags(outputs.error().message), kMessageBytesMax));
     done.response->outputs = std::move(*outputs);
     publisher->publish(events, {.inputs = nullptr, .frame = {.number = number}}, *done.response, done.latency());
   }

@@ -10,6 +10,7 @@
 #include "commands.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/log_level.h"
 #include "core/base/name.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
@@ -31,6 +32,7 @@
 #include "node/streams/video_decoders.h"
 #include "node_private.h"
 #include "options/device_option.h"
+#include "options/log_option.h"
 #include "options/metrics_option.h"
 #include "options/train_options.h"
 #include "options/trust_option.h"
@@ -61,7 +63,6 @@ struct NodeArguments {
   std::string sinks;
   std::optional<std::string> join;
   std::optional<std::string> token_file;
-  std::string log_level = "info";
   std::string drain = "5s";
   std::vector<std::string> allow_next;
   std::string device = "cpu";
@@ -128,13 +129,6 @@ Result<std::pair<std::string, LinkShape>> named_link_shape(const std::string& te
   const auto shape = link_shape(of_link);
   if (!shape) return wrong(shape.error().message);
   return std::pair{name, *shape};
-}
-
-LogLevel log_level_of(const std::string& name) {
-  if (name == "debug") return LogLevel::kDebug;
-  if (name == "warning") return LogLevel::kWarning;
-  if (name == "error") return LogLevel::kError;
-  return LogLevel::kInfo;
 }
 
 // One worker for each core by default. --threads and --slowdown each describe one run at a time, whatever the host has.
@@ -438,8 +432,7 @@ void add_node_command(CLI::App& app, Context& context) {
   add_private_node_options(*command, options->privately);
   add_metrics_option(*command, options->metrics);
   command->add_option("--drain", options->drain, "On SIGTERM, time for running requests to finish")->capture_default_str();
-  command->add_option("--log-level", options->log_level, "debug, info, warning or error")
-      ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
+  add_log_level_option(*command);
   command->footer(
       "Examples:\n"
       "  tideline node --name gateway --listen 127.0.0.1:7412\n"
@@ -465,7 +458,7 @@ void add_node_command(CLI::App& app, Context& context) {
   for (const char* other : {"--threads", "--device", "--slowdown", "--memory"}) idle_cores->excludes(other);
   command->callback([options, command, &context] {
     options->has_name = command->get_option("--name")->count() > 0;
-    set_log_level(context.quiet ? LogLevel::kError : log_level_of(options->log_level));
+    if (context.quiet) set_default_log_level(LogLevel::kError);
     Status status = join_site(*options, context);
     if (status) status = with_trust(context, [&] { return run_node(*options, context); });
     if (!status) context.exit_code = report(context, status.error());

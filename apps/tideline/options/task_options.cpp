@@ -79,7 +79,8 @@ void add_task_options(CLI::App& command, TaskSpec& spec, std::initializer_list<s
 }
 
 Status check_private_flags(const CLI::App& command, const TaskSpec& spec, std::initializer_list<std::string_view> allowed) {
-  constexpr std::array kOfModel{"--config", "--shape", "--cut-width", "--input", "--threads", "--cluster", "--output", "--trust"};
+  constexpr std::array kOfModel{"--config",  "--shape",  "--cut-width", "--input",    "--threads",
+                                "--cluster", "--output", "--trust",     "--log-level"};
   for (const std::string& flag : command.given_options()) {
     if (!spec.is_private || std::ranges::count(kOfModel, flag) + std::ranges::count(allowed, flag) > 0) continue;
     if (const TaskOption* const option = find_option(flag, spec.entry); option == nullptr || !option->is_private_safe)

@@ -6,6 +6,7 @@
 
 #include "cli/page_file.h"
 #include "core/base/limits.h"
+#include "options/log_option.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -21,6 +22,7 @@ void add_train_options(CLI::App& command, TrainArguments& arguments, Context& co
   add_report_option(command, arguments.report, "final metrics and training curves");
   command.add_flag("--resume", arguments.resume, "Resume from the job's checkpoint");
   add_trust_option(command, context);
+  add_log_level_option(command);
   add_output_option(command, context, true);
 }
 

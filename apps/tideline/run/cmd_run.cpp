@@ -1,5 +1,6 @@
 // tideline run: one model over a cluster that is up, or in this process.
 #include "commands.h"
+#include "options/log_option.h"
 #include "options/model_options.h"
 #include "options/trust_option.h"
 #include "run_session.h"
@@ -30,6 +31,7 @@ void add_run_command(CLI::App& app, Context& context) {
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input rtsp://192.0.2.30/stream1   (until Ctrl-C)\n"
       "  tideline run branchy.onnx --config branchy.yaml --cluster cluster.yaml --exit exit1   (the best plan for that exit)");
   add_trust_option(*command, context);
+  add_log_level_option(*command);
   on_run(*command, context, [arguments, beside, command, &context]() -> Status {
     std::string& model = arguments->inputs.model.model;
     settle_words(std::string(model), *beside, false, model, arguments->cluster);

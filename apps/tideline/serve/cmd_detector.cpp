@@ -7,11 +7,13 @@
 #include "commands.h"
 #include "control/frigate/service.h"
 #include "core/base/limits.h"
+#include "core/base/log_level.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/load/config_lookup.h"
 #include "options/hub_models.h"
+#include "options/log_option.h"
 #include "options/metrics_option.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
@@ -80,7 +82,7 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
 }
 
 Status run_detector(const DetectorArguments& arguments, Context& context) {
-  set_log_level(context.quiet ? LogLevel::kError : LogLevel::kInfo);
+  if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(frigate::ServiceOptions options, detector_options(arguments, context));
   TIDELINE_TRY(const auto service, frigate::Service::open(std::move(options), context.interrupted));
   TIDELINE_TRY(const auto server, frigate::ReplyServer::open(arguments.listen, service->frame_bytes_max()));
@@ -119,6 +121,7 @@ void add_detector_command(CLI::App& app, Context& context) {
                    "Run on this cluster, and on this host whenever it does not respond in time")
       ->type_name("FILE");
   add_trust_option(*command, context);
+  add_log_level_option(*command);
   add_task_options(*command, arguments->task);
   command->add_option("--timeout", arguments->timeout, "Frigate's request_timeout_ms, which must also cover a local fallback")
       ->capture_default_str();

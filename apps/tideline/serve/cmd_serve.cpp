@@ -9,11 +9,13 @@
 #include "control/serve/inference_service.h"
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
+#include "core/base/log_level.h"
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
 #include "models/hub/reference.h"
 #include "options/http_options.h"
 #include "options/hub_models.h"
+#include "options/log_option.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
 #include "planning/choose/read_inputs.h"
@@ -136,7 +138,7 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
 
 Status run_serve(const ServeArguments& arguments, Context& context) {
   if (arguments.model.empty() == arguments.models.empty()) CLI::refuse("--models", "give either a MODEL or --models");
-  set_log_level(context.quiet ? LogLevel::kError : LogLevel::kInfo);
+  if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(serve::ServeOptions options, serve_options_of(arguments, context));
   TIDELINE_TRY(RunAnswers events, RunAnswers::open(context, options.task.events, "serve"));
   options.publisher = events.publisher();
@@ -183,6 +185,7 @@ void add_serve_command(CLI::App& app, Context& context) {
   add_task_options(*command, arguments->task);
   command->get_option("--timeout")->description("Time limit of a request, including its wait in the queue (default: 30s)");
   add_trust_option(*command, context);
+  add_log_level_option(*command);
   add_http_options(*command, arguments->http);
   command->footer(
       "Examples:\n"

@@ -10,6 +10,7 @@
 #include "core/report/table.h"
 #include "models/tiles/tiling.h"
 #include "options/hub_models.h"
+#include "options/log_option.h"
 #include "options/model_options.h"
 #include "options/trust_option.h"
 #include "planning/choose/tiled_choice.h"
@@ -308,6 +309,7 @@ void add_tiles_command(CLI::App& app, Context& context) {
       "  tideline tiles vgg16.onnx --cluster boards.yaml --strips --neurons\n"
       "  tideline tiles vgg16.onnx --cluster boards.yaml --nodes left,right -n 50 -o json");
   add_trust_option(command, context);
+  add_log_level_option(command);
   on_run(command, context, [&context, &command, arguments]() -> Status {
     for (const char* name : {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events", "--trust"})
       if (arguments->run.cluster.empty() && command.get_option(name)->count() > 0)

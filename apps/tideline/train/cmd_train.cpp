@@ -11,6 +11,7 @@
 #include "cli/page_file.h"
 #include "commands.h"
 #include "core/base/limits.h"
+#include "core/base/log_level.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "new_head.h"
@@ -51,6 +52,7 @@ Status become_trainer(const Context& context, const TrainArguments& arguments) {
   if (arguments.slowdown != 1) words.insert(words.end(), {"--slowdown", fmt::format("{}", arguments.slowdown)});
   if (!context.trust_folder.empty()) words.push_back("--trust=" + context.trust_folder);
   if (context.quiet) words.emplace_back("--quiet");
+  pass_on_log_level(words);
   std::vector<char*> argv;
   for (std::string& word : words) argv.push_back(word.data());
   argv.push_back(nullptr);

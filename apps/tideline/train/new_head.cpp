@@ -9,6 +9,7 @@
 #include "cli/overwriting.h"
 #include "control/api/found_config.h"
 #include "core/base/limits.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/writable.h"
 #include "models/load/config_lookup.h"
@@ -59,7 +60,7 @@ void print_head_json(const train::NewHead& made, const train::NewHeadFiles& file
                       {"left_out", nlohmann::json::array()}};
   for (const auto& each : made.classes)
     json["classes"].push_back({{"name", each.name}, {"train", each.train}, {"test", each.test}, {"correct", each.correct}});
-  for (const LeftOut& file : made.left_out) json["left_out"].push_back({{"file", file.name}, {"why", file.why}});
+  for (const LeftOut& file : made.left_out) json["left_out"].push_back({{"file", file.name}, {"why", without_tags(file.why)}});
   fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/log_level.h"
 #include "core/platform/files.h"
 #include "core/platform/process.h"
 #include "net/transport/transport.h"
@@ -15,6 +16,7 @@ Result<std::string> train_job(const Context& context, const std::string& program
   TIDELINE_CHECK_OK(write_file_atomic(file, train::write_job(job)));
   std::vector<std::string> words{program, "run", file, "--out", out, "-o", "csv"};
   if (context.quiet) words.emplace_back("--quiet");
+  pass_on_log_level(words);
   TIDELINE_TRY(Process training, Process::start({.words = words, .pipe_output = true}));
   // Its table is of no use here: the caller measures the accuracy.
   while (true) {

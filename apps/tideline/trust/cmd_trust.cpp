@@ -6,6 +6,7 @@
 
 #include "commands.h"
 #include "control/site/invitations.h"
+#include "core/base/log_level.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
@@ -15,6 +16,7 @@
 #include "net/authority/join.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
+#include "options/log_option.h"
 #include "trust_show.h"
 
 namespace tideline::app {
@@ -124,7 +126,7 @@ Status trust_token(const TrustArguments& options, const Context& context) {
 }
 
 Status trust_serve(const TrustArguments& options, const Context& context) {
-  if (context.quiet) set_log_level(LogLevel::kError);
+  if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(const Address address, parse_address(options.listen));
   TIDELINE_TRY(Authority opened, Authority::open(options.folder));
   TIDELINE_TRY(const auto issuer, authority::Issuer::listen(std::move(opened), address));
@@ -135,7 +137,7 @@ Status trust_serve(const TrustArguments& options, const Context& context) {
 }
 
 Status trust_join(const TrustArguments& options, const Context& context) {
-  if (context.quiet) set_log_level(LogLevel::kError);
+  if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(const Address issuer, authority::parse_issuer(options.issuer));
   TIDELINE_TRY(const Millis timeout, parse_seconds(options.timeout));
   const authority::JoinOptions joining{.issuer = issuer,
@@ -210,6 +212,7 @@ void add_trust_command(CLI::App& app, Context& context) {
                     "Examples:\n  tideline trust serve ca --listen 0.0.0.0:7410", trust_serve);
   add_authority(*serve);
   serve->add_option("--listen", options->listen, "Address to listen on")->type_name("HOST:PORT")->capture_default_str();
+  add_log_level_option(*serve);
 
   auto* join = add("join", "Create a key on this host, and exchange a token for its certificate",
                    "Examples:\n  tideline trust join 192.0.2.30:7410 --token-file laptop.token --out laptop-trust", trust_join);
@@ -221,6 +224,7 @@ void add_trust_command(CLI::App& app, Context& context) {
   join->add_option("--timeout", options->timeout, "How long to retry an unreachable issuer")
       ->type_name("DURATION")
       ->capture_default_str();
+  add_log_level_option(*join);
 
   auto* revoke = add("revoke", "Revoke the certificates and tokens of a name, or one certificate",
                      "Examples:\n"

@@ -29,6 +29,7 @@
 #include "net/authority/folder.h"
 #include "net/http/security.h"
 #include "options/device_option.h"
+#include "options/log_option.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
 #include "options/task_options.h"
@@ -468,6 +469,7 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
       ->type_name("FILE");
   add_trust_option(command, context);
+  add_log_level_option(command);
   add_task_options(command, arguments->task);
   // The model and the source may follow an option that takes several values.
   command.get_option("--events")->further([](const std::string&) { return false; });

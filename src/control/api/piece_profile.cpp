@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/tensor/lists.h"
 #include "models/engine/piecewise_run.h"
 #include "planning/choose/measure_model.h"
@@ -28,10 +29,7 @@ ProfilePieces small_blocks(const Chain& chain, const Profile& profile) {
 
 }  // namespace
 
-bool is_out_of_memory(const Error& error) {
-  const auto says = [&](std::string_view words) { return error.message.find(words) != std::string::npos; };
-  return says("cannot be measured within") || says("more memory than is available");
-}
+bool is_out_of_memory(const Error& error) { return error.reason == ErrorReason::kMemoryLimit; }
 
 Result<std::vector<Tensor>> PieceProfiler::piece_inputs(const ProfilePieces& pieces, ProfileSample sample) const {
   const Chain& chain = loaded_.chain;

@@ -104,7 +104,8 @@ Result<RequestModel> load_with_usual_sizes(const ModelArguments& arguments, cons
     if (loaded.error().code == ErrorCode::kCancelled) return loaded.error();
     if (!first)
       first = Error{loaded.error().code,
-                    fmt::format("{} (tried with {}; give a sample input that the model accepts)", loaded.error().message, sizes)};
+                    fmt::format("{} (tried with {}; give a sample input that the model accepts)", loaded.error().message, sizes),
+                    loaded.error().reason};
     if (has_only_batches) break;
   }
   return *first;

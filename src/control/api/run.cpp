@@ -10,6 +10,7 @@
 #include "control/api/budgeted_run.h"
 #include "control/api/node_settings.h"
 #include "control/api/task_events.h"
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/statistics.h"
 #include "models/load/answer_checks.h"
@@ -218,7 +219,7 @@ class Run {
 
   // Only a camera waits for its nodes without end.
   Status count_failure(const Error& error) {
-    if (!dispatch::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded) return error;
+    if (!is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded) return error;
     ++report_.failed;
     report_.last_failure = error;
     return live_ == nullptr && ++failed_in_a_row_ >= kFailedWindowsMax * settings_.in_flight ? Status(error) : Status();

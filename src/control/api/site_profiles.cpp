@@ -415,8 +415,10 @@ class Asking {
       return Error{ErrorCode::kUnsupported,
                    fmt::format("node '{}' runs a release before 0.1.0, which cannot profile models remotely: update it, or {}",
                                node(i).name, by_hand)};
-    return Error{why.code, fmt::format("there is no profile of {} for node '{}', which is unreachable: start it, or {} ({})",
-                                       loaded_.model.graph().name, node(i).name, by_hand, why.message)};
+    return Error{why.code,
+                 fmt::format("there is no profile of {} for node '{}', which is unreachable: start it, or {} ({})",
+                             loaded_.model.graph().name, node(i).name, by_hand, why.message),
+                 why.reason};
   }
 
   const Cluster& cluster_;

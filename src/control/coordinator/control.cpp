@@ -6,8 +6,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_phrases.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
+#include "core/base/module_tags.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 
@@ -66,9 +68,10 @@ std::string write_control(const ControlRequest& request) {
 
 std::string write_answer(const Result<std::string>& result) {
   // The result is JSON already, and may be large.
-  if (result) return "{\"ok\":true,\"result\":" + *result + "}";
-  return nlohmann::json{{"ok", false}, {"code", static_cast<int>(result.error().code)}, {"message", result.error().message}}.dump(
-      -1, ' ', true, nlohmann::json::error_handler_t::replace);
+  if (result) return "{\"ok\":true,\"result\":" + without_tags(*result) + "}";
+  return nlohmann::json{
+      {"ok", false}, {"code", static_cast<int>(result.error().code)}, {"message", without_tags(result.error().message)}}
+      .dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
 }
 
 Result<std::string> parse_answer(std::string_view line) {
@@ -84,7 +87,7 @@ Result<std::string> parse_answer(std::string_view line) {
     return wrong;
   const auto code = document["code"].get<std::int64_t>();
   if (code < static_cast<int>(ErrorCode::kInvalidArgument) || code > static_cast<int>(ErrorCode::kInfeasible)) return wrong;
-  return Error{static_cast<ErrorCode>(code), document["message"].get<std::string>()};
+  return received_error(static_cast<ErrorCode>(code), document["message"].get<std::string>());
 }
 
 }  // namespace tideline::fleet

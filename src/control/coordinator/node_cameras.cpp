@@ -9,6 +9,7 @@
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/route_terms.h"
 #include "control/coordinator/stream_sinks.h"
+#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -389,10 +390,10 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   untiled.tiling.reset();
   if (plan.tiling) untiled.codecs.clear();
   if (!program.needs().empty() && !peer->knows(wire::kCapTaskPrograms))
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("[fleet] node '{}' is too old to host this task ({}): update it, or give the source's address under `frames`",
-                    seen.nodes[own.node()].name, fmt::join(program.needs(), ", "))};
+    return node_too_old(seen.nodes[own.node()].name,
+                        fmt::format("to host this task ({}): update it, or give the source's address under `frames`",
+                                    fmt::join(program.needs(), ", ")),
+                        ErrorCode::kInvalidArgument);
   const auto push = [&](const Plan& wanted, const NodeShares& reserved) -> Result<PlanParts> {
     TIDELINE_TRY(const LoadedModel* runs, variant_of(setup_.loaded, wanted.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(wanted, seen, runs->chain));
@@ -465,8 +466,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   stream.endings = std::move(parts.endings);
   stream.variant = plan.variant;
   Status started = setup_.streams.start(own.node(), stream, inputs, cancel);
-  if (!started && started.error().code == ErrorCode::kUnsupported &&
-      started.error().message.find(kFilterFeature) != std::string::npos && own.runs_filters.exchange(false))
+  if (!started && started.error().reason == ErrorReason::kFilterRefused && own.runs_filters.exchange(false))
     return start(source, routes, seen, use, cancel);
   own.has_begun(started.has_value());
   if (!started) return started;

@@ -26,9 +26,7 @@ constexpr std::chrono::minutes kBusyNodeRetry{10};
 
 // The node is offline, or has restarted and lost the measurement.
 bool is_worth_retrying(const Error& error) {
-  // A file that is missing here has the same code.
-  const bool is_lost = error.code == ErrorCode::kNotFound && error.message.find("[node]") != std::string::npos;
-  return is_offline(error) || is_lost || error.code == ErrorCode::kCancelled;
+  return is_offline(error) || error.reason == ErrorReason::kLostOnNode || error.code == ErrorCode::kCancelled;
 }
 
 Result<Profile> profile_in(const SiteProfile& found) {

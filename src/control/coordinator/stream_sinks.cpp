@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
 #include "net/wire/group_sinks.h"
 #include "net/wire/zone_stays.h"
 #include "runtime/events/stream_format.h"
@@ -14,8 +15,7 @@ Result<std::string> add_node_sinks(const FleetTask& task, const ModelSignature& 
                                    const std::string& node, wire::StartStream& stream) {
   if (task.node_sinks.empty()) return std::string();
   const auto too_old = [&](std::string_view what) {
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] node '{}' is too old for {} with a `node_sink`: update it", node, what)};
+    return node_too_old(node, fmt::format("for {} with a `node_sink`: update it", what), ErrorCode::kInvalidArgument);
   };
   const bool tracks =
       !task.zones.empty() || std::ranges::any_of(task.node_sinks, [](const auto& sink) { return sink.filter.needs_tracking(); });

@@ -16,6 +16,7 @@
 #include "control/dashboard/visit_routes.h"
 #include "core/base/address.h"
 #include "core/base/guard.h"
+#include "core/base/module_tags.h"
 #include "core/platform/host.h"
 #include "core/platform/wall_time.h"
 #include "net/http/form.h"
@@ -188,7 +189,7 @@ nlohmann::json SitePage::state_now() {
   if (!history_) return state;
   const VisitHistory::Summary visits = history_->summary();
   state["visits"] = {{"revision", visits.revision}, {"lost", visits.lost}};
-  if (!visits.error.empty()) state["visits"]["error"] = visits.error;
+  if (!visits.error.empty()) state["visits"]["error"] = without_tags(visits.error);
   return state;
 }
 

@@ -10,6 +10,7 @@
 
 #include "core/base/json.h"
 #include "core/base/limits.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_variants.h"
@@ -81,7 +82,7 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
     if (why->second.empty())
       possible.tasks.push_back(task);
     else
-      tasks[task.name] = {{"why", why->second}};
+      tasks[task.name] = {{"why", without_tags(why->second)}};
   }
   Json reserved = Json::object();
   std::uint32_t fit = 0;
@@ -92,7 +93,7 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
       const fleet::FleetTaskPlan& task = plan.tasks[j];
       Json& json = tasks[possible.tasks[j].name];
       if (!task.admitted) {
-        json["why"] = task.why;
+        json["why"] = without_tags(task.why);
         continue;
       }
       json["cut"] = task.cut;

@@ -6,6 +6,7 @@
 
 #include "control/doctor/doctor.h"
 #include "core/base/error_kinds.h"
+#include "core/base/module_tags.h"
 
 namespace tideline::doctor {
 
@@ -17,8 +18,8 @@ struct Examination {
   Report report;
   bool is_own_certificate_valid = true;
 
-  void add(Severity severity, Check check, std::string_view subject, std::string message, std::string fix) {
-    report.findings.push_back({severity, check, std::string(subject), std::move(message), std::move(fix)});
+  void add(Severity severity, Check check, std::string_view subject, std::string_view message, std::string_view fix) {
+    report.findings.push_back({severity, check, std::string(subject), without_tags(message), without_tags(fix)});
   }
   // For a message of the form "cause; fix". `fix` serves where it names none.
   void add_advice(Severity severity, Check check, std::string_view subject, std::string_view message, std::string fix);
@@ -31,7 +32,7 @@ struct Examination {
 };
 
 inline bool is_denial(const Error& error) { return tideline::is_denial(error.code); }
-// The message without the tags of layers and without the client's hint, which a finding's fix replaces.
+// The message without the client's hint, which a finding's fix replaces.
 std::string cause_of(const Error& error);
 // "45 s", "12 min", "3 h", "20 days"
 std::string rough_duration(std::chrono::seconds time);

@@ -31,16 +31,10 @@ void Examination::add_advice(Severity severity, Check check, std::string_view su
                              std::string fix) {
   const std::size_t end = message.find("; ");
   if (end != std::string_view::npos) fix = message.substr(end + 2);
-  add(severity, check, subject, std::string(message.substr(0, end)), std::move(fix));
+  add(severity, check, subject, message.substr(0, end), fix);
 }
 
-std::string cause_of(const Error& error) {
-  std::string cause = error.message.substr(0, error.message.find(" (is `tideline node"));
-  for (const std::string_view tag :
-       {"[client] ", "[files] ", "[fleet] ", "[model] ", "[node] ", "[peer] ", "[tls] ", "[transport] ", "[trust] ", "[wire] "})
-    for (std::size_t at = cause.find(tag); at != std::string::npos; at = cause.find(tag)) cause.erase(at, tag.size());
-  return cause;
-}
+std::string cause_of(const Error& error) { return error.message.substr(0, error.message.find(" (is `tideline node")); }
 
 std::string rough_duration(std::chrono::seconds time) {
   using namespace std::chrono;

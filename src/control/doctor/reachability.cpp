@@ -43,7 +43,7 @@ void add_denial(Examination& examination, const Node& node, const Error& error) 
   if (!examination.is_own_certificate_valid)
     return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
                            "correct the certificate of this machine first");
-  if (const std::string cause = cause_of(error); cause.find("expected the certificate of node") != std::string::npos)
+  if (const std::string cause = cause_of(error); error.reason == ErrorReason::kWrongCertificate)
     return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause.substr(0, cause.find("; ")),
                            fmt::format("correct its address in the cluster file, or give it its own certificate: `tideline trust "
                                        "issue DIR {} --role node --out FOLDER`",
@@ -103,7 +103,7 @@ bool leads_to_own_loopback(const Examination& examination, const Link& link) {
 std::string fix_for_link(const Examination& examination, const Link& link, const Error& error) {
   const Node &from = examination.from(link), &to = examination.to(link);
   const Address address = examination.address_over(link);
-  if (error.message.find("--allow-next") != std::string::npos)
+  if (error.reason == ErrorReason::kNextNotAllowed)
     return fmt::format("restart '{}' with --allow-next {}", from.name, to_string(address));
   if (error.code == ErrorCode::kOverloaded)
     return fmt::format("try again; if it persists, raise --connections on '{}'", from.name);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/json.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline::frigate {
@@ -54,7 +55,7 @@ Result<Request> parse_detect(JsonMap& header, std::string_view bytes) {
 }
 
 std::string json_reply(json reply, const Status& status) {
-  if (!status) reply["error"] = status.error().message;
+  if (!status) reply["error"] = without_tags(status.error().message);
   return reply.dump(-1, ' ', true, json::error_handler_t::replace);
 }
 

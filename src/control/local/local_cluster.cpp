@@ -9,6 +9,7 @@
 
 #include "core/base/address.h"
 #include "core/base/limits.h"
+#include "core/base/log_level.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -111,6 +112,7 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   if (!options.trust.empty()) process.words.push_back("--trust=" + options.trust);
   if (node.name == options.dealer) process.words.emplace_back("--dealer");
   if (options.is_traced) process.words.emplace_back("--emulation-input");
+  pass_on_log_level(process.words);
   for (std::size_t link = 0; link < links_.size(); ++link)
     if (emulation_ != LinkEmulation::kNone && static_cast<std::size_t>(links_[link].from) == i)
       process.words.push_back("--link=" + link_text(link));

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "control/operator/resource_marks.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -428,7 +429,7 @@ void Reconciler::bisect(Site& site, Candidates& accepted, Candidates suspects, s
   log(LogLevel::kWarning, fmt::format("Task '{}' is invalid: {}", task.name, printable(reason, 1024)));
   reject(task, reason);
   // A broken model would otherwise cost two reloads for each of its tasks.
-  if (reason.find("task '") == std::string::npos && reason.find("node '") == std::string::npos) faulty_kinds[task.kind] = reason;
+  if (applied.error().reason == ErrorReason::kModelUnusable) faulty_kinds[task.kind] = reason;
 }
 
 Status Reconciler::apply(Site& site, Candidates tasks) {

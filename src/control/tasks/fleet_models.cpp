@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "control/api/private_task.h"
+#include "core/base/error_reason.h"
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
@@ -44,13 +45,18 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   });
   const bool is_spare = std::ranges::count(fleet.tasks, full_model_of(fleet, number), &FleetTask::model) == 0;
   auto read = has_cameras || is_spare ? load_camera_model(arguments, control) : load_model(arguments, control);
-  if (!read && read.error().message.ends_with("give one with --input FILE"))
-    return Error{read.error().code, fmt::format("[fleet] model '{}' needs a sample image: name one as its `input`", model.name)};
-  if (!read && !model.variant.empty())
-    return with_context(std::move(read).error(),
-                        fmt::format("[fleet] variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",
-                                    model.variant, model.file, fleet.models[model.full_model].name));
-  TIDELINE_TRY(LoadedModel loaded, std::move(read));
+  if (!read) {
+    Error error = std::move(read).error();
+    if (error.reason == ErrorReason::kSampleMissing)
+      error.message = fmt::format("[fleet] model '{}' needs a sample image: name one as its `input`", model.name);
+    else if (!model.variant.empty())
+      error = with_context(std::move(error),
+                           fmt::format("[fleet] variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",
+                                       model.variant, model.file, fleet.models[model.full_model].name));
+    error.reason = ErrorReason::kModelUnusable;
+    return error;
+  }
+  LoadedModel loaded = std::move(read).value();
   loaded.variant = model.variant;
   for (const FleetTask& task : fleet.tasks)
     if (const auto chain = chain_to(loaded, task.model == number ? task.exit : ""); !chain)

@@ -216,7 +216,7 @@ std::string SharedFrames::run_command(camera::SourceHealth& health) {
       ++state_.bad;
     }
   };
-  const std::string end = read_command_output(command_, stop_, [&](std::string_view piece) {
+  const CommandEnd end = read_command_output(command_, stop_, [&](std::string_view piece) {
     if (piece.empty())
       cutter.pause();
     else
@@ -227,7 +227,7 @@ std::string SharedFrames::run_command(camera::SourceHealth& health) {
   });
   if (!stop_.cancelled()) cutter.end();
   take_all();
-  return "the command that writes its frames " + end;
+  return "the command that writes its frames " + end.text;
 }
 
 }  // namespace tideline::fleet

@@ -41,7 +41,8 @@ Result<hub::ResolvedModel> fetch_default_detector(const Control& control) {
     return Error{model.error().code,
                  fmt::format("cannot get the default detector: {}. Without the hub, copy an ONNX detector to this "
                              "machine and name it first: tideline watch FILE.onnx SOURCE",
-                             model.error().message)};
+                             model.error().message),
+                 model.error().reason};
   const std::string expected = default_detector_sha256();
   TIDELINE_TRY(const std::string bytes, read_file(model->file, kDefaultDetectorBytesMax));
   if (const std::string found = sha256(bytes).hex(); found != expected)

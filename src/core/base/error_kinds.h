@@ -1,29 +1,33 @@
-// Classes of errors that several layers react to in the same way.
+// Classes of errors that several layers react to in the same way. One table in error_kinds.cpp defines all of them.
 #pragma once
 
-#include <string_view>
-
-#include "core/base/result.h"
+#include "core/base/error_reason.h"
 
 namespace tideline {
 
-// Exit code 6.
-inline bool is_denial(ErrorCode code) { return code == ErrorCode::kUnauthenticated || code == ErrorCode::kPermissionDenied; }
+// A certificate or token is not accepted, or does not permit the request. The exit code is 6.
+bool is_denial(ErrorCode code);
 
 // The node is gone or does not respond in time.
-inline bool is_unreachable(const Error& error) {
-  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
-}
+bool is_unreachable(const Error& error);
 
 // No connection to the node is possible. A node whose certificate has expired or been revoked counts as offline, so that a site
 // fails over and takes the node back once it has a new one.
-inline bool is_offline(const Error& error) { return is_unreachable(error) || error.code == ErrorCode::kUnauthenticated; }
+bool is_offline(const Error& error);
 
-// A node that drains refuses with the code of a full queue. Only this text differs, also in released nodes.
-inline constexpr std::string_view kDrainingText = "[node] this node is shutting down";
-inline Error draining_error() { return {ErrorCode::kOverloaded, std::string(kDrainingText)}; }
-inline bool is_draining(const Error& error) {
-  return error.code == ErrorCode::kOverloaded && error.message.find(kDrainingText) != std::string::npos;
-}
+// The same call to the same peer is worth retrying after a back-off.
+bool is_temporary(const Error& error);
+
+// The request itself is wrong, so no retry can succeed.
+bool is_permanent(const Error& error);
+
+// The request may succeed once the site has recovered. Frames that all count, such as those of a recording, wait for that.
+bool is_outage(const Error& error);
+
+// The route is at fault and not the request, which is therefore retried on another route.
+bool is_route_failure(const Error& error);
+
+// The node may have restarted, so its plan must be installed again.
+bool may_have_lost_plan(const Error& error);
 
 }  // namespace tideline

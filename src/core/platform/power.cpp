@@ -11,6 +11,7 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
 
@@ -85,10 +86,12 @@ Result<PowerMeter> PowerMeter::find_counters(const std::string& root) {
     meter.counters_.push_back({zone + "/energy_uj", *range});
     names.push_back(*name);
   }
-  if (meter.counters_.empty())
-    return no_power(is_hidden ? "the processor's energy counters in " + printable(folder, 400) +
-                                    " may not be read: run as root, or give this user read access to energy_uj"
-                              : "no energy counters in " + printable(folder, 400));
+  if (meter.counters_.empty() && is_hidden)
+    return Error{ErrorCode::kNotFound,
+                 "[power] the processor's energy counters in " + printable(folder, 400) +
+                     " may not be read: run as root, or give this user read access to energy_uj",
+                 ErrorReason::kCountersHidden};
+  if (meter.counters_.empty()) return no_power("no energy counters in " + printable(folder, 400));
   meter.method_ = "RAPL (" + printable(fmt::format("{}", fmt::join(names, ", "))) + ")";
   return meter;
 }
@@ -159,7 +162,7 @@ Result<PowerMeter> PowerMeter::find(const std::string& root) {
   if (counters) return counters;
   if (auto monitors = find_monitors(root)) return monitors;
   if (auto battery = find_battery(root)) return battery;
-  if (counters.error().message.find("may not be read") != std::string::npos) return counters.error();
+  if (counters.error().reason == ErrorReason::kCountersHidden) return counters.error();
   return no_power(
       "this host reports no power consumption: no energy counters, no power monitors and no battery that is being discharged "
       "in " +

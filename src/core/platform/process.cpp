@@ -24,6 +24,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/open_files.h"
@@ -37,8 +38,10 @@ constexpr std::chrono::milliseconds kTick{20};
 constexpr rlim_t kDescriptorsMost = 1u << 20;
 
 Error no_resource(const char* what) {
-  const std::string why = errno == EMFILE ? open_file_limit_text() : std::strerror(errno);
-  return {ErrorCode::kOverloaded, fmt::format("[process] cannot create a {}: {}", what, why)};
+  const bool is_at_limit = errno == EMFILE;
+  const std::string why = is_at_limit ? open_file_limit_text() : std::strerror(errno);
+  return {ErrorCode::kOverloaded, fmt::format("[process] cannot create a {}: {}", what, why),
+          is_at_limit ? ErrorReason::kOpenFileLimit : ErrorReason::kNone};
 }
 
 struct Pipe {
@@ -184,7 +187,8 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
     TIDELINE_TRY(output, Pipe::make());
     // Sources read a child's output; a command sink only writes to its input.
     if (is_reserved_descriptor(output.read.get()))
-      return Error{ErrorCode::kOverloaded, "[process] cannot create a pipe: " + open_file_limit_text()};
+      return Error{ErrorCode::kOverloaded, "[process] cannot create a pipe: " + open_file_limit_text(),
+                   ErrorReason::kOpenFileLimit};
   }
   std::vector<char*> arguments;
   for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));

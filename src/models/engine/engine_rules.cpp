@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "core/tensor/strings.h"
 
@@ -35,7 +36,8 @@ Status check_engine_options(const EngineOptions& options) {
 
 Error stopped_error(Watchdog::Reason reason, std::string_view doing) {
   if (reason == Watchdog::Reason::kMemory)
-    return Error{ErrorCode::kOverloaded, "[engine] " + std::string(doing) + " the model needs more memory than is available"};
+    return Error{ErrorCode::kOverloaded, "[engine] " + std::string(doing) + " the model needs more memory than is available",
+                 ErrorReason::kMemoryLimit};
   if (reason == Watchdog::Reason::kCancelled) {
     return Error{ErrorCode::kCancelled, "[engine] " + std::string(doing) + " the model was cancelled"};
   }

@@ -7,6 +7,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -131,7 +132,8 @@ Result<std::vector<std::string>> sound_pictures(const InputSection& section, con
 
 Result<Sample> read_sample(const InputSection& section, const std::vector<std::string>& given) {
   if (given.empty() || given[0].empty()) {
-    return Error{ErrorCode::kInvalidArgument, "the input section needs a sample image: give one with --input FILE"};
+    return Error{ErrorCode::kInvalidArgument, "the input section needs a sample image: give one with --input FILE",
+                 ErrorReason::kSampleMissing};
   }
   TIDELINE_TRY(const std::vector<std::string> paths, sound_pictures(section, given));
   Sample sample;
@@ -458,7 +460,8 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   std::optional<Sample> image;
   // Before anything is run: what the model sees has no size yet.
   if (section && section->follow && given.picture.empty() && !given.values.contains(section->tensor))
-    return Error{ErrorCode::kInvalidArgument, "the model's sizes depend on the image: give one with --input FILE"};
+    return Error{ErrorCode::kInvalidArgument, "the model's sizes depend on the image: give one with --input FILE",
+                 ErrorReason::kSampleMissing};
   // An input that is given as .npy replaces the whole section.
   if (section && !given.values.contains(section->tensor)) {
     options.input = section;

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "core/base/check.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "models/model/exits.h"
@@ -367,7 +368,8 @@ class Maker {
 
   Status check_follow(const InputSection& section, const TensorSpec& declared) const {
     if (options_.sample_width == 0 || options_.sample_height == 0)
-      return chain_error(ErrorCode::kInvalidArgument, "the model's sizes depend on the image: give one with --input FILE");
+      return Error{ErrorCode::kInvalidArgument, "[model] the model's sizes depend on the image: give one with --input FILE",
+                   ErrorReason::kSampleMissing};
     const std::size_t side = section.layout == ImageLayout::kNchw ? 2 : 1;
     if (declared.shape.size() == 4 && declared.shape[side] == kUnknownDim && declared.shape[side + 1] == kUnknownDim) return {};
     const FollowSize& follow = *section.follow;

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "core/base/backoff.h"
+#include "core/base/error_kinds.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -50,12 +51,6 @@ Result<trust::Key> pending_key(const std::string& folder, const Token& token) {
   return key;
 }
 
-bool is_temporary(ErrorCode code) {
-  // kNotFound: the host name does not resolve yet.
-  return code == ErrorCode::kDisconnected || code == ErrorCode::kDeadlineExceeded || code == ErrorCode::kNotFound ||
-         code == ErrorCode::kOverloaded;
-}
-
 Result<Reply> apply(const JoinOptions& options, const Token& token, EVP_PKEY& key, SteadyTime until, const CancelToken& cancel) {
   TIDELINE_TRY(const auto credentials, trust::Credentials::pinned(token.authority));
   TIDELINE_TRY(std::string signing_request, make_signing_request(key));
@@ -68,7 +63,7 @@ Result<Reply> apply(const JoinOptions& options, const Token& token, EVP_PKEY& ke
     const Error error = with_context(reply ? *reply->error : reply.error(), "cannot join at " + to_string(options.issuer));
     const SteadyTime now = std::chrono::steady_clock::now();
     if (!cancel.cancelled()) {
-      if (!is_temporary(error.code) || now >= until) return error;
+      if (!is_temporary(error) || now >= until) return error;
       retries.log(LogLevel::kWarning, error.message + "; retrying");
     }
     if (cancel.wait_for(std::min<std::chrono::nanoseconds>(backoff.next(), until - now)))

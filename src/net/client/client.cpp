@@ -1,4 +1,5 @@
 // Requests, and their answers.
+#include "core/base/error_reason.h"
 #include "net/client/reach.h"
 
 #include <algorithm>
@@ -8,7 +9,6 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
-#include "core/base/video_gap.h"
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
 #include "net/wire/string_tensors.h"
@@ -224,7 +224,7 @@ Result<RunAnswer> ClusterClient::end_run(std::unique_ptr<Ticket> ticket, const s
     auto answer = finish(*ticket);
     if (answer || tries == kTriesMax) return answer;
     // Nothing was computed either when a connection that had been idle has ended unnoticed.
-    if (!ticket->may_try_again_ && !is_video_gap(answer.error()) &&
+    if (!ticket->may_try_again_ && answer.error().reason != ErrorReason::kVideoGap &&
         !ticket->peer_->may_try_again(*ticket->pending_, answer.error()))
       return answer;
     ticket.reset();

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/codec/video.h"
@@ -102,33 +103,30 @@ std::uint64_t capabilities_for(const std::vector<wire::ProgramStage>& stages) {
 }
 
 Error explain_old_steps(Error error) {
-  // No segment lacks that key, unless its input has a fixed height instead.
-  if (error.message.find("input section: size.shortest: this key is required") != std::string::npos)
-    error.message +=
-        "; that node is too old for an input with `size.height`: update it, or let another node run the first blocks";
-  if (error.message.find(fmt::format("{}:{}", kNoiseDomain, kNoiseOpType)) != std::string::npos &&
-      error.message.find("not a registered") != std::string::npos)
-    error.message += "; that node is too old for `noise` in model.yaml: update it";
-  if (error.message.find("is not a type with elements of a fixed size") != std::string::npos)
-    error.message += "; that node is too old for a model with string inputs or outputs: update it";
-  if (error.message.find("has a tensor whose size is not what its type and shape say") != std::string::npos)
-    error.message += "; if the model has string inputs or outputs, a node on its route is too old for them: update it";
-  const bool is_about_steps =
-      error.message.find("output steps:") != std::string::npos ||
-      (error.message.find("[output] ") != std::string::npos && error.message.find(" read from ") != std::string::npos);
-  if (error.code != ErrorCode::kInvalidArgument || !is_about_steps) return error;
-  error.message +=
-      "; if that node runs an older tideline, it does not support this setting of the output section: update it, or let another "
-      "node run the last blocks";
-  return error;
+  const auto too_old = [&](std::string_view advice) {
+    return Error{error.code, fmt::format("{}; {}", error.message, advice), ErrorReason::kNodeTooOld};
+  };
+  switch (error.reason) {
+    case ErrorReason::kUnknownInputHeight:
+      return too_old("that node is too old for an input with `size.height`: update it, or let another node run the first blocks");
+    case ErrorReason::kUnknownNoise: return too_old("that node is too old for `noise` in model.yaml: update it");
+    case ErrorReason::kUnknownStringType:
+      return too_old("that node is too old for a model with string inputs or outputs: update it");
+    case ErrorReason::kUnknownTensorSize:
+      return too_old("if the model has string inputs or outputs, a node on its route is too old for them: update it");
+    case ErrorReason::kUnknownOutputSetting:
+      error.message +=
+          "; if that node runs an older tideline, it does not support this setting of the output section: update it, or let "
+          "another node run the last blocks";
+      return error;
+    default: return error;
+  }
 }
 
 Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const Deployed& deployed, const Deployed::Part& part,
                                    const Patience& patience) {
   const std::string& name = cluster_.nodes[part.way.destination()].name;
-  const auto too_old = [&](std::string_view what) {
-    return Error{ErrorCode::kUnsupported, fmt::format("[client] node '{}' is too old {}", name, what)};
-  };
+  const auto too_old = [&](std::string_view what) { return node_too_old(name, what); };
   const auto any = [&](bool (*uses)(const wire::ProgramStage&)) {
     return std::any_of(part.stages.begin(), part.stages.end(), uses);
   };
@@ -151,13 +149,11 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
     if (any(has_caches) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_caches;
     if (any(has_gates) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_gates;
     if (any(keeps_part) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_parts;
-    if (any(uses_jpeg) && error.code == ErrorCode::kUnsupported && error.message.find("scheme 7") != std::string::npos)
+    if (any(uses_jpeg) && error.reason == ErrorReason::kUnknownJpegCodec)
       return too_old("for the JPEG codec; update it, or plan without");
-    if (any(uses_range_coder) && error.code == ErrorCode::kUnsupported && error.message.find("packing 3") != std::string::npos)
+    if (any(uses_range_coder) && error.reason == ErrorReason::kUnknownRangeCoder)
       return too_old("for the codec raw+range; update it, or plan with a profile that it has measured itself");
-    const bool is_younger =
-        error.message.find("[segment]") != std::string::npos &&
-        (error.message.find("unknown key") != std::string::npos || error.message.find("output steps:") != std::string::npos);
+    const bool is_younger = error.reason == ErrorReason::kUnknownSegmentSetting;
     return is_younger ? too_old(fmt::format("for this configuration; update it ({})", error.message)) : error;
   };
   if (via.empty()) {

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -53,7 +54,8 @@ Status check_node(const trust::Identity& proven, const PeerOptions& options) {
   return Error{
       ErrorCode::kUnauthenticated,
       fmt::format("[peer] expected the certificate of node '{}', found that of {} '{}'; check the addresses in the cluster file",
-                  options.peer_name, to_string(proven.role), proven.name)};
+                  options.peer_name, to_string(proven.role), proven.name),
+      ErrorReason::kWrongCertificate};
 }
 
 // While it lives, whoever waits on the channel is woken when the caller gives up.
@@ -154,23 +156,24 @@ Peer::Waiting Peer::begin_wait() {
 void Peer::has_responded() { control_->has_responded(); }
 
 Error Peer::explain(Error error) const {
-  if (error.message.starts_with("[peer] node '")) return error;  // it was already
+  if (error.reason == ErrorReason::kPeerFailed) return error;
+  const auto failed = [&](std::string message) { return Error{error.code, std::move(message), ErrorReason::kPeerFailed}; };
   if (options_.hide_address) {
     if (error.code == ErrorCode::kDisconnected)
-      return Error{error.code, fmt::format("[peer] node '{}' is offline or cannot be reached", name_)};
+      return failed(fmt::format("[peer] node '{}' is offline or cannot be reached", name_));
     if (error.code == ErrorCode::kDeadlineExceeded)
-      return Error{error.code, fmt::format("[peer] node '{}' did not respond before the deadline", name_)};
+      return failed(fmt::format("[peer] node '{}' did not respond before the deadline", name_));
     // What another node has reported begins with its name and has no address.
-    if (error.code == ErrorCode::kUnauthenticated && !error.message.starts_with("node ")) {
+    if (error.code == ErrorCode::kUnauthenticated && error.reason != ErrorReason::kReportedByNode) {
       static KeyedLogLimit failures;
       failures.log(name_, LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
-      return Error{error.code, fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'",
-                                           name_, options_.own_name, options_.own_name)};
+      return failed(fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'", name_,
+                                options_.own_name, options_.own_name));
     }
     return error;
   }
   if (error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded)
-    return Error{error.code, fmt::format("[peer] node '{}' at {}: {}", name_, to_string(options_.address), error.message)};
+    return failed(fmt::format("[peer] node '{}' at {}: {}", name_, to_string(options_.address), error.message));
   return error;
 }
 
@@ -274,8 +277,7 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
 
 Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpose, std::span<const std::byte> meta,
                                     ConstPieces payload, const Patience& patience) {
-  if (!knows(wire::capabilities_for(type)))
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old {}; update it", name_, what_for(type))};
+  if (!knows(wire::capabilities_for(type))) return node_too_old(name_, fmt::format("{}; update it", what_for(type)));
   const SteadyTime deadline = patience.deadline;
   const Waiting waiting = purpose == wire::FrameType::kWatchStatus ? nullptr : begin_wait();
   auto answer = with_connection(patience, [&](Lease& connection) -> Result<Answer> {
@@ -319,8 +321,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
 Result<Peer::Answer> Peer::relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience) {
   // Who does not know these messages does not pass them on either.
   if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces)))
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[peer] node '{}' is too old {}; update it", name_, what_for(forward.inner))};
+    return node_too_old(name_, fmt::format("{}; update it", what_for(forward.inner)));
   std::vector<std::byte> meta;
   TIDELINE_CHECK_OK(wire::encode(forward, meta));
   return exchange(wire::FrameType::kForward, forward.inner, meta, payload, patience);
@@ -414,22 +415,16 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
 
 Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience) {
   if (!stream.sinks.empty() && !knows(wire::kCapStreamSinks))
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[peer] node '{}' is too old to publish events itself: update it, or remove `node_sink`", name_)};
+    return node_too_old(name_, "to publish events itself: update it, or remove `node_sink`");
   if (!(stream.endings.empty() && stream.gates.empty()) && !knows(wire::kCapStreamGates))
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to apply gates to its cameras", name_)};
-  if (needs_sharing(stream) && !knows(wire::kCapSharedCaches))
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old for a shared cache; update it", name_)};
-  if (needs_expiry(stream) && !knows(wire::kCapExpiry))
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[peer] node '{}' is too old to expire repeated results; update it", name_)};
-  if (stream.moment_age_ms > 0 && !asks_others())
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to supervise a group of devices", name_)};
+    return node_too_old(name_, "to apply gates to its cameras");
+  if (needs_sharing(stream) && !knows(wire::kCapSharedCaches)) return node_too_old(name_, "for a shared cache; update it");
+  if (needs_expiry(stream) && !knows(wire::kCapExpiry)) return node_too_old(name_, "to expire repeated results; update it");
+  if (stream.moment_age_ms > 0 && !asks_others()) return node_too_old(name_, "to supervise a group of devices");
   if (!stream.fallback_parts.empty() && !knows(wire::kCapStreamFallback))
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old for a fall-back plan; update it", name_)};
+    return node_too_old(name_, "for a fall-back plan; update it");
   if (!(stream.variant.empty() && stream.fallback_variant.empty()) && !knows(wire::kCapStreamVariants))
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[peer] node '{}' is too old to run a variant on its cameras; update it", name_)};
+    return node_too_old(name_, "to run a variant on its cameras; update it");
   if (needs_result_types(stream) && !knows(wire::kCapResultTypes))
     return start_stream(without_result_types(stream, name_), inputs, patience);
   const auto started = ask<wire::StreamNews>(stream, inputs, patience, {});

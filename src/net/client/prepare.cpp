@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
 #include "core/codec/video.h"
 #include "models/model/streamed.h"
 #include "net/client/client.h"
@@ -175,9 +176,8 @@ class ClusterClient::Preparation {
     for (const Way& way : ways)
       TIDELINE_CHECK_OK(client_.reach(way, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) -> Status {
         if (!via.empty() || target.knows(wire::kCapStrings)) return {};
-        return Error{ErrorCode::kUnsupported,
-                     fmt::format("[client] node '{}' is too old for a model with string inputs or outputs; update it",
-                                 client_.cluster_.nodes[way.destination()].name)};
+        return node_too_old(client_.cluster_.nodes[way.destination()].name,
+                            "for a model with string inputs or outputs; update it");
       }));
     return {};
   }

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
 #include "net/trust/names.h"
 
 namespace tideline {
@@ -12,7 +13,7 @@ Result<std::unique_ptr<PrivateLine>> PrivateLine::open(std::shared_ptr<Peer> pee
   const auto refusal = [name = peer->name()](std::string_view reason) {
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' {}", name, reason)};
   };
-  if (!peer->knows(wire::kCapPrivate)) return refusal("is too old for private inference; update it");
+  if (!peer->knows(wire::kCapPrivate)) return node_too_old(peer->name(), "for private inference; update it");
   const bool is_dealer = peer->knows(wire::kCapDealer);
   if (role == Role::kDealer && !is_dealer) return refusal("is no dealer: start it with `tideline node --dealer`");
   if (role == Role::kServer && is_dealer) return refusal("is a dealer, which must see no weights: use another node as server");

@@ -24,6 +24,7 @@
 #include <boost/beast/http.hpp>
 
 #include "core/base/guard.h"
+#include "core/base/module_tags.h"
 #include "core/platform/thread_pool.h"
 #include "net/http/admission.h"
 #include "net/http/form.h"
@@ -281,7 +282,7 @@ class Session : public std::enable_shared_from_this<Session> {
     answer_->set(bhttp::field::date, http_date());
     answer_->set(bhttp::field::content_type, response.type);
     for (const auto& [name, value] : response.headers) answer_->set(name, value);
-    answer_->body() = std::move(response.body);
+    answer_->body() = response.status >= 400 ? without_tags(response.body) : std::move(response.body);
     answer_->keep_alive(keeps_alive);
     // Such a client waits for the connection to close unless it is told otherwise.
     if (keeps_alive && is_http10_) answer_->set(bhttp::field::connection, "keep-alive");

@@ -127,7 +127,8 @@ TEST(HttpServer, ItsOwnErrorsUseTheConfiguredFormat) {
   for (const char* request : {"POST / HTTP/1.1\r\nContent-Length: 11\r\n\r\n", "GET /throw HTTP/1.1\r\n\r\n", "what\r\n\r\n"}) {
     const Caller caller(*server);
     caller.send(request);
-    EXPECT_THAT(caller.hear("}"), AllOf(HasSubstr("application/json"), HasSubstr(R"({"success":false,"error":"[http] )")));
+    EXPECT_THAT(caller.hear("}"), AllOf(HasSubstr("application/json"), HasSubstr(R"({"success":false,"error":")"),
+                                        testing::Not(HasSubstr("[http]"))));
   }
 }
 

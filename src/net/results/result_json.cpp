@@ -5,6 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "core/base/module_tags.h"
+
 namespace tideline {
 namespace {
 
@@ -34,7 +36,8 @@ Json detection_json(const Detection& box) {
   if (box.track != 0) json["track"] = box.track;
   if (!box.zones.empty()) json["zones"] = box.zones;
   if (const SecondResult* const second = box.second.get())
-    json["then"] = second->result ? result_json(*second->result) : Json{{"skipped", second->skipped}, {"why", second->why}};
+    json["then"] =
+        second->result ? result_json(*second->result) : Json{{"skipped", second->skipped}, {"why", without_tags(second->why)}};
   return json;
 }
 

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "core/base/check.h"
+#include "core/base/error_phrases.h"
 #include "net/transport/tls/session.h"
 #include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
@@ -76,7 +77,9 @@ Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline)
   TIDELINE_TRY(auto theirs, receive_hello(deadline));
   if (theirs.status != 0) {
     const ErrorCode code = is_error_code(theirs.status) ? static_cast<ErrorCode>(theirs.status) : ErrorCode::kInternal;
-    return Error{code, "node " + theirs.name + " refused the connection: " + theirs.message};
+    Error refusal = received_error(code, theirs.message);
+    if (refusal.reason == ErrorReason::kNone) refusal.reason = ErrorReason::kReportedByNode;
+    return with_context(std::move(refusal), "node " + theirs.name + " refused the connection");
   }
   TIDELINE_TRY(version_, wire::agree_version(ours, theirs));
   if (theirs.role != wire::Role::kNode || theirs.kind != ours.kind || theirs.session != ours.session) {
@@ -100,7 +103,7 @@ Status Channel::welcome(const wire::Hello& ours, const wire::Hello& theirs, cons
   reply.kind = theirs.kind;
   reply.session = theirs.session;
   reply.status = refusal == nullptr ? std::uint16_t{0} : static_cast<std::uint16_t>(refusal->code);
-  reply.message = refusal == nullptr ? "" : refusal->message;
+  reply.message = refusal == nullptr ? "" : message_to_send(*refusal);
   TIDELINE_TRY(const auto bytes, wire::encode_hello(reply));
   const std::span<const std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->send({&piece, 1}, deadline));

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
 #include "core/base/name.h"
 #include "net/wire/coding.h"
 #include "net/wire/link_messages.h"
@@ -405,12 +406,14 @@ std::uint64_t capabilities_for(FrameType type) {
 }
 
 ErrorMessage to_message(const Error& error, std::string_view node) {
-  return {error.code, is_node_name(node) ? std::string(node) : std::string(), error.message};
+  return {error.code, is_node_name(node) ? std::string(node) : std::string(), message_to_send(error)};
 }
 
 Error to_error(const ErrorMessage& message) {
-  if (message.node.empty()) return {message.code, message.message};
-  return {message.code, "node " + message.node + ": " + message.message};
+  Error error = received_error(message.code, message.message);
+  if (message.node.empty()) return error;
+  if (error.reason == ErrorReason::kNone) error.reason = ErrorReason::kReportedByNode;
+  return with_context(std::move(error), "node " + message.node);
 }
 
 Result<WireTensor> coded_tensor(std::uint16_t index, DType dtype, std::span<const std::int64_t> shape, std::uint64_t bytes) {

@@ -1,5 +1,6 @@
 // The codecs, message by message: what is encoded comes back, and whatever else arrives is an error and nothing worse.
 #include "net/wire/messages.h"
+#include "core/base/error_reason.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -131,6 +132,15 @@ TEST(Error, IsCleanedAndCutRatherThanRefused) {
   EXPECT_THAT(back->message, testing::StartsWith("a?b?[31mxxx"));
   EXPECT_EQ(back->code, ErrorCode::kOverloaded);
   EXPECT_EQ(to_error({ErrorCode::kNotFound, "edge", "no segment"}).message, "node edge: no segment");
+}
+
+TEST(Error, KeepsItsReasonThroughARelay) {
+  Error error{ErrorCode::kOverloaded, std::string(1000, 'x'), ErrorReason::kDraining};
+  for (const char* node : {"cloud", "gateway"}) {
+    error = to_error(decode<ErrorMessage>(encoded(to_message(error, node)), 0).value());
+    EXPECT_EQ(error.reason, ErrorReason::kDraining);
+  }
+  EXPECT_EQ(to_error({ErrorCode::kUnauthenticated, "edge", "expired"}).reason, ErrorReason::kReportedByNode);
 }
 
 TEST(Run, TensorSizeMustBeWhatTypeAndShapeSay) {

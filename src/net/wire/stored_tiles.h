@@ -4,9 +4,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
-#include <string_view>
 
-#include "core/base/result.h"
 #include "core/tensor/tensor.h"
 
 namespace tideline::wire {
@@ -28,9 +26,5 @@ inline Tensor tile_list(std::span<const StoredTile> tiles) {
   Buffer rows = Buffer::copy_of(std::as_bytes(tiles));
   return {StoredTile::spec("tiles", std::ssize(tiles)), std::move(rows)};
 }
-
-// The message of a node that lacks a listed tile. It is part of the protocol: kNotFound would mean a lost plan.
-inline constexpr std::string_view kLostTiles = "a tile to merge is no longer stored";
-inline bool has_lost_tiles(const Error& error) { return error.message.find(kLostTiles) != std::string::npos; }
 
 }  // namespace tideline::wire

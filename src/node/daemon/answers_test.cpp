@@ -1,6 +1,7 @@
 // Goal: answers that are wanted at a node are there, whole, for the programs of its host and for who asked; and neither memory
 // nor disk grows without end. Method: real folders.
 #include "node/daemon/answers.h"
+#include "core/base/error_reason.h"
 
 #include <filesystem>
 #include <fstream>
@@ -53,12 +54,12 @@ TEST_F(KeptAnswersTest, TilesOfSeveralSessionsAreMergedOnceAndOnlyForTheirOwner)
     return merge_tiles(view(list), *answers, owner);
   };
   const std::vector<wire::StoredTile> tiles{{store(1), 0, 0}, {store(2), 0, 1}, {store(3), 1, 0}, {store(4), 1, 1}, {store(5)}};
-  EXPECT_TRUE(wire::has_lost_tiles(merge(tiles, "bob").error()));
+  EXPECT_EQ(merge(tiles, "bob").error().reason, ErrorReason::kLostTiles);
   const Tensor whole = merge(tiles).value();
   ASSERT_EQ(whole.spec.shape, (std::vector<std::int64_t>{1, 1, 2, 3}));
   const auto* const numbers = reinterpret_cast<const float*>(whole.data.data());
   EXPECT_EQ(std::vector<float>(numbers, numbers + 6), (std::vector<float>{1, 2, 2, 3, 4, 4}));
-  for (const wire::StoredTile& tile : tiles) EXPECT_TRUE(wire::has_lost_tiles(merge({{tile.receipt, 0, 0}}).error()));
+  for (const wire::StoredTile& tile : tiles) EXPECT_EQ(merge({{tile.receipt, 0, 0}}).error().reason, ErrorReason::kLostTiles);
   EXPECT_FALSE(merge({{store(1), 0, 0}, {store(1, 3), 1, 0}}));
   for (const std::int64_t column : std::vector<std::int64_t>{-1, 1, INT64_MAX}) EXPECT_FALSE(merge({{store(1), 0, column}}));
 }

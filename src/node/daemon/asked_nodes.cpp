@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "net/client/absent.h"
 #include "node/daemon/coding.h"
@@ -164,7 +165,8 @@ Result<AskedNodes::Said> AskedNodes::call(std::size_t branch, const TensorSet& s
       TIDELINE_TRY(wire::InstallProgram program, wire::decode<wire::InstallProgram>(told.program, 0));
       program.epoch = place_.epoch;
       if (!peer->knows(capabilities_for(program.stages)))
-        return Error{ErrorCode::kUnsupported, "[node] it is too old for its part of the plan; update it"};
+        return Error{ErrorCode::kUnsupported, "[node] it is too old for its part of the plan; update it",
+                     ErrorReason::kNodeTooOld};
       // Stages of earlier plans.
       if (place_.epoch > 0) (void)peer->uninstall(place_.epoch - 1, until);
       TIDELINE_CHECK_OK(peer->install(program, {until, cancel}));

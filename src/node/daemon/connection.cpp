@@ -1,4 +1,5 @@
 #include "node/daemon/connection.h"
+#include "core/base/error_phrases.h"
 #include "net/wire/cache_rule.h"
 
 #include <algorithm>
@@ -6,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"

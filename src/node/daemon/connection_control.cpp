@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_kinds.h"
+#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "net/transport/silence.h"
 #include "node/daemon/connection.h"

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_kinds.h"
+#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/log_level.h"
 #include "core/base/text.h"
 #include "net/transport/transport.h"
 
@@ -56,6 +57,7 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
                                  std::to_string(request.first),
                                  "--count",
                                  std::to_string(request.count)};
+  pass_on_log_level(words);
   if (!coordinator.empty()) {
     if (options.trust_folder.empty())
       return Error{ErrorCode::kUnsupported, "[node] this node has no trust folder for its training workers"};

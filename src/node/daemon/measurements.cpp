@@ -10,7 +10,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/error_kinds.h"
+#include "core/base/error_phrases.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -194,7 +195,8 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
     job->kept.push_back(store_.keep(file.hash));
     if (!store_.has(file.hash))
       return Error{ErrorCode::kNotFound,
-                   fmt::format("[node] file '{}' of the model is not on this node; push it again", printable(file.name, 100))};
+                   fmt::format("[node] file '{}' of the model is not on this node; push it again", printable(file.name, 100)),
+                   ErrorReason::kLostOnNode};
   }
   const std::lock_guard lock(mutex_);
   for (const auto& known : jobs_)
@@ -231,7 +233,8 @@ Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_
   const std::lock_guard lock(mutex_);
   const auto job = std::find_if(jobs_.begin(), jobs_.end(),
                                 [&](const auto& known) { return known->number == number && known->owner == owner; });
-  if (job == jobs_.end()) return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again"};
+  if (job == jobs_.end())
+    return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again", ErrorReason::kLostOnNode};
   (*job)->asked_at = Clock::now();
   if ((*job)->failed) return *(*job)->failed;
   (*job)->is_fetched = (*job)->has_ended();
@@ -322,8 +325,10 @@ Result<std::string> Measurements::measure(Job& job) {
   while (true) {
     const Bytes room = headroom(job, process);
     if (room == 0)
-      return Error{ErrorCode::kOverloaded, fmt::format("[node] '{}' cannot be measured within --memory {}", printable(name, 100),
-                                                       format_bytes(memory_ceiling()))};
+      return Error{
+          ErrorCode::kOverloaded,
+          fmt::format("[node] '{}' cannot be measured within --memory {}", printable(name, 100), format_bytes(memory_ceiling())),
+          ErrorReason::kMemoryLimit};
     const auto line = process.read_line(deadline_in(std::min(kLook, time_to_fill(room))), CancelToken());
     if (line) {
       // "42 % blocks"
@@ -343,8 +348,9 @@ Result<std::string> Measurements::measure(Job& job) {
   const ProcessEnd end = process.wait(deadline_in(kLastWord)).value_or(ProcessEnd{.signal = 9});
   if (!end.good()) {
     const std::string why = last_words(errors, folder);
-    return Error{code_of(end), fmt::format("[node] '{}' cannot be measured: {}", printable(name, 100),
-                                           why.empty() ? "its process ended with " + to_string(end) : printable(why, 400))};
+    return received_error(code_of(end),
+                          fmt::format("[node] '{}' cannot be measured: {}", printable(name, 100),
+                                      why.empty() ? "its process ended with " + to_string(end) : printable(why, 400)));
   }
   TIDELINE_TRY(std::string profile, read_file(folder + "/profile.json", limits::kConfigFileBytesMax));
   if (profile.empty()) return Error{ErrorCode::kInternal, "[node] the profile is empty"};

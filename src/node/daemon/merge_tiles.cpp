@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "models/tiles/tiles.h"
 #include "net/wire/stored_tiles.h"
@@ -39,7 +40,8 @@ Result<Tensor> merge_tiles(const TensorView& list, KeptAnswers& stored, const st
     part.tiles.push_back({tile.row, tile.column});
     results.push_back(std::move(result));
   }
-  if (results.empty() || std::ranges::count(results, nullptr) > 0) return cannot_merge(wire::kLostTiles);
+  if (results.empty() || std::ranges::count(results, nullptr) > 0)
+    return Error{ErrorCode::kInvalidArgument, "[node] a tile to merge is no longer stored", ErrorReason::kLostTiles};
   for (const auto& result : results)
     if (!is_raw_feature_map(*result) || result->about[0].spec.shape != results.front()->about[0].spec.shape)
       return cannot_merge("the tiles to merge must be feature maps of one size");

@@ -8,7 +8,7 @@
 namespace tideline {
 
 // `list`: of wire::StoredTile. All its tiles are removed from `stored`, also after an error. The result is no larger than they
-// are together; kInvalidArgument otherwise, or with wire::kLostTiles.
+// are together; kInvalidArgument otherwise, with the reason kLostTiles if one is missing.
 Result<Tensor> merge_tiles(const TensorView& list, KeptAnswers& stored, const std::string& owner);
 
 }  // namespace tideline

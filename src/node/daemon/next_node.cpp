@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/error_kinds.h"
+#include "core/base/error_reason.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "net/wire/denials.h"
@@ -56,7 +57,7 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
                  fmt::format("cannot reach next node '{}' at {}: {}", options_.peer_name, to_string(options_.address),
                              made.error().message));
     // The peer has removed addresses from these.
-    return is_denial(made.error().code) || is_connection_quota(made.error()) ? made.error() : unreachable;
+    return is_denial(made.error().code) || made.error().reason == ErrorReason::kConnectionQuota ? made.error() : unreachable;
   }
   connecting.result = std::move(*made);
   return connecting.result;
@@ -218,7 +219,8 @@ Status may_call(const std::vector<std::string>& allow_next, const std::string& n
   TIDELINE_TRY(const Address where, parse_address(address));
   if (may_lead_to(allow_next, where)) return {};
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[node] this node may not call '{}' at the address given (--allow-next)", name)};
+               fmt::format("[node] this node may not call '{}' at the address given (--allow-next)", name),
+               ErrorReason::kNextNotAllowed};
 }
 
 Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionOrigin& session, NextWays& ways,

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_kinds.h"
+#include "core/base/error_phrases.h"
 #include "core/base/log.h"
 #include "models/private_model/party_memory.h"
 #include "models/twoparty/party.h"

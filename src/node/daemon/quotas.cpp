@@ -4,10 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
+
 namespace tideline {
 namespace {
 
-constexpr std::string_view kConnectionsFlag = "--identity-connections";
 // Reading status takes a few connections, so an observer cannot use up those of the callers.
 constexpr std::size_t kObserverConnectionsMax = 32;
 
@@ -21,15 +22,13 @@ Result<std::shared_ptr<void>> ConnectionQuota::reserve(const Principal& principa
   std::erase_if(tokens_, [](const auto& entry) { return entry.second.expired(); });
   std::weak_ptr<void>& known = tokens_[principal.on_behalf_of()];
   if (static_cast<std::size_t>(known.use_count()) >= limit)
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] '{}' has all its {} connections ({}{})", principal.name, limit,
-                                                     kConnectionsFlag, limit < connections_max_ ? "; role observer" : "")};
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[node] '{}' has all its {} connections (--identity-connections{})", principal.name, limit,
+                             limit < connections_max_ ? "; role observer" : ""),
+                 ErrorReason::kConnectionQuota};
   std::shared_ptr<void> token = known.lock();
   if (!token) known = token = std::make_shared<char>();
   return token;
-}
-
-bool is_connection_quota(const Error& refusal) {
-  return refusal.code == ErrorCode::kOverloaded && refusal.message.find(kConnectionsFlag) != std::string::npos;
 }
 
 }  // namespace tideline

@@ -41,7 +41,4 @@ class ConnectionQuota {
   std::map<std::string, std::weak_ptr<void>> tokens_;  // guarded by mutex_; each connection holds one reference
 };
 
-// Whether a node's refusal of a connection came from its ConnectionQuota.
-bool is_connection_quota(const Error& refusal);
-
 }  // namespace tideline

@@ -5,8 +5,8 @@
 
 #include <gmock/gmock.h>
 
+#include "core/base/error_phrases.h"
 #include "core/base/mutex.h"
-#include "core/base/video_gap.h"
 #include "core/codec/video.h"
 #include "node/daemon/faults_fixture.h"
 #include "runtime/camera/scaled_video.h"

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/frozen_costs.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -468,7 +469,8 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
         return Error{
             ErrorCode::kOverloaded,
             fmt::format("[profile] block {} ('{}') cannot be measured within {}: raise --memory, or try a larger --cut-width",
-                        range.last, printable(chain.blocks[range.last].name), format_bytes(memory))};
+                        range.last, printable(chain.blocks[range.last].name), format_bytes(memory)),
+            ErrorReason::kMemoryLimit};
     return measure_pieces(engine, model, chain, sample, pieces, options);
   }
   SegmentBench bench(engine, model, chain, options.cancel);

@@ -53,6 +53,8 @@ std::vector<std::string> task_keys(unsigned where);
 
 // Messages name options by their flags. This translates them for an entry point: --keep-on-source becomes `keep_on_source`.
 std::string respelled(std::string_view message, EntryPoint entry);
-inline Error respelled(const Error& error, EntryPoint entry) { return {error.code, respelled(error.message, entry)}; }
+inline Error respelled(const Error& error, EntryPoint entry) {
+  return {error.code, respelled(error.message, entry), error.reason};
+}
 
 }  // namespace tideline

@@ -22,6 +22,7 @@
 #include "core/base/address_parts.h"
 #include "core/base/backoff.h"
 #include "core/base/check.h"
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -128,7 +129,8 @@ class Camera::Reader {
     TIDELINE_TRY(std::string program, camera_program());
     Descriptor wake(::eventfd(0, EFD_CLOEXEC));
     if (!wake || is_reserved_descriptor(wake.get()))
-      return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera: " + open_file_limit_text()};
+      return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera: " + open_file_limit_text(),
+                   ErrorReason::kOpenFileLimit};
     std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(wake)));
     reader->listener_ = listener;
     try {

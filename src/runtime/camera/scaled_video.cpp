@@ -2,8 +2,8 @@
 
 #include <random>
 
+#include "core/base/error_phrases.h"
 #include "core/base/text.h"
-#include "core/base/video_gap.h"
 #include "runtime/camera/little_endian.h"
 
 namespace tideline::camera {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/error_reason.h"
 #include "runtime/deploy/task_host.h"
 #include "runtime/executors/neuron_executor.h"
 #include "runtime/executors/strip_executor.h"
@@ -83,7 +84,11 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
   for (const HostedFilter& filter : task.filters) {
     TIDELINE_TRY(const auto told, wire::decode<wire::StartStream>(filter.plan, 0));
     const auto plans = install_locally(told, caller, cancel);
-    if (!plans) return with_context(plans.error(), kFilterFeature);
+    if (!plans) {
+      Error error = with_context(plans.error(), kFilterFeature);
+      if (error.code == ErrorCode::kUnsupported) error.reason = ErrorReason::kFilterRefused;
+      return error;
+    }
     scorers.push_back(plans->executor());
   }
   return make_source_gates(request, task.filters, scorers);

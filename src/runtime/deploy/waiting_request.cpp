@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "core/base/backoff.h"
-#include "runtime/pipeline/outage.h"
+#include "core/base/error_kinds.h"
 
 namespace tideline::streams {
 namespace {

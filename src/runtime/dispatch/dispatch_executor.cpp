@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "runtime/dispatch/dispatch_request.h"
 
 namespace tideline::dispatch {

@@ -21,7 +21,6 @@
 #include <string>
 #include <vector>
 
-#include "core/base/error_kinds.h"
 #include "core/base/mutex.h"
 #include "core/platform/thread_pool.h"
 #include "runtime/dispatch/dispatcher.h"
@@ -31,13 +30,6 @@ namespace tideline::dispatch {
 
 // Bounds the damage of a request that crashes every node that it reaches.
 inline constexpr std::uint32_t kAttemptsMax = 8;
-
-// Whether the route is at fault, and not the request. A node that shuts down cancels its requests. kCorrupt is also the code of a
-// damaged image, which would fail on every route.
-inline bool is_route_failure(const Error& error) {
-  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kNotFound || error.code == ErrorCode::kCancelled ||
-         error.code == ErrorCode::kUnauthenticated || is_draining(error);
-}
 
 // An installed plan. Its attempts keep it.
 struct Route {

@@ -1,5 +1,6 @@
 // Goal: which requests are retried, and on which route. Method: executors that fail or hang on demand.
 #include "runtime/dispatch/dispatch_executor.h"
+#include "core/base/error_phrases.h"
 
 #include <future>
 
@@ -39,8 +40,8 @@ const Contract kOnce{.may_duplicate = false};
 
 Result<InferResponse> works(const InferRequest&) { return InferResponse(); }
 
-Behaviour fails(ErrorCode code, const char* message = "it failed") {
-  return [code, message](const InferRequest&) { return Error{code, message}; };
+Behaviour fails(ErrorCode code) {
+  return [code](const InferRequest&) { return Error{code, "it failed"}; };
 }
 
 TEST(DispatchExecutor, RetriesOnlyWhatTheRouteHasCaused) {
@@ -76,7 +77,7 @@ TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
 
 TEST(DispatchExecutor, RetriesWhatADrainingNodeRefuses) {
   DispatchExecutor dispatching(hub(), {});
-  dispatching.offer(kOnce, {route(1, fails(ErrorCode::kOverloaded, "[node] this node is shutting down")), standby(2, works)});
+  dispatching.offer(kOnce, {route(1, [](const InferRequest&) { return draining_error(); }), standby(2, works)});
   EXPECT_EQ(dispatching.run({}).value().plan, 2U);
 }
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <task.pb.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "planning/plan/tiling.h"
@@ -389,7 +390,8 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return damaged_program("is damaged");
   const auto too_old = [](std::string_view what) {
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[streams] the node is too old for the task's {}: update it", printable(what))};
+                 fmt::format("[streams] the node is too old for the task's {}: update it", printable(what)),
+                 ErrorReason::kNodeTooOld};
   };
   if (message.version() != kTaskProgramVersion) return too_old(fmt::format("version {}", message.version()));
   TaskProgram program{.drop = message.drop(),

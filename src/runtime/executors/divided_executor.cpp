@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/platform/files.h"
 #include "core/tensor/lists.h"
 #include "models/engine/probe.h"
@@ -448,7 +449,7 @@ Result<InferResponse> DividedExecutor::execute(const InferRequest& request) {
   const SteadyTime began = std::chrono::steady_clock::now();
   Result<InferResponse> response = run_blocks(request, began);
   // A gateway drops the tiles of a worker whose session ends.
-  for (std::size_t lost = 0; lost < worker_count_ && !response && wire::has_lost_tiles(response.error()); ++lost)
+  for (std::size_t lost = 0; lost < worker_count_ && !response && response.error().reason == ErrorReason::kLostTiles; ++lost)
     response = run_blocks(request, began);
   return response;
 }

@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_phrases.h"
+#include "core/base/error_reason.h"
 #include "core/base/log.h"
 #include "models/neurons/dense_layer.h"
 #include "net/wire/stored_tiles.h"
@@ -271,9 +273,7 @@ class TilePusher {
 
   // Its input is merged from stored tiles. kUnsupported if the source or the gateway is too old for that.
   Result<PlanParts> push_merging(const NodePart& behind, const std::string& gateway) const {
-    const auto too_old = [](const std::string& node) {
-      return Error{ErrorCode::kUnsupported, fmt::format("node '{}' is too old; update it", node)};
-    };
+    const auto too_old = [](const std::string& node) { return node_too_old(node, "to merge tiles; update it"); };
     const auto source = static_cast<std::size_t>(cluster_.source);
     TIDELINE_TRY(const auto peer, client_.peer(source, {deadline_in(limits::kForwardTimeout), cancel_}));
     if (!peer->knows(wire::kCapGatewayMerge)) return too_old(cluster_.nodes[source].name);
@@ -283,7 +283,7 @@ class TilePusher {
     TIDELINE_CHECK_OK(client_.deploy(pushed, cancel_));
     const Tensor list = wire::tile_list(std::vector<wire::StoredTile>{{.row = 0}});
     const Result<RunAnswer> reply = client_.run({view(list)}, {.cancel = cancel_});
-    if (!reply && wire::has_lost_tiles(reply.error())) return pushed;
+    if (!reply && reply.error().reason == ErrorReason::kLostTiles) return pushed;
     return reply || reply.error().code == ErrorCode::kInvalidArgument ? too_old(gateway) : reply.error();
   }
 

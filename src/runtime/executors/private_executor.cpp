@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/backoff.h"
+#include "core/base/error_kinds.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/thread_pool.h"
@@ -19,12 +20,6 @@ namespace tideline {
 namespace {
 
 constexpr std::chrono::milliseconds kPrivateRetryFirst{50}, kPrivateRetryMost{1000};
-
-// kNotFound: the dealer has restarted between the two halves of a deal.
-bool may_pass(const Error& error) {
-  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded ||
-         error.code == ErrorCode::kOverloaded || error.code == ErrorCode::kNotFound;
-}
 
 // The tensors of one request by name, since some pass by a part that does not read them.
 class NamedTensors {
@@ -263,7 +258,7 @@ Result<PrivateExecutor::Outcome> PrivateExecutor::evaluate(std::span<const Tenso
   Backoff backoff(kPrivateRetryFirst, kPrivateRetryMost);
   for (bool is_first = true;; is_first = false) {
     auto outcome = attempt(inputs, deadline, cancel);
-    if (outcome || !may_pass(outcome.error())) return outcome;
+    if (outcome || !is_temporary(outcome.error())) return outcome;
     const std::chrono::milliseconds pause = backoff.next();
     if (deadline_in(pause) >= deadline) return outcome;
     if (is_first) log(LogLevel::kWarning, fmt::format("retrying with new material: {}", outcome.error().message));

@@ -72,9 +72,7 @@ Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView
     health_.report_success();
     return answer;
   }
-  const ErrorCode code = answer.error().code;
-  const bool has_lost_plan = code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound || is_denial(code);
-  if (client == client_ && !request.cancel.cancelled() && (has_lost_plan || drop == Drop::kOnAnyError)) {
+  if (client == client_ && !request.cancel.cancelled() && (may_have_lost_plan(answer.error()) || drop == Drop::kOnAnyError)) {
     client_ = nullptr;
     health_.report_failure(answer.error());
     log(LogLevel::kWarning, fmt::format("[tiles] node '{}' failed: {}", setup_.name, answer.error().message));

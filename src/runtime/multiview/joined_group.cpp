@@ -117,8 +117,7 @@ Result<GroupResult> JoinedGroup::ask(const Moment& pictures, SteadyTime deadline
   if (!result) {
     Error error = result.error();
     // The source, or all devices, may have restarted without their segments.
-    if (error.code == ErrorCode::kNotFound || error.code == ErrorCode::kDisconnected || is_denial(error.code))
-      report_lost_parts();
+    if (may_have_lost_plan(error)) report_lost_parts();
     error.message = explain_zero_features(std::move(error.message));
     return error;
   }

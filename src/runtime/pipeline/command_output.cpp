@@ -18,10 +18,10 @@ constexpr std::size_t kCommandPieceBytes = 65'536;
 
 }  // namespace
 
-std::string read_command_output(const std::string& command, const CancelToken& stop,
-                                const std::function<bool(std::string_view piece)>& take) {
+CommandEnd read_command_output(const std::string& command, const CancelToken& stop,
+                               const std::function<bool(std::string_view piece)>& take) {
   auto process = Process::start({.words = {"/bin/sh", "-c", command}, .pipe_output = true});
-  if (!process) return "cannot be started: " + process.error().message;
+  if (!process) return {"cannot be started: " + process.error().message};
   std::string piece(kCommandPieceBytes, '\0');
   while (!stop.cancelled()) {
     pollfd watched{.fd = process->output(), .events = POLLIN, .revents = 0};
@@ -32,7 +32,8 @@ std::string read_command_output(const std::string& command, const CancelToken& s
   }
   // What the shell has started too.
   (void)::kill(-process->id(), SIGTERM);
-  return "has ended with " + to_string(process->end(kCommandEndTimeout));
+  const ProcessEnd end = process->end(kCommandEndTimeout);
+  return {"has ended with " + to_string(end), end.good()};
 }
 
 }  // namespace tideline

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/platform/batch_scope.h"
 #include "runtime/executors/dropped_frame.h"
-#include "runtime/pipeline/outage.h"
 
 namespace tideline {
 namespace {

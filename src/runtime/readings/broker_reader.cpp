@@ -7,8 +7,10 @@
 #include <fmt/format.h>
 
 #include "core/base/backoff.h"
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline {
@@ -20,12 +22,6 @@ constexpr int kBrokerPollMs = 100;
 constexpr std::chrono::milliseconds kBrokerRetryMin{250}, kBrokerRetryMax{2'000};
 // With "tideline", the 23 characters that every broker accepts.
 constexpr std::size_t kSessionDigits = 15;
-
-// The connection's messages are worded for sinks.
-std::string without_area(std::string_view message) {
-  constexpr std::string_view kArea = "[events] ";
-  return std::string(message.substr(message.starts_with(kArea) ? kArea.size() : 0));
-}
 
 }  // namespace
 
@@ -44,8 +40,7 @@ bool topic_filters_overlap(std::string_view first, std::string_view second) {
 }
 
 Status BrokerReader::check(const answers::AnswerSink& broker) {
-  const Status checked = answers::MqttConnection::check({.config = broker, .client_id = "tideline", .will_topic = {}});
-  return checked ? checked : Error{checked.error().code, without_area(checked.error().message)};
+  return answers::MqttConnection::check({.config = broker, .client_id = "tideline", .will_topic = {}});
 }
 
 BrokerReader::BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, std::vector<std::string> stale,
@@ -90,7 +85,7 @@ Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect(answers::
   answers::MqttConnection::Settings fallback = settings;
   fallback.config.is_mqtt5 = false;
   auto older = answers::MqttConnection::open(fallback, stop);
-  if (older && opened.error().message.ends_with("does not respond")) {
+  if (older && opened.error().reason == ErrorReason::kBrokerSilent) {
     log(LogLevel::kWarning, fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner",
                                         answers::shown(fallback.config)));
     settings = fallback;
@@ -100,7 +95,7 @@ Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect(answers::
 
 std::string BrokerReader::read_connection() {
   const auto opened = connect(settings_, stop_);
-  if (!opened) return without_area(opened.error().message);
+  if (!opened) return without_tags(opened.error().message);
   answers::MqttConnection& connection = **opened;
   if (const auto expiry = connection.shortened_expiry();
       expiry && settings_.before_ack && !std::exchange(has_logged_expiry_, true))
@@ -109,7 +104,7 @@ std::string BrokerReader::read_connection() {
   for (const std::string& filter : stale_) connection.unsubscribe(filter);
   for (const std::string& filter : filters_) {
     if (connection.subscribe(filter, stop_)) continue;
-    if (!connection.is_open()) return without_area(connection.failure());
+    if (!connection.is_open()) return without_tags(connection.failure());
     connection.disconnect();
     return fmt::format("the MQTT broker {} refuses a subscription to '{}': check its access rules",
                        answers::shown(settings_.config), printable(filter));
@@ -120,7 +115,7 @@ std::string BrokerReader::read_connection() {
     if (!settings_.before_ack) (void)listener_.on_group_end();
   }
   connection.disconnect();
-  return without_area(connection.failure());
+  return without_tags(connection.failure());
 }
 
 void BrokerReader::run() {

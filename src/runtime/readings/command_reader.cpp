@@ -59,7 +59,7 @@ bool CommandReader::start() {
 bool CommandReader::run_once() {
   OutputHead head;
   bool is_line_start = true;
-  const std::string end = read_command_output(command_, stop_, [&](std::string_view piece) {
+  const CommandEnd end = read_command_output(command_, stop_, [&](std::string_view piece) {
     if (piece.empty()) return true;
     // A head that is still growing goes on in the piece.
     listeners_.each([&](Listener& listener) { listener.on_output(piece, head.text(), is_line_start || !head.is_complete()); });
@@ -67,7 +67,8 @@ bool CommandReader::run_once() {
     is_line_start = piece.ends_with('\n');
     return true;
   });
-  listeners_.each([&](Listener& listener) { listener.on_end("the command that writes its readings " + end); });
+  listeners_.each(
+      [&](Listener& listener) { listener.on_end("the command that writes its readings " + end.text, end.is_success); });
   return head.is_complete();
 }
 

@@ -23,7 +23,7 @@ class CommandReader {
     // `head`: the lines before the first reading of this run, if `piece` comes after them: a listener that has joined late needs
     // the header. `is_line_start`: of `piece`.
     virtual void on_output(std::string_view piece, std::string_view head, bool is_line_start) = 0;
-    virtual void on_end(const std::string& why) = 0;
+    virtual void on_end(const std::string& why, bool is_success) = 0;
   };
 
   CommandReader(std::string command, bool restarts) : command_(std::move(command)), restarts_(restarts) {}

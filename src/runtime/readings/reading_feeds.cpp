@@ -131,11 +131,11 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
     blocked_ += std::chrono::steady_clock::now() - arrived_;
   }
 
-  void on_end(const std::string& why) override {
+  void on_end(const std::string& why, bool is_success) override {
     if (stream_ && error_.empty()) check(stream_->end());
     stream_.reset();
     if (runs_once_) {
-      if (error_.empty()) finish(why.ends_with("exit code 0") ? "" : why);
+      if (error_.empty()) finish(is_success ? "" : why);
       return;
     }
     if (std::exchange(error_, {}).empty()) interrupt(why + "; it is started again");

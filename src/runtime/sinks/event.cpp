@@ -1,6 +1,7 @@
 #include "runtime/sinks/event.h"
 
 #include "core/base/check.h"
+#include "core/base/module_tags.h"
 #include "core/platform/wall_time.h"
 #include "net/results/result_json.h"
 #include "runtime/sinks/event_filter.h"
@@ -48,7 +49,8 @@ std::string event_json(const Event& event) {
   if (event.latency) json["latency_ms"] = event.latency->count();
   json["nodes"] = event.nodes;
   add_origin(event.origin, json);
-  for (const Event::Missing& missing : event.missing) json["missing"].push_back({{"node", missing.node}, {"why", missing.why}});
+  for (const Event::Missing& missing : event.missing)
+    json["missing"].push_back({{"node", missing.node}, {"why", without_tags(missing.why)}});
   if (event.visit) json["visit"] = visit_json(*event.visit);
   if (event.has_zones)
     for (const ZoneObjects& zone : event.zones) json["zones"][zone.zone] = counts_of(zone);

@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 
 #include "core/base/address.h"
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/text.h"
 #include "runtime/sinks/mqtt_tls.h"
@@ -218,10 +219,11 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
 
 Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& settings, const CancelToken& cancel) {
   TIDELINE_TRY(const Address address, broker_address(settings.config));
-  std::string failure;
+  Error failure{ErrorCode::kDisconnected, ""};
   for (const std::string& host : hosts_to_try(address.host)) {
     std::unique_ptr<MqttConnection> connection = attempt(settings, host, {}, cancel);
-    if (failure.empty() || connection->was_closed_by_broker_ || !connection->tls_error_.empty()) failure = connection->failure_;
+    if (failure.message.empty() || connection->was_closed_by_broker_ || !connection->tls_error_.empty())
+      failure = {ErrorCode::kDisconnected, connection->failure_, connection->failure_reason_};
     // Only the will shows the broker which features are wanted.
     for (std::size_t i = 1; i < kFeatureFallbacks.size() && connection->may_lack_features_ && !settings.will_topic.empty(); ++i) {
       connection = attempt(settings, host, kFeatureFallbacks[i], cancel);
@@ -234,12 +236,13 @@ Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& set
     }
     if (connection->is_open()) return connection;
   }
-  return Error{ErrorCode::kDisconnected, failure};
+  return failure;
 }
 
-void MqttConnection::fail(const std::string& problem, bool by_broker) {
+void MqttConnection::fail(const std::string& problem, bool by_broker, ErrorReason reason) {
   if (!failure_.empty()) return;
   failure_ = fmt::format("[events] the MQTT broker {} {}", broker_, problem);
+  failure_reason_ = reason;
   was_closed_by_broker_ = by_broker;
 }
 
@@ -260,7 +263,7 @@ void MqttConnection::fail_with(int code, int error_number) {
   if (tls_error_.find("alert") != std::string::npos)
     return fail("has refused the TLS handshake; check `certificate` and `key`: " + tls_error_, false);
   if (!tls_error_.empty()) return fail("has a TLS error; check its certificate and `ca`: " + tls_error_, false);
-  if (code == MOSQ_ERR_KEEPALIVE) return fail("does not respond", false);
+  if (code == MOSQ_ERR_KEEPALIVE) return fail("does not respond", false, ErrorReason::kBrokerSilent);
   fail("is unreachable: " + (code == MOSQ_ERR_ERRNO ? std::generic_category().message(error_number) : mosquitto_strerror(code)),
        false);
 }
@@ -304,7 +307,8 @@ void MqttConnection::pump(int timeout_ms) {
 template <typename Done>
 void MqttConnection::wait_until(const Done& done, SteadyTime deadline, const CancelToken& cancel) {
   while (is_open() && !done()) {
-    if (cancel.cancelled() || std::chrono::steady_clock::now() >= deadline) return fail("does not respond", false);
+    if (cancel.cancelled() || std::chrono::steady_clock::now() >= deadline)
+      return fail("does not respond", false, ErrorReason::kBrokerSilent);
     pump(kSocketPollMs);
   }
 }

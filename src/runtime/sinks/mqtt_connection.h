@@ -101,7 +101,7 @@ class MqttConnection {
   void on_connack(int code, int flags, const void* properties);
   void pump(int timeout_ms);
   void fail_with(int code, int error_number);
-  void fail(const std::string& problem, bool by_broker);
+  void fail(const std::string& problem, bool by_broker, ErrorReason reason = {});
   template <typename Done>
   void wait_until(const Done& done, SteadyTime deadline, const CancelToken& cancel);
   std::optional<Reply> start_publish(const MqttMessage& message, int& id);
@@ -121,6 +121,7 @@ class MqttConnection {
   bool may_lack_features_ = false;  // the way in which the broker refused the connection
   bool was_closed_by_broker_ = false;
   std::string failure_;
+  ErrorReason failure_reason_ = {};
   // Set by the library's callbacks:
   std::uint64_t packets_ = 0;
   std::vector<std::pair<int, int>> acks_;  // message id and reason code

@@ -13,6 +13,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "core/base/log_level.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/process.h"
@@ -147,6 +148,7 @@ class WorkerProcesses {
     for (std::size_t worker = first; worker < std::min(first + count, places_.size()); ++worker)
       words.push_back("--place=" + to_word(places_[worker]));
     if (credentials_) words.insert(words.end(), {"--trust=" + credentials_->folder(), "--coordinator=" + own_name_});
+    pass_on_log_level(words);
     return Process::start({.words = std::move(words), .pipe_output = true});
   }
 

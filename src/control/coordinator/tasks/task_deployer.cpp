@@ -278,11 +278,10 @@ void TaskDeployer::log_failure(ManagedTask& task, const lifecycle::State& before
   if (before.has_runner())
     log(LogLevel::kInfo, fmt::format("task '{}' stops, because its plan cannot be deployed: {}", task.name(), error.message));
   // Tasks at the limit of open files are retried at once and count as starting, so the news never name them.
-  const std::string limit = open_file_limit_text();
-  const auto is_at_limit = [&](const Error& cause) { return cause.message.find(limit) != std::string::npos; };
+  const auto is_at_limit = [&](const Error& cause) { return cause.reason == ErrorReason::kOpenFileLimit; };
   const auto other_is_at_limit = [&](const auto& other) { return other.get() != &task && is_at_limit(other->run.life.cause); };
   if (is_at_limit(error) && !is_at_limit(before.cause) && std::ranges::none_of(wanted_.tasks(), other_is_at_limit))
-    log(LogLevel::kWarning, "further tasks cannot start: " + limit);
+    log(LogLevel::kWarning, "further tasks cannot start: " + open_file_limit_text());
 }
 
 void TaskDeployer::repair() {

@@ -118,11 +118,9 @@ export function stay(ms) {
   return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** A message without the names of the program's parts, and in local time. @param {string} message @returns {string} */
+/** A message with its times in local time. @param {string} message @returns {string} */
 export function plain(message) {
-  return message
-    .replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => moment(Date.parse(time)))
-    .replace(/(^|[\s(])(?:\[[a-z][a-z0-9_-]+\] )+/g, '$1');
+  return message.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => moment(Date.parse(time)));
 }
 
 /** "a", "a and b", "a, b, c and 4 more". @param {string[]} names @returns {string} */

@@ -1,6 +1,7 @@
 #include <array>
 #include <string>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "models/engine/onnxruntime/ort.h"
 
@@ -70,7 +71,7 @@ Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view
   std::string text =
       "[engine] " + std::string(doing) + " the model: " + (is_ours ? "it needs more memory than is available" : trimmed(message));
   if (code == ErrorCode::kOverloaded) text += " (the engine's memory limit; raise it or use a smaller input)";
-  return Error{code, std::move(text)};
+  return Error{code, std::move(text), is_ours ? ErrorReason::kMemoryLimit : ErrorReason::kNone};
 }
 
 DType dtype_of(ONNXTensorElementDataType type) {

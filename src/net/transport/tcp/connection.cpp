@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "core/base/error_reason.h"
 #include "core/platform/open_files.h"
 #include "net/transport/tcp/socket.h"
 
@@ -287,7 +288,7 @@ Error error_of(int number, const std::string& what) {
     case EADDRINUSE:
     case EADDRNOTAVAIL:
     case EACCES: return {ErrorCode::kInvalidArgument, text};
-    case EMFILE:
+    case EMFILE: return {ErrorCode::kOverloaded, text, ErrorReason::kOpenFileLimit};
     case ENFILE:
     case ENOBUFS:
     case ENOMEM: return {ErrorCode::kOverloaded, text};

@@ -60,7 +60,7 @@ Error failure(const std::vector<Attempt>& attempts, const Address& host, std::op
   for (const Attempt& attempt : attempts)
     text += (&attempt == &attempts.front() ? " " : "; ") + to_string(numeric(*attempt.address)) + ": " +
             (attempt.error ? std::strerror(*attempt.error) : "no response");
-  return {reason->code, std::move(text)};
+  return {reason->code, std::move(text), reason->reason};
 }
 
 }  // namespace

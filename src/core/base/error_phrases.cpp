@@ -1,0 +1,105 @@
+#include "core/base/error_phrases.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace tideline {
+namespace {
+
+struct ReasonPhrase {
+  ErrorReason reason;
+  std::optional<ErrorCode> code;  // Without a code, the row applies to all.
+  std::string_view phrase;
+  std::string_view second_phrase = {};  // The message must contain this one too.
+};
+
+constexpr std::string_view kDrainingPhrase = "[node] this node is shutting down";
+constexpr std::string_view kVideoGapPhrase = "the sender continues with a key frame";
+constexpr std::string_view kTooOldPhrase = " is too old";
+
+// The phrases are part of the protocol and never change. The first row that matches a message gives its reason.
+constexpr auto kReasonPhrases = std::to_array<ReasonPhrase>({
+    {ErrorReason::kDraining, ErrorCode::kOverloaded, kDrainingPhrase},
+    {ErrorReason::kVideoGap, ErrorCode::kOverloaded, kVideoGapPhrase},
+    {ErrorReason::kLostTiles, {}, "a tile to merge is no longer stored"},
+    {ErrorReason::kMemoryLimit, {}, "more memory than is available"},
+    {ErrorReason::kMemoryLimit, {}, "cannot be measured within"},
+    {ErrorReason::kConnectionQuota, ErrorCode::kOverloaded, "--identity-connections"},
+    {ErrorReason::kNextNotAllowed, {}, "--allow-next"},
+    {ErrorReason::kFilterRefused, ErrorCode::kUnsupported, "filter model"},
+    {ErrorReason::kLostOnNode, ErrorCode::kNotFound, "[node]"},
+
+    {ErrorReason::kUnknownJpegCodec, ErrorCode::kUnsupported, "scheme 7"},
+    {ErrorReason::kUnknownRangeCoder, ErrorCode::kUnsupported, "packing 3"},
+    {ErrorReason::kUnknownSegmentSetting, {}, "[segment]", "unknown key"},
+    {ErrorReason::kUnknownSegmentSetting, {}, "[segment]", "output steps:"},
+    // No segment lacks that key, unless its input has a fixed height instead.
+    {ErrorReason::kUnknownInputHeight, {}, "input section: size.shortest: this key is required"},
+    {ErrorReason::kUnknownNoise, {}, "tideline.noise:ClipAndAddNoise", "not a registered"},
+    {ErrorReason::kUnknownStringType, {}, "is not a type with elements of a fixed size"},
+    {ErrorReason::kUnknownTensorSize, {}, "has a tensor whose size is not what its type and shape say"},
+    {ErrorReason::kUnknownOutputSetting, ErrorCode::kInvalidArgument, "output steps:"},
+    {ErrorReason::kUnknownOutputSetting, ErrorCode::kInvalidArgument, "[output] ", " read from "},
+    // A coordinator before 0.3.0 lists the commands that it knows.
+    {ErrorReason::kUnknownReload, {}, "down, found 'reload'"},
+
+    {ErrorReason::kNodeTooOld, {}, kTooOldPhrase},
+});
+
+bool has_phrases(std::string_view message, const ReasonPhrase& row) {
+  return message.find(row.phrase) != std::string_view::npos && message.find(row.second_phrase) != std::string_view::npos;
+}
+
+}  // namespace
+
+std::string message_to_send(const Error& error) {
+  const ReasonPhrase* missing = nullptr;
+  for (const ReasonPhrase& row : kReasonPhrases) {
+    if (row.reason != error.reason) continue;
+    if (has_phrases(error.message, row)) return error.message;
+    if (missing == nullptr) missing = &row;
+  }
+  if (missing == nullptr) return error.message;
+  // The phrase comes first, because the wire cuts off the end of a long message.
+  const std::string_view separator = missing->second_phrase.empty() ? "" : " ";
+  return fmt::format("{}{}{}: {}", missing->phrase, separator, missing->second_phrase, error.message);
+}
+
+Error received_error(ErrorCode code, std::string message) {
+  const auto row = std::ranges::find_if(
+      kReasonPhrases, [&](const ReasonPhrase& each) { return each.code.value_or(code) == code && has_phrases(message, each); });
+  return {code, std::move(message), row == kReasonPhrases.end() ? ErrorReason::kNone : row->reason};
+}
+
+Error draining_error() { return {ErrorCode::kOverloaded, std::string(kDrainingPhrase), ErrorReason::kDraining}; }
+
+Error video_gap(std::string_view cause) {
+  return {ErrorCode::kOverloaded, fmt::format("{}: {}", cause, kVideoGapPhrase), ErrorReason::kVideoGap};
+}
+
+Error node_too_old(std::string_view node, std::string_view detail, ErrorCode code) {
+  return {code, fmt::format("[peer] node '{}'{} {}", node, kTooOldPhrase, detail), ErrorReason::kNodeTooOld};
+}
+
+std::optional<std::size_t> too_old_among(const Error& error, std::span<const std::string> nodes) {
+  const std::size_t end = error.message.find(kTooOldPhrase);
+  // The phrase alone is enough, because the errors of several nodes may have been joined into one message.
+  if (error.reason != ErrorReason::kNodeTooOld && end == std::string::npos) return std::nullopt;
+  // Each node that relays the refusal may add its name, so the refusing node is the last one before the phrase.
+  std::optional<std::size_t> found;
+  std::size_t latest = 0;
+  for (std::size_t node = 0; node < nodes.size(); ++node) {
+    for (const std::string& mention : {"node '" + nodes[node] + "'", "node " + nodes[node] + ":"}) {
+      const std::size_t at = error.message.rfind(mention, end);
+      if (at == std::string::npos || at < latest) continue;
+      latest = at;
+      found = node;
+    }
+  }
+  return found;
+}
+
+}  // namespace tideline
