@@ -135,6 +135,19 @@ class Anomaly(unittest.TestCase):
         self.assertEqual(busy["check"], "mean_level")
         self.assertRegex(busy["text"], r"^power averages 3[67][.\d]* over recent readings; a normal average is")
 
+    def test_a_reason_says_is_only_for_a_value_that_a_reading_had(self):
+        self.train(pump(2500, 1))
+        latest = pump(WINDOW, 2)
+        latest[-1, 2] = 850
+        earlier = np.roll(latest, -5, axis=0)
+        now, later = (result["reasons"]["anomaly"]["text"] for result in self.results(latest, earlier))
+        self.assertRegex(now, "^heat is 850;")
+        self.assertRegex(later, r"^heat averages 5\d")
+
+    def test_training_prints_the_ranges_of_averages_in_plain_digits(self):
+        self.train(np.random.default_rng(1).normal(101300, 15, (1000, 1)).round(1))
+        self.assertRegex(self.printed, r"normal average from.*\n(.*\n)?power +101\d{3} +101\d{3} ")
+
     def test_numbered_machines_are_refused_until_the_readings_say_what_they_are(self):
         noise = np.random.default_rng(1).normal(50, 0.3, 600)
         rows = [f"{1770000000 + 20 * k},{k % 3 + 1},{noise[k] + 10 * (k % 3):.2f}\n" for k in range(600)]

@@ -1,5 +1,7 @@
 #include "train_sensor.h"
 
+#include <cmath>
+
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
@@ -32,12 +34,15 @@ std::string source_to_watch(const std::string& readings) {
 
 void print_closed_form(const nlohmann::json& made, const std::string& out) {
   using report::Table;
-  Table table({{"field", "field", Table::kLeft}, {"normal from", "low"}, {"to", "high"}, {"checks", "checks", Table::kLeft}});
+  Table table(
+      {{"field", "field", Table::kLeft}, {"normal average from", "low"}, {"to", "high"}, {"checks", "checks", Table::kLeft}});
+  const auto text = [](double limit) {
+    return std::abs(limit) >= 1e4 && std::abs(limit) < 1e15 ? fmt::format("{:.0f}", limit) : fmt::format("{:.5g}", limit);
+  };
   for (const nlohmann::json& field : made.at("normal")) {
     const double low = field.at("low"), high = field.at("high");
     const std::vector<std::string> checks = field.at("checks");
-    table.add({field.value("field", ""), fmt::format("{:.5g}", low), fmt::format("{:.5g}", high),
-               fmt::format("{}", fmt::join(checks, ", "))});
+    table.add({field.value("field", ""), text(low), text(high), fmt::format("{}", fmt::join(checks, ", "))});
   }
   fmt::print("Trained on windows of {} readings.\n\n{}\n{}/report.html shows the recording, its scores and the threshold.",
              made.value("window", 0), table.text(), out);

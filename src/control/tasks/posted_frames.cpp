@@ -10,6 +10,7 @@
 #include "core/platform/wall_time.h"
 #include "models/output/output_steps.h"
 #include "runtime/events/decode_result.h"
+#include "runtime/readings/watched_feed.h"
 
 namespace tideline::fleet {
 namespace {
@@ -103,7 +104,7 @@ Result<std::shared_ptr<StoredFeed>> PostedFeeds::readings_of(const FleetTask& ta
                                                              const ReadingFeedOptions& options) {
   TIDELINE_TRY(const series::ReadingSource source, fit_source(task.frames.readings, input_template(loaded), options));
   TIDELINE_TRY(Place* const place, listen(task, "the endpoint for readings"));
-  const auto feed = std::make_shared<ReadingFeed>(
+  const auto feed = std::make_shared<WatchedFeed>(
       source, input_template(loaded), options, fmt::format("nothing is posted to {}/v1/readings/{}", source.target, task.name));
   place->readings->add(task.name, feed);
   return std::shared_ptr<StoredFeed>(feed);

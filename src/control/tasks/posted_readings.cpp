@@ -8,6 +8,7 @@
 #include "core/base/percent_decoding.h"
 #include "core/base/text.h"
 #include "net/http/deepstack.h"
+#include "runtime/readings/watched_feed.h"
 
 namespace tideline::fleet {
 namespace {
@@ -61,8 +62,10 @@ http::Response PostedReadings::handle(const http::Request& request) const {
   ReadingBatch batch;
   batch.begin_message(arrival);
   std::size_t malformed = 0;
+  auto* const watched = dynamic_cast<WatchedFeed*>(feed.get());
   const auto take = [&](const series::Reading& reading) {
     batch.add(reading);
+    if (watched != nullptr) watched->watch(reading, sensor);
     const bool has_other_width = reading.fault == series::ReadingFault::kNone && reading.values.size() != feed->format().width;
     malformed += reading.fault == series::ReadingFault::kMalformed || has_other_width ? 1U : 0U;
     return true;

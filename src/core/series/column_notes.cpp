@@ -1,21 +1,17 @@
 #include "core/series/column_notes.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/text.h"
-#include "core/series/sensor_column.h"
 
 namespace tideline::series {
 namespace {
 
 // A sender chooses the keys.
 constexpr std::size_t kNotedNamesMax = 200, kNotedNameBytesMax = 80;
-// The first readings show whether a column takes turns, in blocks of this many.
-constexpr std::size_t kJudgedReadings = 32;
 
 std::string list_of_names(const std::vector<std::string>& names) {
   std::string text;
@@ -42,36 +38,13 @@ bool ColumnNotes::add(const Reading& reading) {
   if (reading.written) note(times_, reading.written->name);
   if (reading.unused)
     for (const UnusedCell& cell : *reading.unused) note(unused_, cell.name);
-  return follow_turns(reading) || has_changed;
-}
-
-bool ColumnNotes::follow_turns(const Reading& reading) {
-  if (!reading.sensor.empty() || !in_turns_.empty() || followed_ == kCheckedRun) return false;
-  if (reading.unused)
-    for (const UnusedCell& cell : *reading.unused)
-      if (std::ranges::count(unused_, cell.name) > 0 && !cell.text.empty())
-        first_cells_[cell.name].push_back(cell.text.substr(0, kNotedNameBytesMax));
-  // Training takes a machine's number for a field.
-  for (std::size_t field = 0; field < std::min(reading.values.size(), kNotedNamesMax); ++field)
-    if (const double value = reading.values[field]; value == std::floor(value))
-      first_cells_[field_label(field)].push_back(fmt::to_string(value));
-  if (++followed_ % kJudgedReadings != 0) return false;
-  // An unused column comes before a field, and then the one that changes most.
-  std::pair<bool, std::size_t> best;
-  for (const auto& [name, cells] : std::exchange(first_cells_, {})) {
-    const std::pair rank(std::ranges::count(unused_, name) > 0, cells.size() == kJudgedReadings ? count_turns(cells) : 0);
-    if (rank.second == 0 || rank <= best) continue;
-    best = rank;
-    in_turns_ = name;
-  }
-  return !in_turns_.empty();
+  return has_changed;
 }
 
 std::string ColumnNotes::describe() const {
   if (!has_readings_) return {};
   std::string text = times_.empty() ? "no time" : "time: " + list_of_names(times_);
   if (!unused_.empty()) text += "; not read: " + list_of_names(unused_) + (has_more_ ? " and more" : "");
-  if (!in_turns_.empty()) text += sensor_advice(in_turns_);
   return text;
 }
 

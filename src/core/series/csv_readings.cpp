@@ -76,7 +76,7 @@ Status CsvReadings::read_time(Reading& reading) {
 
 void CsvReadings::read_unused(Reading& reading) {
   for (const auto& pieces : layout_.possible_times) reading.possible_times.push_back(possible_time_of(cells_, pieces, numbers_));
-  if ((count_ - 1) % kCheckedPeriod >= kCheckedRun) return;
+  if ((count_ - 1) % kCheckedPeriod >= kCheckedRun && (count_ - 1) % kOverviewStep != 0) return;
   reading.unused.emplace();
   // A column without a name is a data frame's index.
   for (std::size_t column = 0; column < layout_.columns.size(); ++column)

@@ -213,6 +213,11 @@ class JsonWalker {
         continue;
       const ReadingJson& first = entry->is_array() && !entry->empty() ? entry->front() : *entry;
       unused.push_back({key.substr(0, kUnusedBytesMax), text_of_value(&first).substr(0, kUnusedBytesMax)});
+      // Telegraf has the machine's name in "tags".
+      for (auto inner = entry->begin(); entry->is_object() && inner != entry->end() && unused.size() < kUnusedKeysMax; ++inner)
+        if (inner->is_string())
+          unused.push_back({(key.substr(0, kUnusedBytesMax) + "." + inner.key()).substr(0, kUnusedBytesMax),
+                            text_of_value(&*inner).substr(0, kUnusedBytesMax)});
       if (unused.size() == kUnusedKeysMax) break;
     }
     return unused;

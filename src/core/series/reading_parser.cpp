@@ -1,7 +1,6 @@
 #include "core/series/reading_parser.h"
 
 #include <algorithm>
-#include <array>
 #include <functional>
 #include <optional>
 #include <utility>
@@ -118,35 +117,6 @@ Status parse_json_text(std::string_view text, std::string_view name, const Readi
   return {};
 }
 
-// Exports such as Home Assistant's have several sensors in one table, whose readings must not meet in one window.
-Status check_one_sensor(RowCursor rows, CsvLayout layout, std::string_view name) {
-  constexpr std::array<std::string_view, 6> kSensorColumns{"entity_id", "_field", "sensor", "sensor_id", "device", "device_id"};
-  const auto names_sensors = [&](const std::string& column) {
-    return std::ranges::find(kSensorColumns, lower_case(column)) != kSensorColumns.end();
-  };
-  const auto found = std::ranges::find_if(layout.columns, names_sensors);
-  const auto column = static_cast<std::size_t>(found - layout.columns.begin());
-  if (layout.sensor || found == layout.columns.end() ||
-      std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) > 0)
-    return {};
-  const std::string& title = *found;
-  const bool is_id = lower_case(title).ends_with("_id");
-  layout.sensor = column;
-  std::string first;
-  for (std::vector<std::string> cells; rows.next();) {
-    if (rows.row().size() > kRowBytesMax || rows.row().starts_with('#') || !split_cells(rows.row(), layout.delimiter, cells))
-      continue;
-    const auto is_header = follow_header(cells, layout);
-    if (!is_header) return {};
-    if (*is_header || cells.size() != layout.columns.size()) continue;
-    const std::string& cell = cells[*layout.sensor];
-    if (cell.empty() || (!is_id && is_value_cell(cell))) continue;
-    if (first.empty()) first = cell;
-    if (cell != first) return at_line(several_sensors_error(title, first, cell), name, rows.line());
-  }
-  return {};
-}
-
 // Removes a time in front of the `width` values of a message, as a file without a header has it.
 void take_leading_time(std::vector<std::string>& cells, std::size_t width, const ReadingFormat& format, Reading& reading) {
   if (width == 0 || cells.size() != width + 1 || !(is_time_cell(cells[0]) || is_unix_time_cell(cells[0]))) return;
@@ -187,9 +157,6 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
   if (!layout) return at_line(layout.error(), name, 0);
   RowCursor rows(text, true);
   for (std::size_t row = 0; row < layout->first_row; ++row) (void)rows.next();
-  // A caller that expects no fields only asks for their names.
-  if ((!format.fields.empty() || format.width > 0) && !format.is_one_sensor)
-    TIDELINE_CHECK_OK(check_one_sensor(rows, *layout, name));
   std::vector<std::string> names = format.fields;
   for (std::size_t i = names.size(); i < layout->fields.size(); ++i) names.push_back(layout->columns[layout->fields[i]]);
   if (!use) return names;

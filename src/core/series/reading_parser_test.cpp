@@ -1,8 +1,10 @@
 #include "core/series/reading_parser.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <ctime>
 #include <functional>
+#include <random>
 #include <tuple>
 
 #include <gmock/gmock.h>
@@ -198,10 +200,11 @@ TEST_F(ReadingParser, OneRowMayHaveATimeLikeMany) {
 
 TEST_F(ReadingParser, SeveralSensorsInOneTableAreNotMixed) {
   const std::string history = "entity_id,state,last_changed\nsensor.a,1,2024-02-13T10:00:00Z\n";
-  const std::string two = history + "sensor.b,2,2024-02-13T10:00:01Z\n";
+  const std::string two =
+      history + "sensor.a,2,2024-02-13T10:00:09Z\nsensor.b,3,2024-02-13T10:00:01Z\n" + "sensor.b,4,2024-02-13T10:00:05Z\n";
   EXPECT_EQ(file_of(history, {.width = 1}).values(), (Table{{1}}));
-  EXPECT_THAT(file_of(two, {.width = 1}).error, HasSubstr("f.csv:3: the column 'entity_id' names several sensors"));
-  EXPECT_EQ(file_of(two, {.sensor = "entity_id", .width = 1}).values(), (Table{{1}, {2}}));
+  EXPECT_THAT(file_of(two, {.width = 1}).error, HasSubstr("f.csv: the column 'entity_id' names several sensors"));
+  EXPECT_EQ(file_of(two, {.sensor = "entity_id", .width = 1}).values(), (Table{{1}, {2}, {3}, {4}}));
   EXPECT_EQ(file_of("x,y,sensor\n1,2,0.5\n3,4,0.7\n").error, "");
 }
 
@@ -229,6 +232,12 @@ std::string columns_of(const Parsed& parsed) {
   return parsed.error + notes.describe();
 }
 
+std::string note_of(const std::string& text, const ReadingFormat& format = kXy) {
+  SensorColumnWatch watch(format);
+  for (const Reading& reading : file_of(text, format).readings) (void)watch.add(reading);
+  return watch.note();
+}
+
 TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
   struct Case {
     const char* even;
@@ -242,7 +251,9 @@ TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
                            {"1", "2", 2, 80, true},
                            {"1", "2", 2, 4, true},
                            {R"("A")", R"("B")", 1, 4, true},
-                           {"1", "2", 2, 0, false},
+                           {"1", "2", 2, 0, true},
+                           {"1.0", "2.0", 2, 0, true},
+                           {"0", "1", 2, 0, false},
                            {R"("NW")", R"("W")", 1, 0, false}})
     for (const std::string& text : both_formats({"time", "unit", "x", "y"}, 40, [&](int row) {
            return std::vector<std::string>{unix_time(60 * (row / each.rows_per_time)), row % 2 == 0 ? each.even : each.odd,
@@ -255,7 +266,7 @@ TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
                                           {.fields = {"x"}, .is_one_sensor = true},
                                           {.fields = {"x"}, .has_long_windows = false}})
         EXPECT_EQ(file_of(text, format).readings.size(), 40U);
-      if (!each.is_refused) EXPECT_THAT(columns_of(file_of(text)), HasSubstr("if they name machines, set `sensor: unit`"));
+      if (!each.is_refused) EXPECT_THAT(note_of(text), HasSubstr("if they name machines, set `sensor: unit`"));
       if (each.even[0] == '1')
         EXPECT_EQ(file_of(text, {.fields = {"x", "unit"}}).error.find("'unit'") != std::string::npos, each.is_refused);
     }
@@ -310,13 +321,10 @@ TEST_F(ReadingParser, NumbersInStrictTurnsGetTheAdvice) {
            const char unit = row < 40 ? '1' : order[static_cast<std::size_t>(row) % order.size()];
            return std::vector<std::string>{unix_time(30 * row), {unit}, std::to_string(row) + ".5"};
          })) {
-      const auto line_with = [&](const ReadingFormat& format) {
-        return apply_format_to_advice(columns_of(file_of(text, format)), format);
-      };
-      EXPECT_EQ(line_with({.fields = {"x"}}), "time: 'time'; not read: 'unit'" + sensor_advice("unit"));
-      EXPECT_EQ(line_with({.fields = {"x", "unit"}}), "time: 'time'" + sensor_advice("unit"));
-      EXPECT_EQ(line_with({.fields = {"x", "unit"}, .is_one_sensor = true}), "time: 'time'");
-      EXPECT_EQ(line_with({.fields = {"x"}, .sensor = "unit"}), "time: 'time'");
+      EXPECT_THAT(note_of(text, {.fields = {"x"}}), HasSubstr("set `sensor: unit`"));
+      EXPECT_THAT(note_of(text, {.fields = {"x", "unit"}}), HasSubstr("set `sensor: unit`"));
+      EXPECT_EQ(note_of(text, {.fields = {"x", "unit"}, .is_one_sensor = true}), "");
+      EXPECT_EQ(note_of(text, {.fields = {"x"}, .sensor = "unit"}), "");
     }
 }
 
@@ -327,7 +335,7 @@ TEST_F(ReadingParser, MeasurementsThatChangeOftenGetNoAdvice) {
            const std::string cell = before + std::string(order.substr(static_cast<std::size_t>(row) % order.size(), 1)) + after;
            return std::vector<std::string>{unix_time(30 * row), cell, "1.5", "2.5"};
          }))
-      EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'other'" + (is_name ? sensor_advice("other") : ""));
+      EXPECT_EQ(note_of(text).find("set `sensor: other`") != std::string::npos, is_name) << text;
 }
 
 // As JSON, up to 14 hours after kMorningMs.
@@ -394,24 +402,132 @@ TEST_F(ReadingParser, NumberedMachinesAtStaggeredTimesAreRefused) {
     int round_s;
     int difference;  // of x between neighbouring values
     bool is_refused;
+    int first = 0;
   };
   for (const Case& each : {Case{"pump", 3, 20, 60, 100, true},
-                           {"unit", 24, 2, 60, 0, true},
+                           {"unit", 24, 2, 60, 0, true, 1},
                            {"sequence", 16, 5, 80, 0, false},
                            {"minute", 60, 60, 3600, 100, false},
                            {"slot", 24, 3600, 86'400, 100, false}})
     for (const std::string& text : both_formats({"time", each.name, "x", "y"}, 480, [&](int row) {
            const int value = row % each.values;
            return std::vector<std::string>{unix_time(row / each.values * each.round_s + value * each.apart_s),
-                                           std::to_string(value), std::to_string(0.5 + row + value * each.difference), "0"};
+                                           std::to_string(each.first + value),
+                                           std::to_string(0.5 + row + value * each.difference), "0"};
          })) {
       SCOPED_TRACE(each.name);
       const std::string error = file_of(text).error;
       EXPECT_EQ(error.find("set `sensor: " + std::string(each.name)) != std::string::npos, each.is_refused) << error;
       EXPECT_EQ(error.find("from one machine, write `sensor: none`") != std::string::npos, each.is_refused);
       EXPECT_EQ(file_of(text, {.fields = {"x"}, .is_one_sensor = true}).readings.size(), 480U);
-      EXPECT_EQ(file_of(text, {.fields = {"x", each.name}}).readings.size(), 480U);
+      EXPECT_EQ(file_of(text, {.fields = {"x", each.name}}).readings.size(), each.is_refused ? 0U : 480U);
     }
+}
+
+TEST_F(ReadingParser, OneRuleTellsMachinesFromStates) {
+  enum class Verdict : std::uint8_t { kRead, kNoted, kRefused };
+  struct Row {
+    int seconds;
+    int label;
+    int level;
+  };
+  std::minstd_rand random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp)
+  const auto below = [&](int limit) { return static_cast<int>(random() / 7 % static_cast<unsigned>(limit)); };
+  const auto own_rates = [](int row, int difference) {
+    const int machine = row % 3;
+    return Row{row / 3 * (97 + 23 * machine) + 17 * machine, 17 + 5 * machine, difference * machine};
+  };
+  const auto any_of_three = [&](int seconds) {
+    const int label = below(3);
+    return Row{seconds, 11 + label, 50 * label};
+  };
+  struct Case {
+    const char* name;
+    Verdict verdict;
+    std::function<Row(int)> row_of;
+    bool is_text = false;
+    bool is_sorted = true;
+    int rows = 900;
+  };
+  const std::vector<Case> cases{{"node", Verdict::kRefused, [&](int row) { return own_rates(row, 8); }},
+                                {"alike", Verdict::kRefused, [&](int row) { return own_rates(row, 0); }},
+                                {"tagid", Verdict::kRefused, [&](int) { return any_of_three(below(50'000)); }},
+                                {"block", Verdict::kRefused,
+                                 [](int row) {
+                                   return Row{row % 300 * 10, row / 300, 0};
+                                 },
+                                 true, false},
+                                {"newest_first", Verdict::kRefused,
+                                 [](int row) {
+                                   return Row{-(row % 300), row / 300, 0};
+                                 },
+                                 true, false},
+                                {"on_two_lines", Verdict::kRefused,
+                                 [](int row) {
+                                   return Row{row / 4 * 60, row % 2, 0};
+                                 },
+                                 true},
+                                {"long_block", Verdict::kRefused,
+                                 [](int row) {
+                                   return Row{row % 2000 * 10, row / 2000, 0};
+                                 },
+                                 false, false, 2200},
+                                {"variant", Verdict::kNoted, [&](int row) { return any_of_three(30 * row); }, true},
+                                {"heartbeat", Verdict::kNoted,
+                                 [](int row) {
+                                   return Row{row, row % 2, 0};
+                                 }},
+                                {"burst", Verdict::kNoted,
+                                 [](int row) {
+                                   return Row{row / 4 * 60 + row % 4, row % 16, 0};
+                                 }},
+                                {"recipe", Verdict::kRead, [&](int row) { return any_of_three(30 * row); }},
+                                {"linkquality", Verdict::kRead,
+                                 [&](int row) {
+                                   return Row{30 * row + below(30), 90 + below(8), 0};
+                                 }},
+                                {"rpm", Verdict::kRead,
+                                 [&](int row) {
+                                   return Row{row / 2, 1400 + below(60), 0};
+                                 }},
+                                {"step", Verdict::kRead,
+                                 [](int row) {
+                                   return Row{2 * row, row / 5 % 6, row / 5 % 6 * 20};
+                                 }},
+                                {"event", Verdict::kRead,
+                                 [](int row) {
+                                   return Row{10 * (row - row / 30), row / 30 % 2, 0};
+                                 },
+                                 true}};
+  for (const Case& each : cases) {
+    std::vector<Row> rows(static_cast<std::size_t>(each.rows));
+    std::ranges::generate(rows, [&, row = 0]() mutable { return each.row_of(row++); });
+    if (each.is_sorted) std::ranges::stable_sort(rows, {}, &Row::seconds);
+    for (const std::string& text : both_formats({"time", each.name, "x", "y"}, each.rows, [&](int index) {
+           const Row& row = rows[static_cast<std::size_t>(index)];
+           const std::string label = std::to_string(row.label);
+           return std::vector<std::string>{unix_time(row.seconds), each.is_text ? "\"M" + label + "\"" : label,
+                                           std::to_string(row.level + below(1000) / 1e3), "0"};
+         })) {
+      const std::string remedy = "set `sensor: " + std::string(each.name) + "`", error = file_of(text).error;
+      EXPECT_EQ(error.find(remedy) != std::string::npos, each.verdict == Verdict::kRefused) << each.name << ": " << error;
+      EXPECT_EQ(error.empty(), each.verdict != Verdict::kRefused) << each.name << ": " << error;
+      EXPECT_EQ(note_of(text).find(remedy) != std::string::npos, each.verdict == Verdict::kNoted) << each.name;
+    }
+  }
+}
+
+TEST_F(ReadingParser, EachTopicWithSeveralMachinesIsAdvisedOnce) {
+  SensorColumnWatch watch(kXy);
+  std::vector<std::string> lines;
+  for (int row = 0; row < 100; ++row)
+    for (const std::string topic : {"one", "shared", "two", "tagged"}) {
+      const std::string name = "\"" + (topic.size() == 3 ? topic : "c" + std::to_string(row % 2)) + "\"";
+      const std::string label = topic == "tagged" ? R"("tags":{"host":)" + name + "}" : R"("device":)" + name;
+      const Parsed parsed = message_of(R"({"x":1,"y":2,)" + label + "}");
+      if (std::string line = watch.add(parsed.readings.at(0), topic); !line.empty()) lines.push_back(std::move(line));
+    }
+  EXPECT_THAT(lines, ElementsAre(HasSubstr("'device' take turns in 'shared'"), HasSubstr("'tags.host' take turns in 'tagged'")));
 }
 
 TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {

@@ -1,15 +1,17 @@
 #include "core/series/sensor_column.h"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
+#include <cstdlib>
 #include <map>
 #include <numeric>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
@@ -19,208 +21,309 @@
 namespace tideline::series {
 namespace {
 
-// Of the values that are held for one check, and of the columns that it tries.
-constexpr std::size_t kCheckedCellsMax = 1 << 18, kCheckedColumnsMax = 256;
-// Neighbouring rows differ so many times as much as a row and the previous one of its machine.
-constexpr double kZigzagFactor = 3;
-// Where a column takes strict turns, any excess counts that noise does not explain: this much over the root of the rows.
-constexpr double kZigzagNoise = 4;
-constexpr std::size_t kTurnValuesMax = 16;
-// Numbers that come round in a day, even its shortest, or more slowly belong to the calendar.
+// Of the rows that are held for one check, and of the columns that it tries.
+constexpr std::size_t kCheckedBytesMax = 16 << 20, kCheckedColumnsMax = 256;
+// Mixed rows are so many times as irregular as separated ones, in their times or in a field.
+constexpr std::size_t kMixedFactor = 3;
+// Between labels that recur steadily, any jump counts that noise does not explain: this much over the root of the rows.
+constexpr double kJumpNoise = 4;
+constexpr std::size_t kNotedLabelsMax = 32;
+// Labels that recur after a day, even its shortest, or more slowly belong to the calendar.
 constexpr double kRoundMsMax = 23 * kHourMs;
-// Two machines in random order change in every second row.
-constexpr std::size_t kRowsPerTurnMax = 3;
-constexpr std::string_view kAdviceStart = "; the values of '";
+// An earlier time is a time of day or an uptime, which starts again on one machine too.
+constexpr double kDatedMsMin = 1e11;
+// A topic is judged whenever the number of its held rows has doubled. A sender chooses the topics.
+constexpr std::size_t kWatchedRowsMin = 32, kWatchedRowsMax = 256, kWatchedTopicsMax = 10'000, kTopicBytesMax = 200;
 
-std::string_view time_text_of(const Reading& reading) {
-  return reading.written ? std::string_view(reading.written->text) : std::string_view();
+struct SensorColumn {
+  std::string name;
+  std::string one, other;  // two of its values
+};
+
+// A column whose values are text or whole numbers, and recur.
+struct Labels {
+  std::vector<std::size_t> previous;  // for each row, the latest one with its label, or the row itself
+  std::size_t count = 0;
+  std::size_t changes = 0;  // between successive rows
+  bool are_names = true;
+  bool is_counter = false;  // 0, 1, 2, 0, 1, 2, as a heartbeat or a sequence number
+  std::string one = {}, other = {};
+
+  bool changes_at(std::size_t row) const { return previous[row] + 1 != row; }
+};
+
+std::optional<Labels> labels_of(const std::vector<std::string>& cells) {
+  Labels labels{.previous = std::vector<std::size_t>(cells.size())};
+  std::map<std::string_view, std::size_t> latest;
+  std::size_t counted = 0;
+  for (std::size_t i = 0; i < cells.size(); ++i) {
+    labels.previous[i] = std::exchange(latest.try_emplace(cells[i], i).first->second, i);
+    if (i == 0 || !labels.changes_at(i)) continue;
+    ++labels.changes;
+    counted += cells[i] == "0" || cells[i] == std::to_string(std::strtoull(cells[i - 1].c_str(), nullptr, 10) + 1) ? 1U : 0U;
+  }
+  labels.count = latest.size();
+  latest.erase("");
+  if (latest.size() < 2 || 2 * labels.count > cells.size() || 10 * std::ranges::count(cells, "") > std::ssize(cells)) return {};
+  for (const auto& [cell, row] : latest) {
+    // A number may have a unit, as in "59.5 C".
+    const bool is_name = !is_value_cell(cell) && !is_number_cell(cell.substr(0, cell.find(' '))) && !is_time_cell(cell);
+    if (!is_name && !is_whole_number(cell)) return {};
+    labels.are_names = labels.are_names && is_name;
+  }
+  labels.is_counter = latest.contains("0") && 10 * counted >= 9 * labels.changes;
+  labels.one = latest.begin()->first;
+  labels.other = std::next(latest.begin())->first;
+  return labels;
 }
 
-// Whether some field, other than `own`, is `factor` times as smooth within the groups as in the order of the rows.
-bool zigzags(const std::vector<Reading>& rows, const std::vector<std::optional<std::size_t>>& previous,
-             std::optional<std::size_t> own, double factor) {
+// In milliseconds, with dates in the order that moves least, and mirrored if the newest row comes first. Empty unless every row
+// has a time.
+std::vector<double> times_of(const std::vector<Reading>& rows) {
+  std::map<std::size_t, std::vector<double>> by_order;
+  for (const Reading& row : rows) {
+    if (!row.written) return {};
+    if (row.written->number) {
+      by_order[0].push_back(position_of(*row.written).value_or(0));
+    } else if (const auto cell = parse_time_cell(row.written->text, DateOrder::kUnknown)) {
+      for (std::size_t order = 0; order < cell->ms.size(); ++order)
+        if (const auto ms = cell->ms[order]) by_order[order].push_back(*ms);
+    }
+  }
+  std::vector<double> best;
+  double least = HUGE_VAL;
+  for (auto& [order, times] : by_order) {
+    double path = 0;
+    for (std::size_t i = 1; i < times.size(); ++i) path += std::abs(times[i] - times[i - 1]);
+    if (times.size() < rows.size() || !(path < least)) continue;
+    least = path;
+    best = std::move(times);
+  }
+  std::ptrdiff_t rises = 0;
+  for (std::size_t i = 1; i < best.size(); ++i) rises += (best[i] > best[i - 1] ? 1 : 0) - (best[i] < best[i - 1] ? 1 : 0);
+  if (rises < 0) std::ranges::transform(best, best.begin(), [first = best[0]](double time) { return 2 * first - time; });
+  return best;
+}
+
+// Whether the time advances within each label, and fails to just where the label changes.
+bool share_times(const Labels& labels, const std::vector<double>& times) {
+  std::size_t stalls = 0, at_changes = 0, covered = 0, earlier = 0, own_stalls = 0;
+  double latest = times[0];
+  for (std::size_t i = 1; i < times.size(); ++i) {
+    stalls += times[i] <= times[i - 1] ? 1U : 0U;
+    at_changes += times[i] <= times[i - 1] && labels.changes_at(i) ? 1U : 0U;
+    own_stalls += labels.previous[i] != i && times[i] <= times[labels.previous[i]] ? 1U : 0U;
+    covered += times[i] <= latest ? 1U : 0U;
+    earlier += times[i] < latest ? 1U : 0U;
+    latest = latest < kDatedMsMin ? times[i] : std::max(latest, times[i]);
+  }
+  const bool has_blocks = labels.changes < labels.count;
+  // A name may tell only some of the machines apart, as that of a pump does on several lines.
+  const std::size_t own_tenths_max = labels.are_names && !has_blocks ? 9 : 1;
+  if (covered < 2 || 10 * at_changes < 9 * stalls || 10 * own_stalls > own_tenths_max * covered) return false;
+  if (has_blocks) return earlier >= 2 && latest >= kDatedMsMin;
+  // A state also changes within one second now and then, and a measurement has more values than there are rows at one time.
+  return 8 * covered >= times.size() && (labels.are_names || 2 * labels.count * (times.size() - covered) <= 3 * times.size());
+}
+
+// How often an interval differs from the one before it, between successive rows and between those of one label.
+struct Pace {
+  double round = 0;  // the median interval of a label
+  std::size_t compared = 0, mixed_breaks = 0, own_breaks = 0;
+};
+
+Pace pace_of(const Labels& labels, const std::vector<double>& times) {
+  const std::vector<std::size_t>& previous = labels.previous;
+  std::vector<double> rounds;
+  for (std::size_t i = 0; i < times.size(); ++i)
+    if (previous[i] != i) rounds.push_back(std::abs(times[i] - times[previous[i]]));
+  std::ranges::sort(rounds);
+  Pace pace{.round = rounds[rounds.size() / 2]};
+  const auto breaks = [&](std::size_t last, std::size_t middle, std::size_t first) {
+    const double change = times[last] - 2 * times[middle] + times[first];
+    return 2 * static_cast<double>(labels.count) * std::abs(change) >= pace.round ? 1U : 0U;
+  };
+  for (std::size_t i = 0; i < times.size(); ++i) {
+    if (previous[previous[i]] == previous[i]) continue;
+    ++pace.compared;
+    pace.mixed_breaks += breaks(i, i - 1, i - 2);
+    pace.own_breaks += breaks(i, previous[i], previous[previous[i]]);
+  }
+  return pace;
+}
+
+// The largest ratio of a field's steps between successive rows to those within a label. A field that the label determines, such
+// as the label itself, does not count.
+double jump_of(const Labels& labels, const std::vector<Reading>& rows) {
+  double jump = 0;
   for (std::size_t field = 0; field < rows.front().values.size(); ++field) {
     double mixed = 0, apart = 0;
-    for (std::size_t i = 1; i < rows.size() && field != own; ++i) {
-      if (!previous[i]) continue;
+    for (std::size_t i = 1; i < rows.size(); ++i) {
+      if (labels.previous[i] == i) continue;
       mixed += std::abs(rows[i].values[field] - rows[i - 1].values[field]);
-      apart += std::abs(rows[i].values[field] - rows[*previous[i]].values[field]);
+      apart += std::abs(rows[i].values[field] - rows[labels.previous[i]].values[field]);
     }
-    if (mixed > factor * apart) return true;
+    if (apart > 0) jump = std::max(jump, mixed / apart);
   }
-  return false;
+  return jump;
 }
 
-// Whether the values follow each other in a fixed order, apart from a lost row now and then.
-bool take_strict_turns(const std::vector<std::string>& cells) {
-  std::map<std::string_view, std::string_view> successors;
-  std::size_t in_turn = 0;
-  for (std::size_t i = 1; i < cells.size(); ++i) {
-    const auto [found, is_new] = successors.try_emplace(cells[i - 1], cells[i]);
-    in_turn += !is_new && std::exchange(found->second, cells[i]) == cells[i] && cells[i] != cells[i - 1] ? 1U : 0U;
+enum class Evidence : std::uint8_t { kNone, kDoubtful, kInterleaved, kSharedTimes };
+
+Evidence weigh(std::string_view name, const Labels& labels, const std::vector<Reading>& rows, std::vector<double> times) {
+  const bool has_times = !times.empty();
+  if (!labels.are_names && time_part_of_name(name) != TimePart::kNone) return Evidence::kNone;
+  const double noise = 1 + kJumpNoise / std::sqrt(static_cast<double>(rows.size()));
+  if (has_times && share_times(labels, times)) {
+    const bool may_count = labels.is_counter && labels.changes >= labels.count && jump_of(labels, rows) <= noise;
+    return may_count ? Evidence::kDoubtful : Evidence::kSharedTimes;
   }
-  const std::size_t values = successors.size();
-  return values >= 2 && cells.size() >= 2 * values && 10 * in_turn >= 9 * (cells.size() - 1 - values);
+  // Two machines in random order change in every second row.
+  if (3 * labels.changes < rows.size()) return Evidence::kNone;
+  if (!has_times) {
+    times.resize(rows.size());
+    std::iota(times.begin(), times.end(), 0.0);
+  }
+  const Pace pace = pace_of(labels, times);
+  if (pace.round >= kRoundMsMax) return Evidence::kNone;
+  const double jump = jump_of(labels, rows);
+  const bool is_id = labels.are_names || lower_case(name).ends_with("id");
+  const bool is_steady = 2 * pace.compared >= rows.size() && 4 * pace.own_breaks <= pace.compared;
+  const bool mixes_paces = !labels.is_counter && pace.mixed_breaks > kMixedFactor * (pace.own_breaks + 2) &&
+                           2 * labels.count * pace.mixed_breaks >= pace.compared;
+  if (has_times && is_steady && (mixes_paces || jump > noise)) return Evidence::kInterleaved;
+  // Labels in any order on one steady clock are the recipes or states of one machine.
+  const bool has_one_clock = has_times && 4 * pace.mixed_breaks <= pace.compared;
+  if (is_id && !has_one_clock && jump > kMixedFactor) return Evidence::kInterleaved;
+  const bool is_suspect = is_id || is_steady || (!has_one_clock && jump > kMixedFactor);
+  return is_suspect && labels.count <= kNotedLabelsMax ? Evidence::kDoubtful : Evidence::kNone;
 }
 
-// From each row to the next, in milliseconds; 0 where a time is missing.
-std::vector<double> steps_of(const std::vector<Reading>& rows) {
-  std::vector<double> steps;
-  std::optional<double> before;
-  for (const Reading& row : rows) {
-    const std::optional<double> now = row.written ? position_of(*row.written) : std::nullopt;
-    if (&row != rows.data()) steps.push_back(now && before ? std::abs(*now - *before) : 0);
-    before = now;
-  }
-  return steps;
-}
-
-// Whether a pause always comes before one of the values, as when machines are polled in rounds.
-bool has_rounds(const std::vector<std::string>& cells, std::vector<double> steps) {
-  std::map<std::string_view, double> shortest;
-  for (std::size_t i = 0; i < steps.size(); ++i) {
-    double& step = shortest.try_emplace(cells[i + 1], steps[i]).first->second;
-    step = std::min(step, steps[i]);
-  }
-  std::ranges::sort(steps);
-  const double usual = steps[steps.size() / 4];
-  return usual > 0 && cells.size() > 3 * shortest.size() &&
-         std::ranges::any_of(shortest, [&](const auto& entry) { return entry.second > 2 * usual; });
-}
-
-Error divided_sensor_error(std::string_view sensor, std::string_view column) {
-  return {ErrorCode::kInvalidArgument,
-          fmt::format("the sensor '{0}' has several rows at one time, which the column '{1}' tells apart: give `sensor` a column "
-                      "that is unique to each machine, or make a file for each value of '{1}'. If they are from one machine, "
-                      "`time: none` reads them in order",
-                      printable(sensor, 40), printable(column, 80))};
-}
-
-// `cells`: of the column, for each row. `own`: the field that it is. `is_chosen`: a model or the user has named that field.
-Status check_column(const std::vector<Reading>& rows, std::string_view name, const std::vector<std::string>& cells,
-                    std::optional<std::size_t> own, bool is_chosen) {
-  std::map<std::string_view, std::size_t> latest;
-  std::vector<std::optional<std::size_t>> previous(rows.size());
-  std::size_t changes = 0, ties = 0, separated = 0;
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    if (const auto [found, is_new] = latest.try_emplace(cells[i], i); !is_new) previous[i] = std::exchange(found->second, i);
-    if (i == 0) continue;
-    const bool differs = cells[i] != cells[i - 1];
-    const bool is_tie = !time_text_of(rows[i]).empty() && time_text_of(rows[i]) == time_text_of(rows[i - 1]);
-    changes += differs ? 1U : 0U;
-    ties += is_tie ? 1U : 0U;
-    separated += differs && is_tie ? 1U : 0U;
-  }
-  // Names recur, unlike row numbers and remarks.
-  if (latest.size() < 2 || 2 * latest.size() > rows.size() || latest.contains("")) return {};
-  const auto all_cells = [&](const auto& is_kind) {
-    return std::ranges::all_of(latest, [&](const auto& entry) { return is_kind(entry.first); });
+// The column with the best evidence. REQUIRES: rows, each with Reading::unused and as many values as the first.
+std::optional<SensorColumn> find_column(const std::vector<Reading>& rows, const std::vector<std::string>& fields,
+                                        Evidence least) {
+  const std::vector<UnusedCell>& unused = *rows.front().unused;
+  const std::vector<double> times = times_of(rows);
+  std::optional<SensorColumn> best;
+  // Of equal evidence the column with more labels wins, as a pump does over its line, and then an unread one.
+  std::pair<Evidence, std::size_t> best_rank(least, 0);
+  std::vector<std::string> cells(rows.size());
+  const auto consider = [&](const std::string& name, const auto& cell_of) {
+    std::ranges::transform(rows, cells.begin(), cell_of);
+    const std::optional<Labels> labels = labels_of(cells);
+    if (!labels) return;
+    const std::pair rank(weigh(name, *labels, rows, times), labels->count);
+    if (rank <= best_rank) return;
+    best_rank = rank;
+    best = {name, labels->one, labels->other};
   };
-  const bool is_text = all_cells([](std::string_view cell) { return !is_value_cell(cell) && !is_time_cell(cell); });
-  // A state also changes between two readings of one second now and then.
-  // A measured field has more values than there are rows at one time.
-  const bool separates_ties = separated >= 2 && 20 * ties >= rows.size() && 10 * separated >= 9 * ties &&
-                              (!own || latest.size() * (rows.size() - ties) <= 2 * rows.size());
-  const std::string& sensor = rows.front().sensor;
-  if ((!is_text && !all_cells(is_whole_number)) || (!separates_ties && (is_chosen || !sensor.empty()))) return {};
-  // A text may be the direction of the wind or the day of the week, and a number the hour or a count of readings.
-  const auto day = parse_time_cell(time_text_of(rows.front()), DateOrder::kUnknown);
-  const bool is_daily = day && !day->has_time_of_day;
-  bool is_strict = !is_daily && !time_text_of(rows.front()).empty() && take_strict_turns(cells);
-  const std::vector<double> steps = is_strict && !is_text && !separates_ties ? steps_of(rows) : std::vector<double>();
-  if (!steps.empty())
-    is_strict = time_part_of_name(name) == TimePart::kNone &&
-                std::accumulate(steps.begin(), steps.begin() + std::ssize(latest), 0.0) < kRoundMsMax;
-  const bool takes_turns = is_text ? 2 * changes >= rows.size() && !is_daily : separates_ties || is_strict;
-  const double factor = is_strict ? 1 + kZigzagNoise / std::sqrt(static_cast<double>(rows.size())) : kZigzagFactor;
-  const bool is_polled = is_strict && !steps.empty() && has_rounds(cells, steps);
-  if (!(is_text && separates_ties) && !is_polled && !(takes_turns && zigzags(rows, previous, own, factor))) return {};
-  return sensor.empty() ? several_sensors_error(name, latest.begin()->first, std::next(latest.begin())->first)
-                        : divided_sensor_error(sensor, name);
+  for (std::size_t column = 0; column < std::min(unused.size(), kCheckedColumnsMax); ++column)
+    consider(unused[column].name, [&](const Reading& row) {
+      const auto cell = std::ranges::find(*row.unused, unused[column].name, &UnusedCell::name);
+      if (cell == row.unused->end()) return std::string();
+      const std::size_t mark = cell->text.find_first_of(".,");
+      const bool is_whole = mark != std::string::npos && cell->text.find_first_not_of('0', mark + 1) == std::string::npos;
+      return is_whole ? cell->text.substr(0, mark) : cell->text;
+    });
+  for (std::size_t field = 0; field < std::min({fields.size(), rows.front().values.size(), kCheckedColumnsMax}); ++field)
+    if (std::ranges::all_of(rows, [&](const Reading& row) { return row.values[field] == std::floor(row.values[field]); }))
+      consider(fields[field], [&](const Reading& row) { return fmt::to_string(row.values[field]); });
+  return best;
 }
 
-}  // namespace
-
-Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other) {
+Error refusal(const SensorColumn& column, std::string_view sensor) {
+  if (!sensor.empty())
+    return {ErrorCode::kInvalidArgument,
+            fmt::format("the sensor '{0}' has several rows at one time, which the column '{1}' tells apart: give `sensor` a "
+                        "column that is unique to each machine, or make a file for each value of '{1}'. If they are from one "
+                        "machine, `time: none` reads them in order",
+                        printable(sensor, 40), printable(column.name, 80))};
   return {ErrorCode::kInvalidArgument,
           fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`. For run and watch, write "
                       "'{{file: FILE, sensor: {0}}}' in place of FILE; for train, add --readings '{{sensor: {0}}}'. "
                       "Different quantities, such as flow and pressure, need their own columns or one model each. "
                       "If all rows are from one machine, write `sensor: none` instead",
-                      printable(column, 80), printable(one, 40), printable(other, 40))};
+                      printable(column.name, 80), printable(column.one, 40), printable(column.other, 40))};
 }
 
-std::size_t count_turns(const std::vector<std::string>& cells) {
-  std::size_t changes = 0;
-  for (std::size_t i = 1; i < cells.size(); ++i) changes += cells[i] != cells[i - 1] ? 1U : 0U;
-  const std::set<std::string_view> values(cells.begin(), cells.end());
-  // A number may have a unit, as in "59.5 C".
-  const bool are_names = std::ranges::none_of(values, [](std::string_view cell) {
-    return is_value_cell(cell) || is_whole_number(cell.substr(cell.starts_with('-') ? 1 : 0, 1));
-  });
-  if (values.size() > kTurnValuesMax) return 0;
-  const bool are_whole = std::ranges::all_of(values, is_whole_number);
-  return (are_names && kRowsPerTurnMax * changes >= cells.size()) || (are_whole && take_strict_turns(cells)) ? changes : 0;
+std::size_t held_bytes(const Reading& reading) {
+  std::size_t bytes = sizeof(Reading) + reading.values.size() * sizeof(double) + reading.sensor.size();
+  for (const UnusedCell& cell : *reading.unused) bytes += sizeof(cell) + cell.name.size() + cell.text.size();
+  return bytes;
 }
 
-std::string sensor_advice(std::string_view column) {
-  return fmt::format("{0}{1}' take turns: if they name machines, set `sensor: {1}`", kAdviceStart, printable(column));
-}
-
-std::string field_label(std::size_t field) { return fmt::format("field {}", field + 1); }
-
-std::string apply_format_to_advice(std::string line, const ReadingFormat& format) {
-  const std::size_t start = line.rfind(kAdviceStart);
-  if (start == std::string::npos) return line;
-  if (format.is_one_sensor) return line.substr(0, start);
-  for (std::size_t field = 0; field < std::max(format.fields.size(), format.width); ++field)
-    if (line.ends_with(sensor_advice(field_label(field))))
-      return line.substr(0, start) + (field < format.fields.size() ? sensor_advice(format.fields[field]) : "");
-  return line;
-}
+}  // namespace
 
 Status SensorColumnCheck::add(const Reading& reading) {
-  const std::size_t position = count_++ % kCheckedPeriod;
-  if (position >= kCheckedRun) return finish();
+  const std::size_t index = count_++;
+  if (index % kCheckedPeriod == kCheckedRun) {
+    run_bytes_ = 0;
+    TIDELINE_CHECK_OK(check(std::exchange(run_, {}), true));
+  }
   if (!reading.unused || reading.fault != ReadingFault::kNone) return {};
-  const bool fits = run_.empty() || reading.values.size() == run_.front().values.size();
-  if (fits && run_.size() * (reading.values.size() + reading.unused->size()) < kCheckedCellsMax) run_.push_back(reading);
+  if (index % kCheckedPeriod < kCheckedRun && run_bytes_ < kCheckedBytesMax) {
+    run_.push_back(reading);
+    run_bytes_ += held_bytes(reading);
+  }
+  if (index % overview_step_ != 0) return {};
+  overview_.push_back(reading);
+  overview_bytes_ += held_bytes(reading);
+  if (overview_.size() < 4 * kCheckedRun && overview_bytes_ < kCheckedBytesMax) return {};
+  std::size_t position = 0;
+  std::erase_if(overview_, [&](const Reading&) { return position++ % 2 == 1; });
+  overview_bytes_ /= 2;
+  overview_step_ *= 2;
   return {};
 }
 
 Status SensorColumnCheck::finish() {
-  if (run_.empty()) return {};
+  TIDELINE_CHECK_OK(check(std::exchange(run_, {}), true));
+  return count_ > kCheckedRun ? check(std::exchange(overview_, {}), false) : Status();
+}
+
+Status SensorColumnCheck::check(std::vector<Reading> rows, bool are_successive) const {
   TimeChoice choice;
-  for (const Reading& row : run_) choice.observe(row, {});
+  for (const Reading& row : rows) choice.observe(row, {});
   const std::optional<std::string> time = choice.time();
   std::map<std::string, std::vector<Reading>> sensors;
-  for (Reading& row : std::exchange(run_, {})) {
+  for (Reading& row : rows) {
     if (time) take_time(row, *time);
-    std::vector<Reading>& rows = sensors[row.sensor];
-    rows.push_back(std::move(row));
+    std::vector<Reading>& own = sensors[row.sensor];
+    if (own.empty() || row.values.size() == own.front().values.size()) own.push_back(std::move(row));
   }
-  for (const auto& [sensor, rows] : sensors) TIDELINE_CHECK_OK(check_rows(rows));
+  for (const auto& [sensor, own] : sensors) {
+    // A named sensor may have a cyclic column, and `sensor: none` could not say so.
+    const Evidence least = are_successive && sensor.empty() ? Evidence::kInterleaved : Evidence::kSharedTimes;
+    if (const auto column = find_column(own, fields_, least)) return refusal(*column, sensor);
+  }
   return {};
 }
 
-Status SensorColumnCheck::check_rows(const std::vector<Reading>& rows) const {
-  std::vector<std::string> cells(rows.size());
-  const std::vector<UnusedCell>& columns = *rows.front().unused;
-  for (std::size_t column = 0; column < std::min(columns.size(), kCheckedColumnsMax); ++column) {
-    std::ranges::transform(rows, cells.begin(), [&](const Reading& row) {
-      const auto cell = std::ranges::find(*row.unused, columns[column].name, &UnusedCell::name);
-      return cell == row.unused->end() ? std::string() : cell->text;
-    });
-    TIDELINE_CHECK_OK(check_column(rows, columns[column].name, cells, std::nullopt, false));
+std::string SensorColumnWatch::add(const Reading& reading, std::string_view topic) {
+  if (is_off_ || (topics_.size() == kWatchedTopicsMax && !topics_.contains(topic)) || topic.size() > kTopicBytesMax) return {};
+  auto found = topics_.find(topic);
+  if (found == topics_.end()) found = topics_.try_emplace(std::string(topic)).first;
+  auto& [count, rows, is_advised] = found->second;
+  const bool is_in_run = count++ % kCheckedPeriod < kCheckedRun;
+  const bool is_taken = is_in_run && !is_advised && reading.unused && reading.fault == ReadingFault::kNone &&
+                        bytes_ < 2 * kCheckedBytesMax && (rows.empty() || reading.values.size() == rows.front().values.size());
+  if (is_taken) {
+    rows.push_back(reading);
+    bytes_ += held_bytes(reading);
   }
-  // Training takes a machine's number for a field.
-  for (std::size_t field = 0; field < std::min({fields_.size(), rows.front().values.size(), kCheckedColumnsMax}); ++field) {
-    if (!std::ranges::all_of(rows, [&](const Reading& row) { return row.values[field] == std::floor(row.values[field]); }))
-      continue;
-    std::ranges::transform(rows, cells.begin(), [&](const Reading& row) { return fmt::to_string(row.values[field]); });
-    TIDELINE_CHECK_OK(check_column(rows, fields_[field], cells, field, !are_guessed_));
-  }
-  return {};
+  const bool is_due = is_taken && rows.size() >= kWatchedRowsMin && std::has_single_bit(rows.size());
+  const auto column = is_due ? find_column(rows, fields_, Evidence::kDoubtful) : std::nullopt;
+  // With many topics, those that have been judged make room for the others.
+  if (column || !is_in_run || rows.size() == kWatchedRowsMax || (rows.size() >= kWatchedRowsMin && bytes_ >= kCheckedBytesMax))
+    for (const Reading& row : std::exchange(rows, {})) bytes_ -= held_bytes(row);
+  if (!column) return {};
+  is_advised = true;
+  std::string advice = fmt::format(
+      "the values of '{0}' take turns{1}: if they name machines, set `sensor: {0}`, otherwise "
+      "`sensor: none`",
+      printable(column->name, 80), topic.empty() ? "" : " in '" + printable(topic, kTopicBytesMax) + "'");
+  if (note_.empty()) note_ = "; " + advice;
+  return advice;
 }
 
 }  // namespace tideline::series

@@ -1,8 +1,10 @@
-// SensorColumnCheck: refuses a text whose rows take turns among several machines, since a window would mix them
-// (docs/guides/sensors.md#several-machines-in-one-file). The same for CSV and JSON. Not thread-safe.
+// The one rule that finds a column which tells machines apart, for CSV, JSON and live topics
+// (docs/guides/sensors.md#several-machines-in-one-file). Not thread-safe.
 #pragma once
 
 #include <cstddef>
+#include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,39 +14,55 @@
 
 namespace tideline::series {
 
-// The check looks at the first kCheckedRun readings of every kCheckedPeriod, which need Reading::unused.
-inline constexpr std::size_t kCheckedRun = 1024, kCheckedPeriod = 16 * kCheckedRun;
+// The rule sees the first kCheckedRun readings of every kCheckedPeriod, and every kOverviewStep-th. These need Reading::unused.
+inline constexpr std::size_t kCheckedRun = 1024, kCheckedPeriod = 16 * kCheckedRun, kOverviewStep = 32;
 
-Error several_sensors_error(std::string_view column, std::string_view one, std::string_view other);
-
-// How often neighbouring cells differ, if a few values take strict turns, or a few names change in many rows. Otherwise 0.
-std::size_t count_turns(const std::vector<std::string>& cells);
-// The end of the line about columns that suggests `sensor`.
-std::string sensor_advice(std::string_view column);
-// What ColumnNotes calls a field, since a reading has no names for its values.
-std::string field_label(std::size_t field);
-// Gives that field its name in the line about columns. Removes the advice where the format leaves no doubt.
-std::string apply_format_to_advice(std::string line, const ReadingFormat& format);
-
+// Refuses a text with such a column.
 class SensorColumnCheck {
  public:
-  // `fields`: their names, if they have any. `are_guessed`: nobody has chosen them, so they are as suspect as unread columns.
-  explicit SensorColumnCheck(std::vector<std::string> fields, bool are_guessed = false)
-      : fields_(std::move(fields)), are_guessed_(are_guessed) {}
+  // `fields`: their names, if they have any.
+  explicit SensorColumnCheck(std::vector<std::string> fields) : fields_(std::move(fields)) {}
 
   // Every reading, in the order of the text.
   Status add(const Reading& reading);
-  // Checks the readings that add() has not checked yet.
+  // After the last one.
   Status finish();
 
  private:
-  // `rows`: all, or those of one named sensor.
-  Status check_rows(const std::vector<Reading>& rows) const;
+  Status check(std::vector<Reading> rows, bool are_successive) const;
 
   std::vector<std::string> fields_;
-  bool are_guessed_;
   std::size_t count_ = 0;
   std::vector<Reading> run_;
+  std::size_t run_bytes_ = 0;
+  std::vector<Reading> overview_;  // of the whole text, for machines that follow each other in long blocks
+  std::size_t overview_bytes_ = 0;
+  std::size_t overview_step_ = kOverviewStep;
+};
+
+// Names such a column of each topic, also where the evidence would not refuse a text.
+class SensorColumnWatch {
+ public:
+  explicit SensorColumnWatch(const ReadingFormat& format)
+      : fields_(format.fields), is_off_(format.is_one_sensor || !format.sensor.empty()) {}
+
+  // Returns the advice, once for each topic. Otherwise it is empty.
+  std::string add(const Reading& reading, std::string_view topic = {});
+  // The first advice, as the end of the line about columns, or empty.
+  const std::string& note() const { return note_; }
+
+ private:
+  struct Topic {
+    std::size_t count = 0;
+    std::vector<Reading> rows;
+    bool is_advised = false;
+  };
+
+  std::vector<std::string> fields_;
+  bool is_off_;
+  std::map<std::string, Topic, std::less<>> topics_;
+  std::size_t bytes_ = 0;  // of all rows
+  std::string note_;
 };
 
 }  // namespace tideline::series

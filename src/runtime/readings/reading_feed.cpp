@@ -12,7 +12,6 @@
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/series/reading_parser.h"
-#include "core/series/sensor_column.h"
 #include "runtime/readings/field_topics.h"
 #include "runtime/readings/stored_windows.h"
 #include "runtime/sinks/mqtt_connection.h"
@@ -376,7 +375,7 @@ FrameCounts ReadingFeed::counts() const {
   FrameCounts counts = StoredFeed::counts();
   const std::lock_guard lock(windows_mutex_);
   counts.readings = windows_->counts();
-  counts.readings->columns = series::apply_format_to_advice(columns_.describe(), source_.format);
+  counts.readings->columns = columns_.describe();
   if (counts.is_away && counts.why == silence_ && source_.timeout == camera::kDefaultTimeout &&
       usual_pause_.covers(std::chrono::steady_clock::now())) {
     counts.is_away = false;

@@ -19,6 +19,7 @@
 #include "runtime/readings/broker_reader.h"
 #include "runtime/readings/command_reader.h"
 #include "runtime/readings/field_topics.h"
+#include "runtime/readings/watched_feed.h"
 
 namespace tideline {
 namespace {
@@ -45,10 +46,10 @@ Status check_reading_file(const std::string& path) {
                            printable(path, 400), format_bytes(kReadingFileBytesMax))};
 }
 
-class FileReadingFeed final : public ReadingFeed {
+class FileReadingFeed final : public WatchedFeed {
  public:
   FileReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options)
-      : ReadingFeed(source, model, options, "its file is still being read"), path_(source.target) {}
+      : WatchedFeed(source, model, options, "its file is still being read"), path_(source.target) {}
   ~FileReadingFeed() override {
     closed().cancel();
     if (thread_.joinable()) thread_.join();
@@ -74,6 +75,7 @@ class FileReadingFeed final : public ReadingFeed {
     TIDELINE_TRY(const std::string bytes, read_file(path_, kReadingFileBytesMax));
     resume_file(bytes);
     const auto parsed = series::parse_readings(bytes, printable(path_, 400), format(), [this](const series::Reading& reading) {
+      watch(reading, {});
       take_unstored(reading);
       return !closed().cancelled();
     });
@@ -84,11 +86,11 @@ class FileReadingFeed final : public ReadingFeed {
   std::thread thread_;
 };
 
-class CommandReadingFeed final : public ReadingFeed, private CommandReader::Listener {
+class CommandReadingFeed final : public WatchedFeed, private CommandReader::Listener {
  public:
   CommandReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
                      std::shared_ptr<CommandReader> reader, bool runs_once)
-      : ReadingFeed(source, model, options,
+      : WatchedFeed(source, model, options,
                     "the command writes no reading: expected lines of CSV or JSON on its standard output"),
         reader_(std::move(reader)),
         runs_once_(runs_once) {
@@ -116,6 +118,7 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
         if (batch_.empty()) batch_.begin_message({.at = arrived_ - blocked_});
         batch_.add(reading);
         note_columns(reading);
+        watch(reading, {});
         if (batch_.readings() * window_bytes() >= kCommandBatchBytes) (void)take(batch_, false);
         return !closed().cancelled();
       });
@@ -173,11 +176,11 @@ std::uint64_t receipt_of(const answers::MqttMessage& message) {
   return receipt;
 }
 
-class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener {
+class MqttReadingFeed final : public WatchedFeed, private BrokerReader::Listener {
  public:
   MqttReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
                   std::optional<FieldTopics> field_topics)
-      : ReadingFeed(source, model, options,
+      : WatchedFeed(source, model, options,
                     fmt::format("no message arrives on '{}' from the MQTT broker {}", printable(source.topic),
                                 answers::shown(source.broker)),
                     field_topics ? field_topics->filters() : std::vector{source.topic}),
@@ -231,6 +234,7 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
                          receipt);
     parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
                   [&](const series::Reading& reading) {
+                    if (!match && !message.retain) watch(reading, arrival.sensor);
                     match ? batch_.add(field_topics_->reading_of(reading, match->field)) : batch_.add(reading);
                     return true;
                   });

@@ -17,6 +17,9 @@ namespace {
 using Names = std::vector<std::string>;
 using Sizes = std::vector<std::int64_t>;
 
+// A reading nearly has a value if it differs by at most this share of the check's radius.
+constexpr float kNearShare = 0.05F;
+
 // What the reason says if a check has the highest score.
 struct Explanation {
   ReasonCheck check;
@@ -130,11 +133,13 @@ class AnomalyGraph {
   std::string as_number(const std::string& truth) { return op("Cast", {truth}, {{"to", onnx::TensorProto::FLOAT}}); }
 
   // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute. They are divided by `shares`.
+  // `unread` is 1 for a value that no reading of the window had.
   void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "",
-                  const std::string& shares = "") {
+                  const std::string& shares = "", const std::string& unread = "") {
     const std::string zeros = op("Sub", {values, values});
     scores_.push_back(scores);
     values_.push_back(values);
+    unread_.push_back(unread.empty() ? zeros : unread);
     expected_.push_back(expected.empty() ? zeros : expected);
     shares_.push_back(shares.empty() ? op("Add", {zeros, floats({1}, {})}) : shares);
   }
@@ -153,21 +158,6 @@ class AnomalyGraph {
     return columns(join({input_, op("MatMul", {input_, matrix})}, 2), positions);
   }
 
-  // Whether the field's mean can be unlike its readings: it has modes, or normal readings lie outside the range of that mean.
-  bool has_distinct_mean(std::size_t field) const {
-    const LevelCheck& plain = model_.levels[field];
-    const Moments& recorded = model_.recorded[field];
-    const double centre = model_.mean[field] + plain.centre * model_.std[field];
-    return std::max(recorded.max - centre, centre - recorded.min) > plain.radius * model_.std[field] ||
-           std::ranges::any_of(model_.levels, [&](const LevelCheck& check) { return check.field == field && check.is_mode(); });
-  }
-
-  ReasonCheck kind_of(const LevelCheck& check, std::size_t span) const {
-    const bool names_mean = span > 1 && !check.is_mode() && has_distinct_mean(check.field);
-    if (check.weights.empty()) return names_mean ? ReasonCheck::kMeanLevel : ReasonCheck::kLevel;
-    return names_mean ? ReasonCheck::kMeanRelation : ReasonCheck::kRelation;
-  }
-
   void add_levels() {
     const std::vector<LevelCheck>& checks = model_.levels;
     const std::string own = fields(input_, checks);
@@ -183,10 +173,14 @@ class AnomalyGraph {
       // A mode is explained by its own readings, since their mean with those of the other mode is a value that never occurs.
       const std::string shares = op("Max", {mean(counted), floats({1 / static_cast<float>(span)}, {})});
       const std::string values = op("Div", {mean(own_in_mode), shares});
+      const std::string nearly = each(checks, [](const LevelCheck& check) { return kNearShare * check.radius; });
+      const std::string is_near = as_number(op("LessOrEqual", {op("Abs", {op("Sub", {own, values})}), nearly}));
       add_checks(op("Div", {op("Abs", {distances}), each(checks, radius)}), values,
-                 op("Sub", {values, op("Div", {distances, shares})}), shares);
+                 op("Sub", {values, op("Div", {distances, shares})}), shares,
+                 op("Sub", {floats({1}, {}), reduce("ReduceMax", is_near)}));
       for (const LevelCheck& check : checks)
-        explanations_.push_back({kind_of(check, span), check.field, -(check.*radius), check.*radius});
+        explanations_.push_back(
+            {check.weights.empty() ? ReasonCheck::kLevel : ReasonCheck::kRelation, check.field, -(check.*radius), check.*radius});
     };
     add(model_.span(), &LevelCheck::radius);
     add(1, &LevelCheck::single_radius);
@@ -235,9 +229,8 @@ class AnomalyGraph {
   std::string reason(const std::string& scores) {
     // A faulty field breaks the relations of the others too. So relations rank just above 1, behind any other check that fails.
     constexpr float kRankSlope = 1e-4F;
-    const std::string ceilings = each(explanations_, [](const Explanation& one) {
-      return one.check == ReasonCheck::kRelation || one.check == ReasonCheck::kMeanRelation ? 1 : kNoLimit / 2;
-    });
+    const std::string ceilings =
+        each(explanations_, [](const Explanation& one) { return one.check == ReasonCheck::kRelation ? 1 : kNoLimit / 2; });
     const std::string ranks = op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})});
     const std::string best = op("ArgMax", {ranks}, {{"axis", 1}, {"keepdims", 1}});
     const auto chosen = [&](const Names& parts) { return op("GatherElements", {join(parts), best}, {{"axis", 1}}); };
@@ -249,7 +242,9 @@ class AnomalyGraph {
     const std::string mean =
         fact([&](const Explanation& one) { return one.check == ReasonCheck::kVariation ? 0 : model_.mean[one.field]; });
     const std::string rounding = fact([&](const Explanation& one) { return rounding_for(model_.std[one.field]); });
-    return join({fact([](const Explanation& one) { return static_cast<float>(one.check); }),
+    const std::string check = fact([](const Explanation& one) { return static_cast<float>(one.check); });
+    constexpr float kToMean = static_cast<float>(ReasonCheck::kMeanLevel) - static_cast<float>(ReasonCheck::kLevel);
+    return join({op("Add", {check, op("Mul", {chosen(unread_), floats({kToMean}, {})})}),
                  fact([](const Explanation& one) { return static_cast<float>(one.field); }),
                  in_own_unit(numbers, std, mean, rounding),
                  in_own_unit(last_row(input_), each(model_.std, std::identity()), each(model_.mean, std::identity()),
@@ -261,7 +256,7 @@ class AnomalyGraph {
   onnx::GraphProto& graph_;
   std::int64_t window_;
   std::string input_;
-  Names scores_, values_, expected_, shares_;
+  Names scores_, values_, expected_, shares_, unread_;
   std::vector<Explanation> explanations_;  // in the order of the joined tensors
 };
 

@@ -74,6 +74,10 @@ report::Page anomaly_page(const AnomalyPage& about, const AnomalyModel& model, c
   page.figure(render(scores), "A score of 1 is the edge of a normal range. A peak that is a known fault widens that range.");
   page.heading("Fields");
   page.paragraph(fmt::format("The limits apply to the average of {} readings.", model.span()));
+  const auto range = [](double low, double high) {
+    const double size = std::max(std::abs(low), std::abs(high));
+    return size >= 1e4 && size < 1e15 ? fmt::format("{:.0f} to {:.0f}", low, high) : fmt::format("{:.5g} to {:.5g}", low, high);
+  };
   using report::Table;
   Table table({{"field", "field", Table::kLeft},
                {"recorded", "recorded", Table::kLeft},
@@ -81,8 +85,8 @@ report::Page anomaly_page(const AnomalyPage& about, const AnomalyModel& model, c
                {"checks", "checks", Table::kLeft}});
   for (std::size_t field = 0; field < about.fields.size(); ++field) {
     const FieldSummary summary = summarise_field(model, field);
-    table.add({about.fields[field], fmt::format("{:.5g} to {:.5g}", model.recorded[field].min, model.recorded[field].max),
-               fmt::format("{:.5g} to {:.5g}", summary.low, summary.high), fmt::format("{}", fmt::join(summary.checks, ", "))});
+    table.add({about.fields[field], range(model.recorded[field].min, model.recorded[field].max), range(summary.low, summary.high),
+               fmt::format("{}", fmt::join(summary.checks, ", "))});
   }
   page.table(table);
   for (std::size_t field = 0; field < std::min(about.fields.size(), kChartsMax); ++field) {

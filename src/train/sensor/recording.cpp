@@ -177,13 +177,9 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   std::vector<double> intervals;
   series::ColumnNotes columns;
   std::vector<std::size_t> numbers(format.fields.size());
-  // The parser trusts the fields, but here a machine's number may have become one.
-  const bool has_guessed_fields = options.input.field_names.empty() && !format.is_one_sensor;
-  series::SensorColumnCheck machines(format.fields, true);
-  Status checked;
+  series::SensorColumnWatch machines(format);
   const series::TakeReading take = [&](const series::Reading& reading) {
-    if (has_guessed_fields) checked = machines.add(reading);
-    if (!checked) return false;
+    (void)machines.add(reading);
     (void)columns.add(reading);
     for (std::size_t i = 0; i < std::min(numbers.size(), reading.values.size()); ++i)
       if (std::isfinite(reading.values[i])) ++numbers[i];
@@ -208,8 +204,6 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
     parsed = series::parse_readings(text, file, format, take);
   }
   if (!parsed) return parsed.error();
-  if (checked) checked = machines.finish();
-  if (!checked) return series::at_line(checked.error(), file, 0);
   windows.restart(false);
 
   Recording recording;
@@ -225,7 +219,7 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
   recording.numbers = std::move(numbers);
   recording.counts = windows.counts();
-  recording.columns = series::apply_format_to_advice(columns.describe(), format);
+  recording.columns = columns.describe() + machines.note();
   return recording;
 }
 
