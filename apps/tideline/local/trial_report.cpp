@@ -164,7 +164,8 @@ FleetJson trial_json(const TrialReport& facts) {
          {"bound_ms", own_time(task.bound)},
          {"deadline_ms", fleet.tasks[j].deadline.count() / scale},
          {"verified", facts.is_verified && task.admitted ? FleetJson(run.tasks[j].verified) : FleetJson(nullptr)},
-         {"first_failure", run.tasks[j].first_failure ? FleetJson(run.tasks[j].first_failure->message) : FleetJson(nullptr)},
+         {"first_failure",
+          run.tasks[j].first_failure ? FleetJson(without_tags(run.tasks[j].first_failure->message)) : FleetJson(nullptr)},
          {"why", task.admitted ? FleetJson(nullptr) : FleetJson(without_tags(task.why))},
          {"frames", fleet::frames_json(run.tasks[j].frames)},
          {"gates", gates_json(run.tasks[j].gates)},
@@ -266,7 +267,7 @@ void print_trial(const TrialReport& facts) {
   }
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
     if (run.tasks[j].first_failure) {
-      fmt::print("\nfirst failure of {}: {}\n", fleet.tasks[j].name, run.tasks[j].first_failure->message);
+      fmt::print("\nfirst failure of {}: {}\n", fleet.tasks[j].name, without_tags(run.tasks[j].first_failure->message));
       break;
     }
 }
