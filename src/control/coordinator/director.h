@@ -19,7 +19,7 @@ class Director {
   virtual Status check_setup(const CoordinatorSetup& setup) const = 0;
   virtual Status check_tasks(const std::vector<ListedTask>& /*tasks*/) const { return {}; }
   // It is called when the tasks' inputs are open, and before any node is contacted.
-  virtual void prepare(FleetParts& parts, const StoredFleet& stored) = 0;
+  virtual Status prepare(FleetParts& parts, const StoredFleet& stored) = 0;
 
   // These two run on the coordinator's thread, and must not wait for a node. An error becomes Coordinator::failure().
   // The first is called in each round until the planner has a plan.

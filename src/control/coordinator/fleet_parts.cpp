@@ -92,7 +92,7 @@ Status FleetParts::open(Director& director, const Control& control) {
   const std::vector<ListedTask> listed = list_tasks(setup.fleet, setup.file_sha256, stored);
   TIDELINE_CHECK_OK(director.check_tasks(listed));
   TIDELINE_CHECK_OK(restore_tasks(*this, listed));
-  director.prepare(*this, stored);
+  TIDELINE_CHECK_OK(director.prepare(*this, stored));
   io.begin_streams();
   TIDELINE_CHECK_OK(adapt::check_switch_interval(setup.switch_interval));
   speed.start();

@@ -1,5 +1,5 @@
-// ManagedTask: what a coordinator knows about one task. Each section is written by the part that its comment names, and read by
-// all parts. Only the coordinator's thread uses it.
+// ManagedTask: what a coordinator knows about one task. Each section belongs to the part that its comment names, and all parts
+// read it. The comments also name the few fields that another part writes. Only the coordinator's thread uses it.
 #pragma once
 
 #include <future>
@@ -62,7 +62,7 @@ struct SegmentUpload {
   bool is_done = false;
 };
 
-// What TaskDeployer has made of the assignment.
+// What TaskDeployer has made of the assignment. The director sets `is_on_hold`.
 struct TaskRun {
   lifecycle::State life;
   std::shared_ptr<TaskRunner> runner;
@@ -80,7 +80,8 @@ struct TaskRun {
   bool runs_at(const Place& place) const { return runner && !attempt && !life.is_lost && runner->ways() == place.ways; }
 };
 
-// TaskIo's connections of a task: where its frames come from, and what counts its results.
+// TaskIo's connections of a task: where its frames come from, and what counts its results. The deployer clears `is_paused`, and a
+// reload passes the feed and the tally to the task's successor.
 struct TaskEndpoints {
   std::shared_ptr<FrameFeed> feed;       // If both are null, the task sends its model's input.
   std::shared_ptr<TaskCameras> cameras;  // Its nodes read these.
@@ -103,7 +104,8 @@ struct CameraRemeasurement {
 };
 
 struct ManagedTask {
-  // WantedFleet writes these four. FleetCosts adds the camera's load to `task`, and FleetPlanner the nodes to avoid.
+  // These four are WantedFleet's. Two fields of `task` hold what is learnt while it runs: FleetCosts sets `camera`, and
+  // FleetPlanner adds to `avoided`, from which a node's restart or its new profile removes it.
   FleetTask task;
   std::string spec;         // as submitted; empty for a task of the fleet file
   bool is_removed = false;  // It is in the fleet file, but `fleet remove` has removed it.
@@ -112,7 +114,7 @@ struct ManagedTask {
   TaskAssignment assigned;
   TaskRun run;
   TaskEndpoints io;
-  ShortfallTimer shortfall;  // SiteSpeed writes it.
+  ShortfallTimer shortfall;  // It is SiteSpeed's, and PlanLog restarts it for a new plan.
   CameraRemeasurement remeasurement;
 
   const std::string& name() const { return task.name; }

@@ -27,9 +27,10 @@ Status Supervisor::check_setup(const CoordinatorSetup& setup) const {
                "comparisons only"};
 }
 
-void Supervisor::prepare(FleetParts& parts, const StoredFleet& stored) {
+Status Supervisor::prepare(FleetParts& parts, const StoredFleet& stored) {
   if (stored.owner.empty()) parts.io.streams().search_orphans();
   parts.transport.shared<Uploads>().run_in_background();
+  return {};
 }
 
 Status Supervisor::start(FleetParts& parts) {

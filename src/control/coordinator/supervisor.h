@@ -14,7 +14,7 @@ class Supervisor final : public Director {
   // It fails with kInvalidArgument for a fleet whose guarantees are not those of the queueing model.
   Status check_setup(const CoordinatorSetup& setup) const override;
   Status check_tasks(const std::vector<ListedTask>& tasks) const override { return check_task_count(tasks); }
-  void prepare(FleetParts& parts, const StoredFleet& stored) override;
+  Status prepare(FleetParts& parts, const StoredFleet& stored) override;
   Status start(FleetParts& parts) override;
   Result<bool> direct(FleetParts& parts) override;
 

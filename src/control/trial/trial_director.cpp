@@ -48,9 +48,15 @@ Status TrialDirector::check_setup(const CoordinatorSetup& setup) const {
                "[fleet] `max_loss` changes the plan while it runs, and a trial keeps one: use `fleet up`"};
 }
 
-void TrialDirector::prepare(FleetParts& parts, const StoredFleet& /*stored*/) {
+Status TrialDirector::prepare(FleetParts& parts, const StoredFleet& /*stored*/) {
   result_.tasks.resize(parts.wanted.tasks().size());
-  for (const auto& task : parts.wanted.tasks()) task->run.is_on_hold = task->io.cameras && !task->task.frames.is_submitted();
+  for (const auto& task : parts.wanted.tasks()) {
+    // A trial does not wait for a port that is busy.
+    if (task->task.frames.kind == FrameOrigin::Kind::kListen && !task->io.feed && !task->io.cameras)
+      TIDELINE_CHECK_OK(parts.io.open_input(*task));
+    task->run.is_on_hold = task->io.cameras && !task->task.frames.is_submitted();
+  }
+  return {};
 }
 
 Status TrialDirector::start(FleetParts& parts) {

@@ -26,7 +26,7 @@ class TrialDirector final : public Director {
   TrialProgress progress() const;
 
   Status check_setup(const CoordinatorSetup& setup) const override;
-  void prepare(FleetParts& parts, const StoredFleet& stored) override;
+  Status prepare(FleetParts& parts, const StoredFleet& stored) override;
   Status start(FleetParts& parts) override;
   Result<bool> direct(FleetParts& parts) override;
 

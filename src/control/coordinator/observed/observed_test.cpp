@@ -60,10 +60,11 @@ TEST(SlowSpellTest, FadesAreOneSpellAndALongOneIsReportedEverLessOften) {
   SlowSpell spell;
   EXPECT_EQ(spell.add(window_with(50)), kNone);
   EXPECT_EQ(spell.add(window_with(20)), kSlow);
+  EXPECT_EQ(spell.add(window_with(20)), kSlow) << "the first whole window";
   for (const std::uint64_t on_time : {50, 50, 20, 50, 50}) EXPECT_EQ(spell.add(window_with(on_time)), kNone);
   EXPECT_EQ(spell.add(window_with(50)), kRecovered);
-  EXPECT_EQ(spell.total().length, 40s);
-  EXPECT_EQ(spell.total().on_time(), 140U);
+  EXPECT_EQ(spell.total().length, 50s);
+  EXPECT_EQ(spell.total().on_time(), 160U);
   int lines = 0;
   for (int window = 0; window < 360; ++window) lines += spell.add(window_with(20)) == kSlow ? 1 : 0;
   EXPECT_EQ(lines, 10) << "in an hour";
@@ -89,6 +90,27 @@ TEST_F(ObservedTest, TheNormalLogSaysWhyATaskWasSlow) {
   EXPECT_THAT(log_, has_line("link gw1 -> cloud carried 200 kbit/s of the stated 8 Mbit/s"));
   deliver(50, 4);
   EXPECT_THAT(log_.back(), testing::StartsWith("task 'door' has its rate again"));
+}
+
+TEST_F(ObservedTest, ALinkWithoutResultsIsNamedAsSuch) {
+  start(camera("door", 4));
+  for (int seconds = 0; seconds < 30; ++seconds) {
+    host("door")->frames.read += 4;
+    task("door").io.tally->dropped(4);
+    run(1s);
+  }
+  EXPECT_THAT(log_, has_line("no result came over link gw1 -> cloud"));
+}
+
+TEST_F(ObservedTest, ACameraBelowItsRateIsReportedOnceAndItsTaskIsNotSlow) {
+  start(camera("door", 5));
+  for (int seconds = 0; seconds < 200; ++seconds) {
+    host("door")->frames.read += 2;
+    for (int i = 0; i < 2; ++i) task("door").io.tally->answered(10ms, 2s);
+    run(1s);
+  }
+  EXPECT_THAT(log_, testing::Not(has_line("is slow")));
+  EXPECT_THAT(log_, testing::Contains("task 'door' wants 5 frames/s, but its source delivers only 2").Times(1));
 }
 
 }  // namespace

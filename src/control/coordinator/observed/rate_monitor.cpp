@@ -21,6 +21,8 @@ constexpr double kMissingCountMin = 3;
 constexpr Millis kRecoveryTime{30'000};
 constexpr Millis kRepeatDelayMin{60'000};
 constexpr Millis kRepeatDelayMax{600'000};
+// The speed of a node that is less busy than this, and delays nothing, explains no shortfall.
+constexpr double kBusyCoresMin = 0.5;
 // More lines at once would all have the same cause, and bury the rest of the log.
 constexpr std::size_t kRateLinesMax = 20;
 
@@ -45,27 +47,32 @@ bool has_steady_rate(const Fleet& fleet, const FleetTask& task) {
 struct Measurements {
   const std::map<std::string, double>& used;  // by node or link, for each second
   TaskTraffic::Summary traffic;
-  std::optional<double> frames_hz;
+  std::uint64_t overdue = 0;  // requests that were repeated on another route
 };
 
 std::string resource_clause(const WantedFleet& wanted, const SiteSpeed& speed, const Measurements& measured,
-                            const SiteResource& resource) {
+                            const SiteResource& resource, Millis deadline) {
   const Cluster& cluster = wanted.cluster();
   const auto use_of = [&](const std::string& name) { return measured.used.contains(name) ? measured.used.at(name) : 0; };
+  const auto found = measured.traffic.mean_delay.find(resource);
+  const Millis delay = found == measured.traffic.mean_delay.end() ? Millis(0) : found->second;
   std::string text = resource_text(cluster, resource);
   if (resource.is_link()) {
     const std::size_t link = link_between(cluster, resource.from, resource.to);
     if (link == SitePath::kNoLink) return text + " does not exist";
-    text += fmt::format(" carried {} of the stated {}", format_bandwidth(use_of(link_name(cluster, link))),
+    // Only results report their bytes, so a link that is too slow for any of them shows none.
+    const double bytes_per_s = use_of(link_name(cluster, link));
+    if (bytes_per_s <= 0) return "no result came over " + text;
+    text += fmt::format(" carried {} of the stated {} for results", format_bandwidth(bytes_per_s),
                         format_bandwidth(cluster.links[link].bytes_per_s));
   } else {
-    text += fmt::format(" computed with {:.2f} cores", use_of(wanted.node_name(resource.to)) / 1e3);
-    if (const double slowdown = speed.estimates().nodes[resource.to].slowdown; slowdown > 1 + kMissingShareMin)
+    const double cores = use_of(wanted.node_name(resource.to)) / 1e3;
+    const double slowdown = speed.estimates().nodes[resource.to].slowdown;
+    text += fmt::format(" computed with {:.2f} cores", cores);
+    if (slowdown > 1 + kMissingShareMin && (cores >= kBusyCoresMin || delay >= kMissingShareMin * deadline))
       text += fmt::format(", {:.1f} times slower than its profile", slowdown);
   }
-  const auto delay = measured.traffic.mean_delay.find(resource);
-  if (delay != measured.traffic.mean_delay.end() && delay->second >= Millis(1))
-    text += fmt::format(", and delayed a request by {}", format_millis(delay->second));
+  if (delay >= Millis(1)) text += fmt::format(", and delayed a request by {}", format_millis(delay));
   return text;
 }
 
@@ -77,17 +84,17 @@ std::string slow_line(const WantedFleet& wanted, const SiteSpeed& speed, const M
                   task.name(), static_cast<double>(window.on_time()) / seconds_of(window),
                   window.wanted_hz > 0 ? window.wanted_hz : static_cast<double>(counts.requests) / seconds_of(window),
                   seconds_of(window), counts.dropped, counts.late - counts.failed, counts.failed)};
-  if (measured.frames_hz && *measured.frames_hz < (1 - kMissingShareMin) * window.wanted_hz)
-    clauses.push_back(fmt::format("its source delivered only {:.3g} frames/s", *measured.frames_hz));
   if (!task.assigned.rate_note.empty()) clauses.push_back(task.assigned.rate_note);
   if (task.run.awaits_upload()) clauses.emplace_back("its model is being uploaded");
   if (counts.failed > 0) clauses.push_back("last failure: " + task.io.tally->last_failure());
+  if (measured.overdue > 0) clauses.push_back(fmt::format("{} requests were overdue on their route", measured.overdue));
   if (measured.traffic.from_standby > 0)
     clauses.push_back(fmt::format("{} results came from its standby", measured.traffic.from_standby));
   std::set<SiteResource> named;
   for (const TaskRoute& route : task.assigned.plan.routes)
     for (const SiteResource& resource : resources_on(task.task, route))
-      if (named.insert(resource).second) clauses.push_back(resource_clause(wanted, speed, measured, resource));
+      if (named.insert(resource).second)
+        clauses.push_back(resource_clause(wanted, speed, measured, resource, task.task.deadline));
   return fmt::format("{}", fmt::join(clauses, "; "));
 }
 
@@ -95,6 +102,8 @@ std::string recovery_line(const ManagedTask& task, const RateWindow& total) {
   return fmt::format("task '{}' has its rate again: it was slow for {:.0f} s, with {:.3g} results/s on time", task.name(),
                      seconds_of(total), static_cast<double>(total.on_time()) / seconds_of(total));
 }
+
+bool is_notable(double missing, double expected) { return missing >= std::max(kMissingCountMin, kMissingShareMin * expected); }
 
 }  // namespace
 
@@ -105,7 +114,7 @@ bool RateWindow::is_short() const {
   const double missing = std::max(expected - static_cast<double>(on_time()), static_cast<double>(counts.late));
   // A task with few requests is short if none of them is on time.
   const bool has_lost_all = counts.requests > 0 && on_time() == 0;
-  return has_lost_all || missing >= std::max(kMissingCountMin, kMissingShareMin * expected);
+  return has_lost_all || is_notable(missing, expected);
 }
 
 SlowSpell::Report SlowSpell::add(const RateWindow& window) {
@@ -120,7 +129,8 @@ SlowSpell::Report SlowSpell::add(const RateWindow& window) {
   extend(total_, std::exchange(since_short_, {}));
   extend(total_, window);
   if (total_.length < next_report_) return Report::kNone;
-  next_report_ = total_.length + std::clamp(total_.length, kRepeatDelayMin, kRepeatDelayMax);
+  const bool is_first = next_report_ == Millis(0);
+  next_report_ = total_.length + (is_first ? Millis(0) : std::clamp(total_.length, kRepeatDelayMin, kRepeatDelayMax));
   return Report::kSlow;
 }
 
@@ -143,14 +153,27 @@ std::vector<std::string> RateMonitor::update(const WantedFleet& wanted, const Si
     observed.number = task->number;
     observed.counts = {counters.requests, counters.late, counters.dropped, counters.failed};
     observed.frames = frames ? frames->read : 0;
-    Measurements measured{.used = used, .traffic = task->io.traffic->take_summary(), .frames_hz = {}};
+    observed.hedges = task->run.runner->traffic().hedges;
+    Measurements measured{.used = used, .traffic = task->io.traffic->take_summary()};
     const auto found = observed_before.find(task->name());
     if (found == observed_before.end() || found->second.number != task->number) continue;
     const Observed& before = found->second;
-    if (frames && observed.frames >= before.frames)
-      measured.frames_hz = static_cast<double>(observed.frames - before.frames) / seconds;
+    measured.overdue = observed.hedges - std::min(observed.hedges, before.hedges);
+    // A task is judged by the frames that it gets. A video file is read only as fast as its frames are processed.
+    double wanted_hz = has_steady_rate(wanted.fleet(), task->task) ? task->task.rate_hz : 0;
+    if (frames && observed.frames >= before.frames && !reads_whole_video(task->task)) {
+      const auto delivered = static_cast<double>(observed.frames - before.frames);
+      observed.has_slow_source = is_notable(wanted_hz * seconds - delivered, wanted_hz * seconds);
+      wanted_hz = std::min(wanted_hz, delivered / seconds);
+    }
+    // One window may only have missed a node's report.
+    observed.has_reported_source =
+        observed.has_slow_source == before.has_slow_source ? observed.has_slow_source : before.has_reported_source;
+    if (observed.has_reported_source && !before.has_reported_source)
+      lines.push_back(fmt::format("task '{}' wants {:.3g} frames/s, but its source delivers only {:.3g}", task->name(),
+                                  task->task.rate_hz, wanted_hz));
     const RateWindow window{.length = length,
-                            .wanted_hz = has_steady_rate(wanted.fleet(), task->task) ? task->task.rate_hz : 0,
+                            .wanted_hz = wanted_hz,
                             .counts = {counters.requests - before.counts.requests, counters.late - before.counts.late,
                                        counters.dropped - before.counts.dropped, counters.failed - before.counts.failed}};
     observed.spell = before.spell;

@@ -23,7 +23,8 @@ struct RateWindow {
   bool is_short() const;
 };
 
-// Decides when a task's shortfall is worth a line: at its start, then ever less often, and at its end. It has no clock.
+// Decides when a task's shortfall is worth a line: in its first two windows, of which the first may be partly good, then ever
+// less often, and at its end. It has no clock.
 class SlowSpell {
  public:
   enum class Report : std::uint8_t { kNone, kSlow, kRecovered };
@@ -48,6 +49,9 @@ class RateMonitor {
     std::size_t number = 0;  // ManagedTask::number, which tells a restarted task from its predecessor
     RequestCounts counts;
     std::uint64_t frames = 0;
+    std::uint64_t hedges = 0;
+    bool has_slow_source = false;  // in the last window
+    bool has_reported_source = false;
     SlowSpell spell;
   };
 

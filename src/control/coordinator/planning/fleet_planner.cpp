@@ -218,7 +218,7 @@ void FleetPlanner::adopt(PlanningInput input, Replanned next) {
 }
 
 void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, const Reasons& reasons) {
-  log_plan("plan", wanted_, input, input.fleet, plan);
+  log_plan(wanted_, input, plan);
   const PlannedSite planned{.fleet = input.fleet,
                             .plan = plan,
                             .cluster = std::make_shared<const Cluster>(input.fleet.cluster),
@@ -344,6 +344,7 @@ bool FleetPlanner::adopt_fresh_plan() {
     if (assigned.place && (!fresh->plan.tasks[i].admitted || fresh->fleet.tasks[i].rate_hz < input.fleet.tasks[i].rate_hz))
       preempts = true;
   }
+  log_differences(wanted_, input, present, *fresh);
   const bool is_forbidden = preempts && setup.readmit.evictions == 0;
   if (is_forbidden || !is_worth_switching(present, *fresh, input.history)) {
     log_decision("review: the plan stays, because a fresh one, which admits {} of {} tasks, {}", fresh->plan.admitted(),

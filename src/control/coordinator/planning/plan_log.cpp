@@ -23,6 +23,13 @@ std::string basis_text(const Cluster& cluster, const Outage& outage) {
 
 std::string time_or_unknown(const std::optional<Millis>& time) { return time ? format_millis(*time) : "unknown"; }
 
+// `planned` has the rate that the plan gives the task.
+std::string outcome_text(const Cluster& cluster, const FleetTask& task, const FleetTask& planned, const FleetTaskPlan& plan) {
+  if (!plan.admitted) return "is refused: " + plan.why;
+  return fmt::format("runs {}, predicted {}, bound {}", placement_text(cluster, plan, task, planned.rate_hz / task.rate_hz),
+                     time_or_unknown(plan.predicted), time_or_unknown(plan.bound));
+}
+
 }  // namespace
 
 std::string placement_text(const Cluster& cluster, const FleetTaskPlan& plan, const FleetTask& task, double rate_share) {
@@ -36,21 +43,28 @@ std::string placement_text(const Cluster& cluster, const FleetTaskPlan& plan, co
   return rate_share < 1 ? fmt::format("{} at {:.3g}/s", text, rate_share * task.rate_hz) : text;
 }
 
-void log_plan(std::string_view heading, const WantedFleet& wanted, const PlanningInput& input, const Fleet& planned,
-              const FleetPlan& plan) {
+void log_plan(const WantedFleet& wanted, const PlanningInput& input, const FleetPlan& plan) {
   if (!logs(LogLevel::kDebug)) return;
-  log_decision("{}: {} of {} tasks admitted by policy {}; basis: {}", heading, plan.admitted(), plan.tasks.size(), plan.policy,
+  log_decision("plan: {} of {} tasks admitted by policy {}; basis: {}", plan.admitted(), plan.tasks.size(), plan.policy,
                basis_text(wanted.cluster(), input.outage));
   for (std::size_t i = 0; i < input.tasks.size(); ++i) {
     const FleetTask& task = wanted.tasks()[input.tasks[i]]->task;
-    const FleetTaskPlan& own = plan.tasks[i];
-    const std::string outcome =
-        own.admitted ? fmt::format("runs {}, predicted {}, bound {}",
-                                   placement_text(wanted.cluster(), own, task, planned.tasks[i].rate_hz / task.rate_hz),
-                                   time_or_unknown(own.predicted), time_or_unknown(own.bound))
-                     : "is refused: " + own.why;
-    log_decision("{}: task '{}' ({:.3g}/s, deadline {}, priority {}) {}", heading, task.name, task.rate_hz,
-                 format_millis(task.deadline), task.priority, outcome);
+    log_decision("plan: task '{}' ({:.3g}/s, deadline {}, priority {}) {}", task.name, task.rate_hz, format_millis(task.deadline),
+                 task.priority, outcome_text(wanted.cluster(), task, input.fleet.tasks[i], plan.tasks[i]));
+  }
+}
+
+void log_differences(const WantedFleet& wanted, const PlanningInput& input, const Replanned& present, const Replanned& fresh) {
+  if (!logs(LogLevel::kDebug)) return;
+  for (std::size_t i = 0; i < input.tasks.size(); ++i) {
+    const FleetTask& task = wanted.tasks()[input.tasks[i]]->task;
+    const FleetTaskPlan &from = present.plan.tasks[i], &to = fresh.plan.tasks[i];
+    if (from.admitted == to.admitted && from.routes == to.routes &&
+        present.fleet.tasks[i].rate_hz == fresh.fleet.tasks[i].rate_hz)
+      continue;
+    log_decision("review: task '{}' {}; in a fresh plan it {}", task.name,
+                 outcome_text(wanted.cluster(), task, present.fleet.tasks[i], from),
+                 outcome_text(wanted.cluster(), task, fresh.fleet.tasks[i], to));
   }
 }
 

@@ -14,8 +14,9 @@ namespace tideline::fleet {
 // "on gw and cloud, cut at conv in int8 at 2.5/s".
 std::string placement_text(const Cluster& cluster, const FleetTaskPlan& plan, const FleetTask& task, double rate_share);
 // Logs the basis of a plan, and for each task what it asks for and what it gets.
-void log_plan(std::string_view heading, const WantedFleet& wanted, const PlanningInput& input, const Fleet& planned,
-              const FleetPlan& plan);
+void log_plan(const WantedFleet& wanted, const PlanningInput& input, const FleetPlan& plan);
+// Logs both outcomes for each task that a fresh plan would place differently.
+void log_differences(const WantedFleet& wanted, const PlanningInput& input, const Replanned& present, const Replanned& fresh);
 
 class PlanLog {
  public:

@@ -14,6 +14,7 @@ namespace {
 Result<std::string> remove_task(FleetParts& parts, const std::string& name) {
   auto removed = parts.wanted.remove(name, [&] { return parts.state.save(); });
   if (!removed) {
+    log_decision("request: the removal is refused: {}", removed.error().message);
     parts.state.take_snapshot();
     return removed.error();
   }

@@ -25,6 +25,7 @@ TEST_F(RequestTest, ASubmissionRepliesWhenItsTaskRunsAndSurvivesARestart) {
   EXPECT_EQ(task("yard").state(), TaskState::kRunning);
   EXPECT_THAT(log_, has_line("request: submitted"));
   EXPECT_FALSE(reply_to(submission("yard")));
+  EXPECT_THAT(log_, has_line("request: the submission is refused"));
   start(camera("door"));
   EXPECT_EQ(task("yard").state(), TaskState::kRunning);
 }

@@ -36,10 +36,13 @@ class Submission final : public FleetRequest {
   Reply poll(FleetParts& parts) override {
     if (!verdicts_) {
       const Result<bool> is_ready = prepare(parts);
-      if (!is_ready) return is_ready.error();
-      if (!*is_ready) return std::nullopt;
-      auto verdicts = admit_all(parts);
-      if (!verdicts) return verdicts.error();
+      if (is_ready && !*is_ready) return std::nullopt;
+      auto verdicts = is_ready ? admit_all(parts) : is_ready.error();
+      if (!verdicts) {
+        // The request itself is not logged, because its addresses may hold passwords.
+        log_decision("request: the submission is refused: {}", verdicts.error().message);
+        return verdicts.error();
+      }
       verdicts_ = std::move(*verdicts);
     }
     for (nlohmann::json& verdict : *verdicts_) {
