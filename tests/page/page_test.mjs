@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, request as forward } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -121,6 +121,86 @@ async function findsNothingSerious(page, what) {
   );
   const beyond = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
   assert.equal(beyond, 0, `${what}: wider than the screen`);
+  await assertNoOverlap(page, what);
+}
+
+/** The content of each visible cell stays within that cell. */
+async function assertNoOverlap(page, what) {
+  const overflowing = await page.evaluate(() =>
+    [...document.querySelectorAll('tbody th, tbody td')]
+      .filter((cell) => cell.scrollWidth > cell.clientWidth + 1)
+      .map((cell) => cell.textContent),
+  );
+  assert.deepEqual(overflowing, [], `${what}: runs into the next column`);
+}
+
+async function listen(handler) {
+  const server = createServer(handler);
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  server.unref();
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+/** A page of a new origin that shows the address in its query in a frame. */
+function startPortal() {
+  return listen((request, response) => {
+    const inner = new URL(request.url, 'http://portal').searchParams.get('show');
+    response.writeHead(200, { 'Content-Type': 'text/html' }).end(`<iframe width="1100" height="700" src="${inner}"></iframe>`);
+  });
+}
+
+async function assertNotFramed(browser, url) {
+  const page = await browser.newPage();
+  const portal = await startPortal();
+  const refusal = page.waitForEvent('console', { predicate: (message) => /frame-ancestors/.test(message.text()), timeout: kPatience });
+  await page.goto(`${portal}/?show=${url}`);
+  await refusal;
+  assert.equal(await page.frames()[1].locator('#summary').count(), 0);
+  await page.close();
+}
+
+/** Behind a proxy that keeps or removes its path, and in a frame of the allowed origin. Uses the files of showVisits(). */
+async function showUnderAPath(browser) {
+  let upstream;
+  let removesPath = false;
+  const strays = [];
+  const origin = await listen((request, response) => {
+    if (!request.url.startsWith('/sites/yard')) {
+      strays.push(request.url);
+      return response.writeHead(404).end();
+    }
+    const path = removesPath ? request.url.slice('/sites/yard'.length) : request.url;
+    const headers = { ...request.headers, host: upstream.host };
+    const inner = forward(upstream, { method: request.method, path, headers }, (reply) => {
+      reply.on('error', () => response.destroy()).pipe(response.writeHead(reply.statusCode, reply.headers));
+    });
+    request.pipe(inner.on('error', () => response.destroy()));
+    response.on('close', () => inner.destroy());
+  });
+  const portal = await startPortal();
+  const url = `${origin}/sites/yard/`;
+  const flags = ['--dashboard-url', url, '--dashboard-embed', `https://home.example.org,${portal}`, '--profile-time', '0.1'];
+  const up = start('fleet', 'up', 'yard.yaml', '--page', '127.0.0.1:0', ...flags);
+  upstream = new URL((await up.says(/page at (\S+)/))[1]);
+  const works = async (view) => {
+    await view.locator('#summary', { hasText: '1 of 1 task' }).waitFor();
+    await view.waitForFunction(() => ['#answers img', '#visits img'].every((each) => document.querySelector(each)?.naturalWidth > 0));
+    await view.getByLabel('Rate', { exact: true }).press('End');
+    await view.locator('#verdict', { hasText: 'would fit' }).waitFor();
+  };
+  const page = await browser.newPage();
+  page.setDefaultTimeout(kPatience);
+  await page.goto(url.slice(0, -1));
+  assert.equal(page.url(), url);
+  await works(page);
+  removesPath = true;
+  await page.goto(`${portal}/?show=${url}`);
+  await works(page.frames()[1]);
+  await page.close();
+  await assertNotFramed(browser, url);
+  assert.deepEqual(strays, []);
+  up.child.kill('SIGINT');
+  assert.equal((await up.ended).code, 0);
 }
 
 /** What a page of another site hears, whose server is on the same machine. */
@@ -393,9 +473,18 @@ async function test() {
     await shows('#verdict', /of 5 tasks would fit \(now: 5\)/);
 
     await findsNothingSerious(page, 'light');
+    await page.getByText('Link and node usage').click();
+    for (const width of [641, 1100, 1920]) {
+      await page.setViewportSize({ width, height: 800 });
+      await assertNoOverlap(page, `${width} px`);
+    }
+    await assertNotFramed(browser, url);
     await page.emulateMedia({ colorScheme: 'dark' });
     await page.setViewportSize({ width: 360, height: 740 });
     await findsNothingSerious(page, 'dark, on a phone');
+    await page.getByRole('link', { name: 'System' }).click();
+    await page.locator('#rows').waitFor();
+    await assertNoOverlap(page, 'tables, on a phone');
     await askFromElsewhere(browser, url);
 
     // A gateway dies, and its tasks have another one.
@@ -411,6 +500,7 @@ async function test() {
     await without.ended;
     await logIn(browser);
     await showVisits(browser, nodes.gw2.address);
+    await showUnderAPath(browser);
     await runSite(browser);
   } finally {
     await browser.close();

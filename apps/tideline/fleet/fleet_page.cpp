@@ -46,8 +46,13 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
       ->type_name("ADDRESS|off");
   command
       .add_option("--dashboard-url,--page-url", arguments.url,
-                  "Public URL of the dashboard behind a reverse proxy, such as https://site.example.org")
+                  "Public URL of the dashboard behind a reverse proxy, such as https://site.example.org/tideline/")
       ->type_name("URL");
+  command
+      .add_option("--dashboard-embed", arguments.embedders,
+                  "Origins whose pages may show the dashboard in a frame, separated by commas, such as "
+                  "https://home.example.org:8123 (default: none)")
+      ->type_name("ORIGINS");
   command.add_flag("--dashboard-edit", arguments.edits,
                    "Draw zones on the dashboard and save them in the fleet file; beyond loopback this needs --login-file");
   const page::VisitRetention retention;
@@ -70,21 +75,19 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   const std::string& address = arguments.address;
   if (arguments.edits && address == "off")
     return Error{ErrorCode::kInvalidArgument, "--dashboard-edit needs the dashboard: remove --dashboard off"};
-  page::PublicUrl proxy;
-  if (!arguments.url.empty()) {
-    if (address == "off")
-      return Error{ErrorCode::kInvalidArgument,
-                   "[page] --dashboard-url (--page-url) needs the dashboard: remove --dashboard off"};
-    TIDELINE_TRY(proxy, page::parse_public_url(arguments.url));
-  }
+  if (!arguments.url.empty() && address == "off")
+    return Error{ErrorCode::kInvalidArgument, "[page] --dashboard-url (--page-url) needs the dashboard: remove --dashboard off"};
+  if (!arguments.embedders.empty() && address == "off")
+    return Error{ErrorCode::kInvalidArgument, "--dashboard-embed needs the dashboard: remove --dashboard off"};
+  TIDELINE_TRY(page::Exposure exposure, page::parse_exposure(arguments.url, arguments.embedders));
   if (address == "off") return std::unique_ptr<page::SitePage>();
   // "home" of site/home.yaml, and "site" of site/fleet.yaml.
   const std::filesystem::path path = std::filesystem::absolute(file);
   const std::string stem = path.stem().string(), folder = path.parent_path().filename().string();
   auto page = page::SitePage::open(
       address, {.name = stem == "fleet" && !folder.empty() ? folder : stem, .cluster = fleet.cluster, .time_scale = time_scale},
-      std::move(proxy), security, std::move(history));
-  if (!page && !(address.empty() && arguments.url.empty())) return page;
+      std::move(exposure), security, std::move(history));
+  if (!page && !(address.empty() && arguments.url.empty() && arguments.embedders.empty())) return page;
   if (!page) {
     log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();

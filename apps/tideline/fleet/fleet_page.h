@@ -17,6 +17,7 @@ namespace tideline::app {
 struct PageArguments {
   std::string address;                   // empty: the default one
   std::string url;                       // of a reverse proxy; empty: there is none
+  std::string embedders = {};            // --dashboard-embed
   http::SecurityFiles http;              // also for the recorder endpoints
   bool edits = false;                    // --dashboard-edit
   std::optional<int> history_days = {};  // 0: visits are not recorded

@@ -27,6 +27,8 @@ bool apply_stored_option(const std::string& flag, const std::string& value, cons
     if (page.address.empty()) page.address = value;
   } else if (flag == "dashboard-url") {
     if (is_on && page.url.empty()) page.url = value;
+  } else if (flag == "dashboard-embed") {
+    if (is_on && page.embedders.empty()) page.embedders = value;
   } else if (flag == "dashboard-edit") {
     page.edits_by_default = value == "true";
     return value == "true" || value == "false";
@@ -63,6 +65,7 @@ site::Texts options_to_store(PageArguments page) {
   // Switching the dashboard off holds for one run.
   site::Texts options{{"dashboard", page.address == "off" ? "" : page.address},
                       {"dashboard-url", page.url},
+                      {"dashboard-embed", page.embedders},
                       {"dashboard-edit", page.edits ? "true" : ""},
                       {"history-bytes", page.history_bytes.value_or("")},
                       {"history-days", page.history_days ? std::to_string(*page.history_days) : ""}};

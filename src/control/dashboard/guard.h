@@ -1,9 +1,11 @@
-// The dashboard's use of net/http/host_guard.h: unknown host names and other sites' pages are refused. Pure; thread-safe.
+// The dashboard's use of net/http/host_guard.h: unknown host names and other sites' pages are refused. Also the path behind a
+// proxy, and who may show the page in a frame. Pure; thread-safe.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/result.h"
 #include "net/http/host_guard.h"
@@ -11,14 +13,22 @@
 namespace tideline::page {
 
 using http::PublicUrl;
-// Of --dashboard-url.
-Result<PublicUrl> parse_public_url(std::string_view text);
+
+// How browsers reach the dashboard, other than directly.
+struct Exposure {
+  PublicUrl proxy = {};
+  std::string path = {};                    // at the proxy, such as "/tideline"; empty: the root
+  std::vector<std::string> embedders = {};  // the origins whose pages may show it in a frame
+};
+// Of --dashboard-url and --dashboard-embed, which separates origins by commas. Either may be empty.
+Result<Exposure> parse_exposure(std::string_view url, std::string_view embedders = {});
 
 // Why the request is refused; nothing: it is not.
 std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name,
                                               const PublicUrl& proxy = {}, const http::Security& security = {});
 
-// What every answer says to the browser: nothing from elsewhere is loaded, and nobody else may read, frame or keep it.
-http::Headers safe_headers();
+// What every answer says to the browser: nothing from elsewhere is loaded, nobody else may read or keep it, and only
+// `embedders` may frame it.
+http::Headers safe_headers(const std::vector<std::string>& embedders);
 
 }  // namespace tideline::page

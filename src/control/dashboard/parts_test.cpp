@@ -41,7 +41,7 @@ TEST(PageGuard, AnswersItsOwnPageAndNobodyElses) {
 }
 
 TEST(PageGuard, AnswersItsPublicUrlBehindAProxy) {
-  const PublicUrl proxy = parse_public_url("https://Site.example.org:443/").value();
+  const PublicUrl proxy = parse_exposure("https://Site.example.org:443/").value().proxy;
   // The proxy passes the browser's Host on, or sends its own.
   for (const char* host : {"site.example.org", "site.example.org:443", "127.0.0.1:7300"}) {
     EXPECT_FALSE(refuse_stranger(from(host), "127.0.0.1", proxy)) << host;
@@ -53,13 +53,32 @@ TEST(PageGuard, AnswersItsPublicUrlBehindAProxy) {
   EXPECT_TRUE(refuse_stranger(from("127.0.0.1:7300", "https://site.example.org"), "127.0.0.1"));
 }
 
-TEST(PageGuard, APublicUrlIsAnOriginAlone) {
-  EXPECT_EQ(parse_public_url("http://gateway.lan:8080").value().origin, "http://gateway.lan:8080");
-  EXPECT_EQ(parse_public_url("HTTP://[2001:db8::1]:80/").value().origin, "http://[2001:db8::1]");
-  for (const char* url : {"", "gateway.lan", "ftp://gateway.lan", "https://", "https://:8443", "https://a/tideline/",
-                          "https://a?b", "https://a:0", "https://a:70000", "https://a:", "https://[::1", "https://a b"})
-    EXPECT_FALSE(parse_public_url(url)) << url;
-  EXPECT_THAT(parse_public_url("https://me:secret@a").error().message, testing::Not(testing::HasSubstr("secret")));
+TEST(PageGuard, APublicUrlIsAnOriginAndAPath) {
+  EXPECT_EQ(parse_exposure("http://gateway.lan:8080").value().proxy.origin, "http://gateway.lan:8080");
+  EXPECT_EQ(parse_exposure("HTTP://[2001:db8::1]:80/").value().proxy.origin, "http://[2001:db8::1]");
+  EXPECT_EQ(parse_exposure("https://a/").value().path, "");
+  EXPECT_EQ(parse_exposure("https://a/tideline").value().path, "/tideline");
+  EXPECT_EQ(parse_exposure("https://a:8443/sites/Barn_2/").value().path, "/sites/Barn_2");
+  EXPECT_EQ(parse_exposure("https://a:8443/sites/Barn_2/").value().proxy.origin, "https://a:8443");
+  for (const char* path : {"//", "//b", "/b//", "/../b", "/b?c", "/b#c", "/b c", "/b\r\nc", "/sensors", "/visits/all/"})
+    EXPECT_FALSE(parse_exposure(std::string("https://a") + path)) << path;
+  for (const char* url : {"gateway.lan", "ftp://gateway.lan", "https://", "https://:8443", "https://a?b", "https://a:0",
+                          "https://a:70000", "https://a:", "https://[::1", "https://a b"})
+    EXPECT_FALSE(parse_exposure(url)) << url;
+  for (const char* url : {"https://me:secret@a", "https://me:secret/1@a"})
+    EXPECT_THAT(parse_exposure(url).error().message, testing::Not(testing::HasSubstr("secret")));
+}
+
+TEST(PageGuard, OnlyTheNamedOriginsMayFrameIt) {
+  const auto policy = [](const char* origins) {
+    return safe_headers(parse_exposure("", origins).value().embedders).at(0).second;
+  };
+  EXPECT_THAT(policy(""), testing::EndsWith("; frame-ancestors 'none'"));
+  EXPECT_THAT(policy("https://home.example.org:443/, http://192.0.2.7:8123"),
+              testing::EndsWith("; frame-ancestors https://home.example.org http://192.0.2.7:8123"));
+  for (const char* origins : {"*", "https://*", "https://*.example.org", "home.example.org", "https://a/b", "https://a;b", ",",
+                              "https://a https://b", "http://[::1]:8123", "https://me:secret@a"})
+    EXPECT_FALSE(parse_exposure("", origins)) << origins;
 }
 
 json random_document(std::mt19937& random, int depth) {

@@ -69,13 +69,13 @@ class PageWatcher final : public EventWatcher {
 
 }  // namespace
 
-Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, ShownSite site, PublicUrl proxy,
+Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, ShownSite site, Exposure exposure,
                                                  http::Security security, std::optional<HistorySettings> history) {
   Address wanted{.host = "127.0.0.1", .port = kDefaultPort};
   if (!address.empty()) {
     TIDELINE_TRY(wanted, parse_address(address));
   }
-  std::unique_ptr<SitePage> page(new SitePage(std::move(site), std::move(proxy), std::move(security)));
+  std::unique_ptr<SitePage> page(new SitePage(std::move(site), std::move(exposure), std::move(security)));
   if (history && !history->file.empty())
     page->sensor_history_.emplace(std::filesystem::path(history->file).replace_extension(".sensors").string(), *page->sensors_);
   if (history) page->history_ = std::make_shared<VisitHistory>(std::move(*history));
@@ -123,7 +123,7 @@ void SitePage::tell(const std::vector<std::string>& events) {
 }
 
 Status SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
-  if (!security_.authenticator && !(is_loopback(address()) && proxy_.origin.empty()))
+  if (!security_.authenticator && !(is_loopback(address()) && exposure_.proxy.origin.empty()))
     return Error{ErrorCode::kInvalidArgument, "editing zones beyond loopback or through a proxy needs a login: add --login-file"};
   const std::lock_guard lock(mutex_);
   editor_ = std::move(editor);
@@ -223,10 +223,22 @@ const SharedText& SitePage::whole() {
 }
 
 Response SitePage::answer(const http::Request& request, std::string_view own_name) {
-  auto refused = refuse_stranger(request, own_name, proxy_, security_);
-  Response response = refused ? std::move(*refused) : answer_known(request);
-  for (auto& header : safe_headers()) response.headers.push_back(std::move(header));
+  auto refused = refuse_stranger(request, own_name, exposure_.proxy, security_);
+  Response response = refused ? std::move(*refused) : answer_below_path(request);
+  for (auto& header : safe_headers(exposure_.embedders)) response.headers.push_back(std::move(header));
   return response;
+}
+
+// Some proxies remove their path from a request, and others pass it on.
+Response SitePage::answer_below_path(const http::Request& request) {
+  const std::string& prefix = exposure_.path;
+  if (prefix.empty()) return answer_known(request);
+  // The page's addresses are relative, so its own must end with a slash.
+  if (request.path == prefix) return {.status = 308, .type = "text/plain", .body = "", .headers = {{"Location", prefix + "/"}}};
+  if (!request.path.starts_with(prefix + "/")) return answer_known(request);
+  http::Request inner = request;
+  inner.path.erase(0, prefix.size());
+  return answer_known(inner);
 }
 
 Response SitePage::answer_known(const http::Request& request) {

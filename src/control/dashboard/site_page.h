@@ -46,9 +46,9 @@ class SitePage {
  public:
   // `address`: as parse_address() has it. Empty: loopback at kDefaultPort, or the next port that is free and no node of the
   // site's. kOverloaded when the address that was asked for is taken.
-  // `proxy`: where browsers open the page, if it is behind a reverse proxy. `history`: none: visits are not recorded.
+  // `history`: none: visits are not recorded.
   // Sensors are kept beside its file, with the extension .sensors.
-  static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site, PublicUrl proxy = {},
+  static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site, Exposure exposure = {},
                                                 http::Security security = {}, std::optional<HistorySettings> history = {});
   ~SitePage();
   SitePage(const SitePage&) = delete;
@@ -74,8 +74,8 @@ class SitePage {
   [[nodiscard]] std::shared_ptr<void> show(Source source);
 
  private:
-  SitePage(ShownSite site, PublicUrl proxy, http::Security security)
-      : site_(std::move(site)), proxy_(std::move(proxy)), security_(std::move(security)) {}
+  SitePage(ShownSite site, Exposure exposure, http::Security security)
+      : site_(std::move(site)), exposure_(std::move(exposure)), security_(std::move(security)) {}
   void watch();
   // With mutex_:
   void look();
@@ -83,6 +83,7 @@ class SitePage {
   const http::SharedText& whole();
 
   http::Response answer(const http::Request& request, std::string_view own_name);
+  http::Response answer_below_path(const http::Request& request);
   http::Response answer_known(const http::Request& request);
   http::Response scrape();
   http::Response follow();
@@ -90,7 +91,7 @@ class SitePage {
   http::Response edit_zone(const http::Request& request);
 
   ShownSite site_;  // guarded by mutex_
-  const PublicUrl proxy_;
+  const Exposure exposure_;
   const http::Security security_;
   const std::shared_ptr<NewestAnswers> answers_ = std::make_shared<NewestAnswers>();
   const std::shared_ptr<SensorBoard> sensors_ = std::make_shared<SensorBoard>();

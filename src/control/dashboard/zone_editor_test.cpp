@@ -37,7 +37,7 @@ TEST(ZoneEdit, KeepsOtherKeysAndRefusesConflicts) {
 
 TEST(ZoneEdit, NeedsALoginBehindAProxy) {
   EXPECT_TRUE((*SitePage::open("127.0.0.1:0", {}))->allow_edits({}));
-  EXPECT_FALSE((*SitePage::open("127.0.0.1:0", {}, *parse_public_url("https://site.example.org")))->allow_edits({}));
+  EXPECT_FALSE((*SitePage::open("127.0.0.1:0", {}, *parse_exposure("https://site.example.org")))->allow_edits({}));
 }
 
 }  // namespace

@@ -129,7 +129,7 @@ function update(figure, answer, zones) {
   image.hidden = answer.picture === undefined;
   if (image.hidden) return showIt();
   image.addEventListener('load', showIt);
-  image.src = `/picture/${answer.picture}`;
+  image.src = `picture/${answer.picture}`;
 }
 
 /** @param {Element} figure @param {Answer} answer @param {HTMLImageElement} image @param {Zones} zones */

@@ -30,6 +30,16 @@ export function svg(tag, attributes = {}, ...children) {
   return element;
 }
 
+/**
+ * The address of `path` beside the page, which may be under a proxy's path. It is absolute, because fetch() refuses a relative
+ * address if the page's own contains a login.
+ * @param {string} path
+ * @returns {URL}
+ */
+export function endpoint(path) {
+  return new URL(path, location.origin + location.pathname);
+}
+
 /** @param {Element} element @param {Attributes} attributes */
 export function set(element, attributes) {
   for (const [name, value] of Object.entries(attributes)) {

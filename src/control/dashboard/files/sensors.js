@@ -1,5 +1,5 @@
 // A row for each sensor, with its curves, thresholds and past alerts. The server puts those that need attention first.
-import { byId, el, keep, many, moment, say, set, stay, svg } from './dom.js';
+import { byId, el, endpoint, keep, many, moment, say, set, stay, svg } from './dom.js';
 
 /**
  * @typedef {import('./state.js').Sensor} Sensor
@@ -117,7 +117,7 @@ async function load() {
   nextLoad = Infinity;
   const find = /** @type {HTMLInputElement} */ (byId('sensor-filter')).value.trim();
   /** @type {{sensors?: Sensor[], matches: number}} */
-  const reply = await fetch(`${location.origin}/sensors?${new URLSearchParams({ find })}`, { signal: AbortSignal.timeout(30_000) })
+  const reply = await fetch(endpoint(`sensors?${new URLSearchParams({ find })}`), { signal: AbortSignal.timeout(30_000) })
     .then((response) => response.json())
     .catch(() => ({}));
   if (request !== requests) return;

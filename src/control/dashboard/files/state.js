@@ -137,7 +137,7 @@ export function follow(show, tell) {
   /** @type {Site | null} */
   let site = null;
   const open = () => {
-    source = new EventSource('/events');
+    source = new EventSource('events');
     source.addEventListener('state', (event) => {
       site = JSON.parse(event.data);
       tell('');

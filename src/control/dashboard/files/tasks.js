@@ -210,14 +210,14 @@ function rateOf({ tasks }, part_s) {
   return hasPast ? `${rate(requests / parts / part_s).replace(/\/.*/, '')} of ${rate(said)}` : `of ${rate(said)}`;
 }
 
-/** @param {Row} row @returns {string} "4.7/s on time, 3/s guaranteed" */
+/** @param {Row} row @returns {string} "4.7/s on time, 3/s guaranteed", in two lines */
 function guaranteeOf({ tasks }) {
   const total = (/** @type {(task: SiteTask) => number} */ of) => tasks.reduce((sum, { task }) => sum + of(task), 0);
   const text = (/** @type {number} */ hz) => (hz > 0 ? rate(hz) : 'none');
   const guaranteed = `${text(total((task) => task.guaranteed_rate_hz))} guaranteed`;
   // Ten seconds say nothing about rare requests.
   if (total((task) => task.rate_hz) < 0.5) return guaranteed;
-  return `${text(total((task) => task.achieved_rate_hz))} on time, ${guaranteed}`;
+  return `${text(total((task) => task.achieved_rate_hz))} on time,\n${guaranteed}`;
 }
 
 /** The newest part in which something was answered. @param {SiteTask} task @returns {import('./state.js').Part | undefined} */

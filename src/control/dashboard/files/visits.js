@@ -1,5 +1,5 @@
 // Past visits with their snapshots, the newest first.
-import { byId, el, keep, many, moment, plain, say, stay } from './dom.js';
+import { byId, el, endpoint, keep, many, moment, plain, say, stay } from './dom.js';
 
 /**
  * @typedef {import('./state.js').Site} Site
@@ -48,7 +48,7 @@ function update(item, visit) {
   item.setAttribute('data-version', version);
   const title = visit.zone === 'frame' ? visit.label : `${visit.label} in ${visit.zone}`;
   const start = new Date(visit.start_ms);
-  const address = `/visits/${visit.number}/snapshot?at=${visit.snapshot_ms}`;
+  const address = `visits/${visit.number}/snapshot?at=${visit.snapshot_ms}`;
   const snapshot =
     visit.snapshot_ms === undefined
       ? el('div', { class: 'snapshot muted' }, 'No snapshot')
@@ -82,7 +82,7 @@ async function load() {
   const request = ++requests;
   const parameters = query();
   /** @type {{visits?: Visit[], more?: boolean, error?: string}} */
-  const reply = await fetch(`${location.origin}/visits?${parameters}`)
+  const reply = await fetch(endpoint(`visits?${parameters}`))
     .then((response) => response.json())
     .catch(() => ({ error: 'no connection' }));
   if (request !== requests) return;

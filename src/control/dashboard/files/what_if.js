@@ -1,5 +1,5 @@
 // What if: three sliders, and what the planner says to them.
-import { byId, digits, el, keep, many, plain, rate, say, some } from './dom.js';
+import { byId, digits, el, endpoint, keep, many, plain, rate, say, some } from './dom.js';
 import { groupOf } from './tasks.js';
 
 /**
@@ -100,8 +100,7 @@ async function ask() {
   }
   isAsking = true;
   try {
-    // fetch() refuses a relative address if the page's own contains a login.
-    const response = await fetch(`${location.origin}/what-if`, {
+    const response = await fetch(endpoint('what-if'), {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify(question),

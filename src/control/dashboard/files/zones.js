@@ -1,5 +1,5 @@
 // The zone editor: one polygon at a time on a still frame, by mouse, touch or keyboard.
-import { byId, el, keep, plain, say, set, svg } from './dom.js';
+import { byId, el, endpoint, keep, plain, say, set, svg } from './dom.js';
 
 /** @typedef {[number, number]} Point from 0 to 1 */
 
@@ -117,7 +117,7 @@ async function save(polygon) {
   isSaving = true;
   tell('Saving.');
   try {
-    const response = await fetch(`${location.origin}/zones`, {
+    const response = await fetch(endpoint('zones'), {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify({ task, zone, before: zones.get(zone) ?? [], points: polygon }),
