@@ -76,6 +76,8 @@ test-full: test-all
 	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
 	@build/third_party/tritonclient/bin/python -B bench/large/goals.py --only segment trained tight
 	@tests/serve/run_kserve
+	@tools/setup ntfy
+	@/usr/bin/python3 -B tests/alerts/ntfy_test.py
 	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test[.]"
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run

@@ -183,6 +183,8 @@ class Reader(contextlib.ExitStack):
         command = self.start(line)
         if server := re.match(r"tideline (?:node|detector|serve) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
             self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
+        elif server := re.match(r"ntfy serve .*--listen-http ([\d.]+):(\d+)", line):
+            self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
         elif cluster := re.match(r"tideline local up .*--out (\S+)", line):
             # It must remove its network namespaces itself.
             self.callback(lambda: (command.process.terminate(), command.process.wait(TIMEOUT_S)))

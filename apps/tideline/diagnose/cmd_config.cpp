@@ -276,6 +276,8 @@ Json to_json(const answers::AnswerFilter& filter) {
   Json json{{"classes", filter.classes}, {"score", filter.score}, {"changes", filter.changes}};
   if (filter.visits) json["visits"] = true;
   if (!filter.zones.empty()) json["zones"] = filter.zones;
+  if (!filter.hours.empty()) json["hours"] = answers::hours_texts(filter.hours);
+  if (filter.cooldown_ms > 0) json["cooldown_ms"] = filter.cooldown_ms;
   return json;
 }
 

@@ -126,7 +126,7 @@ TEST_F(SitePageTest, AnswersItsOwnPageAlone) {
   const std::string page = get(*page_, "GET /");
   EXPECT_THAT(page, testing::AllOf(StartsWith("HTTP/1.1 200"),
                                    HasSubstr("Content-Security-Policy: default-src 'none'; script-src 'self'"),
-                                   HasSubstr("<script type=\"module\" src=\"/page.js\">")));
+                                   HasSubstr("<script type=\"module\" src=\"page.js\">")));
   EXPECT_THAT(get(*page_, "GET /page.js"), HasSubstr("text/javascript"));
   for (const char* line : {"GET /", "GET /state", "GET /events", "POST /what-if"})
     EXPECT_THAT(get(*page_, line, "", "Origin: http://example.org\r\n"), StartsWith("HTTP/1.1 403")) << line;

@@ -33,9 +33,10 @@ constexpr std::string_view kNodeKeys[]{"name", "tier", "address", "threads", "wo
 constexpr std::string_view kLinkKeys[]{"from", "to", "bandwidth", "bandwidth_back", "rtt", "address", "metered", "shared"};
 constexpr std::string_view kModelKeys[]{"name", "url", "sha256", "token_file", "ca", "config", "files", "input"};
 constexpr std::string_view kFileKeys[]{"name", "url", "sha256", "token_file", "ca"};
-constexpr std::string_view kSinkKeys[]{
-    "mqtt",  "post",    "node_sink", "topic", "picture",    "home_assistant", "version",     "user", "ca",       "classes",
-    "score", "changes", "visits",    "zones", "token_file", "password_file",  "certificate", "key",  "client_id"};
+constexpr std::string_view kSinkKeys[]{"mqtt",      "post",  "node_sink",  "topic",         "picture",     "home_assistant",
+                                       "version",   "user",  "ca",         "classes",       "score",       "changes",
+                                       "visits",    "zones", "token_file", "password_file", "certificate", "key",
+                                       "client_id", "hours", "cooldown",   "format"};
 constexpr std::string_view kNodeCameraKeys[]{"camera", "node_source", "video", "key_frames"};
 constexpr std::string_view kAddressKeys[]{"address", "timeout", "user", "password_file"};
 constexpr std::string_view kReadingKeys[]{"mqtt",    "topic", "fields",      "user",      "password_file", "ca",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <filesystem>
 #include <optional>
 
@@ -30,6 +31,8 @@ constexpr std::string_view kTlsScheme = "mqtts://";
 // Signed tokens reach several kilobytes, and twice that in UTF-16.
 constexpr Bytes kSecretFileBytesMax = 64 << 10;
 constexpr Bytes kPicturesBytesLeast = 1'000'000;
+// A restart ends a cooldown, so a longer one would promise too much.
+constexpr std::chrono::hours kCooldownMax{24};
 
 constexpr std::string_view kPlaces = "file, command, mqtt, post or pictures";
 constexpr std::string_view kBrokerLogin =
@@ -136,6 +139,28 @@ Status read_post(YamlMap& map, const YamlNode& post, AnswerSink& sink) {
   TIDELINE_CHECK_OK(check_written_address(post, sink));
   TIDELINE_CHECK_OK(read_credentials(map, sink));
   TIDELINE_TRY(sink.token_file, map.optional("token_file").text_or(""));
+  TIDELINE_TRY(sink.picture, map.optional("picture").boolean_or(false));
+  const YamlNode format = map.optional("format");
+  TIDELINE_TRY(const std::string name, format.text_or("json"));
+  if (name != "json" && name != "ntfy") return format.error("expected json or ntfy");
+  sink.is_ntfy = name == "ntfy";
+  return {};
+}
+
+// Exact, and as a person would write it.
+std::string cooldown_text(std::int64_t ms) {
+  if (ms % 60'000 == 0) return fmt::format("{}min", ms / 60'000);
+  return ms % 1'000 == 0 ? fmt::format("{}s", ms / 1'000) : fmt::format("{}ms", ms);
+}
+
+Status read_alert_times(YamlMap& map, AnswerFilter& filter) {
+  TIDELINE_TRY(filter.hours, read_hours(map.optional("hours")));
+  const YamlNode cooldown = map.optional("cooldown");
+  if (!cooldown.present()) return {};
+  const Result<Millis> time = cooldown.duration_or(Millis(0));
+  if (!time || *time < Millis(1) || *time > kCooldownMax)
+    return cooldown.error("expected a duration from 1ms to 24h, such as 30s or 5min");
+  filter.cooldown_ms = std::llround(time->count());
   return {};
 }
 
@@ -222,6 +247,8 @@ std::vector<std::string> filter_keys(const AnswerFilter& filter) {
   if (filter.changes) keys.emplace_back("changes: true");
   if (filter.visits) keys.emplace_back("visits: true");
   add_list("zones", filter.zones);
+  add_list("hours", hours_texts(filter.hours));
+  if (filter.cooldown_ms > 0) keys.push_back("cooldown: " + cooldown_text(filter.cooldown_ms));
   return keys;
 }
 
@@ -233,6 +260,10 @@ Result<std::optional<NodeSink>> read_node_sink(const YamlNode& node) {
   TIDELINE_TRY(sink.name, name.text());
   if (!is_name(sink.name))
     return name.error(fmt::format("expected a name from the node's file of sinks (`tideline node --sinks`): {}", kNameRule));
+  for (const char* key : {"hours", "cooldown", "picture"})
+    if (const YamlNode own = map.optional(key); own.present())
+      return own.error(fmt::format(
+          "a task cannot set `{}` for a node's sink: write it, and the other filters, in that node's file of sinks", key));
   TIDELINE_CHECK_OK(read_filter(map, sink.filter));
   TIDELINE_CHECK_OK(map.finish());
   return std::optional(std::move(sink));
@@ -286,6 +317,7 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node) {
   if (sink.kind == AnswerSink::Kind::kPost) TIDELINE_CHECK_OK(read_post(map, *place, sink));
   if (sink.kind == AnswerSink::Kind::kPictures) TIDELINE_CHECK_OK(read_pictures(map, sink));
   TIDELINE_CHECK_OK(read_filter(map, sink.filter));
+  TIDELINE_CHECK_OK(read_alert_times(map, sink.filter));
   TIDELINE_CHECK_OK(map.finish());
   return sink;
 }

@@ -9,6 +9,7 @@
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "core/base/yaml.h"
+#include "core/endpoints/hours.h"
 
 namespace tideline::answers {
 
@@ -19,6 +20,8 @@ struct AnswerFilter {
   bool changes = false;                 // only when what is seen changed (event_filter.h)
   bool visits = false;                  // enters and leaves instead of the results of frames
   std::vector<std::string> zones = {};  // only objects in these
+  std::vector<DailyPeriod> hours = {};  // empty: the whole day
+  std::int64_t cooldown_ms = 0;         // the least time between two alerts of one class; 0: none
 
   bool needs_tracking() const { return visits || !zones.empty(); }
   bool operator==(const AnswerFilter&) const = default;
@@ -47,9 +50,11 @@ struct AnswerSink {
   std::string certificate_file = {};  // the client's, with its chain; empty: none
   std::string key_file = {};
   std::string client_id = {};   // empty: generated
-  bool picture = false;         // the marked picture stands on TOPIC/picture
+  bool picture = false;         // the marked picture stands on TOPIC/picture; of HTTP, it is in the request
   bool home_assistant = false;  // it finds the tasks by itself (task_states.h)
   bool is_mqtt5 = false;
+  // Of HTTP:
+  bool is_ntfy = false;  // `format: ntfy`: a message for people instead of JSON
   // Of pictures: the oldest go.
   Bytes bytes_max = 1'000'000'000;
   AnswerFilter filter;
@@ -66,9 +71,9 @@ struct NodeSink {
   bool operator==(const NodeSink&) const = default;
 };
 
-// The keys `classes`, `score`, `changes`, `visits` and `zones` of an entry.
+// The keys `classes`, `score`, `changes`, `visits` and `zones` of an entry: those that a task may add to a node's sink.
 Status read_filter(YamlMap& map, AnswerFilter& filter);
-// The inverse: "key: value" for each key that is set.
+// "key: value" for each key that is set, also `hours` and `cooldown`.
 std::vector<std::string> filter_keys(const AnswerFilter& filter);
 
 // {node_sink: alarm, classes: [person]}; nothing for an entry without the key `node_sink`.

@@ -107,8 +107,7 @@ Status NodeSinks::add_sink(EventSource& source, const std::string& name, const a
   source.sinks.push_back(sink);
   if (filter != answers::AnswerFilter{}) source.sinks.back().filter = filter;
   source.added_filters.push_back(std::make_shared<answers::EventFilter>(filter));
-  source.added_filters.back()->remember_in(changes_->memory(fmt::format(
-      "{} {} {}{}", name, fmt::join(filter.classes, ","), fmt::join(filter.zones, ","), filter.zones.empty() ? "" : " ")));
+  source.added_filters.back()->remember_in(changes_->memory(answers::memory_prefix(name, filter)));
   return {};
 }
 

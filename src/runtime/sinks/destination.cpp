@@ -68,6 +68,8 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
       what = url.resource;
       if (user.empty()) user = url.user;
     }
+    // An entry without `picture` must never share the queue of one that has it.
+    if (sink.picture || sink.is_ntfy) user = fmt::format("{}\n{}\n{}", user, sink.picture, sink.is_ntfy);
   }
   // Only where they are set, so that the spools of other sinks keep their names.
   if (sink.is_mqtts || !sink.certificate_file.empty() || !sink.client_id.empty())

@@ -14,8 +14,8 @@ struct Destination {
   // A hash of where events end up: the kind, and the path, the command, the broker with its topic, or the URL without user and
   // password. Position, filter and credentials are no part of it.
   std::string key;
-  // A hash of how it is reached: user, secret files, certificates and protocol version. One URL with two tokens may be two
-  // receivers. Passwords themselves are no part of it.
+  // A hash of how it is reached: user, secret files, certificates, protocol version and a webhook's format. One URL with two
+  // tokens may be two receivers. Passwords themselves are no part of it.
   std::string access;
   bool operator==(const Destination&) const = default;
 };

@@ -4,6 +4,9 @@
 #include <algorithm>
 #include <cmath>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 namespace tideline::answers {
 namespace {
 
@@ -55,7 +58,30 @@ bool remove_unwanted(const AnswerFilter& filter, bool has_zones, ModelResult& re
   return removed > 0;
 }
 
+std::string stream_of(const Event& event) {
+  return event.task + '/' + event.source + (event.sensor.empty() ? "" : '/' + event.sensor);
+}
+
+bool selects_content(const AnswerFilter& filter) {
+  return !filter.classes.empty() || filter.score > 0 || filter.changes || filter.needs_tracking();
+}
+
+void remove_unwanted_alerts(const AnswerFilter& filter, Counts& alerts) {
+  std::erase_if(alerts, [&](const auto& alert) { return !is_wanted(filter, {.label = alert.first}); });
+}
+
 }  // namespace
+
+bool Cooldowns::admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms, std::int64_t cooldown_ms) {
+  std::map<std::string, std::int64_t>& reported = reported_ms_[stream];
+  // A clock that is set back must not silence the sink until it has caught up. Results may overtake each other by a little.
+  std::erase_if(reported, [&](const auto& last) {
+    return taken_ms - last.second >= cooldown_ms || taken_ms - last.second <= -kGoneAfterMs;
+  });
+  if (std::ranges::all_of(seen, [&](const auto& each) { return reported.contains(each.first); })) return false;
+  for (const auto& [name, count] : seen) reported[name] = taken_ms;
+  return true;
+}
 
 std::int64_t FrameClock::advance(std::int64_t taken_ms, SteadyTime arrived) {
   if (taken_ms_) {
@@ -104,7 +130,7 @@ bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms, SteadyTime 
 }
 
 bool EventFilter::has_changed(const Event& event, const Counts& seen, SteadyTime arrived) {
-  const std::string stream = event.task + '/' + event.source + (event.sensor.empty() ? "" : '/' + event.sensor);
+  const std::string stream = stream_of(event);
   auto changes = changes_.find(stream);
   if (changes == changes_.end()) changes = changes_.emplace(stream, memory_ ? memory_->load(stream) : Counts()).first;
   // The speed at which a video is read must not change its gaps.
@@ -114,16 +140,45 @@ bool EventFilter::has_changed(const Event& event, const Counts& seen, SteadyTime
   return true;
 }
 
+// Otherwise tonight's first visitor would be no change against the last one of this morning.
+void EventFilter::forget_changes(const Event& event) {
+  const std::string stream = stream_of(event);
+  changes_.erase(stream);
+  if (memory_) memory_->store(stream, {});
+}
+
+// REQUIRES: select() has returned the event.
+bool EventFilter::is_alert_due(const Event& event) {
+  if (event.visit)
+    return event.visit->type == Visit::Type::kEnter &&
+           cooldowns_.admit(stream_of(event) + ' ' + event.visit->zone, {{event.visit->label, 1}}, event.taken_ms,
+                            filter_.cooldown_ms);
+  std::optional<Counts> seen = counts_of(event);
+  if (seen && std::holds_alternative<OutputArrays>(*event.result)) remove_unwanted_alerts(filter_, *seen);
+  // Numbers without thresholds count as one class.
+  return cooldowns_.admit(stream_of(event), seen.value_or(Counts{{"", 1}}), event.taken_ms, filter_.cooldown_ms);
+}
+
 std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
   if (filter_ == AnswerFilter{}) return event;
+  if (!event.visit && !is_within(filter_.hours, event.taken_ms)) {
+    if (filter_.changes) forget_changes(event);
+    return std::nullopt;
+  }
+  std::optional<Event> selected = select(std::move(event), arrived);
+  if (selected && filter_.cooldown_ms > 0 && !is_alert_due(*selected)) return std::nullopt;
+  return selected;
+}
+
+std::optional<Event> EventFilter::select(Event event, SteadyTime arrived) {
   if (event.visit) return pass_visit(filter_, std::move(event));
   if (filter_.visits) return std::nullopt;
-  if (!event.result) return event;
+  if (!event.result || !selects_content(filter_)) return event;
   if (!filter_.zones.empty() && boxes_of(*event.result) == nullptr) return std::nullopt;
   if (std::holds_alternative<OutputArrays>(*event.result)) {
     std::optional<Counts> alerts = counts_of(event);
     if (!alerts || (filter_.classes.empty() && !filter_.changes)) return event;
-    std::erase_if(*alerts, [&](const auto& alert) { return !is_wanted(filter_, {.label = alert.first}); });
+    remove_unwanted_alerts(filter_, *alerts);
     return (filter_.changes ? has_changed(event, *alerts, arrived) : !alerts->empty()) ? std::optional(std::move(event))
                                                                                        : std::nullopt;
   }
@@ -144,6 +199,14 @@ std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
   return event;
 }
 
+// Stored files have these keys, so a filter without zones or hours must keep its text.
+std::string memory_prefix(const std::string& sink, const AnswerFilter& filter) {
+  std::string prefix = fmt::format("{} {} ", sink, fmt::join(filter.classes, ","));
+  for (const std::vector<std::string>& names : {filter.zones, hours_texts(filter.hours)})
+    if (!names.empty()) prefix += fmt::format("{} ", fmt::join(names, ","));
+  return prefix;
+}
+
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones) {
   std::erase_if(zones, [&](const ZoneObjects& zone) { return !wants_zone(filter, zone.zone); });
   for (ZoneObjects& zone : zones)
@@ -152,7 +215,7 @@ std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<
 }
 
 bool wants_visit(const AnswerFilter& filter, const Visit& visit) {
-  return wants_zone(filter, visit.zone) &&
+  return wants_zone(filter, visit.zone) && is_within(filter.hours, visit.start_ms) &&
          std::ranges::any_of(visit.labels, [&](const ScoredClass& label) { return is_wanted_visitor(filter, label); });
 }
 

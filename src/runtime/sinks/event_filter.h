@@ -1,4 +1,4 @@
-// Which events a sink gets: by class, score and zone; all frames, changes, or visits.
+// Which events a sink gets: by class, score, zone and time of day; all frames, changes, or visits; and how often.
 //
 // Not thread-safe. Each entry of the configuration has its own filter, because a change is one against what that entry reported.
 #pragma once
@@ -55,6 +55,17 @@ class Changes {
   std::optional<std::int64_t> before_ms_;  // the previous frame
 };
 
+// When each class of each source was last reported.
+class Cooldowns {
+ public:
+  // Whether one of `seen` has not been reported for `cooldown_ms`. If so, all of them count as reported now. Times are capture
+  // times, so a backlog that arrives in a burst gives the alerts that it would have given live.
+  bool admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms, std::int64_t cooldown_ms);
+
+ private:
+  std::map<std::string, std::map<std::string, std::int64_t>> reported_ms_;  // by stream, then by class
+};
+
 class EventFilter {
  public:
   // Keeps the last reported change of each "TASK/SOURCE" across restarts.
@@ -67,16 +78,23 @@ class EventFilter {
   void remember_in(Memory memory) { memory_ = std::move(memory); }
 
   // The event without the detections that are not wanted; nothing if the event is dropped. Of numeric results, the alerts count
-  // as classes; those without thresholds always pass.
+  // as classes; those without thresholds always pass. With a cooldown only events that show something pass, so no leaves.
   std::optional<Event> pass(Event event, SteadyTime arrived = std::chrono::steady_clock::now());
 
  private:
+  std::optional<Event> select(Event event, SteadyTime arrived);
   bool has_changed(const Event& event, const Counts& seen, SteadyTime arrived);
+  void forget_changes(const Event& event);
+  bool is_alert_due(const Event& event);
 
   const AnswerFilter filter_;
   std::optional<Memory> memory_;
   std::map<std::string, Changes> changes_;  // by "TASK/SOURCE"
+  Cooldowns cooldowns_;
 };
+
+// The prefix of a filter's keys in a FilterState. Entries of one `sink` may watch different classes, zones or hours of one task.
+std::string memory_prefix(const std::string& sink, const AnswerFilter& filter);
 
 // Nothing for numbers without thresholds, or an event without its result.
 std::optional<Counts> counts_of(const Event& event);
@@ -84,7 +102,7 @@ Counts counts_of(const ZoneObjects& zone);
 
 // The zones and objects that the filter selects.
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones);
-// Whether the filter selects the visit as it is known so far.
+// Whether the filter selects the visit as it is known so far. Its start decides about `hours`, so an enter keeps its leave.
 bool wants_visit(const AnswerFilter& filter, const Visit& visit);
 
 }  // namespace tideline::answers

@@ -20,6 +20,10 @@ constexpr std::chrono::milliseconds kSpoolDelay{250};
 constexpr std::chrono::seconds kEmptySpoolKept{10};
 // What an entry costs beside its line and its picture.
 constexpr std::uint64_t kEntryOverheadBytes = 300;
+// In a batch of a sink with a spool. Delivery needs some events behind the first one as probes.
+constexpr std::size_t kBatchPicturesMax = 5;
+
+std::uint64_t picture_bytes(const Event& event) { return event.picture ? event.picture->size() : 0; }
 
 }  // namespace
 
@@ -39,7 +43,7 @@ EventQueue::~EventQueue() {
 void EventQueue::push(Event event, std::uint64_t sequence) {
   auto entry = std::make_shared<Entry>(std::move(event));
   entry->sequence_ = entry->pushed_as_ = sequence;
-  entry->bytes_ = kEntryOverheadBytes + entry->event.line.size() + (entry->event.picture ? entry->event.picture->size() : 0);
+  entry->bytes_ = kEntryOverheadBytes + entry->event.line.size() + picture_bytes(entry->event);
   entry->queued_at_ = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   if (is_closed_) {
@@ -68,12 +72,13 @@ EventQueue::Entries EventQueue::peek(std::chrono::milliseconds timeout) {
                             [this] { return is_woken_ || !loaded_.empty() || (unloaded_ == 0 && !memory_.empty()); });
   is_woken_ = false;
   Entries entries;
+  std::size_t pictures_left = spool_path_.empty() ? 1 : kBatchPicturesMax;
   const auto take_from = [&](const std::deque<std::shared_ptr<Entry>>& part) {
-    for (auto entry = part.begin(); entry != part.end() && entries.size() < kBatchMax; ++entry) {
+    for (auto entry = part.begin(); entry != part.end() && entries.size() < kBatchMax && pictures_left > 0; ++entry) {
       (*entry)->is_peeked_ = true;
       entries.push_back(*entry);
       // Pictures are large, and what has been peeked cannot be dropped.
-      if ((*entry)->event.picture) break;
+      if ((*entry)->event.picture) --pictures_left;
     }
   };
   take_from(loaded_);
@@ -234,12 +239,16 @@ Status EventQueue::write(bool is_last) {
 
 // Moves entries from the front of memory_ to where they belong now. REQUIRES: mutex_ is held.
 void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) {
+  std::uint64_t pictures = 0;
+  for (const auto& entry : loaded_) pictures += picture_bytes(entry->event);
   for (const auto& entry : entries) {
     entry->row_ = first_row++;
     entry->sequence_ = 0;
     memory_bytes_ -= std::exchange(entry->bytes_, 0);
     if (!entry->is_removed_) memory_.pop_front();
-    if (unloaded_ > 0 || (!entry->is_peeked_ && loaded_.size() >= kBatchMax)) {
+    const std::uint64_t picture = picture_bytes(entry->event);
+    const bool is_full = loaded_.size() >= kBatchMax || (picture > 0 && pictures + picture > limits_.spooled_picture_bytes);
+    if (unloaded_ > 0 || (!entry->is_peeked_ && is_full)) {
       ++unloaded_;
       unloaded_sequences_.push_back(entry->pushed_as_);
       continue;
@@ -249,6 +258,7 @@ void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) 
       removed_rows_.push_back(entry->row_);
     } else {
       loaded_.push_back(entry);
+      pictures += picture;
     }
   }
 }

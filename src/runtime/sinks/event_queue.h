@@ -30,6 +30,8 @@ namespace tideline::answers {
 struct QueueLimits {
   std::uint64_t spool_events = 100'000;     // some hours of a site, and some 100 MB
   std::uint64_t memory_bytes = 64'000'000;  // about as many events, or some hundred pictures
+  // A spool stores no pictures, so those of spooled events stay in memory. Past this limit later events lose only their picture.
+  std::uint64_t spooled_picture_bytes = 32'000'000;
 };
 
 class EventQueue {

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
@@ -37,6 +36,9 @@ DeliverySettings delivery_settings(bool is_site, bool has_spool) {
 bool needs_spool(const AnswerSink& sink, bool is_site) {
   return sink.kind != AnswerSink::Kind::kPictures && (is_site || sink.kind != AnswerSink::Kind::kFile || sink.target != "-");
 }
+
+// A broker gets only the newest picture, through Sink::observe().
+bool queues_pictures(const AnswerSink& sink) { return sink.wants_pictures() && sink.kind != AnswerSink::Kind::kMqtt; }
 
 class DeliveryOutlet final : public Outlet {
  public:
@@ -74,7 +76,7 @@ class DeliveryOutlet final : public Outlet {
         const bool has_spool = needs_spool(lane.config, options.is_site);
         DeliverySettings settings = delivery_settings(options.is_site, has_spool);
         settings.may_send = options.may_send;
-        if (has_spool) settings.owed_leaves = options.owed_leaves;
+        if (has_spool && may_get_leaves(lane)) settings.owed_leaves = options.owed_leaves;
         settings.destination = lane.destination.key;
         lane.delivery = std::make_unique<Delivery>(std::move(opened[i]), has_spool ? lane.path : "", settings, lane.health);
       }
@@ -112,7 +114,7 @@ class DeliveryOutlet final : public Outlet {
         return;
       }
       // The other sinks send only the line, and their queues count only its bytes.
-      if (entry.config.kind != AnswerSink::Kind::kPictures) {
+      if (!queues_pictures(entry.config) || !passed->picture) {
         passed->picture = nullptr;
         passed->result = nullptr;
       }
@@ -211,6 +213,11 @@ class DeliveryOutlet final : public Outlet {
     Lane* lane = nullptr;
     EventFilter filter;
   };
+
+  bool may_get_leaves(const Lane& lane) const {
+    return std::ranges::any_of(entries_,
+                               [&](const auto& entry) { return entry->lane == &lane && entry->config.filter.cooldown_ms == 0; });
+  }
 
   // REQUIRES: the lane's mutex is held, or start() is running.
   void enqueue(Lane& lane, Event event) {
@@ -314,7 +321,7 @@ class DeliveryOutlet final : public Outlet {
       case AnswerSink::Kind::kFile: return open_file_sink(config.target);
       case AnswerSink::Kind::kCommand: return open_command_sink(config, options.folder, lane.health);
       case AnswerSink::Kind::kPictures: return open_picture_sink(config.target, config.bytes_max);
-      case AnswerSink::Kind::kPost: return open_post_sink(config);
+      case AnswerSink::Kind::kPost: return open_post_sink(config, lane.health);
       case AnswerSink::Kind::kMqtt: break;
     }
     MqttSinkSettings settings{.is_site = options.is_site, .discovery_ids = ids, .node = options.node};
@@ -333,13 +340,8 @@ class DeliveryOutlet final : public Outlet {
 
   void remember_changes(const std::string& path) {
     filter_state_ = std::make_unique<FilterState>(path);
-    for (const auto& entry : entries_) {
-      const AnswerFilter& filter = entry->config.filter;
-      // Entries that share a destination may watch different classes or zones of one task.
-      const std::string prefix = fmt::format("{} {} {}{}", entry->lane->destination.key, fmt::join(filter.classes, ","),
-                                             fmt::join(filter.zones, ","), filter.zones.empty() ? "" : " ");
-      entry->filter.remember_in(filter_state_->memory(prefix));
-    }
+    for (const auto& entry : entries_)
+      entry->filter.remember_in(filter_state_->memory(memory_prefix(entry->lane->destination.key, entry->config.filter)));
   }
 
   std::unique_ptr<FilterState> filter_state_;  // null: nothing to remember

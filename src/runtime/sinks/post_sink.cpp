@@ -8,6 +8,8 @@
 #include "core/http_client/client.h"
 #include "core/http_client/retry.h"
 #include "runtime/sinks/destination.h"
+#include "runtime/sinks/marked_picture.h"
+#include "runtime/sinks/post_content.h"
 #include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
@@ -19,6 +21,8 @@ constexpr std::chrono::milliseconds kFirstTimeout{30'000};
 constexpr std::chrono::milliseconds kLongestTimeout{300'000};
 // The status is all that counts. The body is read this long, so that the connection can be reused.
 constexpr std::chrono::seconds kBodyTime{1};
+// In base64 this stays below 1 MB, which is nginx's default limit for a request.
+constexpr std::size_t kPostedPictureBytesMax = 500'000;
 
 Reply::Kind classify_status(int status) {
   if (status >= 200 && status < 300) return Reply::Kind::kAccepted;
@@ -46,8 +50,9 @@ std::string proxy_variable(const std::string& scheme) {
 
 class PostSink : public Sink {
  public:
-  explicit PostSink(AnswerSink config)
+  PostSink(AnswerSink config, SinkHealth& health)
       : config_(std::move(config)),
+        health_(health),
         name_(shown(config_)),
         client_({.authority = {.file = config_.ca_file}, .uses_proxy = true}) {}
 
@@ -62,7 +67,7 @@ class PostSink : public Sink {
   std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
     // The failure may have come from a secret that has been replaced since.
     if (const Status read = has_failed_ ? read_credentials() : Status(); !read) return {Reply::retry(read.error().message)};
-    Reply reply = post(*events.front(), cancel);
+    Reply reply = deliver(*events.front(), cancel);
     has_failed_ = reply.needs_retry();
     return {std::move(reply)};
   }
@@ -76,11 +81,32 @@ class PostSink : public Sink {
     return {};
   }
 
-  Reply post(const Event& event, const CancelToken& cancel) {
+  // Empty: the event goes without one.
+  std::string picture_of(const Event& event) {
+    if (!config_.picture || !event.picture) return "";
+    Result<std::string> jpeg = marked_picture(event, kPostedPictureBytesMax);
+    if (jpeg) return std::move(*jpeg);
+    health_.warn("an event goes without its picture: " + jpeg.error().message);
+    return "";
+  }
+
+  // An alert without its picture is better than none.
+  Reply deliver(const Event& event, const CancelToken& cancel) {
+    const std::string jpeg = picture_of(event);
+    Reply first = post(event, jpeg, cancel);
+    if (jpeg.empty() || first.kind != Reply::Kind::kRejected) return first;
+    Reply second = post(event, "", cancel);
+    if (second.kind == Reply::Kind::kAccepted)
+      health_.warn(first.reason + " to a picture, and accepted the event without it: check its limits for attachments");
+    return second;
+  }
+
+  Reply post(const Event& event, std::string_view jpeg, const CancelToken& cancel) {
+    const PostContent content = config_.is_ntfy ? ntfy_content(event, jpeg) : json_content(event, jpeg);
     client_.start({.method = "POST",
                    .url = with_names(url_, event.task, event.source),
-                   .headers = {"Content-Type: application/json"},
-                   .body = event.line,
+                   .headers = content.headers,
+                   .body = content.body,
                    .token = token_,
                    .user = config_.user,
                    .password = password_,
@@ -109,6 +135,7 @@ class PostSink : public Sink {
   }
 
   const AnswerSink config_;
+  SinkHealth& health_;
   std::string name_;
   std::string url_;  // may hold secrets
   std::string password_;
@@ -120,8 +147,8 @@ class PostSink : public Sink {
 
 }  // namespace
 
-Result<std::unique_ptr<Sink>> open_post_sink(const AnswerSink& config) {
-  auto sink = std::make_unique<PostSink>(config);
+Result<std::unique_ptr<Sink>> open_post_sink(const AnswerSink& config, SinkHealth& health) {
+  auto sink = std::make_unique<PostSink>(config, health);
   TIDELINE_CHECK_OK(sink->open());
   return std::unique_ptr<Sink>(std::move(sink));
 }

@@ -127,7 +127,8 @@ TEST_F(PostTest, RepliesAreClassified) {
   std::ofstream(path("refuse")) << "204 204\n308 308\n400 400\n401 401\n404 404\n413 413\n429 429\n500 500\n503 503\n";
   const auto post = [&](const std::string& resource, const std::string& body) {
     const Event event{.line = body};
-    return (*open_post_sink(sink(resource)))->send(std::vector{&event}, CancelToken()).at(0);
+    SinkHealth health("hook", "post");
+    return (*open_post_sink(sink(resource), health))->send(std::vector{&event}, CancelToken()).at(0);
   };
   using enum Reply::Kind;
   for (const auto& [code, kind] : std::map<std::string, Reply::Kind>{{"204", kAccepted},

@@ -67,6 +67,6 @@ inline bool is_transient_disk_error(int error) { return error == ENOSPC || error
 Result<std::unique_ptr<Sink>> open_file_sink(const std::string& path);
 std::unique_ptr<Sink> open_command_sink(const AnswerSink& config, const std::string& folder, SinkHealth& health);
 Result<std::unique_ptr<Sink>> open_picture_sink(const std::string& folder, Bytes bytes_max);
-Result<std::unique_ptr<Sink>> open_post_sink(const AnswerSink& config);
+Result<std::unique_ptr<Sink>> open_post_sink(const AnswerSink& config, SinkHealth& health);
 
 }  // namespace tideline::answers

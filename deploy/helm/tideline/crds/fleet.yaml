@@ -293,7 +293,8 @@ spec:
                     topic:
                       type: string
                     picture:
-                      description: Publish the annotated snapshot on TOPIC/picture.
+                      description: 'Send the annotated snapshot: on TOPIC/picture, or in a webhook''s
+                        request.'
                       type: boolean
                     home_assistant:
                       description: Publish Home Assistant discovery and state.
@@ -321,6 +322,12 @@ spec:
                     post:
                       description: Webhook URL.
                       pattern: ^https?://
+                      type: string
+                    format:
+                      description: What a webhook gets.
+                      enum:
+                      - json
+                      - ntfy
                       type: string
                     user:
                       type: string
@@ -357,6 +364,12 @@ spec:
                       type: array
                       items:
                         type: string
+                    hours:
+                      description: Periods of local time in which to publish, such as 22:00-06:00.
+                      x-kubernetes-preserve-unknown-fields: true
+                    cooldown:
+                      description: Least time between two alerts of one class, such as 5min.
+                      type: string
                     changes:
                       description: Publish only when the count of a class changes.
                       type: boolean
@@ -381,7 +394,8 @@ spec:
                     topic:
                       type: string
                     picture:
-                      description: Publish the annotated snapshot on TOPIC/picture.
+                      description: 'Send the annotated snapshot: on TOPIC/picture, or in a webhook''s
+                        request.'
                       type: boolean
                     home_assistant:
                       description: Publish Home Assistant discovery and state.
@@ -409,6 +423,12 @@ spec:
                     post:
                       description: Webhook URL.
                       pattern: ^https?://
+                      type: string
+                    format:
+                      description: What a webhook gets.
+                      enum:
+                      - json
+                      - ntfy
                       type: string
                     user:
                       type: string
@@ -445,6 +465,12 @@ spec:
                       type: array
                       items:
                         type: string
+                    hours:
+                      description: Periods of local time in which to publish, such as 22:00-06:00.
+                      x-kubernetes-preserve-unknown-fields: true
+                    cooldown:
+                      description: Least time between two alerts of one class, such as 5min.
+                      type: string
                     changes:
                       description: Publish only when the count of a class changes.
                       type: boolean

@@ -1,0 +1,100 @@
+#include "runtime/sinks/post_content.h"
+
+#include <ctime>
+#include <map>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/evp.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/text.h"
+#include "core/endpoints/hours.h"
+#include "core/endpoints/zone.h"
+
+namespace tideline::answers {
+namespace {
+
+// More does not fit a phone's screen, and ntfy turns a message above 4 kB into a file.
+constexpr std::size_t kFindingsBytesMax = 300;
+
+std::string to_base64(std::string_view bytes) {
+  // OpenSSL appends a zero byte.
+  std::vector<unsigned char> text((4 * ((bytes.size() + 2) / 3)) + 1);
+  const int size =
+      EVP_EncodeBlock(text.data(), reinterpret_cast<const unsigned char*>(bytes.data()), static_cast<int>(bytes.size()));
+  return {text.begin(), text.begin() + size};
+}
+
+// These three accept any JSON, because a line may come from a damaged spool.
+const nlohmann::json& member_of(const nlohmann::json& object, const char* key) {
+  static const nlohmann::json kAbsent;
+  const auto found = object.find(key);
+  return found == object.end() ? kAbsent : *found;
+}
+
+std::string word_of(const nlohmann::json& value) {
+  if (value.is_string()) return value.get<std::string>();
+  return value.is_number() ? value.dump() : "";
+}
+
+std::string label_of(const nlohmann::json& object) {
+  if (object.contains("label")) return word_of(member_of(object, "label"));
+  return object.contains("class") ? "class " + word_of(member_of(object, "class")) : "object";
+}
+
+std::string visit_words(const nlohmann::json& visit) {
+  const bool is_leave = word_of(member_of(visit, "type")) == "leave";
+  const std::string zone = word_of(member_of(visit, "zone"));
+  if (zone == kWholeFrameZone) return label_of(visit) + (is_leave ? " left" : " appeared");
+  return label_of(visit) + (is_leave ? " left " : " entered ") + zone;
+}
+
+std::string result_words(const nlohmann::json& answer) {
+  std::vector<std::string> words;
+  std::map<std::string, std::size_t> counts;
+  for (const nlohmann::json& box : member_of(answer, "boxes")) ++counts[label_of(box)];
+  words.reserve(counts.size());
+  for (const auto& [label, count] : counts) words.push_back(count > 1 ? fmt::format("{} {}", count, label) : label);
+  if (const nlohmann::json& classes = member_of(answer, "classes"); !classes.empty()) words.push_back(label_of(classes.front()));
+  for (const nlohmann::json& alert : member_of(answer, "alerts")) words.push_back(word_of(alert) + " in alert");
+  if (const std::string text = word_of(member_of(answer, "text")); !text.empty()) words.push_back(text);
+  if (!words.empty()) return fmt::format("{}", fmt::join(words, ", "));
+  if (answer.contains("alerts")) return "no alert";
+  return answer.contains("boxes") || answer.contains("classes") ? "nothing" : "a result";
+}
+
+std::string time_words(const std::string& utc) {
+  std::tm parts{};
+  if (::strptime(utc.c_str(), "%Y-%m-%dT%H:%M:%S", &parts) == nullptr) return "";
+  return " at " + minute_text(local_minute(std::int64_t{1000} * ::timegm(&parts)));
+}
+
+}  // namespace
+
+std::string event_sentence(const Event& event) {
+  const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
+  const std::string sensor = word_of(member_of(line, "sensor"));
+  const nlohmann::json& visit = member_of(line, "visit");
+  const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
+  return fmt::format("{}{}: {}{}", event.task, sensor.empty() ? "" : " " + printable(sensor, kFindingsBytesMax),
+                     printable(findings, kFindingsBytesMax), time_words(word_of(member_of(line, "time"))));
+}
+
+PostContent json_content(const Event& event, std::string_view jpeg) {
+  PostContent content{.headers = {"Content-Type: application/json"}, .body = event.line};
+  if (!jpeg.empty() && content.body.ends_with('}'))
+    content.body.insert(content.body.size() - 1, fmt::format(R"(,"snapshot":"{}")", to_base64(jpeg)));
+  return content;
+}
+
+PostContent ntfy_content(const Event& event, std::string_view jpeg) {
+  const std::string sentence = event_sentence(event);
+  if (jpeg.empty()) return {.headers = {"Content-Type: text/plain; charset=utf-8"}, .body = sentence};
+  // The encoding of RFC 2047 takes any label through a header.
+  return {.headers = {"Content-Type: image/jpeg", "X-Filename: snapshot.jpg",
+                      fmt::format("X-Message: =?UTF-8?B?{}?=", to_base64(sentence))},
+          .body = std::string(jpeg)};
+}
+
+}  // namespace tideline::answers

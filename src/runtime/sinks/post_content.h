@@ -1,0 +1,25 @@
+// The headers and the body of a webhook's request, in each `format` (docs/formats/events.md). Pure; thread-safe.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/sinks/event.h"
+
+namespace tideline::answers {
+
+struct PostContent {
+  std::vector<std::string> headers;  // "Name: value"
+  std::string body;
+};
+
+// The event's line, with `jpeg` in base64 under the key "snapshot". An empty `jpeg` adds nothing.
+PostContent json_content(const Event& event, std::string_view jpeg);
+// A message for an ntfy server, with `jpeg` as its attachment unless that is empty.
+PostContent ntfy_content(const Event& event, std::string_view jpeg);
+
+// "door: person entered drive at 23:41", in local time. It is made from the line, because a spooled event has nothing else.
+std::string event_sentence(const Event& event);
+
+}  // namespace tideline::answers
