@@ -101,7 +101,7 @@ class Anomaly(unittest.TestCase):
     def test_each_kind_of_fault_alerts_with_its_reason(self):
         self.train(pump(2500, 1))
         self.assertLess(self.scores(pump(8000, 2)).max(), 1)
-        expected = {"hot": ("heat", "level"), "half load": ("power|flow", "level"), "leak": ("power|flow", "mean_relation"),
+        expected = {"hot": ("heat", "level"), "half load": ("power|flow", "mean_mode"), "leak": ("power|flow", "mean_relation"),
                     "rattle": ("heat", "variation"), "frozen": ("heat", "stuck"), "reset": ("setpoint", "level"),
                     "spike": ("heat", "level")}
         normal, *results = self.results(*map(with_fault, ["none", *expected]))
@@ -112,13 +112,13 @@ class Anomaly(unittest.TestCase):
             with self.subTest(name):
                 reason = reasons[name] = result["reasons"]["anomaly"]
                 self.assertRegex(f"{reason['field']} {reason['check']}", f"^({field}) {check}$")
-                self.assertEqual(reason["low"] <= reason["value"] <= reason["high"], check == "stuck", reason)
+                self.assertEqual(reason["low"] <= reason["value"] <= reason["high"], check in ("stuck", "mean_mode"), reason)
                 self.assertAlmostEqual(result["values"]["anomaly"] / self.scores(with_fault(name))[-1], 1, 4)
-        self.assertAlmostEqual(reasons["hot"]["value"], with_fault("hot")[-24:, 2].mean(), 2)
-        self.assertTrue(12 < reasons["hot"]["low"] < 16 and 24 < reasons["hot"]["high"] < 28, reasons["hot"])
+        np.testing.assert_allclose([reasons["hot"][key] for key in ("value", "low", "high")],
+                                   [with_fault("hot")[-1, 2], pump(2500, 1)[:, 2].min(), pump(2500, 1)[:, 2].max()], atol=0.01)
         self.assertAlmostEqual(reasons["rattle"]["value"], np.abs(np.diff(with_fault("rattle")[-WINDOW:, 2])).mean(), 2)
         self.assertAlmostEqual(reasons["frozen"]["value"], with_fault("frozen")[-1, 2], 3)
-        self.assertEqual(reasons["reset"]["text"], "setpoint is 8; normal is 6.93 to 7.07")
+        self.assertEqual(reasons["reset"]["text"], "setpoint is 8; normal is 7 to 7")
 
     def test_the_reason_of_a_switching_field_has_values_of_its_mode_or_names_the_mean(self):
         def amps(count, level, period, running):
@@ -128,12 +128,19 @@ class Anomaly(unittest.TestCase):
         self.train(amps(3000, 42, 100, 40))
         high = self.results(amps(112, 50, 100, 40))[0]["reasons"]["anomaly"]
         self.assertEqual(high["check"], "level")
-        self.assertAlmostEqual(high["value"], 50, delta=1)
-        self.assertTrue(36 < high["low"] < 42 < high["high"] < 48, high)
+        self.assertAlmostEqual(high["value"], 50, delta=2)
+        self.assertEqual((high["low"], high["high"]), (0, amps(3000, 42, 100, 40).max()))
+        for level in 17, 30:
+            weak = self.results(amps(140, level, 100, 40))[0]["reasons"]["anomaly"]
+            self.assertAlmostEqual(weak["value"], level, delta=1.5)
+            self.assertRegex(weak["text"], r"^power (is|averages) .*; its normal averages are 0 \(low mode\) and 4[12][.\d]* \(high")
         self.train(amps(3000, 42, 8, 3))
         busy = self.results(amps(64, 42, 8, 7))[0]["reasons"]["anomaly"]
         self.assertEqual(busy["check"], "mean_level")
         self.assertRegex(busy["text"], r"^power averages 3[67][.\d]* over recent readings; a normal average is")
+        self.train(amps(3000, 42, 30, 10))
+        self.assertRegex(self.results(amps(64, 42, 30, 30))[0]["reasons"]["anomaly"]["text"],
+                         r"^power averages 4[12][.\d]* over both operating modes together; a normal average is")
 
     def test_a_reason_says_is_only_for_a_value_that_a_reading_had(self):
         self.train(pump(2500, 1))
@@ -151,12 +158,16 @@ class Anomaly(unittest.TestCase):
     def test_numbered_machines_are_refused_until_the_readings_say_what_they_are(self):
         noise = np.random.default_rng(1).normal(50, 0.3, 600)
         rows = [f"{1770000000 + 20 * k},{k % 3 + 1},{noise[k] + 10 * (k % 3):.2f}\n" for k in range(600)]
-        (self.folder / "pumps.csv").write_text("time,pump,flow\n" + "".join(rows))
-        self.assertRegex(self.tideline("train", "--anomaly", "pumps.csv", exit_code=3), "set `sensor: pump`.*`sensor: none`")
-        for sensor in "pump", "none":
+        (self.folder / "pumps.csv").write_text("time,machine,flow\n" + "".join(rows))
+        self.assertRegex(self.tideline("train", "--anomaly", "pumps.csv", exit_code=3), "set `sensor: machine`.*`sensor: none`")
+        for sensor in "machine", "none":
             printed = self.tideline("train", "--anomaly", "pumps.csv", "--readings", f"{{sensor: {sensor}}}", "--out", sensor)
             self.assertIn(f"""watch {sensor} '{{mqtt: "BROKER:1883", topic: TOPIC, sensor: {sensor}}}' --site""", printed)
-            self.assertEqual("Different quantities need their own columns" in printed, sensor == "pump")
+            self.assertEqual("Different quantities need their own columns" in printed, sensor == "machine")
+        for count, exit_code in (600, 0), (9, 3):
+            (self.folder / "pumps.csv").write_text("time,pump,flow\n" + "".join(rows[:count]))
+            self.assertIn("read as one machine; if 'pump' names machines or quantities, set `sensor: pump`",
+                          self.tideline("train", "--anomaly", "pumps.csv", "--out", f"rows{count}", exit_code=exit_code))
 
     def test_a_long_recording_bounds_the_range_of_a_slow_field(self):
         for rows, interval_s, is_long in (8760, 1, True), (480, 60, True), (336, 1, False):

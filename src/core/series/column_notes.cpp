@@ -36,7 +36,8 @@ bool ColumnNotes::add(const Reading& reading) {
     has_changed = true;
   };
   if (reading.written) note(times_, reading.written->name);
-  if (reading.unused)
+  // Most rows have the columns of the first.
+  if (reading.unused && !has_more_ && !std::ranges::equal(*reading.unused, unused_, {}, &UnusedCell::name))
     for (const UnusedCell& cell : *reading.unused) note(unused_, cell.name);
   return has_changed;
 }

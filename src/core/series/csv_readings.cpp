@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
-#include "core/series/sensor_column.h"
 #include "core/series/time_cells.h"
 #include "core/series/time_columns.h"
 
@@ -76,7 +75,6 @@ Status CsvReadings::read_time(Reading& reading) {
 
 void CsvReadings::read_unused(Reading& reading) {
   for (const auto& pieces : layout_.possible_times) reading.possible_times.push_back(possible_time_of(cells_, pieces, numbers_));
-  if ((count_ - 1) % kCheckedPeriod >= kCheckedRun && (count_ - 1) % kOverviewStep != 0) return;
   reading.unused.emplace();
   // A column without a name is a data frame's index.
   for (std::size_t column = 0; column < layout_.columns.size(); ++column)
@@ -92,7 +90,6 @@ Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& 
   if (is_header || row.starts_with("# ")) return false;
   reading.values.clear();
   reading = {.values = std::move(reading.values), .line = line};
-  ++count_;
   if (layout_.sensor) reading.sensor = cell(*layout_.sensor);
   for (const std::size_t column : layout_.labels) reading.labels.emplace_back(cell(column));
   while (cells_.size() > layout_.columns.size() && cells_.back().empty()) cells_.pop_back();

@@ -20,10 +20,7 @@ class CsvReadings {
   // Notes how the row spells numbers, for rows that are ambiguous.
   void survey(std::string_view row);
   // Returns to the first row, after a survey or a pass through the text.
-  void rewind() {
-    layout_ = first_layout_;
-    count_ = 0;
-  }
+  void rewind() { layout_ = first_layout_; }
   // False: the row is no reading, but empty, a comment or another header. An error for a number that is ambiguous, or a header
   // without the columns.
   Result<bool> read(std::string_view row, std::size_t line, Reading& reading);
@@ -40,7 +37,6 @@ class CsvReadings {
   bool is_time_stated_;        // by a pattern
   std::optional<int> zone_minutes_;
   bool has_other_columns_ = false;
-  std::size_t count_ = 0;           // readings since the first row
   std::vector<std::string> cells_;  // of the current row
 };
 

@@ -133,18 +133,22 @@ void take_leading_time(std::vector<std::string>& cells, std::size_t width, const
 using UseWalk = std::function<Status(const SourceClock::Walk&, const std::vector<std::string>&)>;
 
 // The first walk also checks that no window would mix machines.
-SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::vector<std::string>& fields,
-                                    std::string_view name) {
-  return [&walk, &fields, name, is_checked = false](const TakeReading& take) mutable -> Status {
+SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::vector<std::string>& fields, std::string_view name,
+                                    bool is_posted) {
+  return [&walk, &fields, name, is_posted, is_checked = false](const TakeReading& take) mutable -> Status {
     if (std::exchange(is_checked, true)) return walk(take);
     SensorColumnCheck check(fields);
-    Status checked;
     TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
-      checked = check.add(reading);
-      return checked && take(reading);
+      check.add(reading);
+      return take(reading);
     }));
-    if (checked) checked = check.finish();
-    return checked ? checked : at_line(checked.error(), name, 0);
+    const std::string refusal = check.refusal();
+    if (refusal.empty()) return {};
+    const char* const where =
+        is_posted ? ". The key belongs in the listener's source. Or post each machine's rows to /v1/readings/TASK/SENSOR"
+                  : ". For run and watch, write '{file: FILE, sensor: ...}' in place of FILE; for train, add --readings "
+                    "'{sensor: ...}'. Different quantities, such as flow and pressure, need their own columns or one model each";
+    return at_line({ErrorCode::kInvalidArgument, refusal + where}, name, 0);
   };
 }
 
@@ -235,7 +239,7 @@ Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::str
                                                 SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take) {
   const bool may_mix = format.has_long_windows && !format.is_one_sensor;
   return parse_text(bytes, name, format, [&](const SourceClock::Walk& walk, const std::vector<std::string>& fields) {
-    return clock.resolve_all(may_mix ? with_sensor_check(walk, fields, name) : walk, name, arrival, take);
+    return clock.resolve_all(may_mix ? with_sensor_check(walk, fields, name, arrival.at.has_value()) : walk, name, arrival, take);
   });
 }
 

@@ -1,11 +1,10 @@
 #include "core/series/reading_parser.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <ctime>
 #include <functional>
-#include <random>
-#include <tuple>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -238,42 +237,91 @@ std::string note_of(const std::string& text, const ReadingFormat& format = kXy) 
   return watch.note();
 }
 
-TEST_F(ReadingParser, AColumnThatSeparatesMachinesIsRefusedWhateverItsName) {
-  struct Case {
-    const char* even;
-    const char* odd;
-    int rows_per_time;
-    int difference;  // between the values of even and odd rows
-    bool is_refused;
-  };
-  for (const Case& each : {Case{R"("north")", R"("south")", 2, 0, true},
-                           {R"("north")", R"("south")", 1, 80, true},
-                           {"1", "2", 2, 80, true},
-                           {"1", "2", 2, 4, true},
-                           {R"("A")", R"("B")", 1, 4, true},
-                           {"1", "2", 2, 0, true},
-                           {"1.0", "2.0", 2, 0, true},
-                           {"0", "1", 2, 0, false},
-                           {R"("NW")", R"("W")", 1, 0, false}})
-    for (const std::string& text : both_formats({"time", "unit", "x", "y"}, 40, [&](int row) {
-           return std::vector<std::string>{unix_time(60 * (row / each.rows_per_time)), row % 2 == 0 ? each.even : each.odd,
-                                           std::to_string(row + row % 2 * each.difference), "0"};
-         })) {
-      SCOPED_TRACE(text);
-      EXPECT_EQ(file_of(text).error.find("set `sensor: unit`") != std::string::npos, each.is_refused);
-      EXPECT_EQ(file_of(text).readings.size(), each.is_refused ? 0U : 40U);
-      for (const ReadingFormat& format : {ReadingFormat{.fields = {"x"}, .sensor = "unit"},
+// Two machines at staggered times.
+std::vector<std::string> staggered(const std::string& name, int rows = 40) {
+  return both_formats({"time", name, "x", "y"}, rows, [](int row) {
+    return std::vector<std::string>{unix_time(30 * row), std::to_string(row % 2), "1.5", "2.5"};
+  });
+}
+
+TEST_F(ReadingParser, AColumnIsRefusedByItsName) {
+  for (const std::string name : {"device", "Machine No", "TagName", "entity_id", "sensor-number", "tags.host", "device.id"})
+    for (const std::string& text : staggered(name)) {
+      EXPECT_THAT(file_of(text).error, HasSubstr("set `sensor: " + name + "`, or `sensor: none`"));
+      EXPECT_THAT(file_of(text, {.fields = {"x", name}}).error, HasSubstr("(by its name)"));
+      for (const ReadingFormat& format : {ReadingFormat{.fields = {"x"}, .sensor = name},
                                           {.fields = {"x"}, .is_one_sensor = true},
                                           {.fields = {"x"}, .has_long_windows = false}})
         EXPECT_EQ(file_of(text, format).readings.size(), 40U);
-      if (!each.is_refused) EXPECT_THAT(note_of(text), HasSubstr("if they name machines, set `sensor: unit`"));
-      if (each.even[0] == '1')
-        EXPECT_EQ(file_of(text, {.fields = {"x", "unit"}}).error.find("'unit'") != std::string::npos, each.is_refused);
     }
-  for (const std::string& text : both_formats({"time", "state", "x", "y"}, 40, [](int row) {
-         return std::vector<std::string>{unix_time(row / 4), row / 7 % 2 == 0 ? R"("idle")" : R"("busy")", "1", "2"};
-       }))
-    EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'state'");
+  EXPECT_EQ(file_of("node_id,x,y\n1,2,3\n2,2,3\n3,2,3\n").error, "");
+  EXPECT_EQ(file_of("device,device_name,x,y\n1,a,2,3\n2,b,2,3\n1,a,2,3\n", {.fields = {"x"}, .sensor = "device"}).error, "");
+  SourceClock clock(kXy);
+  const auto posted =
+      parse_readings(staggered("device")[0], "the body", kXy, clock, {.at = SteadyTime()}, [](const Reading&) { return true; });
+  ASSERT_FALSE(posted);
+  EXPECT_THAT(posted.error().message, HasSubstr("/v1/readings/TASK/SENSOR"));
+}
+
+TEST_F(ReadingParser, ColumnsThatMakeRepeatedTimesUniqueAreRefused) {
+  struct Case {
+    std::function<std::array<int, 3>(int)> row_of;  // seconds, line and pump
+    std::string found;
+    int rows = 120;
+  };
+  const std::vector<Case> cases{{[](int row) {
+                                   return std::array{row / 2, 1, row % 2};
+                                 },
+                                 "the column 'pump' names"},
+                                {[](int row) {
+                                   return std::array{row % 3000, 1, row / 3000};
+                                 },
+                                 "the column 'pump' names", 6000},
+                                {[](int row) {
+                                   return std::array{row / 4, row / 2 % 2, row % 2};
+                                 },
+                                 "the columns 'line' and 'pump' name"},
+                                {[](int row) {
+                                   return std::array{row < 60 ? row / 2 : row, 1, row % 2};
+                                 },
+                                 "the column 'pump' names"},
+                                {[](int row) {
+                                   return std::array{row < 58 ? row / 2 : row, 1, row % 2};
+                                 },
+                                 ""},
+                                {[](int row) {
+                                   return std::array{row / 4, row / 7 % 2, row};
+                                 },
+                                 ""}};
+  for (const Case& each : cases)
+    for (const std::string& text : both_formats({"time", "line", "pump", "x", "y"}, each.rows, [&](int row) {
+           const auto [seconds, line, pump] = each.row_of(row);
+           return std::vector<std::string>{unix_time(seconds), std::to_string(line), std::to_string(pump), "1.5", "2.5"};
+         }))
+      for (const ReadingFormat& format : {kXy, {.fields = {"x", "line", "pump"}}}) {
+        const std::string error = file_of(text, format).error;
+        EXPECT_EQ(error.empty(), each.found.empty()) << error;
+        EXPECT_THAT(error, HasSubstr(each.found));
+      }
+}
+
+TEST_F(ReadingParser, OtherRecurringColumnsAreReadWithAHint) {
+  for (const std::string name : {"pump", "station", "voltage", "sensor_state"})
+    for (const std::string& text : staggered(name, 6)) {
+      const std::string hint =
+          "; read as one machine; if '" + name + "' names machines or quantities, set `sensor: " + name + "`";
+      EXPECT_EQ(note_of(text), hint);
+      EXPECT_EQ(note_of(text, {.fields = {"x", name}}), hint);
+      EXPECT_EQ(note_of(text, {.fields = {"x"}, .is_one_sensor = true}), "");
+      EXPECT_EQ(note_of(text, {.fields = {"x"}, .sensor = name}), "");
+    }
+  for (const std::string& text : both_formats({"time", "state", "count", "x", "y"}, 400, [](int row) {
+         return std::vector<std::string>{unix_time(row / 4), std::to_string(row / 7 % 2), std::to_string(row / 2), "1", "2"};
+       })) {
+    EXPECT_EQ(note_of(text),
+              "; read as one machine, although times repeat; if 'state' names machines or quantities, set `sensor: state`");
+    EXPECT_EQ(note_of(text, {.fields = {"x", "state"}}), "");
+  }
 }
 
 TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
@@ -313,29 +361,6 @@ TEST_F(ReadingParser, AKnownWholeNameMakesANumberTheTime) {
            return std::vector<std::string>{unix_time(3 * row), unix_time(10 * row), "1", "2"};
          }))
       EXPECT_EQ(columns_of(file_of(text)), "time: '" + name + "'; not read: 'energy_received'");
-}
-
-TEST_F(ReadingParser, NumbersInStrictTurnsGetTheAdvice) {
-  for (const std::string_view order : {"12", "132"})
-    for (const std::string& text : both_formats({"time", "unit", "x"}, 100, [&](int row) {
-           const char unit = row < 40 ? '1' : order[static_cast<std::size_t>(row) % order.size()];
-           return std::vector<std::string>{unix_time(30 * row), {unit}, std::to_string(row) + ".5"};
-         })) {
-      EXPECT_THAT(note_of(text, {.fields = {"x"}}), HasSubstr("set `sensor: unit`"));
-      EXPECT_THAT(note_of(text, {.fields = {"x", "unit"}}), HasSubstr("set `sensor: unit`"));
-      EXPECT_EQ(note_of(text, {.fields = {"x", "unit"}, .is_one_sensor = true}), "");
-      EXPECT_EQ(note_of(text, {.fields = {"x"}, .sensor = "unit"}), "");
-    }
-}
-
-TEST_F(ReadingParser, MeasurementsThatChangeOftenGetNoAdvice) {
-  const std::string_view order = "1221211221";
-  for (const auto& [before, after, is_name] : {std::tuple{"10", "", false}, {"\"59.", " C\"", false}, {"\"P", "\"", true}})
-    for (const std::string& text : both_formats({"time", "other", "x", "y"}, 100, [&](int row) {
-           const std::string cell = before + std::string(order.substr(static_cast<std::size_t>(row) % order.size(), 1)) + after;
-           return std::vector<std::string>{unix_time(30 * row), cell, "1.5", "2.5"};
-         }))
-      EXPECT_EQ(note_of(text).find("set `sensor: other`") != std::string::npos, is_name) << text;
 }
 
 // As JSON, up to 14 hours after kMorningMs.
@@ -394,129 +419,6 @@ TEST_F(ReadingParser, ADateThatFewReadingsHaveIsNotTheirTime) {
     EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'alarm'");
 }
 
-TEST_F(ReadingParser, NumberedMachinesAtStaggeredTimesAreRefused) {
-  struct Case {
-    const char* name;
-    int values;
-    int apart_s;
-    int round_s;
-    int difference;  // of x between neighbouring values
-    bool is_refused;
-    int first = 0;
-  };
-  for (const Case& each : {Case{"pump", 3, 20, 60, 100, true},
-                           {"unit", 24, 2, 60, 0, true, 1},
-                           {"sequence", 16, 5, 80, 0, false},
-                           {"minute", 60, 60, 3600, 100, false},
-                           {"slot", 24, 3600, 86'400, 100, false}})
-    for (const std::string& text : both_formats({"time", each.name, "x", "y"}, 480, [&](int row) {
-           const int value = row % each.values;
-           return std::vector<std::string>{unix_time(row / each.values * each.round_s + value * each.apart_s),
-                                           std::to_string(each.first + value),
-                                           std::to_string(0.5 + row + value * each.difference), "0"};
-         })) {
-      SCOPED_TRACE(each.name);
-      const std::string error = file_of(text).error;
-      EXPECT_EQ(error.find("set `sensor: " + std::string(each.name)) != std::string::npos, each.is_refused) << error;
-      EXPECT_EQ(error.find("from one machine, write `sensor: none`") != std::string::npos, each.is_refused);
-      EXPECT_EQ(file_of(text, {.fields = {"x"}, .is_one_sensor = true}).readings.size(), 480U);
-      EXPECT_EQ(file_of(text, {.fields = {"x", each.name}}).readings.size(), each.is_refused ? 0U : 480U);
-    }
-}
-
-TEST_F(ReadingParser, OneRuleTellsMachinesFromStates) {
-  enum class Verdict : std::uint8_t { kRead, kNoted, kRefused };
-  struct Row {
-    int seconds;
-    int label;
-    int level;
-  };
-  std::minstd_rand random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp)
-  const auto below = [&](int limit) { return static_cast<int>(random() / 7 % static_cast<unsigned>(limit)); };
-  const auto own_rates = [](int row, int difference) {
-    const int machine = row % 3;
-    return Row{row / 3 * (97 + 23 * machine) + 17 * machine, 17 + 5 * machine, difference * machine};
-  };
-  const auto any_of_three = [&](int seconds) {
-    const int label = below(3);
-    return Row{seconds, 11 + label, 50 * label};
-  };
-  struct Case {
-    const char* name;
-    Verdict verdict;
-    std::function<Row(int)> row_of;
-    bool is_text = false;
-    bool is_sorted = true;
-    int rows = 900;
-  };
-  const std::vector<Case> cases{{"node", Verdict::kRefused, [&](int row) { return own_rates(row, 8); }},
-                                {"alike", Verdict::kRefused, [&](int row) { return own_rates(row, 0); }},
-                                {"tagid", Verdict::kRefused, [&](int) { return any_of_three(below(50'000)); }},
-                                {"block", Verdict::kRefused,
-                                 [](int row) {
-                                   return Row{row % 300 * 10, row / 300, 0};
-                                 },
-                                 true, false},
-                                {"newest_first", Verdict::kRefused,
-                                 [](int row) {
-                                   return Row{-(row % 300), row / 300, 0};
-                                 },
-                                 true, false},
-                                {"on_two_lines", Verdict::kRefused,
-                                 [](int row) {
-                                   return Row{row / 4 * 60, row % 2, 0};
-                                 },
-                                 true},
-                                {"long_block", Verdict::kRefused,
-                                 [](int row) {
-                                   return Row{row % 2000 * 10, row / 2000, 0};
-                                 },
-                                 false, false, 2200},
-                                {"variant", Verdict::kNoted, [&](int row) { return any_of_three(30 * row); }, true},
-                                {"heartbeat", Verdict::kNoted,
-                                 [](int row) {
-                                   return Row{row, row % 2, 0};
-                                 }},
-                                {"burst", Verdict::kNoted,
-                                 [](int row) {
-                                   return Row{row / 4 * 60 + row % 4, row % 16, 0};
-                                 }},
-                                {"recipe", Verdict::kRead, [&](int row) { return any_of_three(30 * row); }},
-                                {"linkquality", Verdict::kRead,
-                                 [&](int row) {
-                                   return Row{30 * row + below(30), 90 + below(8), 0};
-                                 }},
-                                {"rpm", Verdict::kRead,
-                                 [&](int row) {
-                                   return Row{row / 2, 1400 + below(60), 0};
-                                 }},
-                                {"step", Verdict::kRead,
-                                 [](int row) {
-                                   return Row{2 * row, row / 5 % 6, row / 5 % 6 * 20};
-                                 }},
-                                {"event", Verdict::kRead,
-                                 [](int row) {
-                                   return Row{10 * (row - row / 30), row / 30 % 2, 0};
-                                 },
-                                 true}};
-  for (const Case& each : cases) {
-    std::vector<Row> rows(static_cast<std::size_t>(each.rows));
-    std::ranges::generate(rows, [&, row = 0]() mutable { return each.row_of(row++); });
-    if (each.is_sorted) std::ranges::stable_sort(rows, {}, &Row::seconds);
-    for (const std::string& text : both_formats({"time", each.name, "x", "y"}, each.rows, [&](int index) {
-           const Row& row = rows[static_cast<std::size_t>(index)];
-           const std::string label = std::to_string(row.label);
-           return std::vector<std::string>{unix_time(row.seconds), each.is_text ? "\"M" + label + "\"" : label,
-                                           std::to_string(row.level + below(1000) / 1e3), "0"};
-         })) {
-      const std::string remedy = "set `sensor: " + std::string(each.name) + "`", error = file_of(text).error;
-      EXPECT_EQ(error.find(remedy) != std::string::npos, each.verdict == Verdict::kRefused) << each.name << ": " << error;
-      EXPECT_EQ(error.empty(), each.verdict != Verdict::kRefused) << each.name << ": " << error;
-      EXPECT_EQ(note_of(text).find(remedy) != std::string::npos, each.verdict == Verdict::kNoted) << each.name;
-    }
-  }
-}
-
 TEST_F(ReadingParser, EachTopicWithSeveralMachinesIsAdvisedOnce) {
   SensorColumnWatch watch(kXy);
   std::vector<std::string> lines;
@@ -524,10 +426,12 @@ TEST_F(ReadingParser, EachTopicWithSeveralMachinesIsAdvisedOnce) {
     for (const std::string topic : {"one", "shared", "two", "tagged"}) {
       const std::string name = "\"" + (topic.size() == 3 ? topic : "c" + std::to_string(row % 2)) + "\"";
       const std::string label = topic == "tagged" ? R"("tags":{"host":)" + name + "}" : R"("device":)" + name;
-      const Parsed parsed = message_of(R"({"x":1,"y":2,)" + label + "}");
+      const Parsed parsed = message_of(R"({"x":1,"y":2,"shift":)" + std::to_string(row / 9) + "," + label + "}");
       if (std::string line = watch.add(parsed.readings.at(0), topic); !line.empty()) lines.push_back(std::move(line));
     }
-  EXPECT_THAT(lines, ElementsAre(HasSubstr("'device' take turns in 'shared'"), HasSubstr("'tags.host' take turns in 'tagged'")));
+  EXPECT_THAT(lines,
+              ElementsAre(HasSubstr("in 'one', read as one machine; if 'shift'"), HasSubstr("in 'shared', the column 'device'"),
+                          HasSubstr("in 'tagged', the column 'tags.host'")));
 }
 
 TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {
@@ -536,9 +440,8 @@ TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {
            return std::vector<std::string>{unix_time(row / 4 * 60), row % 4 < 2 ? R"("L1")" : R"("L2")",
                                            "\"P" + std::to_string(row % (is_unique ? 4 : 2)) + "\"", "1.5"};
          }))
-      EXPECT_EQ(
-          file_of(text, {.fields = {"x"}, .sensor = "pump"}).error.find("the column 'line' tells apart") == std::string::npos,
-          is_unique);
+      EXPECT_EQ(file_of(text, {.fields = {"x"}, .sensor = "pump"}).error.find("the column 'line' names") == std::string::npos,
+                is_unique);
 }
 
 TEST_F(ReadingParser, InfluxAnnotationsAreNoHeader) {

@@ -1,329 +1,213 @@
 #include "core/series/sensor_column.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cmath>
-#include <cstdlib>
-#include <map>
-#include <numeric>
-#include <optional>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
-#include "core/series/cells.h"
-#include "core/series/time_cells.h"
-#include "core/series/time_choice.h"
-#include "core/series/time_parts.h"
 
 namespace tideline::series {
 namespace {
 
-// Of the rows that are held for one check, and of the columns that it tries.
-constexpr std::size_t kCheckedBytesMax = 16 << 20, kCheckedColumnsMax = 256;
-// Mixed rows are so many times as irregular as separated ones, in their times or in a field.
-constexpr std::size_t kMixedFactor = 3;
-// Between labels that recur steadily, any jump counts that noise does not explain: this much over the root of the rows.
-constexpr double kJumpNoise = 4;
-constexpr std::size_t kNotedLabelsMax = 32;
-// Labels that recur after a day, even its shortest, or more slowly belong to the calendar.
-constexpr double kRoundMsMax = 23 * kHourMs;
-// An earlier time is a time of day or an uptime, which starts again on one machine too.
-constexpr double kDatedMsMin = 1e11;
-// A topic is judged whenever the number of its held rows has doubled. A sender chooses the topics.
-constexpr std::size_t kWatchedRowsMin = 32, kWatchedRowsMax = 256, kWatchedTopicsMax = 10'000, kTopicBytesMax = 200;
+constexpr std::array<std::string_view, 10> kSourceWords{"asset",   "device", "entity", "equipment", "host",
+                                                        "machine", "meter",  "node",   "sensor",    "tag"};
+constexpr std::array<std::string_view, 5> kSourceEndings{"", "id", "name", "no", "number"};
+constexpr std::size_t kHintedValuesMax = 100, kHintedLabelsMax = 3;
+// A sender chooses the columns, their values and the topics. An entry of a hash table takes about kEntryBytes.
+constexpr std::size_t kLabelsMax = 256, kPairedLabelsMax = 32, kValuesMax = 10'000, kCheckedBytesMax = 128 << 20;
+constexpr std::size_t kWatchedTopicsMax = 10'000, kTopicBytesMax = 200, kWatchedBytesMax = 32 << 20, kEntryBytes = 48;
+// A topic is judged whenever the number of its rows has doubled.
+constexpr std::size_t kWatchedRowsMin = 32, kWatchedRowsMax = 4096;
 
-struct SensorColumn {
-  std::string name;
-  std::string one, other;  // two of its values
-};
+std::size_t hash_of(std::string_view text) { return std::hash<std::string_view>()(text); }
 
-// A column whose values are text or whole numbers, and recur.
-struct Labels {
-  std::vector<std::size_t> previous;  // for each row, the latest one with its label, or the row itself
-  std::size_t count = 0;
-  std::size_t changes = 0;  // between successive rows
-  bool are_names = true;
-  bool is_counter = false;  // 0, 1, 2, 0, 1, 2, as a heartbeat or a sequence number
-  std::string one = {}, other = {};
-
-  bool changes_at(std::size_t row) const { return previous[row] + 1 != row; }
-};
-
-std::optional<Labels> labels_of(const std::vector<std::string>& cells) {
-  Labels labels{.previous = std::vector<std::size_t>(cells.size())};
-  std::map<std::string_view, std::size_t> latest;
-  std::size_t counted = 0;
-  for (std::size_t i = 0; i < cells.size(); ++i) {
-    labels.previous[i] = std::exchange(latest.try_emplace(cells[i], i).first->second, i);
-    if (i == 0 || !labels.changes_at(i)) continue;
-    ++labels.changes;
-    counted += cells[i] == "0" || cells[i] == std::to_string(std::strtoull(cells[i - 1].c_str(), nullptr, 10) + 1) ? 1U : 0U;
-  }
-  labels.count = latest.size();
-  latest.erase("");
-  if (latest.size() < 2 || 2 * labels.count > cells.size() || 10 * std::ranges::count(cells, "") > std::ssize(cells)) return {};
-  for (const auto& [cell, row] : latest) {
-    // A number may have a unit, as in "59.5 C".
-    const bool is_name = !is_value_cell(cell) && !is_number_cell(cell.substr(0, cell.find(' '))) && !is_time_cell(cell);
-    if (!is_name && !is_whole_number(cell)) return {};
-    labels.are_names = labels.are_names && is_name;
-  }
-  labels.is_counter = latest.contains("0") && 10 * counted >= 9 * labels.changes;
-  labels.one = latest.begin()->first;
-  labels.other = std::next(latest.begin())->first;
-  return labels;
-}
-
-// In milliseconds, with dates in the order that moves least, and mirrored if the newest row comes first. Empty unless every row
-// has a time.
-std::vector<double> times_of(const std::vector<Reading>& rows) {
-  std::map<std::size_t, std::vector<double>> by_order;
-  for (const Reading& row : rows) {
-    if (!row.written) return {};
-    if (row.written->number) {
-      by_order[0].push_back(position_of(*row.written).value_or(0));
-    } else if (const auto cell = parse_time_cell(row.written->text, DateOrder::kUnknown)) {
-      for (std::size_t order = 0; order < cell->ms.size(); ++order)
-        if (const auto ms = cell->ms[order]) by_order[order].push_back(*ms);
-    }
-  }
-  std::vector<double> best;
-  double least = HUGE_VAL;
-  for (auto& [order, times] : by_order) {
-    double path = 0;
-    for (std::size_t i = 1; i < times.size(); ++i) path += std::abs(times[i] - times[i - 1]);
-    if (times.size() < rows.size() || !(path < least)) continue;
-    least = path;
-    best = std::move(times);
-  }
-  std::ptrdiff_t rises = 0;
-  for (std::size_t i = 1; i < best.size(); ++i) rises += (best[i] > best[i - 1] ? 1 : 0) - (best[i] < best[i - 1] ? 1 : 0);
-  if (rises < 0) std::ranges::transform(best, best.begin(), [first = best[0]](double time) { return 2 * first - time; });
-  return best;
-}
-
-// Whether the time advances within each label, and fails to just where the label changes.
-bool share_times(const Labels& labels, const std::vector<double>& times) {
-  std::size_t stalls = 0, at_changes = 0, covered = 0, earlier = 0, own_stalls = 0;
-  double latest = times[0];
-  for (std::size_t i = 1; i < times.size(); ++i) {
-    stalls += times[i] <= times[i - 1] ? 1U : 0U;
-    at_changes += times[i] <= times[i - 1] && labels.changes_at(i) ? 1U : 0U;
-    own_stalls += labels.previous[i] != i && times[i] <= times[labels.previous[i]] ? 1U : 0U;
-    covered += times[i] <= latest ? 1U : 0U;
-    earlier += times[i] < latest ? 1U : 0U;
-    latest = latest < kDatedMsMin ? times[i] : std::max(latest, times[i]);
-  }
-  const bool has_blocks = labels.changes < labels.count;
-  // A name may tell only some of the machines apart, as that of a pump does on several lines.
-  const std::size_t own_tenths_max = labels.are_names && !has_blocks ? 9 : 1;
-  if (covered < 2 || 10 * at_changes < 9 * stalls || 10 * own_stalls > own_tenths_max * covered) return false;
-  if (has_blocks) return earlier >= 2 && latest >= kDatedMsMin;
-  // A state also changes within one second now and then, and a measurement has more values than there are rows at one time.
-  return 8 * covered >= times.size() && (labels.are_names || 2 * labels.count * (times.size() - covered) <= 3 * times.size());
-}
-
-// How often an interval differs from the one before it, between successive rows and between those of one label.
-struct Pace {
-  double round = 0;  // the median interval of a label
-  std::size_t compared = 0, mixed_breaks = 0, own_breaks = 0;
-};
-
-Pace pace_of(const Labels& labels, const std::vector<double>& times) {
-  const std::vector<std::size_t>& previous = labels.previous;
-  std::vector<double> rounds;
-  for (std::size_t i = 0; i < times.size(); ++i)
-    if (previous[i] != i) rounds.push_back(std::abs(times[i] - times[previous[i]]));
-  std::ranges::sort(rounds);
-  Pace pace{.round = rounds[rounds.size() / 2]};
-  const auto breaks = [&](std::size_t last, std::size_t middle, std::size_t first) {
-    const double change = times[last] - 2 * times[middle] + times[first];
-    return 2 * static_cast<double>(labels.count) * std::abs(change) >= pace.round ? 1U : 0U;
-  };
-  for (std::size_t i = 0; i < times.size(); ++i) {
-    if (previous[previous[i]] == previous[i]) continue;
-    ++pace.compared;
-    pace.mixed_breaks += breaks(i, i - 1, i - 2);
-    pace.own_breaks += breaks(i, previous[i], previous[previous[i]]);
-  }
-  return pace;
-}
-
-// The largest ratio of a field's steps between successive rows to those within a label. A field that the label determines, such
-// as the label itself, does not count.
-double jump_of(const Labels& labels, const std::vector<Reading>& rows) {
-  double jump = 0;
-  for (std::size_t field = 0; field < rows.front().values.size(); ++field) {
-    double mixed = 0, apart = 0;
-    for (std::size_t i = 1; i < rows.size(); ++i) {
-      if (labels.previous[i] == i) continue;
-      mixed += std::abs(rows[i].values[field] - rows[i - 1].values[field]);
-      apart += std::abs(rows[i].values[field] - rows[labels.previous[i]].values[field]);
-    }
-    if (apart > 0) jump = std::max(jump, mixed / apart);
-  }
-  return jump;
-}
-
-enum class Evidence : std::uint8_t { kNone, kDoubtful, kInterleaved, kSharedTimes };
-
-Evidence weigh(std::string_view name, const Labels& labels, const std::vector<Reading>& rows, std::vector<double> times) {
-  const bool has_times = !times.empty();
-  if (!labels.are_names && time_part_of_name(name) != TimePart::kNone) return Evidence::kNone;
-  const double noise = 1 + kJumpNoise / std::sqrt(static_cast<double>(rows.size()));
-  if (has_times && share_times(labels, times)) {
-    const bool may_count = labels.is_counter && labels.changes >= labels.count && jump_of(labels, rows) <= noise;
-    return may_count ? Evidence::kDoubtful : Evidence::kSharedTimes;
-  }
-  // Two machines in random order change in every second row.
-  if (3 * labels.changes < rows.size()) return Evidence::kNone;
-  if (!has_times) {
-    times.resize(rows.size());
-    std::iota(times.begin(), times.end(), 0.0);
-  }
-  const Pace pace = pace_of(labels, times);
-  if (pace.round >= kRoundMsMax) return Evidence::kNone;
-  const double jump = jump_of(labels, rows);
-  const bool is_id = labels.are_names || lower_case(name).ends_with("id");
-  const bool is_steady = 2 * pace.compared >= rows.size() && 4 * pace.own_breaks <= pace.compared;
-  const bool mixes_paces = !labels.is_counter && pace.mixed_breaks > kMixedFactor * (pace.own_breaks + 2) &&
-                           2 * labels.count * pace.mixed_breaks >= pace.compared;
-  if (has_times && is_steady && (mixes_paces || jump > noise)) return Evidence::kInterleaved;
-  // Labels in any order on one steady clock are the recipes or states of one machine.
-  const bool has_one_clock = has_times && 4 * pace.mixed_breaks <= pace.compared;
-  if (is_id && !has_one_clock && jump > kMixedFactor) return Evidence::kInterleaved;
-  const bool is_suspect = is_id || is_steady || (!has_one_clock && jump > kMixedFactor);
-  return is_suspect && labels.count <= kNotedLabelsMax ? Evidence::kDoubtful : Evidence::kNone;
-}
-
-// The column with the best evidence. REQUIRES: rows, each with Reading::unused and as many values as the first.
-std::optional<SensorColumn> find_column(const std::vector<Reading>& rows, const std::vector<std::string>& fields,
-                                        Evidence least) {
-  const std::vector<UnusedCell>& unused = *rows.front().unused;
-  const std::vector<double> times = times_of(rows);
-  std::optional<SensorColumn> best;
-  // Of equal evidence the column with more labels wins, as a pump does over its line, and then an unread one.
-  std::pair<Evidence, std::size_t> best_rank(least, 0);
-  std::vector<std::string> cells(rows.size());
-  const auto consider = [&](const std::string& name, const auto& cell_of) {
-    std::ranges::transform(rows, cells.begin(), cell_of);
-    const std::optional<Labels> labels = labels_of(cells);
-    if (!labels) return;
-    const std::pair rank(weigh(name, *labels, rows, times), labels->count);
-    if (rank <= best_rank) return;
-    best_rank = rank;
-    best = {name, labels->one, labels->other};
-  };
-  for (std::size_t column = 0; column < std::min(unused.size(), kCheckedColumnsMax); ++column)
-    consider(unused[column].name, [&](const Reading& row) {
-      const auto cell = std::ranges::find(*row.unused, unused[column].name, &UnusedCell::name);
-      if (cell == row.unused->end()) return std::string();
-      const std::size_t mark = cell->text.find_first_of(".,");
-      const bool is_whole = mark != std::string::npos && cell->text.find_first_not_of('0', mark + 1) == std::string::npos;
-      return is_whole ? cell->text.substr(0, mark) : cell->text;
-    });
-  for (std::size_t field = 0; field < std::min({fields.size(), rows.front().values.size(), kCheckedColumnsMax}); ++field)
-    if (std::ranges::all_of(rows, [&](const Reading& row) { return row.values[field] == std::floor(row.values[field]); }))
-      consider(fields[field], [&](const Reading& row) { return fmt::to_string(row.values[field]); });
-  return best;
-}
-
-Error refusal(const SensorColumn& column, std::string_view sensor) {
-  if (!sensor.empty())
-    return {ErrorCode::kInvalidArgument,
-            fmt::format("the sensor '{0}' has several rows at one time, which the column '{1}' tells apart: give `sensor` a "
-                        "column that is unique to each machine, or make a file for each value of '{1}'. If they are from one "
-                        "machine, `time: none` reads them in order",
-                        printable(sensor, 40), printable(column.name, 80))};
-  return {ErrorCode::kInvalidArgument,
-          fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`. For run and watch, write "
-                      "'{{file: FILE, sensor: {0}}}' in place of FILE; for train, add --readings '{{sensor: {0}}}'. "
-                      "Different quantities, such as flow and pressure, need their own columns or one model each. "
-                      "If all rows are from one machine, write `sensor: none` instead",
-                      printable(column.name, 80), printable(column.one, 40), printable(column.other, 40))};
-}
-
-std::size_t held_bytes(const Reading& reading) {
-  std::size_t bytes = sizeof(Reading) + reading.values.size() * sizeof(double) + reading.sensor.size();
-  for (const UnusedCell& cell : *reading.unused) bytes += sizeof(cell) + cell.name.size() + cell.text.size();
-  return bytes;
+bool names_a_source(std::string_view name) {
+  std::string word = lower_case(name);
+  std::erase_if(word, [](char each) { return std::string_view(" _-.").find(each) != std::string_view::npos; });
+  for (const std::string_view source : kSourceWords)
+    if (word.starts_with(source) && std::ranges::count(kSourceEndings, word.substr(source.size())) > 0) return true;
+  const std::size_t dot = name.find('.');
+  return dot != std::string_view::npos && names_a_source(name.substr(dot + 1));
 }
 
 }  // namespace
 
-Status SensorColumnCheck::add(const Reading& reading) {
-  const std::size_t index = count_++;
-  if (index % kCheckedPeriod == kCheckedRun) {
-    run_bytes_ = 0;
-    TIDELINE_CHECK_OK(check(std::exchange(run_, {}), true));
+SensorColumnCheck::Label* SensorColumnCheck::label_of(const std::string& name, bool is_field) {
+  auto found = positions_.find(name);
+  if (found == positions_.end()) {
+    if (labels_.size() == kLabelsMax) return nullptr;
+    found = positions_.emplace(name, labels_.size()).first;
+    labels_.push_back({.name = name.substr(0, kTopicBytesMax), .is_field = is_field});
+    value_bytes_ += sizeof(Label) + 2 * name.size() + kEntryBytes;
   }
-  if (!reading.unused || reading.fault != ReadingFault::kNone) return {};
-  if (index % kCheckedPeriod < kCheckedRun && run_bytes_ < kCheckedBytesMax) {
-    run_.push_back(reading);
-    run_bytes_ += held_bytes(reading);
+  return labels_[found->second].is_dropped ? nullptr : &labels_[found->second];
+}
+
+void SensorColumnCheck::add_cell(Label& label, std::size_t hash) {
+  const auto [entry, is_new] = label.codes.try_emplace(hash, static_cast<std::uint16_t>(label.codes.size() + 1));
+  value_bytes_ += is_new ? kEntryBytes : 0;
+  row_bytes_ += (rows() - label.cells.size()) * sizeof(std::uint16_t);
+  label.cells.resize(rows());
+  label.cells.back() = entry->second;
+  ++label.count;
+  label.changes += std::exchange(label.latest, entry->second) != entry->second ? 1U : 0U;
+  if (label.codes.size() > kValuesMax) label = {.name = label.name, .is_dropped = true};
+}
+
+void SensorColumnCheck::add_time(const std::string& column, const std::string& text) {
+  if (text.empty() || (times_.size() > kPossibleTimesMax && !times_.contains(column))) return;
+  Times& times = times_[column];
+  const auto [first, is_new] = times.first_rows.try_emplace(31 * sensors_.back() + hash_of(text), rows() - 1);
+  if (!is_new) times.repeats.emplace_back(first->second, rows() - 1);
+  row_bytes_ += kEntryBytes;
+}
+
+void SensorColumnCheck::add(const Reading& reading) {
+  if (!reading.unused || reading.fault == ReadingFault::kMalformed || bytes() >= kCheckedBytesMax) return;
+  sensors_.push_back(hash_of(reading.sensor));
+  row_bytes_ += sizeof(std::size_t);
+  has_sensors_ = has_sensors_ || !reading.sensor.empty();
+  choice_.observe(reading, {});
+  if (reading.written) add_time({}, reading.written->text);
+  for (const WrittenTime& time : reading.possible_times) add_time(time.name, time.text);
+  for (const UnusedCell& cell : *reading.unused)
+    if (Label* const label = cell.text.empty() ? nullptr : label_of(cell.name, false)) add_cell(*label, hash_of(cell.text));
+  for (std::size_t field = 0; field < std::min(fields_.size(), reading.values.size()); ++field) {
+    const double value = reading.values[field];
+    Label* const label = std::isnan(value) ? nullptr : label_of(fields_[field], true);
+    if (label == nullptr) continue;
+    if (value == std::floor(value))
+      add_cell(*label, std::hash<double>()(value));
+    else
+      *label = {.name = label->name, .is_dropped = true};
   }
-  if (index % overview_step_ != 0) return {};
-  overview_.push_back(reading);
-  overview_bytes_ += held_bytes(reading);
-  if (overview_.size() < 4 * kCheckedRun && overview_bytes_ < kCheckedBytesMax) return {};
-  std::size_t position = 0;
-  std::erase_if(overview_, [&](const Reading&) { return position++ % 2 == 1; });
-  overview_bytes_ /= 2;
-  overview_step_ *= 2;
+}
+
+void SensorColumnCheck::forget_rows() {
+  for (Label& label : labels_) label.cells = std::vector<std::uint16_t>();
+  sensors_ = std::vector<std::size_t>();
+  times_.clear();
+  row_bytes_ = 0;
+}
+
+// Unread columns come first, and then those that change most often.
+std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::recurring() const {
+  const std::optional<std::string> time = choice_.time();
+  std::vector<const Label*> labels;
+  for (const Label& label : labels_)
+    if (label.recurs() && label.name != time) labels.push_back(&label);
+  std::ranges::stable_sort(labels, std::greater(), [](const Label* one) { return std::pair(!one->is_field, one->changes); });
+  return labels;
+}
+
+const SensorColumnCheck::Times* SensorColumnCheck::repeated_times() const {
+  auto found = times_.find(choice_.time().value_or(""));
+  if (found == times_.end()) found = times_.find("");
+  return found != times_.end() && 4 * found->second.repeats.size() >= rows() ? &found->second : nullptr;
+}
+
+std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::find_by_name() const {
+  for (const Label* label : recurring()) {
+    if (!names_a_source(label->name)) continue;
+    std::unordered_map<std::size_t, std::uint32_t> first_of_sensor;
+    for (std::size_t row = 0; row < rows(); ++row)
+      if (label->at(row) != 0 && first_of_sensor.try_emplace(sensors_[row], label->at(row)).first->second != label->at(row))
+        return {label};
+  }
   return {};
 }
 
-Status SensorColumnCheck::finish() {
-  TIDELINE_CHECK_OK(check(std::exchange(run_, {}), true));
-  return count_ > kCheckedRun ? check(std::exchange(overview_, {}), false) : Status();
+std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::find_by_time() const {
+  const Times* const times = repeated_times();
+  if (times == nullptr) return {};
+  auto repeats = times->repeats;
+  std::ranges::sort(repeats);
+  const auto make_unique = [&](const Label& one, const Label& other) {
+    const auto key = [&](std::size_t row) { return one.at(row) << 16U | other.at(row); };
+    const auto is_empty = [&](std::size_t row) { return one.at(row) == 0 || other.at(row) == 0; };
+    std::set<std::uint32_t> keys;
+    for (std::size_t i = 0; i < repeats.size(); ++i) {
+      if (i == 0 || repeats[i].first != repeats[i - 1].first) keys = {key(repeats[i].first)};
+      if (is_empty(repeats[i].first) || is_empty(repeats[i].second) || !keys.insert(key(repeats[i].second)).second) return false;
+    }
+    // Values that hardly recur make any times unique, as those of a measurement do.
+    for (std::size_t row = 0; row < rows(); ++row) keys.insert(key(row));
+    return 2 * keys.size() <= rows();
+  };
+  const std::vector<const Label*> labels = recurring();
+  for (const Label* label : labels)
+    if (make_unique(*label, *label)) return {label};
+  for (std::size_t second = 1; second < std::min(labels.size(), kPairedLabelsMax); ++second)
+    for (std::size_t first = 0; first < second; ++first)
+      if (make_unique(*labels[first], *labels[second])) return {labels[second], labels[first]};
+  return {};
 }
 
-Status SensorColumnCheck::check(std::vector<Reading> rows, bool are_successive) const {
-  TimeChoice choice;
-  for (const Reading& row : rows) choice.observe(row, {});
-  const std::optional<std::string> time = choice.time();
-  std::map<std::string, std::vector<Reading>> sensors;
-  for (Reading& row : rows) {
-    if (time) take_time(row, *time);
-    std::vector<Reading>& own = sensors[row.sensor];
-    if (own.empty() || row.values.size() == own.front().values.size()) own.push_back(std::move(row));
-  }
-  for (const auto& [sensor, own] : sensors) {
-    // A named sensor may have a cyclic column, and `sensor: none` could not say so.
-    const Evidence least = are_successive && sensor.empty() ? Evidence::kInterleaved : Evidence::kSharedTimes;
-    if (const auto column = find_column(own, fields_, least)) return refusal(*column, sensor);
-  }
-  return {};
+std::string SensorColumnCheck::refusal() const {
+  std::vector<const Label*> labels = find_by_name();
+  const std::string_view why = labels.empty() ? "rows of equal time" : "by its name";
+  if (labels.empty()) labels = find_by_time();
+  if (labels.empty()) return {};
+  const std::string name = printable(labels.front()->name, 80);
+  const std::string found = labels.size() == 1 ? fmt::format("the column '{}' names several sensors ({})", name, why)
+                                               : fmt::format("the columns '{}' and '{}' name several sensors ({})", name,
+                                                             printable(labels[1]->name, 80), why);
+  return fmt::format(
+      "{}: set {}, or `sensor: none` if all rows are from one machine", found,
+      labels.size() == 1 && !has_sensors_ ? "`sensor: " + name + "`" : "`sensor` to a column that is unique to each machine");
+}
+
+std::string SensorColumnCheck::hint() const {
+  std::vector<const Label*> labels = recurring();
+  std::erase_if(labels, [](const Label* label) {
+    return label->codes.size() > kHintedValuesMax || (label->is_field && 2 * label->changes <= label->count);
+  });
+  if (labels.empty() || has_sensors_) return {};
+  std::string others;
+  for (std::size_t i = 1; i < std::min(labels.size(), kHintedLabelsMax); ++i)
+    others += fmt::format("{}'{}'", i == 1 ? " (likewise " : ", ", printable(labels[i]->name, 80));
+  return fmt::format("read as one machine{0}; if '{1}' names machines or quantities, set `sensor: {1}`{2}",
+                     repeated_times() != nullptr ? ", although times repeat" : "", printable(labels.front()->name, 80),
+                     others.empty() ? "" : others + ")");
 }
 
 std::string SensorColumnWatch::add(const Reading& reading, std::string_view topic) {
   if (is_off_ || (topics_.size() == kWatchedTopicsMax && !topics_.contains(topic)) || topic.size() > kTopicBytesMax) return {};
-  auto found = topics_.find(topic);
-  if (found == topics_.end()) found = topics_.try_emplace(std::string(topic)).first;
-  auto& [count, rows, is_advised] = found->second;
-  const bool is_in_run = count++ % kCheckedPeriod < kCheckedRun;
-  const bool is_taken = is_in_run && !is_advised && reading.unused && reading.fault == ReadingFault::kNone &&
-                        bytes_ < 2 * kCheckedBytesMax && (rows.empty() || reading.values.size() == rows.front().values.size());
-  if (is_taken) {
-    rows.push_back(reading);
-    bytes_ += held_bytes(reading);
+  if (bytes_ >= kWatchedBytesMax) {
+    for (auto& [name, each] : topics_) each.check = SensorColumnCheck(fields_);
+    bytes_ = 0;
   }
-  const bool is_due = is_taken && rows.size() >= kWatchedRowsMin && std::has_single_bit(rows.size());
-  const auto column = is_due ? find_column(rows, fields_, Evidence::kDoubtful) : std::nullopt;
-  // With many topics, those that have been judged make room for the others.
-  if (column || !is_in_run || rows.size() == kWatchedRowsMax || (rows.size() >= kWatchedRowsMin && bytes_ >= kCheckedBytesMax))
-    for (const Reading& row : std::exchange(rows, {})) bytes_ -= held_bytes(row);
-  if (!column) return {};
-  is_advised = true;
-  std::string advice = fmt::format(
-      "the values of '{0}' take turns{1}: if they name machines, set `sensor: {0}`, otherwise "
-      "`sensor: none`",
-      printable(column->name, 80), topic.empty() ? "" : " in '" + printable(topic, kTopicBytesMax) + "'");
-  if (note_.empty()) note_ = "; " + advice;
-  return advice;
+  auto found = topics_.find(topic);
+  if (found == topics_.end()) found = topics_.emplace(topic, Topic{SensorColumnCheck(fields_)}).first;
+  auto& [check, is_warned] = found->second;
+  bytes_ -= check.bytes();
+  if (check.rows() == kWatchedRowsMax) check.forget_rows();
+  const std::size_t earlier = check.rows();
+  check.add(reading);
+  bytes_ += check.bytes();
+  if (is_warned || check.rows() == earlier || check.rows() < kWatchedRowsMin || !std::has_single_bit(check.rows())) return {};
+  std::string advice = check.refusal();
+  is_warned = !advice.empty();
+  if (!is_warned && !has_hinted_) {
+    advice = check.hint();
+    has_hinted_ = !advice.empty();
+  }
+  if (advice.empty()) return {};
+  advice_ = topic.empty() ? advice : fmt::format("in '{}', {}", printable(topic, kTopicBytesMax), advice);
+  return advice_;
+}
+
+std::string SensorColumnWatch::note() const {
+  // A file has no topic, and its last rows count too.
+  const auto whole = topics_.find("");
+  const std::string advice = whole != topics_.end() ? whole->second.check.hint() : advice_;
+  return advice.empty() ? "" : "; " + advice;
 }
 
 }  // namespace tideline::series

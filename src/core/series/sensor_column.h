@@ -1,68 +1,98 @@
-// The one rule that finds a column which tells machines apart, for CSV, JSON and live topics
+// The three rules for columns that tell machines apart, for CSV, JSON and live topics
 // (docs/guides/sensors.md#several-machines-in-one-file). Not thread-safe.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
-#include "core/base/result.h"
 #include "core/series/reading.h"
+#include "core/series/time_choice.h"
 
 namespace tideline::series {
 
-// The rule sees the first kCheckedRun readings of every kCheckedPeriod, and every kOverviewStep-th. These need Reading::unused.
-inline constexpr std::size_t kCheckedRun = 1024, kCheckedPeriod = 16 * kCheckedRun, kOverviewStep = 32;
-
-// Refuses a text with such a column.
+// Applies the rules to the rows of one text or topic. A label is an unread column, or a field of whole numbers.
 class SensorColumnCheck {
  public:
   // `fields`: their names, if they have any.
   explicit SensorColumnCheck(std::vector<std::string> fields) : fields_(std::move(fields)) {}
 
-  // Every reading, in the order of the text.
-  Status add(const Reading& reading);
-  // After the last one.
-  Status finish();
+  void add(const Reading& reading);
+  // Rules 1 and 2: the columns that name sensors, and both remedies. Empty: there are none.
+  std::string refusal() const;
+  // Rule 3: the columns that may name sensors. Empty: there are none.
+  std::string hint() const;
+
+  // Frees the rows. The values of each label are kept.
+  void forget_rows();
+  std::size_t rows() const { return sensors_.size(); }
+  std::size_t bytes() const { return row_bytes_ + value_bytes_; }
 
  private:
-  Status check(std::vector<Reading> rows, bool are_successive) const;
+  struct Label {
+    std::string name;
+    bool is_field = false;
+    bool is_dropped = false;                                    // it has too many values, or is a field with a fraction
+    std::unordered_map<std::size_t, std::uint16_t> codes = {};  // from 1, by the hash of the value
+    std::vector<std::uint16_t> cells = {};                      // by row; 0: empty
+    std::size_t count = 0, changes = 0;
+    std::uint16_t latest = 0;
+
+    bool recurs() const { return codes.size() >= 2 && count > codes.size(); }
+    std::uint32_t at(std::size_t row) const { return row < cells.size() ? cells[row] : 0; }
+  };
+  struct Times {
+    std::unordered_map<std::size_t, std::size_t> first_rows;   // by the hash of sensor and time
+    std::vector<std::pair<std::size_t, std::size_t>> repeats;  // the first row with a time, and a later one
+  };
+
+  Label* label_of(const std::string& name, bool is_field);
+  void add_cell(Label& label, std::size_t hash);
+  void add_time(const std::string& column, const std::string& text);
+  std::vector<const Label*> recurring() const;
+  // Null unless a quarter of the rows repeat a time.
+  const Times* repeated_times() const;
+  std::vector<const Label*> find_by_name() const;
+  std::vector<const Label*> find_by_time() const;
 
   std::vector<std::string> fields_;
-  std::size_t count_ = 0;
-  std::vector<Reading> run_;
-  std::size_t run_bytes_ = 0;
-  std::vector<Reading> overview_;  // of the whole text, for machines that follow each other in long blocks
-  std::size_t overview_bytes_ = 0;
-  std::size_t overview_step_ = kOverviewStep;
+  std::vector<Label> labels_;
+  std::unordered_map<std::string, std::size_t> positions_;  // in `labels_`
+  std::vector<std::size_t> sensors_;                        // by row, as hashes
+  bool has_sensors_ = false;
+  TimeChoice choice_;
+  std::map<std::string, Times> times_;  // of each candidate; the presumed time has no name
+  std::size_t row_bytes_ = 0, value_bytes_ = 0;
 };
 
-// Names such a column of each topic, also where the evidence would not refuse a text.
+// Applies the rules to a source that is not refused.
 class SensorColumnWatch {
  public:
   explicit SensorColumnWatch(const ReadingFormat& format)
-      : fields_(format.fields), is_off_(format.is_one_sensor || !format.sensor.empty()) {}
+      : fields_(format.fields), is_off_(format.is_one_sensor || !format.has_long_windows) {}
 
-  // Returns the advice, once for each topic. Otherwise it is empty.
+  // Returns a refusal once for each topic, and the hint once. Otherwise it is empty.
   std::string add(const Reading& reading, std::string_view topic = {});
-  // The first advice, as the end of the line about columns, or empty.
-  const std::string& note() const { return note_; }
+  // The end of the line about columns, or empty.
+  std::string note() const;
 
  private:
   struct Topic {
-    std::size_t count = 0;
-    std::vector<Reading> rows;
-    bool is_advised = false;
+    SensorColumnCheck check;
+    bool is_warned = false;
   };
 
   std::vector<std::string> fields_;
   bool is_off_;
   std::map<std::string, Topic, std::less<>> topics_;
-  std::size_t bytes_ = 0;  // of all rows
-  std::string note_;
+  std::size_t bytes_ = 0;  // of all checks
+  bool has_hinted_ = false;
+  std::string advice_;  // the latest
 };
 
 }  // namespace tideline::series

@@ -213,7 +213,8 @@ Times times_of_json(const Seconds& moments, const std::string& keys, const std::
   std::string lines;
   for (const std::string& line : local_texts(moments, keys.c_str())) lines += "{" + line + ", \"x\": 1}\n";
   Times times;
-  if (const auto done = parse_readings(lines, "f.jsonl", {.fields = {"x"}, .time = time}, times.take()); !done)
+  if (const auto done = parse_readings(lines, "f.jsonl", {.fields = {"x"}, .time = time, .is_one_sensor = true}, times.take());
+      !done)
     times.problem = done.error().message;
   return times;
 }

@@ -12,10 +12,19 @@ namespace tideline {
 inline constexpr std::string_view kReasonOutput = "tideline_reason";
 
 // The numbers are stored in model files.
-// The last two are kLevel and kRelation for a mean that can be unlike any reading, as that of a field that switches.
-enum class ReasonCheck : std::uint8_t { kLevel, kRelation, kVariation, kStuck, kMeanLevel, kMeanRelation };
-inline constexpr std::array<std::string_view, 6> kReasonCheckNames{"level", "relation",   "variation",
-                                                                   "stuck", "mean_level", "mean_relation"};
+enum class ReasonCheck : std::uint8_t {
+  kLevel,
+  kRelation,
+  kVariation,
+  kStuck,
+  kMeanLevel,
+  kMeanRelation,
+  kMode,
+  kMeanMode,
+  kDuty
+};
+inline constexpr std::array<std::string_view, 9> kReasonCheckNames{
+    "level", "relation", "variation", "stuck", "mean_level", "mean_relation", "mode", "mean_mode", "duty"};
 
 struct ReasonHead {
   float check = 0;  // a ReasonCheck

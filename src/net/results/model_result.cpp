@@ -57,7 +57,7 @@ double to_float_digits(double value) {
   std::array<char, 32> text{};
   const char* const end = std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::general, kDigits).ptr;
   std::from_chars(text.data(), end, value);
-  return value;
+  return value + 0.0;  // the sum turns -0 into 0
 }
 
 ModelResult rounded(ModelResult result) {
@@ -73,14 +73,24 @@ ModelResult rounded(ModelResult result) {
 std::string describe(const AlertReason& reason) {
   // Enough digits to tell the limits apart, also of a narrow range far from zero.
   const double size = std::max(std::abs(reason.low), std::abs(reason.high)) / (reason.high - reason.low);
-  const int digits = size >= 1 ? static_cast<int>(std::min(7.0, 3 + std::ceil(std::log10(size)))) : 3;
+  int digits = size >= 1 ? static_cast<int>(std::min(7.0, 3 + std::ceil(std::log10(size)))) : 3;
   const auto text = [&](double number) {
     return std::abs(number) >= 1000 && std::abs(number) < 1e9 && digits <= 4 ? fmt::format("{:.0f}", number)
-                                                                             : fmt::format("{:.{}g}", number, digits);
+                                                                             : fmt::format("{:.{}g}", number + 0.0, digits);
   };
+  // A value just beyond a limit must not look equal to it.
+  const auto looks_like = [&](double limit) { return reason.value != limit && text(reason.value) == text(limit); };
+  while (digits < 7 && (looks_like(reason.low) || looks_like(reason.high))) ++digits;
   const std::string value = text(reason.value), range = text(reason.low) + " to " + text(reason.high);
   if (reason.check == "stuck") return fmt::format("{} is stuck at {}; normally it varies from {}", reason.field, value, range);
-  if (reason.check == "variation") return fmt::format("{} changes by {} per reading; normal is {}", reason.field, value, range);
+  if (reason.check == "variation")
+    return fmt::format("{} changes by {} per reading on average; a normal average is {}", reason.field, value, range);
+  const std::string modes =
+      fmt::format("its normal averages are {} (low mode) and {} (high mode)", text(reason.low), text(reason.high));
+  if (reason.check == "mode") return fmt::format("{} is {}; {}", reason.field, value, modes);
+  if (reason.check == "mean_mode") return fmt::format("{} averages {} in one operating mode; {}", reason.field, value, modes);
+  if (reason.check == "duty")
+    return fmt::format("{} averages {} over both operating modes together; a normal average is {}", reason.field, value, range);
   if (reason.check == "mean_level")
     return fmt::format("{} averages {} over recent readings; a normal average is {}", reason.field, value, range);
   if (reason.check == "mean_relation")

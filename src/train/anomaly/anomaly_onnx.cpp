@@ -17,14 +17,17 @@ namespace {
 using Names = std::vector<std::string>;
 using Sizes = std::vector<std::int64_t>;
 
-// A reading nearly has a value if it differs by at most this share of the check's radius.
-constexpr float kNearShare = 0.05F;
+// In standard deviations. A reading that is nearer to the recorded range may equal its limit after rounding.
+constexpr float kOutsideMin = 2e-3F;
 
 // What the reason says if a check has the highest score.
 struct Explanation {
   ReasonCheck check;
   std::size_t field;
-  float low, high;  // standardised, and relative to the expected value
+  float low, high;  // standardised, and relative to the expected value unless they are two modes
+
+  bool is_relation() const { return check == ReasonCheck::kRelation || check == ReasonCheck::kMeanRelation; }
+  bool is_of_level() const { return !is_relation() && check != ReasonCheck::kVariation && check != ReasonCheck::kStuck; }
 };
 
 class AnomalyGraph {
@@ -132,16 +135,27 @@ class AnomalyGraph {
   }
   std::string as_number(const std::string& truth) { return op("Cast", {truth}, {{"to", onnx::TensorProto::FLOAT}}); }
 
-  // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute. They are divided by `shares`.
-  // `unread` is 1 for a value that no reading of the window had.
-  void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "",
-                  const std::string& shares = "", const std::string& unread = "") {
-    const std::string zeros = op("Sub", {values, values});
+  // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute.
+  void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "") {
     scores_.push_back(scores);
     values_.push_back(values);
-    unread_.push_back(unread.empty() ? zeros : unread);
-    expected_.push_back(expected.empty() ? zeros : expected);
-    shares_.push_back(shares.empty() ? op("Add", {zeros, floats({1}, {})}) : shares);
+    expected_.push_back(expected.empty() ? op("Sub", {values, values}) : expected);
+  }
+
+  float standardise(std::size_t field, double value) const {
+    return static_cast<float>((value - model_.mean[field]) / model_.std[field]);
+  }
+
+  Explanation explain(const LevelCheck& check, float radius, bool is_mean) const {
+    if (!check.weights.empty())
+      return {is_mean ? ReasonCheck::kMeanRelation : ReasonCheck::kRelation, check.field, -radius, radius};
+    Column modes;
+    for (const LevelCheck& other : model_.levels)
+      if (other.field == check.field && other.is_mode()) modes.push_back(other.mode);
+    if (check.is_mode()) return {is_mean ? ReasonCheck::kMeanMode : ReasonCheck::kMode, check.field, modes.front(), modes.back()};
+    // A single reading that fails this check is outside the recorded range.
+    if (!is_mean) return {ReasonCheck::kLevel, check.field, -radius, radius};
+    return {modes.empty() ? ReasonCheck::kMeanLevel : ReasonCheck::kDuty, check.field, -radius, radius};
   }
 
   // For each level check, its field or the residual of its relation.
@@ -173,14 +187,10 @@ class AnomalyGraph {
       // A mode is explained by its own readings, since their mean with those of the other mode is a value that never occurs.
       const std::string shares = op("Max", {mean(counted), floats({1 / static_cast<float>(span)}, {})});
       const std::string values = op("Div", {mean(own_in_mode), shares});
-      const std::string nearly = each(checks, [](const LevelCheck& check) { return kNearShare * check.radius; });
-      const std::string is_near = as_number(op("LessOrEqual", {op("Abs", {op("Sub", {own, values})}), nearly}));
+      const std::string is_relative = each(checks, [](const LevelCheck& check) { return check.is_mode() ? 0.0F : 1.0F; });
       add_checks(op("Div", {op("Abs", {distances}), each(checks, radius)}), values,
-                 op("Sub", {values, op("Div", {distances, shares})}), shares,
-                 op("Sub", {floats({1}, {}), reduce("ReduceMax", is_near)}));
-      for (const LevelCheck& check : checks)
-        explanations_.push_back(
-            {check.weights.empty() ? ReasonCheck::kLevel : ReasonCheck::kRelation, check.field, -(check.*radius), check.*radius});
+                 op("Mul", {op("Sub", {values, distances}), is_relative}));
+      for (const LevelCheck& check : checks) explanations_.push_back(explain(check, check.*radius, span > 1));
     };
     add(model_.span(), &LevelCheck::radius);
     add(1, &LevelCheck::single_radius);
@@ -210,11 +220,9 @@ class AnomalyGraph {
     const std::string is_stuck = op("And", {op("LessOrEqual", {largest, floats({0}, {})}), is_active});
     add_checks(op("Mul", {as_number(is_stuck), floats({kStuckScore}, {})}), values);
     for (const StuckCheck& check : checks) {
-      const auto scaled = [&](double value) {
-        return static_cast<float>((value - model_.mean[check.field]) / model_.std[check.field]);
-      };
       const Moments& recorded = model_.recorded[check.field];
-      explanations_.push_back({ReasonCheck::kStuck, check.field, scaled(recorded.min), scaled(recorded.max)});
+      explanations_.push_back(
+          {ReasonCheck::kStuck, check.field, standardise(check.field, recorded.min), standardise(check.field, recorded.max)});
     }
   }
 
@@ -223,30 +231,49 @@ class AnomalyGraph {
   std::string in_own_unit(const std::string& tensor, const std::string& std, const std::string& mean,
                           const std::string& rounding) {
     const std::string rounded = op("Round", {op("Mul", {op("Add", {op("Mul", {tensor, std}), mean}), rounding})});
-    return op("Add", {op("Div", {rounded, rounding}), floats({0}, {})});  // the sum turns -0 into 0
+    return op("Div", {rounded, rounding});
   }
 
   std::string reason(const std::string& scores) {
     // A faulty field breaks the relations of the others too. So relations rank just above 1, behind any other check that fails.
     constexpr float kRankSlope = 1e-4F;
-    const std::string ceilings =
-        each(explanations_, [](const Explanation& one) { return one.check == ReasonCheck::kRelation ? 1 : kNoLimit / 2; });
-    const std::string ranks = op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})});
+    const std::string ceilings = each(explanations_, [](const Explanation& one) { return one.is_relation() ? 1 : kNoLimit / 2; });
+    // The average over both modes yields to a failed mode, or it would call a pump that runs weakly without a pause too strong.
+    const std::string is_mode = each(explanations_, [](const Explanation& one) {
+      return one.check == ReasonCheck::kMode || one.check == ReasonCheck::kMeanMode ? 1.0F : 0.0F;
+    });
+    const std::string is_duty =
+        each(explanations_, [](const Explanation& one) { return one.check == ReasonCheck::kDuty ? 1.0F : 0.0F; });
+    const std::string mode_fails =
+        as_number(op("Greater", {reduce("ReduceMax", op("Mul", {scores, is_mode}), true), floats({1}, {})}));
+    const std::string ranks =
+        op("Mul", {op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})}),
+                   op("Sub", {floats({1}, {}), op("Mul", {mode_fails, is_duty})})});
     const std::string best = op("ArgMax", {ranks}, {{"axis", 1}, {"keepdims", 1}});
     const auto chosen = [&](const Names& parts) { return op("GatherElements", {join(parts), best}, {{"axis", 1}}); };
     const auto fact = [&](const auto& get) { return op("Gather", {each(explanations_, get), best}); };
-    const std::string expected = chosen(expected_), share = chosen(shares_);
-    const auto limit = [&](float Explanation::*side) { return op("Add", {expected, op("Div", {fact(side), share})}); };
-    const std::string numbers = join({chosen(values_), limit(&Explanation::low), limit(&Explanation::high)});
+    const std::string field = fact([](const Explanation& one) { return static_cast<float>(one.field); });
+    const std::string value = chosen(values_), expected = chosen(expected_);
+    const std::string reading =
+        op("GatherElements", {last_row(input_), op("Cast", {field}, {{"to", onnx::TensorProto::INT64}})}, {{"axis", 1}});
+    const std::string min = fact([&](const Explanation& one) { return standardise(one.field, model_.recorded[one.field].min); });
+    const std::string max = fact([&](const Explanation& one) { return standardise(one.field, model_.recorded[one.field].max); });
+    // A level is explained by the last reading and the recorded range if that reading and the checked value are outside it.
+    const std::string beyond =
+        op("Max", {op("Sub", {op("Min", {reading, value}), max}), op("Sub", {min, op("Max", {reading, value})})});
+    const std::string is_outside = as_number(
+        op("Greater", {beyond, fact([](const Explanation& one) { return one.is_of_level() ? kOutsideMin : kNoLimit; })}));
+    const std::string is_inside = op("Sub", {floats({1}, {}), is_outside});
+    const std::string checked =
+        join({value, op("Add", {expected, fact(&Explanation::low)}), op("Add", {expected, fact(&Explanation::high)})});
+    const std::string numbers = op("Add", {op("Mul", {checked, is_inside}), op("Mul", {join({reading, min, max}), is_outside})});
     const std::string std = fact([&](const Explanation& one) { return model_.std[one.field]; });
     const std::string mean =
         fact([&](const Explanation& one) { return one.check == ReasonCheck::kVariation ? 0 : model_.mean[one.field]; });
     const std::string rounding = fact([&](const Explanation& one) { return rounding_for(model_.std[one.field]); });
     const std::string check = fact([](const Explanation& one) { return static_cast<float>(one.check); });
-    constexpr float kToMean = static_cast<float>(ReasonCheck::kMeanLevel) - static_cast<float>(ReasonCheck::kLevel);
-    return join({op("Add", {check, op("Mul", {chosen(unread_), floats({kToMean}, {})})}),
-                 fact([](const Explanation& one) { return static_cast<float>(one.field); }),
-                 in_own_unit(numbers, std, mean, rounding),
+    static_assert(ReasonCheck::kLevel == ReasonCheck{0});
+    return join({op("Mul", {check, is_inside}), field, in_own_unit(numbers, std, mean, rounding),
                  in_own_unit(last_row(input_), each(model_.std, std::identity()), each(model_.mean, std::identity()),
                              each(model_.std, rounding_for))});
   }
@@ -256,7 +283,7 @@ class AnomalyGraph {
   onnx::GraphProto& graph_;
   std::int64_t window_;
   std::string input_;
-  Names scores_, values_, expected_, shares_, unread_;
+  Names scores_, values_, expected_;
   std::vector<Explanation> explanations_;  // in the order of the joined tensors
 };
 
