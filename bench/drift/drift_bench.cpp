@@ -49,7 +49,7 @@ Json replay(DriftChecks checks, const Recording& before, const Recording& after,
 }
 
 Json replay_all(const Json& given) {
-  const DriftChecks checks({{.name = "boxes", .type = ResultType::kBoxes}}, given.at("threshold").get<double>(),
+  const DriftChecks checks({{.name = "boxes", .type = ResultType::kBoxes}}, BoxThreshold{given.at("threshold").get<double>()},
                            given.at("max_loss").get<double>());
   const Recording before(given.at("before")), after(given.at("after"));
   Json runs;

@@ -1,6 +1,7 @@
 """An accuracy budget on real nodes while the scene changes, in a fleet, in `run` and in `serve`.
 
-The model tells whether an image has colour. By day it is grey or red. At night red and blue pixels alternate, which video blends.
+The classifier tells whether an image has colour. By day it is grey or red. At night red and blue pixels alternate, which video
+blends. The detector finds a red square, and a box of class 1 whose score flickers around 0.5 with any change of the pixels.
 """
 import contextlib
 import itertools
@@ -27,6 +28,7 @@ from processes import frozen_costs, wait_for
 
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 SIDE = 32
+WIDE = 96
 PROFILES = {"gateway": "gateway.json", "server": "server.json"}
 
 
@@ -41,19 +43,35 @@ def colour_model():
     return helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
 
 
+def square_detector():
+    ramp = numpy.arange(WIDE) + 0.5
+    weights = {"w": [[[[1]], [[-1]], [[0]]]], "b": [-0.3], "tiny": 1e-6, "chaos": 1e5,
+               "places": numpy.stack([numpy.tile(ramp, WIDE), numpy.repeat(ramp, WIDE)], 1),
+               "corners": [[1, 0, 1, 0] + [0] * 8, [0, 1, 0, 1] + [0] * 8], "swing": [0] * 10 + [0.04, 0],
+               "fixed": [-12, -12, 12, 12, 0.9, 0, 0, 80, 16, 96, 0.5, 1]}
+    steps = ("Conv x,w,b c", "Relu c r", "Flatten r f", "ReduceSum f area", "Add area,tiny size", "MatMul f,places sums",
+             "Div sums,size centre", "MatMul centre,corners square", "ReduceMean x mean", "Mul mean,chaos phase", "Sin phase sine",
+             "Mul sine,swing flicker", "Sum square,fixed,flicker rows")
+    nodes = [helper.make_node(kind, inputs.split(","), [output]) for kind, inputs, output in map(str.split, steps)]
+    nodes += [helper.make_node("Reshape", ["rows", "shape"], ["boxes"]), helper.make_node("Squeeze", ["boxes", "last"], ["y"])]
+    graph = helper.make_graph(nodes, "square", [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 3, WIDE, WIDE])],
+                              [helper.make_tensor_value_info("y", TensorProto.FLOAT, [1, 2, 6])],
+                              [numpy_helper.from_array(numpy.float32(value), name) for name, value in weights.items()]
+                              + [numpy_helper.from_array(numpy.int64(value), name)
+                                 for name, value in {"shape": [1, 2, 6, 1, 1], "last": [3, 4]}.items()])
+    return helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
+
+
 def label(event):
     return event["answer"]["classes"][0]["label"]
 
 
-class LossBudget(unittest.TestCase):
+class BudgetSite(unittest.TestCase):
     def setUp(self):
         self.enterContext(frozen_costs())
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")}
-        onnx.save(colour_model(), self.folder / "net.onnx")
-        write_json(self.folder / "net.yaml", {"input": {"size": [SIDE, SIDE]},
-                                              "output": {"steps": ["softmax", {"topk": {"k": 1}}], "labels": ["grey", "colour"]}})
-        self.write_scene(day=64)
+        self.write_model_and_scene()
         self.tideline("profile net.onnx --config net.yaml --input frames/0000.png --time 0.1s --out server.json")
         profile = json.loads((self.folder / "server.json").read_text())
         # The gateway runs 20 frames a second, and the uplink carries 4 as they are.
@@ -62,6 +80,12 @@ class LossBudget(unittest.TestCase):
                 block["time_ms"] = time_ms if number == 3 else 0.01
             write_json(self.folder / PROFILES[node], profile | {"whole_ms": time_ms})
         self.task = {"name": "door", "model": "net", "source": "gateway", "rate": "40/s", "deadline": "5s", "max_loss": "10%"}
+
+    def write_model_and_scene(self):
+        onnx.save(colour_model(), self.folder / "net.onnx")
+        write_json(self.folder / "net.yaml", {"input": {"size": [SIDE, SIDE]},
+                                              "output": {"steps": ["softmax", {"topk": {"k": 1}}], "labels": ["grey", "colour"]}})
+        self.write_scene(day=64)
 
     def write_scene(self, day=0, night=0):
         (self.folder / "frames").mkdir(exist_ok=True)
@@ -117,6 +141,8 @@ class LossBudget(unittest.TestCase):
     def events(self):
         return [json.loads(line) for line in (self.folder / "events.jsonl").read_text().split("\n")[:-1]]
 
+
+class LossBudget(BudgetSite):
     def wait_for_step_back(self):
         self.wait_for_line(r"h264:\d+ has .*colour: .*outside the budget")
         wait_for(self.log, lambda: [(label(event), event.get("variant")) for event in self.events()[-20:]] == [("colour", None)] * 20)
@@ -278,6 +304,74 @@ class LossBudget(unittest.TestCase):
         self.task["frames"] = {"camera": "door"}
         self.write_fleet(profiles=PROFILES)
         self.assertIn("give the camera's address", self.tideline("fleet plan fleet.yaml", 3).stderr)
+
+
+class DetectorBudget(BudgetSite):
+    RUN = "run net.onnx --config net.yaml --input frames --max-loss 10% --rate 100/s --events events.jsonl"
+    ON_SITE = "--cluster site.yaml --profile gateway=gateway.json --profile server=server.json"
+
+    def write_model_and_scene(self):
+        onnx.save(square_detector(), self.folder / "net.onnx")
+        self.write_config(score_margin=0.1)
+        (self.folder / "frames").mkdir()
+        for number in range(160):
+            self.write_frame(number, self.left_of(number), 170 + 80 * numpy.sin(numpy.arange(24) / 3))
+
+    def write_config(self, **keys):
+        write_json(self.folder / "net.yaml", {"input": {"size": [WIDE, WIDE]},
+                                              "output": {"steps": [{"boxes": {"format": "detections", "score": 0.5} | keys}]}})
+
+    @staticmethod
+    def left_of(number):
+        return 4 + 3 * abs(number % 40 - 20)
+
+    def write_frame(self, number, left, texture):
+        pixels = 100 + numpy.random.default_rng(number).integers(3, size=(WIDE, WIDE, 3))
+        green = (texture[:, None] + texture) / 4 - 30
+        pixels[20:44, left:left + 24] = numpy.stack([green + 143, green, green], 2)
+        Image.fromarray(numpy.uint8(pixels.clip(0, 255))).save(self.folder / f"frames/{number:04}.png")
+
+    def assert_only_boxes_at_the_threshold(self, events):
+        self.assertEqual({len(event["answer"]["boxes"]) for event in events}, {1, 2})
+        self.assertGreaterEqual(min(box["score"] for event in events for box in event["answer"]["boxes"]), 0.5)
+
+    def test_flicker_refuses_video_until_there_is_a_margin(self):
+        self.start_site()
+        plan = f"plan net.onnx --config net.yaml --input frames --max-loss 10% {self.ON_SITE} -o json"
+        self.write_config()
+        done = self.tideline(plan)
+        self.assertIn("with `score_margin: 0.1`", done.stderr)
+        self.assertNotIn("h264", done.stdout.partition('"options"')[2].partition('"following"')[0])
+        self.write_config(score_margin=0.1)
+        done = self.tideline(plan)
+        self.assertNotIn("score_margin", done.stderr)
+        video = next(option for option in json.loads(done.stdout)["options"] if "h264" in option["option"])
+        self.assertEqual(video["agreement"], 1)
+        self.assertLess(video["strict_agreement"], 0.9)
+
+    def test_checks_see_weak_boxes_and_events_do_not(self):
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("within the budget: .*h264")
+            checked = wait_for(self.log, lambda: [each for each in self.door()["agreement"] if "h264" in each["variant"] and each["strict"] < 1])
+            self.assertEqual(checked[0]["overall"], 1)
+        self.assert_only_boxes_at_the_threshold([event for event in self.events() if "variant" not in event])
+        self.assert_only_boxes_at_the_threshold([event for event in self.events() if "variant" in event])
+
+    def test_no_node_is_sent_the_key(self):
+        self.start_site(server_host="127.0.0.2")
+        self.tideline(self.RUN + " --cluster site.yaml --profile-time 0.1 -n 40")
+        self.assert_only_boxes_at_the_threshold(self.events())
+        stored = b"".join(file.read_bytes() for node in PROFILES for file in (self.folder / node).rglob("*") if file.is_file())
+        self.assertIn(b'"score":0.4', stored)
+        self.assertNotIn(b"score_margin", stored)
+
+    def test_a_node_that_gets_the_results_gets_no_weak_boxes(self):
+        self.start_site()
+        done = self.tideline(f"{self.RUN} {self.ON_SITE} --result-to server -n 40")
+        self.assertIn("`score_margin` is not used", done.stderr)
+        self.assert_only_boxes_at_the_threshold(self.events())
 
 
 if __name__ == "__main__":

@@ -118,6 +118,9 @@ Json to_json(const ModelConfig& config) {
     output = {{"tensors", config.output->tensors},
               {"steps", Json::parse(write_output_steps(config.output->steps))},
               {"labels", config.output->labels_file.empty() ? Json(config.output->labels) : Json(config.output->labels_file)}};
+  for (std::size_t i = 0; config.output && i < config.output->steps.size(); ++i)
+    if (const double margin = config.output->steps[i].score_margin; margin > 0)
+      output["steps"][i]["boxes"]["score_margin"] = margin;
   Json json{{"input", config.input ? Json::parse(write_input_section(*config.input)) : Json(nullptr)},
             {"output", std::move(output)},
             {"shapes", std::move(shapes)}};

@@ -135,7 +135,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
     TIDELINE_TRY(loaded, load_model(arguments.model, StepBar(context).control()));
   }
   if (choice.max_loss)
-    TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, *loaded, choice, caller_of(context)));
+    TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, idle, *loaded, choice, caller_of(context)));
   TIDELINE_TRY(PlanAnswer answer, choose_plan(choice, arguments, loaded ? &*loaded : nullptr, idle, StepBar(context).control()));
   if (group && answer.why_not.empty() && answer.front.empty()) answer.inputs.notes.push_back(group->text(answer));
   return answer;

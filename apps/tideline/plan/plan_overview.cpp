@@ -26,6 +26,7 @@ struct OverviewRow {
   bool is_chosen = false;
   bool is_exact = true;
   std::string ruled_out;
+  std::string lossy_option = {};  // its option_name()
 };
 
 std::string option_name(const PlanAnswer& answer, const Plan& plan) {
@@ -73,8 +74,8 @@ Result<std::vector<Plan>> plans_of_file(const PlanAnswer& answer, const Profile&
 // The chosen plan, then the others by latency.
 Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool with_images, const CancelToken& cancel) {
   const auto is_exact = [](const Plan& plan) { return plan.variant.empty() && !plan.exit && lossy_codecs(plan).empty(); };
-  std::vector<OverviewRow> rows{
-      {answer.plan.tiling ? answer.where : option_name(answer, answer.plan), answer.values, true, is_exact(answer.plan), ""}};
+  std::vector<OverviewRow> rows{{answer.plan.tiling ? answer.where : option_name(answer, answer.plan), answer.values, true,
+                                 is_exact(answer.plan), "", tideline::option_name(answer.plan)}};
   std::vector<const Profile*> files{&answer.profile()};
   for (const Profile& variant : answer.profile().variants) files.push_back(&variant);
   for (const Profile* file : files) {
@@ -87,7 +88,8 @@ Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool wi
                                  return !limit || keeps(objective, values.limited(objective), *limit);
                                });
       if (std::string name = option_name(answer, plan); std::ranges::count(rows, name, &OverviewRow::name) == 0)
-        rows.push_back({std::move(name), values, false, is_exact(plan), is_possible ? "" : "breaks a limit"});
+        rows.push_back(
+            {std::move(name), values, false, is_exact(plan), is_possible ? "" : "breaks a limit", tideline::option_name(plan)});
     }
   }
   std::ranges::stable_sort(rows.begin() + 1, rows.end(), {}, [](const OverviewRow& row) { return row.values.latency_ms; });
@@ -112,6 +114,14 @@ void print_overview_verdict(const PlanAnswer& answer, const std::vector<Overview
     fmt::print("{}{}\n", bandwidth, has_variants ? " Splits of the other files are in the table." : "");
   }
   fmt::print("\n");
+}
+
+// Nothing if the model has no score margin.
+std::optional<double> strict_agreement(const OverviewRow& row, const LossyOptions* lossy) {
+  if (lossy == nullptr) return std::nullopt;
+  const auto found =
+      std::ranges::find(lossy->options, row.lossy_option, [](const LossyOption& each) { return tideline::option_name(each); });
+  return found == lossy->options.end() ? std::nullopt : found->strict;
 }
 
 void print_rejected(const LossyOptions& lossy) {
@@ -172,26 +182,31 @@ Status print_overview(const Context& context, const PlanAnswer& answer, const Lo
                        {"agreement", "agreement"},
                        {"", "not_possible", report::Table::kLeft}});
   auto document = nlohmann::ordered_json::parse(plan_json(answer));
-  for (const auto& [name, values, is_chosen, is_exact, ruled_out] : rows) {
+  for (const OverviewRow& row : rows) {
+    const auto& [name, values, is_chosen, is_exact, ruled_out, lossy_option] = row;
     // Only --max-loss measures it.
     const bool is_known = is_exact || lossy != nullptr;
     const double agreement = 1 - (answer.profile().accuracy - values.accuracy);
+    const std::optional<double> strict = strict_agreement(row, lossy);
+    const std::string measured =
+        fmt::format("{:.1f} %{}", 100 * agreement, strict ? fmt::format(" (strictly {:.1f} %)", 100 * *strict) : "");
     using Field = report::Table::Cell;
     table.add({std::string(is_chosen ? "*" : " "),
                name,
                {format_millis(Millis(values.latency_ms)), values.latency_ms},
                {fmt::format("{:.1f}", frames_per_s(values)), frames_per_s(values)},
                {format_bytes(static_cast<Bytes>(values.upload_bytes)), values.upload_bytes},
-               is_known ? Field(is_exact ? "exact" : fmt::format("{:.1f} %", 100 * agreement), agreement)
-                        : Field(std::string("?"), std::string()),
+               is_known ? Field(is_exact ? "exact" : measured, agreement) : Field(std::string("?"), std::string()),
                ruled_out});
-    document["options"].push_back({{"option", name},
-                                   {"chosen", is_chosen},
-                                   {"latency_ms", values.latency_ms},
-                                   {"frames_per_s", frames_per_s(values)},
-                                   {"upload_bytes", values.upload_bytes},
-                                   {"agreement", is_known ? nlohmann::ordered_json(agreement) : nlohmann::ordered_json()},
-                                   {"possible", ruled_out.empty()}});
+    document["options"].push_back(
+        {{"option", name},
+         {"chosen", is_chosen},
+         {"latency_ms", values.latency_ms},
+         {"frames_per_s", frames_per_s(values)},
+         {"upload_bytes", values.upload_bytes},
+         {"agreement", is_known ? nlohmann::ordered_json(agreement) : nlohmann::ordered_json()},
+         {"possible", ruled_out.empty()},
+         {"strict_agreement", is_known ? nlohmann::ordered_json(strict.value_or(agreement)) : nlohmann::ordered_json()}});
   }
   if (context.output == Output::kJson) {
     fmt::print("{}\n", document.dump(2));

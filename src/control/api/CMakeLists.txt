@@ -8,7 +8,7 @@ tideline_library(api
   DEPENDS tideline_base tideline_cascade tideline_choose tideline_client tideline_cluster tideline_cost tideline_deploy tideline_events tideline_executors
           tideline_evaluate tideline_gating tideline_input tideline_load tideline_model tideline_pipeline tideline_platform tideline_profile
           tideline_sound tideline_task tideline_tensor tideline_transport tideline_trust tideline_wire
-  PRIVATE tideline_authority tideline_compress_run tideline_autoconfig tideline_hub tideline_node tideline_readings fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_authority tideline_compress_run tideline_autoconfig tideline_hub tideline_node tideline_readings tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(api_test
   SOURCES advice_test.cpp regrouped_profile_test.cpp
   DEPENDS tideline_api nlohmann_json::nlohmann_json)

@@ -27,7 +27,9 @@ constexpr double kOtherSceneFactor = 2;
 std::string fitted_text(const LossyOptions& lossy) {
   std::vector<std::string> names;
   for (const LossyOption& option : lossy.options)
-    if (option.is_within_budget) names.push_back(fmt::format("{} ({:.1f} %)", option_name(option), 100 * option.agreement));
+    if (option.is_within_budget)
+      names.push_back(fmt::format("{} ({:.1f} %{})", option_name(option), 100 * option.agreement,
+                                  option.strict ? fmt::format(", strictly {:.1f} %", 100 * *option.strict) : ""));
   return names.empty() ? "no lossy option is within the budget" : fmt::format("within the budget: {}", fmt::join(names, ", "));
 }
 

@@ -18,7 +18,8 @@ Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const Cance
   TIDELINE_TRY(auto exact, LossCheck::open_exact(task.loaded, cancel));
   // use_loss_budget() has merged the budget with an explicit limit.
   const double least = task.spec.choice.question.limits.of(Objective::kAccuracy).value_or(0);
-  return std::make_shared<LossCheck>(task.loaded, std::move(exact), task.loaded.accuracy.value_or(1) - least);
+  TIDELINE_TRY(const LossBudget budget, budget_of(task));
+  return std::make_shared<LossCheck>(task.loaded, std::move(exact), task.loaded.accuracy.value_or(1) - least, budget.threshold());
 }
 
 class BudgetedRun::Call final : public Executor::Pending {
@@ -57,7 +58,7 @@ Result<LoadedModel> BudgetedRun::load_again(const Control& control) const {
   TIDELINE_TRY(LoadedModel loaded, load_model(budget_.arguments, control));
   const Chain& running = task_.loaded.chain;
   if (loaded.chain.model_sha256 != running.model_sha256 || loaded.chain.structure_sha256 != running.structure_sha256 ||
-      loaded.gates != task_.loaded.gates)
+      loaded.chain.output_steps != running.output_steps || loaded.gates != task_.loaded.gates)
     return Error{ErrorCode::kNotFound, "the model's files have changed since it was loaded"};
   if (depends_on_its_files(loaded.model)) TIDELINE_CHECK_OK(move_weights_to_file(loaded.model, large_files_folder()));
   return loaded;

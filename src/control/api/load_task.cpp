@@ -134,14 +134,14 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   if (needs_weights_later && depends_on_its_files(task.loaded.model))
     if (const Status moved = move_weights_to_file(task.loaded.model, large_files_folder()); !moved)
       caller.note(moved.error().message + "; do not overwrite the model's files while it runs, or set TMPDIR to a larger disk");
+  task.cluster = std::move(cluster);
   if (task.spec.choice.max_loss && spec.takes_requests()) {
     TIDELINE_CHECK_OK(apply_loss_budget(task, caller));
   } else if (task.spec.choice.max_loss) {
-    const std::string& place = spec.choice.result_to.empty() ? cluster.result_to : spec.choice.result_to;
+    const std::string& place = spec.choice.result_to.empty() ? task.cluster.result_to : spec.choice.result_to;
     TIDELINE_CHECK_OK(check_task(spec, known.set(Feature::kResultNowhere, place == ResultTo::kNowhere.place)));
-    TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.loaded, task.spec.choice, caller));
+    TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.cluster, task.loaded, task.spec.choice, caller));
   }
-  task.cluster = std::move(cluster);
   task.credentials = caller.credentials;
   task.live = std::move(live);
   return std::make_unique<Task>(std::move(task));

@@ -36,7 +36,8 @@ std::string source_identity(const std::string& source) {
 }
 
 // Without its folder.
-Result<LossBudget> make_budget(ModelArguments arguments, const LoadedModel& loaded, const PlanChoice& choice) {
+Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster, const LoadedModel& loaded,
+                               const PlanChoice& choice) {
   TIDELINE_CHECK_OK(check_budget_applies(arguments, loaded));
   // Variants are cut like the model.
   arguments.cut_width = loaded.cut_width;
@@ -50,18 +51,21 @@ Result<LossBudget> make_budget(ModelArguments arguments, const LoadedModel& load
     TIDELINE_TRY(const std::uint32_t least, first_feature_cut(loaded.model, loaded.chain, arguments));
     kept = std::max(kept, least);
   }
+  const std::string& destination = choice.result_to.empty() ? cluster.result_to : choice.result_to;
   return LossBudget{.arguments = std::move(arguments),
                     .loaded = {std::shared_ptr<void>(), &loaded},
                     .max_loss = choice.max_loss.value_or(0),
-                    .kept_blocks = kept};
+                    .kept_blocks = kept,
+                    .returns_results = destination == ResultTo::kSource.place};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
   if (hub::user_cache_folder().empty())
     return Error{ErrorCode::kInvalidArgument, "there is no folder for the cache: set XDG_CACHE_HOME or HOME to an absolute path"};
   const Chain& chain = budget.loaded->chain;
-  const std::string key = fmt::format("{} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
-                                      budget.kept_blocks, budget.tries_video, scene);
+  const std::string key =
+      fmt::format("{} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
+                  budget.threshold().value_or(BoxThreshold()).margin, budget.kept_blocks, budget.tries_video, scene);
   return lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
 }
 
@@ -138,9 +142,9 @@ Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel
   return {};
 }
 
-Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, LoadedModel& loaded, PlanChoice& choice,
-                         const TaskCaller& caller) {
-  const auto budget = make_budget(arguments, loaded, choice);
+Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, const Cluster& cluster, LoadedModel& loaded,
+                         PlanChoice& choice, const TaskCaller& caller) {
+  const auto budget = make_budget(arguments, cluster, loaded, choice);
   return note_and_use(budget ? prepared_options(source, *budget, choice.rate_per_s, caller) : budget.error(), arguments, loaded,
                       choice, caller);
 }
@@ -151,7 +155,7 @@ Status apply_loss_budget(Task& task, const TaskCaller& caller) {
 
 Result<LossBudget> budget_of(const Task& task) {
   const TaskSpec& spec = task.spec;
-  TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.loaded, spec.choice));
+  TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.cluster, task.loaded, spec.choice));
   // A frame of video would carry traces of another client's image.
   budget.tries_video = !spec.is_shared;
   if (spec.choice.lossy) budget.folder = spec.choice.lossy->folder;

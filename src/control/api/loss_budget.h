@@ -11,8 +11,8 @@ namespace tideline {
 
 // Measures the lossy options on the frames of `source`, or reads them from the cache. Those within the budget become the variants
 // of `loaded` and PlanChoice::lossy. REQUIRES: choice.max_loss; `loaded` was made from `arguments`.
-Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, LoadedModel& loaded, PlanChoice& choice,
-                         const TaskCaller& caller);
+Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, const Cluster& cluster, LoadedModel& loaded,
+                         PlanChoice& choice, const TaskCaller& caller);
 
 // The same for a task whose caller sends the inputs. It starts exact, or with the options of a service's previous run, and
 // BudgetedRun fits to its requests. A folder of images as its sample is measured first.

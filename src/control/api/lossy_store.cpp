@@ -16,8 +16,37 @@
 
 namespace tideline {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LossyOption, variant, codec, cut, bytes, encode_ms, decode_ms, agreement, is_within_budget,
-                                   sha256, failed_class, growth)
+// Keys that were added within version 1 are optional.
+void to_json(nlohmann::json& json, const LossyOption& option) {
+  json = {{"variant", option.variant},
+          {"codec", option.codec},
+          {"cut", option.cut},
+          {"bytes", option.bytes},
+          {"encode_ms", option.encode_ms},
+          {"decode_ms", option.decode_ms},
+          {"agreement", option.agreement},
+          {"is_within_budget", option.is_within_budget},
+          {"sha256", option.sha256},
+          {"failed_class", option.failed_class},
+          {"growth", option.growth}};
+  if (option.strict) json["strict"] = *option.strict;
+}
+
+void from_json(const nlohmann::json& json, LossyOption& option) {
+  json.at("variant").get_to(option.variant);
+  json.at("codec").get_to(option.codec);
+  json.at("cut").get_to(option.cut);
+  json.at("bytes").get_to(option.bytes);
+  json.at("encode_ms").get_to(option.encode_ms);
+  json.at("decode_ms").get_to(option.decode_ms);
+  json.at("agreement").get_to(option.agreement);
+  json.at("is_within_budget").get_to(option.is_within_budget);
+  json.at("sha256").get_to(option.sha256);
+  json.at("failed_class").get_to(option.failed_class);
+  json.at("growth").get_to(option.growth);
+  if (json.contains("strict")) option.strict = json.at("strict").get<double>();
+}
+
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LossyOptions, options, host, whole_ms, notes, rate_hz, fitted_ms)
 
 namespace {

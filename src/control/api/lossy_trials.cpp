@@ -19,7 +19,6 @@
 #include "models/compress/run/level_search.h"
 #include "models/compress/run/methods.h"
 #include "models/input/input_steps.h"
-#include "models/output/same_answer.h"
 #include "planning/measure/bench.h"
 #include "planning/measure/nominal_times.h"
 #include "planning/plan/image_cuts.h"
@@ -48,6 +47,15 @@ constexpr std::size_t kTimedFrames = 8;
 // Video is also measured on every so many frames.
 constexpr std::size_t kSparseStep = 4;
 
+// Without a margin of its own, a detector gets the usual one, so that the fit can tell whether that would help.
+Chain chain_to_judge(const LoadedModel& model) {
+  Chain chain = model.chain;
+  for (OutputStep& step : chain.output_steps)
+    if (step.kind == OutputKind::kBoxes && step.score_margin == 0) step.score_margin = kUsualScoreMargin;
+  chain.output_steps = with_weak_boxes(chain.output_steps);
+  return chain;
+}
+
 Result<SegmentBench::Tail> load_behind_resize(const LoadedModel& model, SegmentBench& bench) {
   bench.set_sample(model.sample);
   TIDELINE_CHECK_OK(bench.advance({0, kResizedCut - 1}));
@@ -69,6 +77,7 @@ class LossyTrials {
       TIDELINE_TRY(const bool has_bottleneck, try_methods({"bottleneck"}));
       if (has_fast_int8_ && has_bottleneck) TIDELINE_CHECK_OK(try_methods({"bottleneck", "int8"}));
     }
+    note_margin();
     found_.rate_hz = scene_.rate_hz;
     found_.fitted_ms = wall_ms();
     found_.folder = budget_.folder;
@@ -80,7 +89,26 @@ class LossyTrials {
   // Takes the result of a frame, and returns whether to go on.
   using OnResult = std::function<bool(std::size_t frame, std::vector<Tensor> result)>;
 
-  SceneAgreement no_evidence() const { return {loaded_.result_parts, box_threshold(loaded_.chain.output_steps), images_.size()}; }
+  SceneAgreement no_evidence() const { return {loaded_.result_parts, budget_.threshold(), images_.size()}; }
+
+  // Nothing unless the model is a detector that has no margin and could use one.
+  std::optional<SceneAgreement> no_evidence_with_margin() const {
+    const std::optional<BoxThreshold> threshold = budget_.threshold();
+    const bool is_detector = std::ranges::count(loaded_.chain.output_steps, OutputKind::kBoxes, &OutputStep::kind) > 0;
+    if (!is_detector || !threshold || threshold->margin > 0 || !budget_.returns_results) return std::nullopt;
+    return SceneAgreement(loaded_.result_parts, threshold->with_margin(kUsualScoreMargin), images_.size());
+  }
+
+  void note_margin() {
+    if (flickering_)
+      found_.notes.push_back(
+          fmt::format("{} is refused only because scores flicker around the threshold; it has {:.1f} % agreement with "
+                      "`score_margin: {}` in the "
+                      "`boxes` step of model.yaml",
+                      option_name(*flickering_), 100 * flickering_->agreement, kUsualScoreMargin));
+    if (budget_.threshold() != threshold_of(loaded_.chain.output_steps))
+      found_.notes.emplace_back("`score_margin` is not used, because the results go to another node (`result_to`)");
+  }
 
   Status run_original() {
     const Nanos before = thread_cpu_time();
@@ -143,7 +171,8 @@ class LossyTrials {
   }
 
   Status run_frames(const LoadedModel& model, LossyOption& option, const OnResult& take) {
-    SegmentBench bench(*model.engine, model.model, model.chain, &control_.cancel);
+    const Chain chain = chain_to_judge(model);
+    SegmentBench bench(*model.engine, model.model, chain, &control_.cancel);
     TIDELINE_TRY(SegmentBench::Tail tail, load_behind_resize(model, bench));
     encoder_.restart();
     const std::string title = fmt::format("{} {}", option.variant, option.codec);
@@ -167,10 +196,17 @@ class LossyTrials {
 
   Result<SceneAgreement> measure(const LoadedModel& model, LossyOption& option) {
     SceneAgreement agreement = no_evidence();
+    // One example is enough, and a trial that goes on for it costs time.
+    std::optional<SceneAgreement> tolerant =
+        flickering_ || !is_image_codec(option.codec) ? std::nullopt : no_evidence_with_margin();
     TIDELINE_CHECK_OK(run_frames(model, option, [&](std::size_t frame, const std::vector<Tensor>& result) {
       agreement.add(reference_[frame], result);
-      return frame + 1 < kTrialFramesMin || !agreement.is_outside(budget_.max_loss);
+      if (tolerant) tolerant->add(reference_[frame], result);
+      return frame + 1 < kTrialFramesMin || !agreement.is_outside(budget_.max_loss) ||
+             (tolerant && !tolerant->is_outside(budget_.max_loss));
     }));
+    if (tolerant && tolerant->is_within(budget_.max_loss) && !agreement.is_within(budget_.max_loss))
+      flickering_ = {.variant = option.variant, .codec = option.codec, .agreement = tolerant->overall()};
     return agreement;
   }
 
@@ -178,6 +214,7 @@ class LossyTrials {
   bool record(LossyOption option, const SceneAgreement& agreement) {
     const MeasuredAgreement measured = measured_agreement("", agreement, loaded_.labels);
     option.agreement = measured.overall;
+    option.strict = measured.strict;
     option.is_within_budget = agreement.is_within(budget_.max_loss);
     if (measured.of_worst_class < 1 - budget_.max_loss)
       option.failed_class = fmt::format("{}: {:.1f} %", measured.worst_class, 100 * measured.of_worst_class);
@@ -319,6 +356,7 @@ class LossyTrials {
   camera::ScaledVideo encoder_, decoder_;
   Ladder jpeg_, video_;  // within the budget for the original
   bool has_fast_int8_ = false;
+  std::optional<LossyOption> flickering_;  // it has failed, and would pass with the usual margin
   LossyOptions found_;
 };
 

@@ -20,6 +20,13 @@ struct LossBudget {
   bool tries_video = true;
   // On the source. With any, no option sends images or holds the mean scene.
   std::uint32_t kept_blocks = 0;
+  bool returns_results = true;  // false: they go to another node (`result_to`), which must not get weak boxes
+
+  // By which boxes are judged.
+  std::optional<BoxThreshold> threshold() const {
+    const std::optional<BoxThreshold> own = threshold_of(loaded->chain.output_steps);
+    return own && !returns_results ? own->with_margin(0) : own;
+  }
 };
 
 // Writes the variants to the budget's folder. A method that does not apply becomes a note. kInvalidArgument if the original finds

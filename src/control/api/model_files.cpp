@@ -14,6 +14,7 @@
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
 #include "core/tensor/strings.h"
+#include "core/yaml_edit/yaml_edit.h"
 #include "models/input/picture_batch.h"
 #include "models/load/inputs.h"
 #include "models/load/raw_inputs.h"
@@ -58,6 +59,14 @@ void add_bytes(ModelFiles& files, FileKind kind, std::string name, std::string b
   (void)add_file(files, kind, std::move(name), source);  // reading memory cannot fail
 }
 
+std::string without_score_margin(const std::string& config, const std::vector<OutputStep>& steps) {
+  const auto boxes = std::ranges::find(steps, OutputKind::kBoxes, &OutputStep::kind);
+  if (boxes == steps.end() || config.find("score_margin") == std::string::npos) return config;
+  const std::string position = std::to_string(boxes - steps.begin());
+  const auto edited = edit_yaml(config, "model.yaml", {"output", "steps", position, "boxes", "score_margin"}, std::nullopt);
+  return edited ? *edited : config;
+}
+
 class Collecting {
  public:
   Collecting(const ModelArguments& arguments, const LoadedModel& loaded) : arguments_(arguments), loaded_(loaded) {}
@@ -79,7 +88,8 @@ class Collecting {
         TIDELINE_TRY(ModelConfig parsed, parse_model_config(config, arguments_.config));
         constants_ = std::move(parsed.constants);
       }
-      // Gates, variants and values change no block, and nodes of earlier releases refuse them.
+      // Gates, variants, values and the margin change no block, and nodes of earlier releases refuse them.
+      config = without_score_margin(config, loaded_.chain.output_steps);
       add(FileKind::kConfig, "", with_step_size(without_gates(without_variants(without_values(config)))));
     }
     TIDELINE_CHECK_OK(sample == ProfileSample::kSynthetic ? add_synthetic_sample() : add_sample());

@@ -59,6 +59,7 @@ Status load_lossy_options(const TaskCaller& caller, Fleet& fleet) {
     }
     std::string key = fmt::format("{} {} {}", contents[task.model], allowed_loss(fleet, task), scene_key(fleet, task));
     if (task.keep_on_source > 0) key.insert(0, fmt::format("kept {} ", task.keep_on_source));
+    if (fleet.cluster.result_to != ResultTo::kSource.place) key.insert(0, "elsewhere ");
     const auto [lossy, is_new] = stored.try_emplace(key);
     if (is_new)
       lossy->second = read_lossy_options(lossy_folder(profiles_folder(fleet.cluster_file) + "/max-loss", key, kUnusedFitLife));
@@ -83,17 +84,19 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
                             .max_loss = allowed_loss(fleet, task),
                             .folder = task.lossy.folder,
                             .builds_variants = can_profile_variants(as_written.models[task.model]),
-                            .kept_blocks = task.keep_on_source};
+                            .kept_blocks = task.keep_on_source,
+                            .returns_results = fleet.cluster.result_to == ResultTo::kSource.place};
     if (const Status applies = check_budget_applies(budget.arguments, *budget.loaded); !applies)
       return with_context(applies.error(), name);
     if (!exact[task.model]) {
       TIDELINE_TRY(exact[task.model], LossCheck::open_exact(*budget.loaded, cancel));
     }
-    budgets.push_back({.budget = budget,
-                       .name = name,
-                       .check = std::make_shared<LossCheck>(*budget.loaded, exact[task.model], budget.max_loss),
-                       .source = scene_source(fleet, task),
-                       .rate_hz = task.rate_hz});
+    budgets.push_back(
+        {.budget = budget,
+         .name = name,
+         .check = std::make_shared<LossCheck>(*budget.loaded, exact[task.model], budget.max_loss, budget.threshold()),
+         .source = scene_source(fleet, task),
+         .rate_hz = task.rate_hz});
   }
   return budgets;
 }

@@ -63,6 +63,7 @@ std::string prior_text(const PriorMap& map) {
 void add_boxes(const OutputStep& step, bool needs_size, Settings& all) {
   all.add("format", std::string(to_string(step.format)));
   all.add("score", fmt::format("{}", step.score));
+  if (step.score_margin > 0) all.add("score_margin", fmt::format("{}", step.score_margin));
   if (step.scores != ScoreRule::kAsTheyAre && step.format != BoxFormat::kSsd)
     all.add("scores", step.scores == ScoreRule::kSoftmax ? "softmax" : "sigmoid");
   if (step.scores != ScoreRule::kSoftmax && step.format == BoxFormat::kSsd)

@@ -17,6 +17,7 @@
 #include "models/autoconfig/output_guess.h"
 #include "models/autoconfig/preparation.h"
 #include "models/autoconfig/signal_guess.h"
+#include "models/output/score_margin.h"
 
 namespace tideline {
 namespace {
@@ -452,6 +453,9 @@ class Reader {
                                 guess.is_sure ? "" : "check the result on a photo of your own"});
     set_labels(guess);
     reading_.config.output = std::move(guess.section);
+    if (has_steps(reading_))
+      for (OutputStep& step : reading_.config.output->steps)
+        if (step.kind == OutputKind::kBoxes) step.score_margin = kUsualScoreMargin;
     reading_.notes.insert(reading_.notes.end(), guess.notes.begin(), guess.notes.end());
     return std::move(reading_);
   }

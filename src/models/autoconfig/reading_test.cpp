@@ -71,6 +71,7 @@ TEST_F(ReadingTest, UltralyticsSaysEverything) {
   EXPECT_EQ(reading.what, "a detector of 2 classes (Ultralytics YOLO11n model trained on yard.yaml)");
   EXPECT_EQ(first_step(reading).format, BoxFormat::kYolov8);
   EXPECT_EQ(reading.config.output->steps.back().kind, OutputKind::kNms);
+  EXPECT_THAT(write_model_yaml(reading), HasSubstr("score_margin: 0.1"));
   EXPECT_THAT(reading.config.output->labels, ElementsAre("cat", "cat's bowl"));
   EXPECT_EQ(reading.config.input->resize, ResizeMode::kLetterbox);
   EXPECT_EQ(reading.config.input->width, 64U);

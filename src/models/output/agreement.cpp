@@ -317,12 +317,8 @@ Agreement::Loss Agreement::loss_of(const TensorView& reference, const TensorView
   return loss;
 }
 
-std::map<std::int64_t, Agreement::Loss> Agreement::losses_by_class(const TensorView& reference, const TensorView& result,
-                                                                   double sure_score) const {
+std::map<std::int64_t, Agreement::Loss> Agreement::losses_by_class(const TensorView& reference, const TensorView& result) const {
   std::map<std::int64_t, Loss> losses;
-  if (part_.type == ResultType::kBoxes)
-    for (const auto& [label, matches] : match_boxes_by_class(reference, result, sure_score))
-      losses[label] = {static_cast<double>(matches.boxes - matches.matched) / 2, static_cast<double>(matches.boxes) / 2};
   if (part_.type != ResultType::kClasses && part_.type != ResultType::kMasks) return losses;
   const auto [expected, found] = labels_in(part_, reference, result);
   if (expected.size() != found.size()) return losses;

@@ -48,8 +48,8 @@ class Agreement {
     double total = 0;
   };
   Loss loss_of(const TensorView& reference, const TensorView& result) const;
-  // Of boxes, classes and masks. `sure_score`: as match_boxes_by_class() has it.
-  std::map<std::int64_t, Loss> losses_by_class(const TensorView& reference, const TensorView& result, double sure_score) const;
+  // Of classes and masks.
+  std::map<std::int64_t, Loss> losses_by_class(const TensorView& reference, const TensorView& result) const;
 
   ResultPart part_;
   std::vector<Loss> samples_;

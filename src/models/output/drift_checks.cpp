@@ -34,7 +34,7 @@ void DriftChecks::Excess::add(double lost, double allowed, std::uint64_t now) {
   evidence = sum + batch > 0 ? (sum + batch) / std::hypot(std::sqrt(squares), batch, kNoiseFramesMin * allowed) : 0;
 }
 
-DriftChecks::DriftChecks(const ResultParts& parts, std::optional<double> threshold, double max_loss)
+DriftChecks::DriftChecks(const ResultParts& parts, std::optional<BoxThreshold> threshold, double max_loss)
     : parts_(parts), max_loss_(max_loss), unseen_{.scene = {parts, threshold, kReportedChecks}, .share = kCheckedShareMin} {}
 
 bool DriftChecks::count_result(const std::string& option, bool can_check) {
@@ -64,10 +64,13 @@ void DriftChecks::compare(const std::string& option, std::span<const Tensor> ref
     excess.last_check = checked.checks;
   }
   double evidence = 0;
-  for (const auto& [subject, excess] : checked.excesses)
-    if (checked.checks - excess.last_check < kAbsentChecksMax) evidence = std::max(evidence, excess.evidence);
+  for (const auto& [subject, excess] : checked.excesses) {
+    if (checked.checks - excess.last_check >= kAbsentChecksMax) continue;
+    // A few losses raise the share too, because only the next frames can show that they are many.
+    evidence = std::max(evidence, excess.evidence);
+    if (excess.evidence >= kBreachEvidence && !checked.scene.has_lost_few(subject)) checked.is_outside = true;
+  }
   checked.share = std::pow(kCheckedShareMin, 1 - std::min(evidence / kFullCheckEvidence, 1.0));
-  checked.is_outside = checked.is_outside || evidence >= kBreachEvidence;
 }
 
 DriftChecks::Agreements DriftChecks::measured() const {

@@ -19,12 +19,11 @@ class DriftChecks {
  public:
   using Agreements = std::map<std::string, SceneAgreement>;  // by option, over its latest checks
 
-  // `threshold`: a detector's box_threshold().
-  DriftChecks(const ResultParts& parts, std::optional<double> threshold, double max_loss);
+  DriftChecks(const ResultParts& parts, std::optional<BoxThreshold> threshold, double max_loss);
 
   // For every result; the option of an exact one is empty. Returns whether to compare it. Unless `can_check`, a check stays due.
   bool count_result(const std::string& option, bool can_check);
-  // Ignored if the option has been forgotten meanwhile. REQUIRES: both have the tensors of all parts.
+  // Ignored if the option has been forgotten meanwhile. REQUIRES: as SceneAgreement::add().
   void compare(const std::string& option, std::span<const Tensor> reference, std::span<const Tensor> result);
 
   // Of the options that have had a frame with something in it.

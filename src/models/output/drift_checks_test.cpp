@@ -49,7 +49,7 @@ class DriftChecksTest : public testing::TestWithParam<unsigned> {
   }
 
   std::mt19937 random_{GetParam()};
-  DriftChecks checks_{{{.name = "y", .type = ResultType::kBoxes}}, 0.5, 0.1};
+  DriftChecks checks_{{{.name = "y", .type = ResultType::kBoxes}}, BoxThreshold{0.5}, 0.1};
   int checked_ = 0;
 };
 
@@ -67,6 +67,19 @@ TEST_P(DriftChecksTest, ASteadySceneKeepsItsOptionWithFewChecks) {
 }
 
 TEST_P(DriftChecksTest, ParkedCarsDoNotHideMissedPeopleOnARareRoute) { EXPECT_TRUE(withdraws_within(1000, road(1, 80, 30), 16)); }
+
+TEST_P(DriftChecksTest, AFewBoxesOfARareClassWithdrawNothingAndARarePersonDoes) {
+  // It is missed in `frames` of every 100 checks, among 30 cars.
+  const auto visitor = [&](int frames, float score) {
+    return [=, this, checks = 0]() mutable {
+      Frame frame = road(0, 0, 30)();
+      if (checks++ % 100 < frames) frame.exact.insert(frame.exact.end(), {0, 5, 1, 6, score, 0});
+      return frame;
+    };
+  };
+  EXPECT_FALSE(withdraws_within(30'000, visitor(12, 0.65F)));
+  EXPECT_TRUE(withdraws_within(30'000, visitor(20, 0.85F)));
+}
 
 TEST_P(DriftChecksTest, AShortIncidentIsNoBreachAndAnEmptySceneEndsItsChecks) {
   EXPECT_FALSE(withdraws_within(60, road(1, 100)));

@@ -282,6 +282,7 @@ Status read_boxes(YamlMap& map, const StepSize& input, OutputStep& step) {
   TIDELINE_TRY(const std::size_t format, read_word(map.required("format"), kFormats));
   step.format = static_cast<BoxFormat>(format);
   TIDELINE_TRY(step.score, read_number(map.required("score"), 0, 1));
+  TIDELINE_CHECK_OK(read_optional(map.optional("score_margin"), 0, 0.5, step.score_margin));
   TIDELINE_CHECK_OK(read_optional_count(map.optional("candidates"), limits::kBoxCandidatesMax, step.candidates));
   if (step.format != BoxFormat::kDetections) {
     TIDELINE_TRY(step.every_class, map.optional("every_class").boolean_or(step.format == BoxFormat::kSsd));
@@ -538,7 +539,9 @@ std::string write_output_steps(const std::vector<OutputStep>& steps) {
 
 Result<std::vector<OutputStep>> parse_output_steps(std::string_view json) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(json, "output steps"));
-  return read_steps(root, {});
+  TIDELINE_TRY(std::vector<OutputStep> steps, read_steps(root, {}));
+  for (OutputStep& step : steps) step.score_margin = 0;
+  return steps;
 }
 
 }  // namespace tideline

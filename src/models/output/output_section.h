@@ -63,6 +63,7 @@ struct OutputStep {
   double value = 0;        // threshold; of text_boxes: the least probability of a text's pixel
   BoxFormat format = BoxFormat::kRows;
   double score = 0;                 // boxes, text_boxes: the least score
+  double score_margin = 0;          // boxes: for accuracy budgets only (score_margin.h); no node is sent it
   std::uint32_t candidates = 1000;  // boxes: the most, those of the highest scores
   bool every_class = false;         // boxes: a candidate for each class above the score, not for the best class alone
   // Of yolov2, yolov3 and yolov5: for each tensor the sides of its anchors; of those and yolox the strides.
@@ -100,6 +101,7 @@ struct OutputSection {
 Result<OutputSection> read_output_section(const YamlNode& node);
 
 // Steps as the list of `steps` in JSON, for segment packages and identities, and back (hostile-safe).
+// Both leave out `score_margin`, which changes no result and which released nodes refuse.
 std::string write_output_steps(const std::vector<OutputStep>& steps);
 Result<std::vector<OutputStep>> parse_output_steps(std::string_view json);
 

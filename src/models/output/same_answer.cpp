@@ -85,6 +85,16 @@ std::optional<Box> take_partner(const Box& box, std::vector<Box>& free) {
   return partner;
 }
 
+// Leaves the boxes at the threshold in `boxes`.
+std::vector<Box> take_weak_boxes(std::vector<Box>& boxes, const BoxThreshold& threshold) {
+  const auto is_below = [&](const Box& box) { return box.score < static_cast<float>(threshold.score); };
+  std::vector<Box> weak;
+  for (const Box& box : boxes)
+    if (is_below(box) && box.score >= static_cast<float>(threshold.weak_score())) weak.push_back(box);
+  std::erase_if(boxes, is_below);
+  return weak;
+}
+
 double difference_in_image(const std::vector<Box>& boxes, std::vector<Box> free, double threshold) {
   float extent = 1;
   for (const std::vector<Box>* list : {&boxes, &std::as_const(free)})
@@ -133,32 +143,36 @@ double box_difference(const TensorView& reference, const TensorView& result, dou
   return largest;
 }
 
-std::map<std::int64_t, BoxMatches> match_boxes_by_class(const TensorView& reference, const TensorView& result,
-                                                        double sure_score) {
-  const std::vector<std::vector<Box>> expected = boxes_by_picture(reference);
-  std::vector<std::vector<Box>> found = boxes_by_picture(result);
-  found.resize(std::max(expected.size(), found.size()));
-  std::map<std::int64_t, BoxMatches> classes;
-  std::vector<Box> unmatched;
-  for (std::size_t i = 0; i < expected.size(); ++i)
-    for (const Box& box : expected[i]) {
-      if (!take_partner(box, found[i])) {
-        unmatched.push_back(box);
-        continue;
-      }
-      BoxMatches& matches = classes[std::llround(box.label)];
-      matches = {matches.boxes + 2, matches.matched + 2};
-    }
-  for (const std::vector<Box>& boxes : found) unmatched.insert(unmatched.end(), boxes.begin(), boxes.end());
-  for (const Box& box : unmatched)
-    if (!(static_cast<double>(box.score) < sure_score)) ++classes[std::llround(box.label)].boxes;
+std::map<std::int64_t, ClassMatches> match_boxes_by_class(const TensorView& reference, const TensorView& result,
+                                                          const BoxThreshold& threshold) {
+  std::vector<std::vector<Box>> expected = boxes_by_picture(reference), found = boxes_by_picture(result);
+  expected.resize(std::max(expected.size(), found.size()));
+  found.resize(expected.size());
+  std::map<std::int64_t, ClassMatches> classes;
+  // `sign` is 1 for a box of the reference, and -1 for one of the result.
+  const auto match_with_weak = [&](const Box& box, std::vector<Box>& weak, float sign) {
+    ClassMatches& matches = classes[std::llround(box.label)];
+    if (const std::optional<Box> partner = take_partner(box, weak))
+      matches.crossings.push_back(sign * (partner->score - box.score));
+    else
+      matches.unmatched.push_back(box.score);
+  };
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    std::vector<Box> weak_expected = take_weak_boxes(expected[i], threshold), weak_found = take_weak_boxes(found[i], threshold);
+    for (const Box& box : expected[i])
+      if (take_partner(box, found[i]))
+        classes[std::llround(box.label)].matched += 2;
+      else
+        match_with_weak(box, weak_found, 1);
+    for (const Box& box : found[i]) match_with_weak(box, weak_expected, -1);
+  }
   return classes;
 }
 
 BoxMatches match_boxes(const TensorView& reference, const TensorView& result) {
   BoxMatches sum;
-  for (const auto& [label, matches] : match_boxes_by_class(reference, result, -HUGE_VAL))
-    sum = {sum.boxes + matches.boxes, sum.matched + matches.matched};
+  for (const auto& [label, matches] : match_boxes_by_class(reference, result, {.score = -HUGE_VAL}))
+    sum = {sum.boxes + matches.boxes(), sum.matched + matches.matched};
   return sum;
 }
 

@@ -7,6 +7,7 @@
 #include "core/base/error_phrases.h"
 #include "core/codec/video.h"
 #include "models/model/streamed.h"
+#include "models/output/score_margin.h"
 #include "net/client/client.h"
 #include "net/client/reach.h"
 #include "net/client/shared_results.h"
@@ -73,14 +74,15 @@ std::vector<GatedCache> caches_behind(const Program& program, const std::vector<
 
 class ClusterClient::Preparation {
  public:
-  Preparation(ClusterClient& client, const Model& model, const Chain& chain, const ProgramShape& shape, const CancelToken& cancel,
-              const Progress& progress, DeployReport& report)
+  Preparation(ClusterClient& client, const Model& model, const Chain& chain, const ProgramShape& shape, bool has_weak_boxes,
+              const CancelToken& cancel, const Progress& progress, DeployReport& report)
       : client_(client),
         model_(model),
         chain_(chain),
         shape_(shape),
         exits_(shape.exits),
         caches_(shape.caches),
+        has_weak_boxes_(has_weak_boxes),
         cancel_(cancel),
         progress_(progress),
         report_(report) {}
@@ -252,7 +254,11 @@ class ClusterClient::Preparation {
   // Of the clients that need the same segment on a node, one extracts and uploads it.
   Result<Uploads::Extracted> provide(const Way& at, const Chain& chain, std::uint32_t first, std::uint32_t last) {
     Uploads& uploads = client_.transport_.shared<Uploads>();
-    const std::string key = upload_key(model_, chain, first, last);
+    std::optional<Chain> lowered;
+    if (const auto threshold = threshold_of(chain.output_steps);
+        has_weak_boxes_ && threshold && threshold->margin > 0 && last >= chain.output_cut())
+      lowered.emplace(chain).output_steps = with_weak_boxes(chain.output_steps);
+    const std::string key = upload_key(model_, chain, first, last) + (lowered ? write_output_steps(lowered->output_steps) : "");
     const std::string node_key = key + client_.cluster_.nodes[at.destination()].name;
     std::shared_ptr<void> claim;
     while (!claim) {
@@ -272,7 +278,7 @@ class ClusterClient::Preparation {
     }
     if (const auto known = uploads.find(node_key))
       (void)cancel_.wait_for(std::max<Nanos>(Nanos(0), known->resumable_at - std::chrono::steady_clock::now()));
-    TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, chain, first, last));
+    TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, lowered ? *lowered : chain, first, last));
     TIDELINE_TRY(const Sha256 hash, segment.bytes.hash());
     uploads.remember(key, {hash, segment.outputs});
     Result<Bytes> brought = client_.bring(at, hash, segment.bytes, cancel_, progress_);
@@ -290,6 +296,7 @@ class ClusterClient::Preparation {
   const ProgramShape& shape_;
   const std::vector<GatedExit>& exits_;
   const std::vector<GatedCache>& caches_;
+  const bool has_weak_boxes_;
   const CancelToken& cancel_;
   const Progress& progress_;
   DeployReport& report_;
@@ -306,7 +313,8 @@ Result<std::shared_ptr<ClusterClient::Deployed>> ClusterClient::prepare(const Mo
   shape.exits = exits;
   shape.caches = caches;
   TIDELINE_TRY(const Program program, lower(plan, cluster_, shape));
-  auto ready = Preparation(*this, model, chain, shape, cancel, progress, report).prepare(program, shares, sent, staying);
+  auto ready = Preparation(*this, model, chain, shape, plan.has_weak_boxes, cancel, progress, report)
+                   .prepare(program, shares, sent, staying);
   if (ready) (*ready)->variant = plan.variant;
   return ready;
 }

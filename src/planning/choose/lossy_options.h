@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,9 +21,10 @@ struct LossyOption {
   double decode_ms = 0;
   double agreement = 1;
   bool is_within_budget = true;
-  std::string sha256 = {};        // of the variant's file
-  std::string failed_class = {};  // a class that is outside the budget, with its agreement
-  double growth = 0;              // a frame of video at 1 / n of the sampled rate takes n to this power times `bytes`
+  std::string sha256 = {};            // of the variant's file
+  std::string failed_class = {};      // a class that is outside the budget, with its agreement
+  double growth = 0;                  // a frame of video at 1 / n of the sampled rate takes n to this power times `bytes`
+  std::optional<double> strict = {};  // `agreement` without the model's score margin; nothing: it has none
   bool operator==(const LossyOption&) const = default;
 };
 

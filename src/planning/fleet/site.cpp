@@ -245,6 +245,7 @@ Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask&
   const auto count = static_cast<std::uint32_t>(profile.blocks.size());
   Plan plan{.planner = "fleet", .model_sha256 = profile.model_sha256, .chain_sha256 = profile.chain_sha256};
   plan.variant = fleet.models[own.model].variant;
+  plan.has_weak_boxes = task.max_loss && fleet.cluster.result_to == ResultTo::kSource.place;
   const bool has_device = way->access != SitePath::kNoLink;
   if (has_device) plan.route.push_back(fleet.cluster.nodes[source.node].name);
   const auto first = static_cast<std::uint32_t>(plan.route.size());

@@ -94,6 +94,8 @@ struct Plan {
   std::optional<PlanTiling> tiling = std::nullopt;
   // The variant of model.yaml that runs; empty: the full model. The hashes and blocks are the variant's.
   std::string variant = {};
+  // Of a task with an accuracy budget: its segments are with_weak_boxes() (models/output/score_margin.h). No file has this.
+  bool has_weak_boxes = false;
   bool operator==(const Plan&) const = default;
 };
 

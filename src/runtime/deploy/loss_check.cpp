@@ -7,7 +7,6 @@
 #include "core/base/text.h"
 #include "core/platform/background.h"
 #include "core/tensor/lists.h"
-#include "models/output/same_answer.h"
 #include "runtime/executors/local_executor.h"
 
 namespace tideline {
@@ -21,7 +20,8 @@ constexpr std::chrono::milliseconds kRecordingPoll{200};
 }  // namespace
 
 MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& scene, const std::vector<std::string>& labels) {
-  MeasuredAgreement measured{.option = std::move(option), .frames = scene.frames(), .overall = scene.overall()};
+  MeasuredAgreement measured{
+      .option = std::move(option), .frames = scene.frames(), .overall = scene.overall(), .strict = scene.strict()};
   if (const auto worst = scene.worst_class()) {
     const auto index = static_cast<std::size_t>(worst->label);
     measured.worst_class = index < labels.size() ? printable(labels[index]) : "class " + std::to_string(worst->label);
@@ -32,52 +32,53 @@ MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& s
 
 class LossCheck::Watched final : public Executor {
  public:
-  Watched(std::shared_ptr<LossCheck> check, std::shared_ptr<Executor> inner, std::string option)
-      : check_(std::move(check)), inner_(std::move(inner)), option_(std::move(option)) {}
+  Watched(std::shared_ptr<LossCheck> check, std::shared_ptr<Executor> routes)
+      : check_(std::move(check)), routes_(std::move(routes)) {}
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
-    // A warm-up is no frame of the scene.
-    if (request.frame.arrived == SteadyTime()) return inner_->start(request);
-    TIDELINE_TRY(auto pending, inner_->start(request));
-    return std::unique_ptr<Pending>(std::make_unique<Call>(*this, request, std::move(pending)));
+    TIDELINE_TRY(auto pending, routes_->start(request));
+    return std::unique_ptr<Pending>(std::make_unique<Call>(*check_, request, std::move(pending)));
   }
-  std::uint32_t max_in_flight() const override { return inner_->max_in_flight(); }
+  std::uint32_t max_in_flight() const override { return routes_->max_in_flight(); }
 
  private:
   struct Call final : Pending {
-    Call(const Watched& executor, const InferRequest& sent, std::unique_ptr<Pending> started)
-        : owner(executor), inputs(sent.inputs), arrived(sent.frame.arrived), pending(std::move(started)) {}
+    Call(LossCheck& owner, const InferRequest& sent, std::unique_ptr<Pending> started)
+        : check(owner), inputs(sent.inputs), arrived(sent.frame.arrived), pending(std::move(started)) {}
     Result<InferResponse> wait() override {
       Result<InferResponse> response = pending->wait();
       if (!response) return response;
-      // Only now, so that a damaged image cannot fail a fit.
-      owner.check_->offer_frame(arrived, *inputs);
-      if (!owner.option_.empty()) response->origin.variant = owner.option_;
-      owner.check_->offer_result(owner.option_, *inputs, response->outputs);
+      // A warm-up is no frame of the scene. Frames are offered only now, so that a damaged image cannot fail a fit.
+      if (arrived != SteadyTime()) {
+        check.offer_frame(arrived, *inputs);
+        check.offer_result(response->origin.variant, *inputs, response->outputs);
+      }
+      if (check.needs_weak_boxes() && !response->outputs.empty()) drop_weak_boxes(check.threshold_->score, response->outputs[0]);
       return response;
     }
-    const Watched& owner;
+    LossCheck& check;
     const SharedInputs inputs;
     const SteadyTime arrived;
     const std::unique_ptr<Pending> pending;
   };
   const std::shared_ptr<LossCheck> check_;
-  const std::shared_ptr<Executor> inner_;
-  const std::string option_;
+  const std::shared_ptr<Executor> routes_;
 };
 
 Result<std::shared_ptr<Executor>> LossCheck::open_exact(const LoadedModel& loaded, const CancelToken& cancel) {
-  return open_local_executor(loaded, {.threads = 1}, cancel);
+  return open_local_with_weak_boxes(loaded, {.threads = 1}, cancel);
 }
 
-LossCheck::LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss)
+LossCheck::LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss,
+                     std::optional<BoxThreshold> threshold)
     : exact_(std::move(exact)),
       picture_(picture_tensor(loaded.chain).value_or(0)),
       labels_(loaded.labels),
-      checks_(loaded.result_parts, box_threshold(loaded.chain.output_steps), max_loss) {}
+      threshold_(threshold),
+      checks_(loaded.result_parts, threshold, max_loss) {}
 
-std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> executor, std::string option) {
-  return std::make_shared<Watched>(shared_from_this(), std::move(executor), std::move(option));
+std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> routes) {
+  return std::make_shared<Watched>(shared_from_this(), std::move(routes));
 }
 
 void LossCheck::offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs) {

@@ -37,14 +37,17 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
  public:
   // The original on one thread of this process. The checks of one model can share it.
   static Result<std::shared_ptr<Executor>> open_exact(const LoadedModel& loaded, const CancelToken& cancel);
-  // `exact` runs `loaded`, which need not outlive this. REQUIRES: it has a picture_tensor().
-  LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss);
+  // `exact` runs `loaded`, which need not outlive this. `threshold`: LossBudget::threshold(). REQUIRES: a picture_tensor().
+  LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss, std::optional<BoxThreshold> threshold);
   ~LossCheck() { stop_.cancel(); }
   LossCheck(const LossCheck&) = delete;
   LossCheck& operator=(const LossCheck&) = delete;
 
-  // For the executor of one plan. Its results name `option` as their variant; empty: they are exact.
-  std::shared_ptr<Executor> watch(std::shared_ptr<Executor> executor, std::string option);
+  // Whether the routes must return weak boxes.
+  bool needs_weak_boxes() const { return threshold_ && threshold_->margin > 0; }
+  // For all routes of one source. Their results name their option as the variant, unless they are exact. Those of the returned
+  // executor have no weak boxes.
+  std::shared_ptr<Executor> watch(std::shared_ptr<Executor> routes);
 
   std::vector<MeasuredAgreement> measured() const;
   // The options that have left the budget. Their measurements start again.
@@ -64,6 +67,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   const std::shared_ptr<Executor> exact_;
   const std::size_t picture_;
   const std::vector<std::string> labels_;
+  const std::optional<BoxThreshold> threshold_;
   const CancelToken stop_;
   mutable Mutex mutex_;
   DriftChecks checks_ TIDELINE_GUARDED_BY(mutex_);

@@ -1,14 +1,17 @@
 #include "runtime/deploy/measured_agreement.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 namespace tideline {
 
 std::string MeasuredAgreement::text() const {
+  std::vector<std::string> details;
+  if (strict) details.push_back(fmt::format("strictly {:.1f} %", 100 * *strict));
+  if (!worst_class.empty()) details.push_back(fmt::format("{}: {:.1f} %", worst_class, 100 * of_worst_class));
   return fmt::format("{} has {:.1f} % agreement{} after {} checked frame{}", option, 100 * overall,
-                     worst_class.empty() ? "" : fmt::format(" ({}: {:.1f} %)", worst_class, 100 * of_worst_class), frames,
-                     frames == 1 ? "" : "s");
+                     details.empty() ? "" : fmt::format(" ({})", fmt::join(details, "; ")), frames, frames == 1 ? "" : "s");
 }
 
 nlohmann::ordered_json agreement_json(const std::vector<MeasuredAgreement>& options) {
@@ -16,6 +19,7 @@ nlohmann::ordered_json agreement_json(const std::vector<MeasuredAgreement>& opti
   for (const MeasuredAgreement& each : options) {
     json.push_back({{"variant", each.option}, {"frames", each.frames}, {"overall", each.overall}, {"worst_class", nullptr}});
     if (!each.worst_class.empty()) json.back()["worst_class"] = {{"name", each.worst_class}, {"agreement", each.of_worst_class}};
+    json.back()["strict"] = each.strict.value_or(each.overall);
   }
   return json;
 }

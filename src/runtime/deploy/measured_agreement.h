@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,8 +14,9 @@ struct MeasuredAgreement {
   std::string option;
   std::uint64_t frames = 0;  // that were checked and not empty
   double overall = 1;
-  std::string worst_class = {};  // empty: no class disagrees repeatedly
+  std::string worst_class = {};  // empty: no class has lost more than a few
   double of_worst_class = 1;
+  std::optional<double> strict = {};  // `overall` without the score margin; nothing: there is none
 
   std::string text() const;
 };

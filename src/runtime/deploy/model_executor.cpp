@@ -173,7 +173,8 @@ Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& lo
 std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
   auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
   if (!options_.loss_check) return executor;
-  return options_.loss_check->watch(std::move(executor), option_name(plan));
+  return std::make_shared<Amended>(std::move(executor),
+                                   [option = option_name(plan)](InferResponse& response) { response.origin.variant = option; });
 }
 
 void ModelExecutor::add_note(const std::string& note) {
@@ -266,7 +267,9 @@ Result<DeployReport> ModelExecutor::open(const GroupRoute& route, const Control&
 
 Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const PlanRoute& route, const Control& control,
                                                 ActiveGates& active, bool is_standby) {
-  const Plan& plan = route.plan;
+  Plan plan = route.plan;
+  // Only the check removes them again.
+  plan.has_weak_boxes = options_.loss_check && options_.loss_check->needs_weak_boxes();
   TIDELINE_TRY(const LoadedModel* runs, variant_of(route.variant != nullptr ? *route.variant : loaded_, plan.variant));
   TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, runs->chain));
   const auto deploy_active = [&] {
@@ -381,9 +384,11 @@ void ModelExecutor::follow_input_form(const Plan& plan) {
 
 void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& active) {
   takes_pixels_ = false;
+  std::shared_ptr<Executor> watched = options_.loss_check ? options_.loss_check->watch(executor) : executor;
   const MutexLock lock(mutex_);
-  // The previous one is destroyed after the lock.
+  // The previous ones are destroyed after the lock.
   executor_.swap(executor);
+  watched_.swap(watched);
   is_gated_ = !active.at_source.empty();
 }
 
@@ -392,7 +397,7 @@ Result<std::unique_ptr<Executor::Pending>> ModelExecutor::start(const InferReque
   bool is_gated = false;
   {
     const MutexLock lock(mutex_);
-    executor = executor_;
+    executor = watched_;
     is_gated = is_gated_;
   }
   TIDELINE_TRY(auto pending, is_gated ? source_gates_->start(executor, request) : executor->start(request));

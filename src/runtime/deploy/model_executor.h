@@ -66,7 +66,7 @@ class ModelExecutor final : public Executor {
   // A request that bypasses the gates at the source, and is not counted.
   Result<InferResponse> warm_up(const InferRequest& request);
 
-  // For an owner that puts the gates in front of several routes. Requests to ungated() are not counted.
+  // For an owner that puts the gates and the loss check in front of several routes. Requests to ungated() are not counted.
   std::shared_ptr<Executor> ungated() const;
   const std::shared_ptr<SourceGates>& source_gates() const { return source_gates_; }
   // Whether those gates work on the present route.
@@ -117,6 +117,7 @@ class ModelExecutor final : public Executor {
   std::vector<std::string> sharing_notes_ TIDELINE_GUARDED_BY(mutex_);  // of the latest plan that is no standby
   // Last: their threads may use the members above.
   std::shared_ptr<Executor> executor_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<Executor> watched_ TIDELINE_GUARDED_BY(mutex_);  // the same behind the loss check, if there is one
   RouteReporters reporters_;
 };
 

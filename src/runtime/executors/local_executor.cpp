@@ -8,6 +8,7 @@
 #include "core/tensor/strings.h"
 #include "models/engine/load_streamed.h"
 #include "models/model/streamed.h"
+#include "models/output/score_margin.h"
 
 namespace tideline {
 namespace {
@@ -18,8 +19,8 @@ std::optional<std::size_t> position_by_name(const std::vector<TensorSpec>& specs
   return static_cast<std::size_t>(found - specs.begin());
 }
 
-Result<std::unique_ptr<Session>> load_whole_model(const LoadedModel& loaded, Engine& engine, const CancelToken& cancel) {
-  const Chain& chain = loaded.chain;
+Result<std::unique_ptr<Session>> load_whole_model(const LoadedModel& loaded, const Chain& chain, Engine& engine,
+                                                  const CancelToken& cancel) {
   const SessionOptions options{.deadline = std::nullopt, .cancel = &cancel};
   if (std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty()) {
     TIDELINE_TRY(const ByteSource onnx, stream_model(loaded.model));
@@ -94,15 +95,27 @@ class LocalExecutor final : public BlockingExecutor {
   std::vector<Output> results_;
 };
 
+Result<std::shared_ptr<Executor>> open_chain(const LoadedModel& loaded, const Chain& chain, const EngineOptions& options,
+                                             const CancelToken& cancel) {
+  TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine(options));
+  TIDELINE_TRY(std::unique_ptr<Session> session, load_whole_model(loaded, chain, *engine, cancel));
+  const auto executor = std::make_shared<LocalExecutor>(std::move(engine), std::move(session));
+  TIDELINE_CHECK_OK(executor->connect(chain.cuts.front().tensors, chain.cuts.back().tensors));
+  return std::shared_ptr<Executor>(executor);
+}
+
 }  // namespace
 
 Result<std::shared_ptr<Executor>> open_local_executor(const LoadedModel& loaded, const EngineOptions& options,
                                                       const CancelToken& cancel) {
-  TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine(options));
-  TIDELINE_TRY(std::unique_ptr<Session> session, load_whole_model(loaded, *engine, cancel));
-  const auto executor = std::make_shared<LocalExecutor>(std::move(engine), std::move(session));
-  TIDELINE_CHECK_OK(executor->connect(loaded.chain.cuts.front().tensors, loaded.chain.cuts.back().tensors));
-  return std::shared_ptr<Executor>(executor);
+  return open_chain(loaded, loaded.chain, options, cancel);
+}
+
+Result<std::shared_ptr<Executor>> open_local_with_weak_boxes(const LoadedModel& loaded, const EngineOptions& options,
+                                                             const CancelToken& cancel) {
+  Chain chain = loaded.chain;
+  chain.output_steps = with_weak_boxes(chain.output_steps);
+  return open_chain(loaded, chain, options, cancel);
 }
 
 }  // namespace tideline

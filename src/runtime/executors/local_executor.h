@@ -12,5 +12,8 @@ namespace tideline {
 // `loaded` need not outlive the result. kUnsupported for an output that is not a numeric or boolean tensor.
 Result<std::shared_ptr<Executor>> open_local_executor(const LoadedModel& loaded, const EngineOptions& options,
                                                       const CancelToken& cancel);
+// The same, but a detector also returns its weak boxes (models/output/score_margin.h).
+Result<std::shared_ptr<Executor>> open_local_with_weak_boxes(const LoadedModel& loaded, const EngineOptions& options,
+                                                             const CancelToken& cancel);
 
 }  // namespace tideline
