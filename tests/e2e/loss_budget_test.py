@@ -170,6 +170,20 @@ class LossBudget(BudgetSite):
             self.assertLess(self.door()["lowered_rate_hz"], 25)
             self.assertNotIn("h264", self.wait_for_line("'door': .*within the budget.*")[0])
 
+    def test_video_is_offered_first_and_an_unfinished_fit_is_repeated(self):
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        folder = self.folder / json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"][0]["max_loss_folder"]
+        with self.fleet():
+            self.wait_for_line("within the budget")
+        stored = json.loads((folder / "options.json").read_text())
+        self.assertEqual((stored["options"][0]["codec"], stored["is_complete"]), ("h264:24", True))
+        video = [option for option in stored["options"] if option["codec"].startswith("h264")]
+        write_json(folder / "options.json", stored | {"options": video, "is_complete": False})
+        self.assertEqual(json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"][0]["codec"], "h264:35")
+        with self.fleet():
+            self.wait_for_line("within the budget: .*h264:35.*jpeg")
+
     def test_a_fit_and_a_new_reservation_restart_no_task_or_encoder(self):
         def encoders():
             return self.log("gateway").count("is encoded by")
@@ -180,7 +194,7 @@ class LossBudget(BudgetSite):
         yard = {"name": "yard", "model": "net", "source": "gateway", "rate": "1/s", "deadline": "5s", "node": "gateway"}
         write_json(self.folder / "fleet.yaml", fleet | {"tasks": [self.task, yard]})
         with self.fleet():
-            self.wait_for_line("reloaded")
+            self.wait_for_line("within the budget")
             wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()))
             before = encoders()
             self.assertGreater(before, 0)
@@ -205,8 +219,8 @@ class LossBudget(BudgetSite):
         self.start_site()
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
-            self.wait_for_line("reloaded")
-            door = wait_for(self.log, lambda: (door := self.door())["agreement"] and door)
+            self.wait_for_line("within the budget")
+            door = wait_for(self.log, lambda: "h264:35" in str((door := self.door())["agreement"]) and door)
             local, remote = (round(16 * route["rate_hz"] / 34) for route in door["routes"])
             self.assertLess(local, remote)
             self.assertEqual([(route["variant"], route["codec"]) for route in door["routes"]], [(None, "raw"), (None, "h264:35")])
@@ -222,6 +236,8 @@ class LossBudget(BudgetSite):
         with self.fleet():
             self.wait_for_line(r"reloaded.*net/int8\.")
             self.assertNotIn("restarted", self.log())
+            self.wait_for_line(r"no bottleneck: h264:\d+ takes .* the links have room")
+            self.wait_for_line("within the budget")
         next(self.folder.glob("site.yaml.profiles/max-loss/*/*.onnx")).write_text("damaged")
         with self.fleet():
             self.wait_for_line("(?s)planned exactly.*reloaded")
@@ -230,7 +246,8 @@ class LossBudget(BudgetSite):
         (self.folder / "net.onnx").unlink()
         self.tideline("zoo lenet5 -o net.onnx")
         write_json(self.folder / "net.yaml", {"input": {"size": [SIDE, SIDE], "channels": "grey"}, "output": {"steps": ["softmax"]}})
-        self.task["rate"] = "5/s"
+        # At this rate the uplink has no room for video, so a bottleneck might win.
+        self.task["rate"] = "400/s"
         self.start_site(server_host="127.0.0.2")
         self.write_fleet()
         self.tideline("fleet plan fleet.yaml --profile-time 0.1")

@@ -33,7 +33,38 @@ std::string fitted_text(const LossyOptions& lossy) {
   return names.empty() ? "no lossy option is within the budget" : fmt::format("within the budget: {}", fmt::join(names, ", "));
 }
 
+bool has_new_variant(const LossyOptions& previous, const LossyOptions& next) {
+  return std::ranges::any_of(next.options, [&](const LossyOption& option) {
+    return option.is_within_budget && !option.variant.empty() &&
+           std::ranges::count(previous.options, option.sha256, &LossyOption::sha256) == 0;
+  });
+}
+
+// Those that a fit has not reached yet stay in use, under their running checks.
+void keep_unmeasured(const LossyOptions& previous, LossyOptions& partial) {
+  for (const LossyOption& option : previous.options) {
+    // A new variant replaces the old one, with its combinations.
+    const auto replaces = [&](const LossyOption& measured) {
+      return option_name(measured) == option_name(option) ||
+             (measured.variant == option.variant && measured.sha256 != option.sha256);
+    };
+    if (option.is_within_budget && std::ranges::none_of(partial.options, replaces)) partial.options.push_back(option);
+  }
+}
+
 }  // namespace
+
+struct BudgetKeeper::RunningFit {
+  RunningFit(KeptBudget budget, const CancelToken& stop, bool is_due_by_age)
+      : kept(std::move(budget)), follows_lasting_fit(is_due_by_age), stopping(stop.watch([this] { cancel.cancel(); })) {}
+
+  const KeptBudget kept;
+  const bool follows_lasting_fit;
+  const CancelToken cancel;
+  const CancelToken::Watch stopping;
+  std::unique_ptr<LossyFit> trials;
+  std::size_t reported_notes = 0;
+};
 
 void BudgetKeeper::keep(const std::vector<KeptBudget>& budgets) {
   // The previous ones are destroyed after the lock.
@@ -45,6 +76,8 @@ void BudgetKeeper::keep(const std::vector<KeptBudget>& budgets) {
     kept.check = entry.kept.check;
     entry.kept = std::move(kept);
   }
+  for (const auto& [folder, entry] : entries_)
+    if (entry.offering && !entries.contains(folder)) entry.offering->cancel();
   entries_.swap(entries);
 }
 
@@ -67,6 +100,7 @@ void BudgetKeeper::stop() {
   stop_.cancel();
   supervising_.finish();
   fitting_.finish();
+  finishing_.finish();
 }
 
 void BudgetKeeper::revise_unless_current(const LossyOptions& loaded) {
@@ -147,7 +181,14 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
                           breach.text(), withdraws_all ? " to exact results" : ""));
       if (const Status written = write_lossy_options(lossy); !written) report_(LogLevel::kWarning, written.error().message);
     }
-    update(kept, [&](Entry& entry) { entry.stored = lossy; });
+    update(kept, [&](Entry& entry) {
+      entry.stored = lossy;
+      // Its frames are of the scene before, and it would offer the option again.
+      if (!entry.offering || lossy.fitted_ms != 0) return;
+      std::exchange(entry.offering, std::nullopt)->cancel();
+      entry.next_fit = deadline_in(entry.backoff.next());
+      entry.progress.clear();
+    });
   }
 }
 
@@ -156,7 +197,7 @@ void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
   bool may_fit = false;
   update(kept, [&](const Entry& entry) {
     stored = entry.stored;
-    may_fit = std::chrono::steady_clock::now() >= entry.next_fit;
+    may_fit = !entry.offering && std::chrono::steady_clock::now() >= entry.next_fit;
   });
   if (!may_fit || stop_.cancelled()) return;
   if (!stored) {
@@ -165,21 +206,79 @@ void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
     update(kept, [&](Entry& entry) { entry.stored = stored; });
   }
   if (!needs_fit(*stored)) return;
-  Result<LossyOptions> fitted = Error{ErrorCode::kOverloaded, "out of memory or threads"};
-  guarded("fitting lossy options", [&] { fitted = fit(kept, stored->options.empty()); });
-  if (stop_.cancelled()) return;
-  const std::string outcome =
-      fitted ? fitted_text(*fitted) : "the fit will be retried: " + printable(fitted.error().message, 400);
-  update(kept, [&](Entry& entry) {
-    // The previous fit has lasted.
-    if (fitted && stored->fitted_ms != 0) entry.backoff.reset();
-    entry.next_fit = deadline_in(entry.backoff.next());
-    entry.progress = fitted ? "" : outcome;
-  });
-  report_(fitted ? LogLevel::kInfo : LogLevel::kWarning, fmt::format("{}: {}", kept.name, outcome));
+  const auto fit = std::make_shared<RunningFit>(kept, stop_, stored->fitted_ms != 0 && stored->is_complete);
+  const auto attempt = [](const std::function<Status()>& stage) {
+    Status outcome = Error{ErrorCode::kOverloaded, "out of memory or threads"};
+    guarded("fitting lossy options", [&] { outcome = stage(); });
+    return outcome;
+  };
+  if (const Status started = attempt([&] { return start_fit(*fit, stored->options.empty()); }); !started)
+    return end_fit(*fit, started);
+  const auto finish = [this, fit, attempt] { end_fit(*fit, attempt([&] { return finish_fit(*fit); })); };
+  const auto finish_in_spare_time = [finish] {
+    use_spare_time_only();
+    finish();
+  };
+  // A task without any option may overload its gateway, which then has no spare time.
+  const bool has_option = std::ranges::any_of(fit->trials->found().options, &LossyOption::is_within_budget);
+  if (!has_option || !finishing_.post(finish_in_spare_time)) finish();
 }
 
-Result<LossyOptions> BudgetKeeper::fit(const KeptBudget& kept, bool is_first) {
+Status BudgetKeeper::start_fit(RunningFit& fit, bool is_first) {
+  TIDELINE_TRY(SceneFrames frames, sample(fit.kept, is_first));
+  update(fit.kept, [](Entry& entry) { entry.progress = "measuring lossy options"; });
+  const auto offer = [this, &fit](const LossyOptions& so_far) { return store(fit, so_far); };
+  TIDELINE_TRY(fit.trials, LossyFit::open(fit.kept.budget, std::move(frames), {.cancel = fit.cancel}, offer));
+  TIDELINE_CHECK_OK(fit.trials->try_quick_options());
+  report_notes(fit);
+  return {};
+}
+
+Status BudgetKeeper::finish_fit(RunningFit& fit) {
+  TIDELINE_CHECK_OK(fit.trials->try_slow_options());
+  report_notes(fit);
+  return store(fit, fit.trials->found());
+}
+
+void BudgetKeeper::report_notes(RunningFit& fit) {
+  const std::vector<std::string>& notes = fit.trials->found().notes;
+  for (; fit.reported_notes < notes.size(); ++fit.reported_notes)
+    report_(LogLevel::kInfo, fmt::format("{}: {}", fit.kept.name, printable(notes[fit.reported_notes], 400)));
+}
+
+Status BudgetKeeper::store(RunningFit& fit, LossyOptions lossy) {
+  const MutexLock storing(storing_);
+  if (fit.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+  const LossyOptions previous = read_lossy_options(lossy.folder);
+  if (!lossy.is_complete) keep_unmeasured(previous, lossy);
+  // The time also tells revisions apart.
+  if (lossy.fitted_ms == previous.fitted_ms) ++lossy.fitted_ms;
+  TIDELINE_CHECK_OK(write_lossy_options(lossy));
+  update(fit.kept, [&](Entry& entry) {
+    // The checks start again with a fit's first option, and with each variant, whose file is new under its old name.
+    entry.has_new_fit = entry.has_new_fit || !entry.offering || has_new_variant(previous, lossy);
+    entry.offering = fit.cancel;
+    entry.progress = "measuring further options";
+    entry.stored = lossy;
+  });
+  is_revision_due_ = true;
+  return {};
+}
+
+void BudgetKeeper::end_fit(const RunningFit& fit, const Status& outcome) {
+  if (fit.cancel.cancelled()) return;
+  const std::string text =
+      outcome ? fitted_text(fit.trials->found()) : "the fit will be retried: " + printable(outcome.error().message, 400);
+  update(fit.kept, [&](Entry& entry) {
+    if (outcome && fit.follows_lasting_fit) entry.backoff.reset();
+    entry.next_fit = deadline_in(entry.backoff.next());
+    entry.progress = outcome ? "" : text;
+    entry.offering.reset();
+  });
+  report_(outcome ? LogLevel::kInfo : LogLevel::kWarning, fmt::format("{}: {}", fit.kept.name, text));
+}
+
+Result<SceneFrames> BudgetKeeper::sample(const KeptBudget& kept, bool is_first) {
   const Control control{.cancel = stop_};
   const double rate_hz = std::min(kept.rate_hz, SceneFrames::kRateMax);
   const auto read = [&] { return read_scene(kept.source, rate_hz, *kept.budget.loaded, control); };
@@ -197,17 +296,7 @@ Result<LossyOptions> BudgetKeeper::fit(const KeptBudget& kept, bool is_first) {
   if (frames.files.size() < SceneFrames::kCountMin && !kept.source.empty()) {
     TIDELINE_TRY(frames, read());
   }
-  update(kept, [](Entry& entry) { entry.progress = "measuring lossy options"; });
-  TIDELINE_TRY(LossyOptions lossy, try_lossy_options(kept.budget, std::move(frames), control));
-  const MutexLock storing(storing_);
-  TIDELINE_CHECK_OK(write_lossy_options(lossy));
-  update(kept, [&](Entry& entry) {
-    entry.stored = lossy;
-    entry.has_new_fit = true;
-  });
-  is_revision_due_ = true;
-  for (const std::string& note : lossy.notes) report_(LogLevel::kInfo, fmt::format("{}: {}", kept.name, printable(note, 400)));
-  return lossy;
+  return frames;
 }
 
 }  // namespace tideline

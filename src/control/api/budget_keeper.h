@@ -58,7 +58,10 @@ class BudgetKeeper {
     // Also after a success: a scene that keeps changing must not keep a core busy.
     Backoff backoff{std::chrono::seconds(5), std::chrono::minutes(30)};
     std::optional<LossyOptions> stored = {};  // nothing: not read yet
+    // Ends the fit that has offered options and is still under way. Nothing: there is none.
+    std::optional<CancelToken> offering = {};
   };
+  struct RunningFit;
   std::vector<KeptBudget> budgets() const;
   // Does nothing if the budget is gone.
   void update(const KeptBudget& kept, const std::function<void(Entry&)>& change);
@@ -66,7 +69,12 @@ class BudgetKeeper {
   void withdraw_breaches(const KeptBudget& kept);
   Status revise();
   void fit_if_due(const KeptBudget& kept);
-  Result<LossyOptions> fit(const KeptBudget& kept, bool is_first);
+  Result<SceneFrames> sample(const KeptBudget& kept, bool is_first);
+  Status start_fit(RunningFit& fit, bool is_first);
+  Status finish_fit(RunningFit& fit);
+  void report_notes(RunningFit& fit);
+  Status store(RunningFit& fit, LossyOptions lossy);
+  void end_fit(const RunningFit& fit, const Status& outcome);
 
   const Revise revise_;
   const Report report_;
@@ -77,8 +85,8 @@ class BudgetKeeper {
   std::map<std::string, Entry> entries_ TIDELINE_GUARDED_BY(mutex_);
   bool is_supervising_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool is_fitting_ TIDELINE_GUARDED_BY(mutex_) = false;
-  // A withdrawal must not wait for a fit, nor inherit its priority.
-  ThreadPool supervising_{1}, fitting_{1};
+  // A withdrawal must not wait for a fit, nor one camera's video for another's variants. Each thread has its own priority.
+  ThreadPool supervising_{1}, fitting_{1}, finishing_{1};
 };
 
 }  // namespace tideline

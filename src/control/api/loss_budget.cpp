@@ -56,7 +56,8 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
                     .loaded = {std::shared_ptr<void>(), &loaded},
                     .max_loss = choice.max_loss.value_or(0),
                     .kept_blocks = kept,
-                    .returns_results = destination == ResultTo::kSource.place};
+                    .returns_results = destination == ResultTo::kSource.place,
+                    .link_bytes = link_bytes_for(cluster, choice.rate_per_s)};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
@@ -71,7 +72,8 @@ Result<std::string> cache_folder_of(const LossBudget& budget, const std::string&
 
 Result<LossyOptions> prepared_options(const std::string& source, LossBudget budget, double rate_per_s, const TaskCaller& caller) {
   const double rate_hz = rate_per_s > 0 ? std::min(rate_per_s, SceneFrames::kRateMax) : SceneFrames::kRateMax;
-  TIDELINE_TRY(budget.folder, cache_folder_of(budget, fmt::format("{} {}", rate_hz, source_identity(source))));
+  TIDELINE_TRY(budget.folder,
+               cache_folder_of(budget, fmt::format("{} {} {}", rate_hz, budget.link_bytes, source_identity(source))));
   LossyOptions lossy = read_lossy_options(budget.folder);
   if (!needs_fit(lossy)) return lossy;
   TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, *budget.loaded, caller.control));
@@ -107,6 +109,11 @@ Status note_and_use(Result<LossyOptions> lossy, const ModelArguments& arguments,
 }
 
 }  // namespace
+
+double link_bytes_for(const Cluster& cluster, double rate_hz) {
+  if (cluster.links.empty() || rate_hz <= 0) return 0;
+  return std::ranges::min(cluster.links, {}, &Link::bytes_per_s).bytes_per_s / rate_hz;
+}
 
 Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& loaded) {
   const auto unsupported = [](std::string why) { return Error{ErrorCode::kUnsupported, std::move(why)}; };

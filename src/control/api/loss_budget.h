@@ -25,6 +25,9 @@ Result<LossBudget> budget_of(const Task& task);
 Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
                        const Control& control);
 
+// LossBudget::link_bytes, for the rate of all tasks together.
+double link_bytes_for(const Cluster& cluster, double rate_hz);
+
 // kUnsupported for a model whose loss cannot be judged.
 Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& loaded);
 

@@ -87,7 +87,10 @@ LossyOptions read_lossy_options(const std::string& folder) {
   LossyOptions lossy;
   try {
     if (const auto text = read_file(options_file(folder), limits::kConfigFileBytesMax))
-      if (const auto json = nlohmann::json::parse(*text); json.at("version") == kLossyStoreVersion) json.get_to(lossy);
+      if (const auto json = nlohmann::json::parse(*text); json.at("version") == kLossyStoreVersion) {
+        json.get_to(lossy);
+        lossy.is_complete = json.value("is_complete", true);
+      }
   } catch (const nlohmann::json::exception&) {
     lossy = {};
   }
@@ -103,6 +106,7 @@ Status write_lossy_options(const LossyOptions& lossy) {
     for (const LossyOption& option : each.options) used.insert(variant_file(lossy.folder, option));
   nlohmann::json json = lossy;
   json["version"] = kLossyStoreVersion;
+  json["is_complete"] = lossy.is_complete;
   Status written =
       write_file_atomic(options_file(lossy.folder), json.dump(1, ' ', false, nlohmann::json::error_handler_t::replace));
   std::error_code ignored;
@@ -117,7 +121,7 @@ Status write_lossy_options(const LossyOptions& lossy) {
 
 bool needs_fit(const LossyOptions& lossy) {
   const std::int64_t life_ms = std::chrono::milliseconds(kFitLife).count(), now_ms = wall_ms();
-  return lossy.fitted_ms == 0 || lossy.fitted_ms < now_ms - life_ms || lossy.fitted_ms > now_ms + life_ms;
+  return !lossy.is_complete || lossy.fitted_ms == 0 || lossy.fitted_ms < now_ms - life_ms || lossy.fitted_ms > now_ms + life_ms;
 }
 
 }  // namespace tideline

@@ -1,7 +1,6 @@
 #include "control/api/lossy_trials.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <functional>
 #include <map>
@@ -11,6 +10,7 @@
 
 #include "control/api/lossy_store.h"
 #include "core/base/frozen_costs.h"
+#include "core/base/quantities.h"
 #include "core/codec/video.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
@@ -27,11 +27,28 @@
 namespace tideline {
 namespace {
 
-// By falling quality.
-constexpr std::array kJpegLadder{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"};
-// One step saves an eighth of the bytes, and fifteen levels take four trials.
-constexpr std::array kVideoLadder{"h264:14", "h264:17", "h264:19", "h264:20", "h264:21", "h264:22", "h264:23", "h264:24",
-                                  "h264:25", "h264:26", "h264:27", "h264:28", "h264:30", "h264:32", "h264:35"};
+// The codecs of one kind, by falling quality. Bisection finds the last one within the budget, so fifteen take four trials.
+struct CodecLadder {
+  std::vector<std::string> codecs;
+  bool is_video = false;
+};
+
+// In the order in which they are tried: video saves most, so it comes first.
+std::vector<CodecLadder> codec_ladders() {
+  return {
+      // One step saves an eighth of the bytes.
+      {{"h264:14", "h264:17", "h264:19", "h264:20", "h264:21", "h264:22", "h264:23", "h264:24", "h264:25", "h264:26", "h264:27",
+        "h264:28", "h264:30", "h264:32", "h264:35"},
+       true},
+      {{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"}, false},
+  };
+}
+
+// The smallest code that a bottleneck has reached, in bytes for each pixel of the model's input: 0.7 kB for SSDLite, at only 90 %
+// agreement (docs/internals/model-compression/bottleneck.md).
+constexpr double kBottleneckBytesMin = 0.0078;
+// A link that has this many times an option's mean bytes also carries its busy moments.
+constexpr double kAmpleLinkFactor = 2;
 constexpr Bytes kHeldOutBytesMax = Bytes{512} << 20U;
 // Held-out frames in which the original finds something.
 constexpr std::uint64_t kEvidenceFramesMin = 20;
@@ -62,30 +79,42 @@ Result<SegmentBench::Tail> load_behind_resize(const LoadedModel& model, SegmentB
   return bench.load_tail(kResizedCut);
 }
 
-class LossyTrials {
+class LossyTrials final : public LossyFit {
  public:
-  LossyTrials(const LossBudget& budget, const SceneSample& scene, const Control& control)
-      : budget_(budget), scene_(scene), control_(control) {
-    if (arguments_.input.empty()) arguments_.input = scene.fitted.path();
+  LossyTrials(LossBudget budget, SceneSample scene, Control control, Offer offer)
+      : budget_(std::move(budget)), scene_(std::move(scene)), control_(std::move(control)), offer_(std::move(offer)) {
+    if (arguments_.input.empty()) arguments_.input = scene_.fitted.path();
+    found_ = {.rate_hz = scene_.rate_hz, .folder = budget_.folder, .is_complete = false};
   }
 
-  Result<LossyOptions> run() {
+  Status try_quick_options() override {
     TIDELINE_CHECK_OK(run_original());
-    if (budget_.kept_blocks == 0) TIDELINE_CHECK_OK(try_image_codecs());
-    if (budget_.builds_variants) {
-      TIDELINE_CHECK_OK(try_methods({"int8"}));
-      TIDELINE_TRY(const bool has_bottleneck, try_methods({"bottleneck"}));
-      if (has_fast_int8_ && has_bottleneck) TIDELINE_CHECK_OK(try_methods({"bottleneck", "int8"}));
-    }
+    choose_ladders();
+    // Once one has passed, the task can wait for the others.
+    while (!untried_.empty() && (passed_.empty() || untried_.front().is_video)) TIDELINE_CHECK_OK(try_next_ladder());
     note_margin();
-    found_.rate_hz = scene_.rate_hz;
-    found_.fitted_ms = wall_ms();
-    found_.folder = budget_.folder;
-    return std::move(found_);
+    // The second stage may have to wait for those of other cameras.
+    images_.clear();
+    video_.emplace();
+    return {};
   }
+
+  Status try_slow_options() override {
+    TIDELINE_CHECK_OK(resize_frames());
+    while (!untried_.empty()) TIDELINE_CHECK_OK(try_next_ladder());
+    if (budget_.builds_variants) TIDELINE_CHECK_OK(try_variants());
+    found_.fitted_ms = wall_ms();
+    found_.is_complete = true;
+    return {};
+  }
+
+  const LossyOptions& found() const override { return found_; }
 
  private:
-  using Ladder = std::span<const char* const>;
+  using Ladder = std::vector<std::string>;
+  struct VideoEnds {
+    camera::ScaledVideo encoder, decoder;
+  };
   // Takes the result of a frame, and returns whether to go on.
   using OnResult = std::function<bool(std::size_t frame, std::vector<Tensor> result)>;
 
@@ -162,10 +191,10 @@ class LossyTrials {
       return decoded;
     }
     const std::string_view pixels(reinterpret_cast<const char*>(image.data.data()), image.data.size());
-    TIDELINE_TRY(const camera::CodedFrame packet, encoder_.encode(image.spec.shape, pixels, codec.quality));
+    TIDELINE_TRY(const camera::CodedFrame packet, video_->encoder.encode(image.spec.shape, pixels, codec.quality));
     option.encode_ms += lap_ms(packet.processor_time);
     option.bytes += weight * static_cast<double>(packet.bytes.size());
-    TIDELINE_TRY(const camera::CodedFrame decoded, decoder_.decode(image.spec.shape, packet.bytes));
+    TIDELINE_TRY(const camera::CodedFrame decoded, video_->decoder.decode(image.spec.shape, packet.bytes));
     option.decode_ms += lap_ms(decoded.processor_time);
     return Tensor{image.spec, Buffer::copy_of(std::as_bytes(std::span(decoded.bytes)))};
   }
@@ -174,7 +203,7 @@ class LossyTrials {
     const Chain chain = chain_to_judge(model);
     SegmentBench bench(*model.engine, model.model, chain, &control_.cancel);
     TIDELINE_TRY(SegmentBench::Tail tail, load_behind_resize(model, bench));
-    encoder_.restart();
+    video_->encoder.restart();
     const std::string title = fmt::format("{} {}", option.variant, option.codec);
     for (std::size_t i = 0; i < images_.size(); ++i) {
       TIDELINE_CHECK_OK(control_.check());
@@ -245,7 +274,7 @@ class LossyTrials {
   // Takes the key frame out of a video's mean, since a stream has only one, and measures its growth.
   Status measure_stream(LossyOption& option) {
     if (!is_scaled_video(*find_hop_codec(option.codec))) return {};
-    encoder_.restart();
+    video_->encoder.restart();
     LossyOption key{.codec = option.codec}, sparse = key;
     const auto count = static_cast<double>(images_.size());
     TIDELINE_CHECK_OK(transmit(images_.front(), 1, key));
@@ -256,9 +285,13 @@ class LossyTrials {
     return {};
   }
 
+  Status offer() {
+    found_.fitted_ms = wall_ms();
+    return offer_ ? offer_(found_) : Status();
+  }
+
   // Returns the ladder down to its last codec within the budget. `file`: the option that `model` is.
   Result<Ladder> try_ladder(const LoadedModel& model, const LossyOption& file, Ladder ladder) {
-    if (ladder.empty()) return ladder;
     std::size_t within = 0;
     TIDELINE_CHECK_OK(compression::search_levels(ladder.size(), ladder.size() / 2, [&](std::size_t level) -> Result<bool> {
       LossyOption option{.variant = file.variant, .codec = ladder[level], .cut = kResizedCut, .sha256 = file.sha256};
@@ -266,19 +299,54 @@ class LossyTrials {
       if (!record(std::move(option), agreement)) return true;
       within = level + 1;
       TIDELINE_CHECK_OK(measure_stream(found_.options.back()));
+      TIDELINE_CHECK_OK(offer());
       return false;
     }));
-    return ladder.first(within);
+    ladder.resize(within);
+    return ladder;
   }
 
-  Status try_image_codecs() {
-    TIDELINE_TRY(jpeg_, try_ladder(loaded_, {}, kJpegLadder));
-    if (!budget_.tries_video) return {};
-    const auto encoder = encoder_.open_encoder();
-    found_.notes.push_back(encoder ? "h264 is encoded by " + *encoder : "no video: " + encoder.error().message);
-    if (encoder) {
-      TIDELINE_TRY(video_, try_ladder(loaded_, {}, kVideoLadder));
+  void choose_ladders() {
+    if (budget_.kept_blocks > 0) return;
+    untried_ = codec_ladders();
+    if (budget_.tries_video) {
+      const auto encoder = video_->encoder.open_encoder();
+      found_.notes.push_back(encoder ? "h264 is encoded by " + *encoder : "no video: " + encoder.error().message);
+      if (encoder) return;
     }
+    std::erase_if(untried_, [](const CodecLadder& ladder) { return ladder.is_video; });
+  }
+
+  Status try_next_ladder() {
+    TIDELINE_TRY(Ladder within, try_ladder(loaded_, {}, untried_.front().codecs));
+    untried_.erase(untried_.begin());
+    if (!within.empty()) passed_.push_back(std::move(within));
+    return {};
+  }
+
+  // A bottleneck computes more on the source than an image codec, so it can only win with fewer bytes on a link that lacks room.
+  // Empty if it might.
+  std::string why_no_bottleneck() const {
+    const LossyOption* best = nullptr;
+    for (const LossyOption& option : found_.options)
+      if (option.is_within_budget && is_image_codec(option.codec) && (best == nullptr || option.bytes < best->bytes))
+        best = &option;
+    if (best == nullptr) return "";
+    const std::string sent =
+        fmt::format("{} takes {} a frame", option_name(*best), format_bytes(static_cast<Bytes>(best->bytes)));
+    const std::vector<std::int64_t>& shape = images_.front().spec.shape;
+    if (best->bytes <= kBottleneckBytesMin * static_cast<double>(shape[0] * shape[1])) return sent + ", which it would not beat";
+    return kAmpleLinkFactor * best->bytes <= budget_.link_bytes ? sent + ", and the links have room for that" : "";
+  }
+
+  Status try_variants() {
+    TIDELINE_CHECK_OK(try_methods({"int8"}));
+    if (const std::string why = why_no_bottleneck(); !why.empty()) {
+      found_.notes.push_back("no bottleneck: " + why);
+      return {};
+    }
+    TIDELINE_TRY(const bool has_bottleneck, try_methods({"bottleneck"}));
+    if (has_fast_int8_ && has_bottleneck) TIDELINE_CHECK_OK(try_methods({"bottleneck", "int8"}));
     return {};
   }
 
@@ -339,22 +407,25 @@ class LossyTrials {
     if (outcome.cut) TIDELINE_CHECK_OK(check_kept_blocks(variant, option.cut));
     if (!record(option, levels.at(option.sha256))) return false;
     TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
+    TIDELINE_CHECK_OK(offer());
     if (outcome.cut || measured_or_frozen(outcome.after.time / outcome.before.time, kNominalInt8Time) > kInt8TimeMax) return true;
     has_fast_int8_ = true;
-    for (const Ladder ladder : {jpeg_, video_}) TIDELINE_CHECK_OK(try_ladder(variant, option, ladder));
+    for (const Ladder& ladder : passed_) TIDELINE_CHECK_OK(try_ladder(variant, option, ladder));
     return true;
   }
 
-  const LossBudget& budget_;
-  const SceneSample& scene_;
-  const Control& control_;
+  const LossBudget budget_;
+  const SceneSample scene_;
+  const Control control_;
+  const Offer offer_;
   ModelArguments arguments_ = budget_.arguments;
   const LoadedModel& loaded_ = *budget_.loaded;
   const std::size_t picture_ = picture_tensor(loaded_.chain).value_or(0);
   std::vector<Tensor> images_;  // held out, at the model's size
   std::vector<std::vector<Tensor>> reference_;
-  camera::ScaledVideo encoder_, decoder_;
-  Ladder jpeg_, video_;  // within the budget for the original
+  std::optional<VideoEnds> video_{VideoEnds()};  // replaced to end their processes
+  std::vector<CodecLadder> untried_;
+  std::vector<Ladder> passed_;  // within the budget for the original
   bool has_fast_int8_ = false;
   std::optional<LossyOption> flickering_;  // it has failed, and would pass with the usual margin
   LossyOptions found_;
@@ -362,10 +433,18 @@ class LossyTrials {
 
 }  // namespace
 
-Result<LossyOptions> try_lossy_options(const LossBudget& budget, SceneFrames frames, const Control& control) {
-  TIDELINE_TRY(const SceneSample scene, sample_scene(std::move(frames)));
+Result<std::unique_ptr<LossyFit>> LossyFit::open(LossBudget budget, SceneFrames frames, Control control, Offer offer) {
+  TIDELINE_TRY(SceneSample scene, sample_scene(std::move(frames)));
   TIDELINE_CHECK_OK(make_lossy_folder(budget.folder));
-  return LossyTrials(budget, scene, control).run();
+  return std::unique_ptr<LossyFit>(
+      std::make_unique<LossyTrials>(std::move(budget), std::move(scene), std::move(control), std::move(offer)));
+}
+
+Result<LossyOptions> try_lossy_options(const LossBudget& budget, SceneFrames frames, const Control& control) {
+  TIDELINE_TRY(const auto fit, LossyFit::open(budget, std::move(frames), control, nullptr));
+  TIDELINE_CHECK_OK(fit->try_quick_options());
+  TIDELINE_CHECK_OK(fit->try_slow_options());
+  return fit->found();
 }
 
 }  // namespace tideline

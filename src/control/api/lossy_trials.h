@@ -1,6 +1,7 @@
 // Builds the lossy options of an image model, and judges each on a scene's held-out frames against the original.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -21,6 +22,7 @@ struct LossBudget {
   // On the source. With any, no option sends images or holds the mean scene.
   std::uint32_t kept_blocks = 0;
   bool returns_results = true;  // false: they go to another node (`result_to`), which must not get weak boxes
+  double link_bytes = 0;        // what the narrowest link carries for each frame at the wanted rates; 0: unknown
 
   // By which boxes are judged.
   std::optional<BoxThreshold> threshold() const {
@@ -29,8 +31,25 @@ struct LossBudget {
   }
 };
 
-// Writes the variants to the budget's folder. A method that does not apply becomes a note. kInvalidArgument if the original finds
-// too little in the frames.
+// One fit, in two stages that may run on different threads. It writes the variants to the budget's folder. A method that does not
+// apply becomes a note. Not thread-safe.
+class LossyFit {
+ public:
+  // Gets all that has been measured, whenever an option has passed. Its error ends the stage.
+  using Offer = std::function<Status(const LossyOptions& so_far)>;
+
+  // kInvalidArgument if the frames are too few.
+  static Result<std::unique_ptr<LossyFit>> open(LossBudget budget, SceneFrames frames, Control control, Offer offer);
+  virtual ~LossyFit() = default;
+
+  // The options that take a few hundred inferences. kInvalidArgument if the original finds too little in the frames.
+  virtual Status try_quick_options() = 0;
+  // The others, which completes found(). REQUIRES: the first stage has succeeded.
+  virtual Status try_slow_options() = 0;
+  virtual const LossyOptions& found() const = 0;
+};
+
+// Both stages.
 Result<LossyOptions> try_lossy_options(const LossBudget& budget, SceneFrames frames, const Control& control);
 
 }  // namespace tideline

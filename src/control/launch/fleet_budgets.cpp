@@ -76,6 +76,8 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
   std::vector<KeptBudget> budgets;
   std::map<std::size_t, std::shared_ptr<Executor>> exact;  // by model
   std::set<std::string> folders;
+  double rate_hz = 0;
+  for (const FleetTask& task : fleet.tasks) rate_hz += task.rate_hz;
   for (const FleetTask& task : fleet.tasks) {
     if (!task.max_loss || !folders.insert(task.lossy.folder).second) continue;
     const std::string name = fmt::format("max_loss of task '{}'", task.name);
@@ -85,7 +87,8 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
                             .folder = task.lossy.folder,
                             .builds_variants = can_profile_variants(as_written.models[task.model]),
                             .kept_blocks = task.keep_on_source,
-                            .returns_results = fleet.cluster.result_to == ResultTo::kSource.place};
+                            .returns_results = fleet.cluster.result_to == ResultTo::kSource.place,
+                            .link_bytes = link_bytes_for(fleet.cluster, rate_hz)};
     if (const Status applies = check_budget_applies(budget.arguments, *budget.loaded); !applies)
       return with_context(applies.error(), name);
     if (!exact[task.model]) {

@@ -9,6 +9,13 @@
 #include "core/platform/descriptor.h"
 
 namespace tideline {
+namespace {
+
+void raise_niceness_to(int niceness) {
+  if (!costs_are_frozen() && ::getpriority(PRIO_PROCESS, 0) < niceness) (void)::setpriority(PRIO_PROCESS, 0, niceness);
+}
+
+}  // namespace
 
 void give_way() {
   // A test waits for this work, which would starve on a busy host.
@@ -22,11 +29,10 @@ void give_way() {
   if (score) (void)!::write(score.get(), "1000", 4);
 }
 
-void lower_thread_priority() {
-  if (costs_are_frozen()) return;
-  // About a tenth of a contended core.
-  constexpr int kNiceness = 10;
-  if (::getpriority(PRIO_PROCESS, 0) < kNiceness) (void)::setpriority(PRIO_PROCESS, 0, kNiceness);
-}
+// About a tenth of a contended core.
+void lower_thread_priority() { raise_niceness_to(10); }
+
+// About a seventieth, so that the work still ends on a host that is always busy.
+void use_spare_time_only() { raise_niceness_to(19); }
 
 }  // namespace tideline

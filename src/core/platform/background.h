@@ -9,5 +9,7 @@ void give_way();
 
 // Only a lower priority for the processor, for a thread of a process that has more important work.
 void lower_thread_priority();
+// The lowest one: the thread gets the time that others leave. Neither can be undone.
+void use_spare_time_only();
 
 }  // namespace tideline

@@ -10,6 +10,8 @@ namespace {
 // The checked share without evidence. It rises geometrically, to all results at kFullCheckEvidence.
 constexpr double kCheckedShareMin = 0.03;
 constexpr double kFullCheckEvidence = 1, kBreachEvidence = 3;
+// The share at half of kFullCheckEvidence.
+constexpr double kSuspectShare = 0.17;
 // Neighbouring frames fail together, so the checks among this many results are one observation. The evidence of n observations is
 // below the root of n, so an incident has to span ten batches.
 constexpr std::uint64_t kBatchResults = 10;
@@ -49,6 +51,11 @@ bool DriftChecks::count_result(const std::string& option, bool can_check) {
   // The remainder keeps the checks out of step with a periodic input.
   credit -= 1;
   return true;
+}
+
+bool DriftChecks::suspects(const std::string& option) const {
+  const auto found = options_.find(option);
+  return found != options_.end() && found->second.share >= kSuspectShare;
 }
 
 void DriftChecks::compare(const std::string& option, std::span<const Tensor> reference, std::span<const Tensor> result) {

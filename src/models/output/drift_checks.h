@@ -23,6 +23,8 @@ class DriftChecks {
 
   // For every result; the option of an exact one is empty. Returns whether to compare it. Unless `can_check`, a check stays due.
   bool count_result(const std::string& option, bool can_check);
+  // Whether its checks so far suggest a loss, so that the next ones are urgent.
+  bool suspects(const std::string& option) const;
   // Ignored if the option has been forgotten meanwhile. REQUIRES: as SceneAgreement::add().
   void compare(const std::string& option, std::span<const Tensor> reference, std::span<const Tensor> result);
 

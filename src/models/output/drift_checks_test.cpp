@@ -84,8 +84,10 @@ TEST_P(DriftChecksTest, AFewBoxesOfARareClassWithdrawNothingAndARarePersonDoes) 
 TEST_P(DriftChecksTest, AShortIncidentIsNoBreachAndAnEmptySceneEndsItsChecks) {
   EXPECT_FALSE(withdraws_within(60, road(1, 100)));
   EXPECT_GT(checked_, 50);
+  EXPECT_TRUE(checks_.suspects("lossy"));
   EXPECT_FALSE(withdraws_within(1000, road(0, 0)));
   EXPECT_LT(checked_, 45);
+  EXPECT_FALSE(checks_.suspects("lossy"));
 }
 
 TEST_P(DriftChecksTest, AnUnusedOptionTakesNoChecksAndStaysDue) {

@@ -36,6 +36,7 @@ struct LossyOptions {
   double rate_hz = 0;          // of the sampled frames
   std::int64_t fitted_ms = 0;  // since 1970; 0: never, or the scene has changed since
   std::string folder = {};     // where they are stored
+  bool is_complete = true;     // false: the fit has further options to measure
   bool operator==(const LossyOptions&) const = default;
 };
 

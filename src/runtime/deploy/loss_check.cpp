@@ -84,16 +84,22 @@ std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> routes) {
 void LossCheck::offer_result(const std::string& option, const std::vector<Tensor>& inputs, const std::vector<Tensor>& outputs) {
   const MutexLock lock(mutex_);
   if (!checks_.count_result(option, !is_comparing_)) return;
+  const bool is_urgent = checks_.suspects(option);
+  ThreadPool& pool = is_urgent ? urgent_ : routine_;
   // A request may only have borrowed its inputs.
-  is_comparing_ = pool_.post([this, option, sent = share_inputs(copies_of(inputs)), result = share_inputs(copies_of(outputs))] {
-    guarded("checking a result", [&] { compare(option, sent, *result); });
-    const MutexLock done(mutex_);
-    is_comparing_ = false;
-  });
+  is_comparing_ =
+      pool.post([this, option, is_urgent, sent = share_inputs(copies_of(inputs)), result = share_inputs(copies_of(outputs))] {
+        if (is_urgent)
+          lower_thread_priority();
+        else
+          use_spare_time_only();
+        guarded("checking a result", [&] { compare(option, sent, *result); });
+        const MutexLock done(mutex_);
+        is_comparing_ = false;
+      });
 }
 
 void LossCheck::compare(const std::string& option, const SharedInputs& inputs, const std::vector<Tensor>& outputs) {
-  lower_thread_priority();
   const auto reference = exact_->run({.inputs = inputs, .timeout = kCheckTimeout, .cancel = stop_});
   if (!reference && !stop_.cancelled()) log(LogLevel::kWarning, "cannot check a lossy result: " + reference.error().message);
   const MutexLock lock(mutex_);

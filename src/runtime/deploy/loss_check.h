@@ -75,7 +75,8 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   std::optional<SceneFrames> recording_ TIDELINE_GUARDED_BY(mutex_);
   SteadyTime first_recorded_ TIDELINE_GUARDED_BY(mutex_);
   SteadyTime last_recorded_ TIDELINE_GUARDED_BY(mutex_);
-  ThreadPool pool_{1};  // last, so that it ends first
+  // A thread's priority cannot rise again, so each has its own. Last, so that they end first.
+  ThreadPool routine_{1}, urgent_{1};
 };
 
 }  // namespace tideline
