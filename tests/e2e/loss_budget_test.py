@@ -315,6 +315,7 @@ class LossBudget(BudgetSite):
         self.test_a_run_steps_back()
 
     def test_what_cannot_be_checked_is_refused(self):
+        self.assertIn("needs --cluster for this model", self.tideline("run net.onnx --config net.yaml --input frames --max-loss 3%", 3).stderr)
         self.start_site()
         self.write_fleet(profiles=PROFILES)
         self.assertIn("a trial keeps one", self.tideline("local fleet fleet.yaml --links none", 3).stderr)
@@ -384,10 +385,46 @@ class DetectorBudget(BudgetSite):
         self.assertIn(b'"score":0.4', stored)
         self.assertNotIn(b"score_margin", stored)
 
+    def test_boxes_are_followed_without_a_cluster(self):
+        report = json.loads(self.tideline(self.RUN + " -n 160 -o json").stdout)
+        events = self.events()
+        self.assert_only_boxes_at_the_threshold(events)
+        followed = [event for event in events if event.get("followed")]
+        self.assertGreater(len(followed), 0)
+        for event in followed:
+            self.assertTrue(event["repeated"])
+            self.assertAlmostEqual(event["answer"]["boxes"][0]["x1"], self.left_of(event["number"]), delta=3)
+        self.assertNotIn("fffff", "".join("f" if event.get("followed") else "." for event in events))
+        self.assertEqual([(each["variant"], each["followed"]) for each in report["agreement"]], [("follow", len(followed) / 160)])
+        plan = self.tideline("plan net.onnx --config net.yaml --input frames --max-loss 10% --profile server.json -o json")
+        self.assertLess(json.loads(plan.stdout)["following"][0]["run_share"], 0.3)
+
+    def test_following_ends_when_its_checks_fail(self):
+        # A square as bright as the ground, which jumps unseen by the flow.
+        for number in range(160, 1200):
+            self.write_frame(number, number * 29 % 70, numpy.full(24, 176))
+        with self.running("caller", self.RUN + " -n 100000"):
+            self.wait_for_line(r"follow has .* outside the budget")
+            wait_for(self.log, lambda: not any("followed" in event for event in self.events()[-50:]))
+
+    def test_a_fleet_follows_on_one_machine_and_behind_video(self):
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            wait_for(self.log, lambda: any(event.get("followed") and "h264" in event.get("variant", "") for event in self.events()))
+        site = json.loads((self.folder / "site.yaml").read_text())
+        write_json(self.folder / "site.yaml", site | {"nodes": site["nodes"][:1], "links": []})
+        self.write_fleet(profiles={"gateway": "server.json"})
+        with self.fleet():
+            self.assertNotIn("h264", self.wait_for_line("within the budget: .*follow.*")[0])
+            wait_for(self.log, lambda: any(each["followed"] > 0 for each in self.door()["agreement"]))
+            self.assertNotRegex(" ".join(self.door()["notes"]), "exact|no lossy option")
+
     def test_a_node_that_gets_the_results_gets_no_weak_boxes(self):
         self.start_site()
         done = self.tideline(f"{self.RUN} {self.ON_SITE} --result-to server -n 40")
         self.assertIn("`score_margin` is not used", done.stderr)
+        self.assertFalse(any("followed" in event for event in self.events()))
         self.assert_only_boxes_at_the_threshold(self.events())
 
 

@@ -281,7 +281,9 @@ def conflict_cells():
     for row in table("Feature"):
         subject, scope = re.fullmatch(r"(.*?)(, in .*|, without .*| \(gate\))?", row["Feature"]).groups()
         for other in row["Cannot be used with"].split("; "):
-            for entry in {", in a fleet": (WATCH, FLEET), on_node: (FLEET,), " (gate)": (RUN, LIBRARY)}.get(scope, ENTRIES):
+            # Every cell has a cluster; tests/e2e/scaled_video_test.py has the rule for a model without one.
+            for entry in {", in a fleet": (WATCH, FLEET), on_node: (FLEET,), " (gate)": (RUN, LIBRARY),
+                          ", in a model in this process": ()}.get(scope, ENTRIES):
                 first, second = task_with(subject, entry), task_with(other, entry)
                 if not first or not second or (entry, subject, other) == (LIBRARY, "--plan", "--cuts"):
                     continue

@@ -124,6 +124,28 @@ std::optional<double> strict_agreement(const OverviewRow& row, const LossyOption
   return found == lossy->options.end() ? std::nullopt : found->strict;
 }
 
+void print_following(const LossyOptions& lossy) {
+  for (const FollowingOption& each : lossy.following) {
+    // That of exact results also says why there is none.
+    if (!each.is_within_budget && !each.option.empty()) continue;
+    fmt::print("{}{} {} run the model on {:.0f} % of the frames, at {:.1f} % agreement{}.\n",
+               &each == lossy.following.data() ? "\n" : "", following_name(each.option),
+               each.is_within_budget ? "will" : "is not used: it would", 100 * each.run_share, 100 * each.agreement,
+               each.strict ? fmt::format(" (strictly {:.1f} %)", 100 * *each.strict) : "");
+  }
+}
+
+nlohmann::ordered_json following_json(const LossyOptions& lossy) {
+  auto json = nlohmann::ordered_json::array();
+  for (const FollowingOption& each : lossy.following)
+    json.push_back({{"option", following_name(each.option)},
+                    {"used", each.is_within_budget},
+                    {"run_share", each.run_share},
+                    {"agreement", each.agreement},
+                    {"strict_agreement", each.strict.value_or(each.agreement)}});
+  return json;
+}
+
 void print_rejected(const LossyOptions& lossy) {
   std::vector<std::string> rejected;
   for (const LossyOption& option : lossy.options) {
@@ -208,13 +230,16 @@ Status print_overview(const Context& context, const PlanAnswer& answer, const Lo
          {"possible", ruled_out.empty()},
          {"strict_agreement", is_known ? nlohmann::ordered_json(strict.value_or(agreement)) : nlohmann::ordered_json()}});
   }
+  if (lossy != nullptr) document["following"] = following_json(*lossy);
   if (context.output == Output::kJson) {
     fmt::print("{}\n", document.dump(2));
     return {};
   }
   if (is_prose(context)) print_overview_verdict(answer, rows);
   print_table(context, table);
-  if (is_prose(context) && lossy != nullptr) print_rejected(*lossy);
+  if (!is_prose(context) || lossy == nullptr) return {};
+  print_following(*lossy);
+  print_rejected(*lossy);
   return {};
 }
 

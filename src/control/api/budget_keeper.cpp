@@ -1,6 +1,7 @@
 #include "control/api/budget_keeper.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -30,8 +31,14 @@ std::string fitted_text(const LossyOptions& lossy) {
     if (option.is_within_budget)
       names.push_back(fmt::format("{} ({:.1f} %{})", option_name(option), 100 * option.agreement,
                                   option.strict ? fmt::format(", strictly {:.1f} %", 100 * *option.strict) : ""));
+  for (const FollowingOption& following : lossy.following)
+    if (following.is_within_budget)
+      names.push_back(fmt::format("{} ({:.1f} %, the model runs on {:.0f} % of the frames)", following_name(following.option),
+                                  100 * following.agreement, 100 * following.run_share));
   return names.empty() ? "no lossy option is within the budget" : fmt::format("within the budget: {}", fmt::join(names, ", "));
 }
+
+bool has_following(const LossyOptions& lossy) { return std::ranges::any_of(lossy.following, &FollowingOption::is_within_budget); }
 
 bool has_new_variant(const LossyOptions& previous, const LossyOptions& next) {
   return std::ranges::any_of(next.options, [&](const LossyOption& option) {
@@ -121,7 +128,11 @@ std::shared_ptr<LossCheck> BudgetKeeper::check_of(const std::string& folder) con
 std::string BudgetKeeper::progress_of(const std::string& folder) const {
   const MutexLock lock(mutex_);
   const auto found = entries_.find(folder);
-  return found == entries_.end() ? "" : found->second.progress;
+  if (found == entries_.end()) return "";
+  const auto& [progress, stored] = std::tie(found->second.progress, found->second.stored);
+  const bool only_follows =
+      stored && has_following(*stored) && std::ranges::none_of(stored->options, &LossyOption::is_within_budget);
+  return progress.empty() && only_follows ? "only following is within the budget" : progress;
 }
 
 std::vector<KeptBudget> BudgetKeeper::budgets() const {
@@ -171,11 +182,15 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
     LossyOptions lossy = read_lossy_options(kept.budget.folder);
     // Whatever is stored, a plan still uses it.
     is_revision_due_ = true;
-    if (withdraw_option(breach.option, lossy)) {
+    if (withdraw_option(breach.name(), lossy)) {
       // A fleet can lower the rate until the next fit. A lone task would fail without a plan, so it tries the safer options.
-      const bool withdraws_all = !kept.is_alone && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
-      if (withdraws_all)
+      const bool withdraws_all =
+          !kept.is_alone && breach.name() != following_name("") && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
+      if (withdraws_all) {
         for (LossyOption& option : lossy.options) option.is_within_budget = false;
+        for (FollowingOption& following : lossy.following) following.is_within_budget = false;
+      }
+      kept.check->set_following(lossy.following);
       report_(LogLevel::kWarning,
               fmt::format("{}: {}; its latest results are outside the budget: stepping back{} and fitting again", kept.name,
                           breach.text(), withdraws_all ? " to exact results" : ""));
@@ -207,20 +222,22 @@ void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
   }
   if (!needs_fit(*stored)) return;
   const auto fit = std::make_shared<RunningFit>(kept, stop_, stored->fitted_ms != 0 && stored->is_complete);
+  const bool is_first =
+      (stored->options.empty() && stored->following.empty()) || (!stored->is_complete && stored->fitted_ms != 0);
   const auto attempt = [](const std::function<Status()>& stage) {
     Status outcome = Error{ErrorCode::kOverloaded, "out of memory or threads"};
     guarded("fitting lossy options", [&] { outcome = stage(); });
     return outcome;
   };
-  if (const Status started = attempt([&] { return start_fit(*fit, stored->options.empty()); }); !started)
-    return end_fit(*fit, started);
+  if (const Status started = attempt([&] { return start_fit(*fit, is_first); }); !started) return end_fit(*fit, started);
   const auto finish = [this, fit, attempt] { end_fit(*fit, attempt([&] { return finish_fit(*fit); })); };
   const auto finish_in_spare_time = [finish] {
     use_spare_time_only();
     finish();
   };
   // A task without any option may overload its gateway, which then has no spare time.
-  const bool has_option = std::ranges::any_of(fit->trials->found().options, &LossyOption::is_within_budget);
+  const LossyOptions& found = fit->trials->found();
+  const bool has_option = std::ranges::any_of(found.options, &LossyOption::is_within_budget) || has_following(found);
   if (!has_option || !finishing_.post(finish_in_spare_time)) finish();
 }
 
@@ -254,6 +271,7 @@ Status BudgetKeeper::store(RunningFit& fit, LossyOptions lossy) {
   // The time also tells revisions apart.
   if (lossy.fitted_ms == previous.fitted_ms) ++lossy.fitted_ms;
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
+  fit.kept.check->set_following(lossy.following);
   update(fit.kept, [&](Entry& entry) {
     // The checks start again with a fit's first option, and with each variant, whose file is new under its old name.
     entry.has_new_fit = entry.has_new_fit || !entry.offering || has_new_variant(previous, lossy);

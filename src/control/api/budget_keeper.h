@@ -46,7 +46,7 @@ class BudgetKeeper {
 
   // By LossBudget::folder. Null: there is no such budget.
   std::shared_ptr<LossCheck> check_of(const std::string& folder) const;
-  // What its fit is doing, or why that has failed; empty: it is fitted.
+  // What its fit is doing, or why that has failed; empty: it is fitted, and the plan shows the outcome.
   std::string progress_of(const std::string& folder) const;
 
  private:

@@ -19,7 +19,10 @@ Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const Cance
   // use_loss_budget() has merged the budget with an explicit limit.
   const double least = task.spec.choice.question.limits.of(Objective::kAccuracy).value_or(0);
   TIDELINE_TRY(const LossBudget budget, budget_of(task));
-  return std::make_shared<LossCheck>(task.loaded, std::move(exact), task.loaded.accuracy.value_or(1) - least, budget.threshold());
+  auto check =
+      std::make_shared<LossCheck>(task.loaded, std::move(exact), task.loaded.accuracy.value_or(1) - least, budget.threshold());
+  check->set_following(task.spec.choice.lossy->following);
+  return check;
 }
 
 class BudgetedRun::Call final : public Executor::Pending {
@@ -88,7 +91,7 @@ Status BudgetedRun::revise(const CancelToken& cancel) {
   TIDELINE_TRY(next->hosted, HostedTask::open(task, hosting_, caller.control));
   const std::string option = option_name(task.chosen.plan);
   log(LogLevel::kInfo, fmt::format("{}: the new plan {}", printable(budget_.arguments.model, 400),
-                                   option.empty() ? "is exact" : "uses " + option));
+                                   option.empty() ? "has no lossy variant or codec" : "uses " + option));
   // The previous one is destroyed after the lock.
   std::shared_ptr<const HostedTask> hosted(next, next->hosted.get());
   const MutexLock lock(mutex_);

@@ -16,6 +16,7 @@
 #include "models/load/inputs.h"
 #include "models/load/raw_inputs.h"
 #include "planning/plan/image_cuts.h"
+#include "runtime/gating/following.h"
 
 namespace tideline {
 
@@ -39,6 +40,9 @@ std::string source_identity(const std::string& source) {
 Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster, const LoadedModel& loaded,
                                const PlanChoice& choice) {
   TIDELINE_CHECK_OK(check_budget_applies(arguments, loaded));
+  if (cluster.nodes.empty() && !can_follow(loaded.chain))
+    return Error{ErrorCode::kInvalidArgument,
+                 "it needs --cluster for this model: in one process it can only follow a detector's boxes"};
   // Variants are cut like the model.
   arguments.cut_width = loaded.cut_width;
   std::vector<std::string> blocks;
@@ -55,9 +59,12 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
   return LossBudget{.arguments = std::move(arguments),
                     .loaded = {std::shared_ptr<void>(), &loaded},
                     .max_loss = choice.max_loss.value_or(0),
+                    // Only nodes run variants.
+                    .builds_variants = !cluster.nodes.empty(),
                     .kept_blocks = kept,
                     .returns_results = destination == ResultTo::kSource.place,
-                    .link_bytes = link_bytes_for(cluster, choice.rate_per_s)};
+                    .link_bytes = link_bytes_for(cluster, choice.rate_per_s),
+                    .has_links = !cluster.links.empty()};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
@@ -65,8 +72,9 @@ Result<std::string> cache_folder_of(const LossBudget& budget, const std::string&
     return Error{ErrorCode::kInvalidArgument, "there is no folder for the cache: set XDG_CACHE_HOME or HOME to an absolute path"};
   const Chain& chain = budget.loaded->chain;
   const std::string key =
-      fmt::format("{} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
-                  budget.threshold().value_or(BoxThreshold()).margin, budget.kept_blocks, budget.tries_video, scene);
+      fmt::format("{} {} {} {} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
+                  budget.threshold().value_or(BoxThreshold()).margin, budget.kept_blocks, budget.tries_video,
+                  budget.builds_variants, budget.has_links, budget.returns_results, scene);
   return lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
 }
 
@@ -79,8 +87,8 @@ Result<LossyOptions> prepared_options(const std::string& source, LossBudget budg
   TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, *budget.loaded, caller.control));
   TIDELINE_TRY(lossy, try_lossy_options(budget, std::move(frames), caller.control));
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
-  caller.note(
-      fmt::format("measured {} lossy options; kept for a day in {}", lossy.options.size(), printable(budget.folder, 400)));
+  caller.note(fmt::format("measured {} lossy options; kept for a day in {}", lossy.options.size() + lossy.following.size(),
+                          printable(budget.folder, 400)));
   return lossy;
 }
 
@@ -163,8 +171,8 @@ Status apply_loss_budget(Task& task, const TaskCaller& caller) {
 Result<LossBudget> budget_of(const Task& task) {
   const TaskSpec& spec = task.spec;
   TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.cluster, task.loaded, spec.choice));
-  // A frame of video would carry traces of another client's image.
-  budget.tries_video = !spec.is_shared;
+  // Both would carry traces of one client's image into the result of another.
+  budget.tries_video = budget.tries_following = !spec.is_shared;
   if (spec.choice.lossy) budget.folder = spec.choice.lossy->folder;
   return budget;
 }

@@ -47,6 +47,24 @@ void from_json(const nlohmann::json& json, LossyOption& option) {
   if (json.contains("strict")) option.strict = json.at("strict").get<double>();
 }
 
+void to_json(nlohmann::json& json, const FollowingOption& following) {
+  json = {{"option", following.option},
+          {"frames", following.frames},
+          {"run_share", following.run_share},
+          {"agreement", following.agreement},
+          {"is_within_budget", following.is_within_budget}};
+  if (following.strict) json["strict"] = *following.strict;
+}
+
+void from_json(const nlohmann::json& json, FollowingOption& following) {
+  json.at("option").get_to(following.option);
+  json.at("frames").get_to(following.frames);
+  json.at("run_share").get_to(following.run_share);
+  json.at("agreement").get_to(following.agreement);
+  json.at("is_within_budget").get_to(following.is_within_budget);
+  if (json.contains("strict")) following.strict = json.at("strict").get<double>();
+}
+
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LossyOptions, options, host, whole_ms, notes, rate_hz, fitted_ms)
 
 namespace {
@@ -90,6 +108,7 @@ LossyOptions read_lossy_options(const std::string& folder) {
       if (const auto json = nlohmann::json::parse(*text); json.at("version") == kLossyStoreVersion) {
         json.get_to(lossy);
         lossy.is_complete = json.value("is_complete", true);
+        if (json.contains("following")) json.at("following").get_to(lossy.following);
       }
   } catch (const nlohmann::json::exception&) {
     lossy = {};
@@ -107,6 +126,7 @@ Status write_lossy_options(const LossyOptions& lossy) {
   nlohmann::json json = lossy;
   json["version"] = kLossyStoreVersion;
   json["is_complete"] = lossy.is_complete;
+  json["following"] = lossy.following;
   Status written =
       write_file_atomic(options_file(lossy.folder), json.dump(1, ' ', false, nlohmann::json::error_handler_t::replace));
   std::error_code ignored;

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/api/following_trial.h"
 #include "control/api/lossy_store.h"
 #include "core/base/frozen_costs.h"
 #include "core/base/quantities.h"
@@ -23,6 +24,7 @@
 #include "planning/measure/nominal_times.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/camera/scaled_video.h"
+#include "runtime/gating/following.h"
 
 namespace tideline {
 namespace {
@@ -89,12 +91,14 @@ class LossyTrials final : public LossyFit {
 
   Status try_quick_options() override {
     TIDELINE_CHECK_OK(run_original());
+    if (try_following("", reference_)) TIDELINE_CHECK_OK(offer());
     choose_ladders();
     // Once one has passed, the task can wait for the others.
     while (!untried_.empty() && (passed_.empty() || untried_.front().is_video)) TIDELINE_CHECK_OK(try_next_ladder());
     note_margin();
     // The second stage may have to wait for those of other cameras.
     images_.clear();
+    flow_frames_.clear();
     video_.emplace();
     return {};
   }
@@ -169,6 +173,8 @@ class LossyTrials final : public LossyFit {
       TIDELINE_TRY(const Tensor pixels, run_input_step(InputStep::kDecode, *loaded_.chain.input, view(inputs[picture_])));
       TIDELINE_TRY(Tensor resized, run_input_step(InputStep::kResize, *loaded_.chain.input, view(pixels)));
       bytes += images_.emplace_back(std::move(resized)).data.size();
+      if (!follows_) continue;
+      TIDELINE_TRY(flow_frames_.emplace_back(), flow_frame_of(*loaded_.chain.input, view(inputs[picture_])));
     }
     return {};
   }
@@ -223,14 +229,25 @@ class LossyTrials final : public LossyFit {
     return {};
   }
 
-  Result<SceneAgreement> measure(const LoadedModel& model, LossyOption& option) {
+  // Returns whether some following of that option's results is within the budget.
+  bool try_following(const std::string& option, const FrameResults& results) {
+    // A trial that has ended early has too few.
+    if (!follows_ || results.size() != flow_frames_.size()) return false;
+    const FollowingTrial trial{flow_frames_,    scene_.rate_hz, reference_, no_evidence(), budget_.threshold()->score,
+                               budget_.max_loss};
+    return found_.following.emplace_back(trial.run(option, results)).is_within_budget;
+  }
+
+  // Keeps the results if they can be followed.
+  Result<SceneAgreement> measure(const LoadedModel& model, LossyOption& option, FrameResults& results) {
     SceneAgreement agreement = no_evidence();
     // One example is enough, and a trial that goes on for it costs time.
     std::optional<SceneAgreement> tolerant =
         flickering_ || !is_image_codec(option.codec) ? std::nullopt : no_evidence_with_margin();
-    TIDELINE_CHECK_OK(run_frames(model, option, [&](std::size_t frame, const std::vector<Tensor>& result) {
+    TIDELINE_CHECK_OK(run_frames(model, option, [&](std::size_t frame, std::vector<Tensor> result) {
       agreement.add(reference_[frame], result);
       if (tolerant) tolerant->add(reference_[frame], result);
+      if (follows_) results.push_back(std::move(result));
       return frame + 1 < kTrialFramesMin || !agreement.is_outside(budget_.max_loss) ||
              (tolerant && !tolerant->is_outside(budget_.max_loss));
     }));
@@ -295,10 +312,12 @@ class LossyTrials final : public LossyFit {
     std::size_t within = 0;
     TIDELINE_CHECK_OK(compression::search_levels(ladder.size(), ladder.size() / 2, [&](std::size_t level) -> Result<bool> {
       LossyOption option{.variant = file.variant, .codec = ladder[level], .cut = kResizedCut, .sha256 = file.sha256};
-      TIDELINE_TRY(const SceneAgreement agreement, measure(model, option));
+      FrameResults results;
+      TIDELINE_TRY(const SceneAgreement agreement, measure(model, option, results));
       if (!record(std::move(option), agreement)) return true;
       within = level + 1;
       TIDELINE_CHECK_OK(measure_stream(found_.options.back()));
+      try_following(option_name(found_.options.back()), results);
       TIDELINE_CHECK_OK(offer());
       return false;
     }));
@@ -307,7 +326,7 @@ class LossyTrials final : public LossyFit {
   }
 
   void choose_ladders() {
-    if (budget_.kept_blocks > 0) return;
+    if (budget_.kept_blocks > 0 || !budget_.has_links) return;
     untried_ = codec_ladders();
     if (budget_.tries_video) {
       const auto encoder = video_->encoder.open_encoder();
@@ -341,6 +360,7 @@ class LossyTrials final : public LossyFit {
 
   Status try_variants() {
     TIDELINE_CHECK_OK(try_methods({"int8"}));
+    if (!budget_.has_links) return {};
     if (const std::string why = why_no_bottleneck(); !why.empty()) {
       found_.notes.push_back("no bottleneck: " + why);
       return {};
@@ -376,13 +396,15 @@ class LossyTrials final : public LossyFit {
     const auto load = [&](std::string_view onnx) { return load_model_bytes(onnx, name + ".onnx", arguments_, control_); };
     LossyOption option{.variant = name};
     std::map<std::string, SceneAgreement> levels;  // by the hash of the file
+    std::map<std::string, FrameResults> results;   // the same
     compression::Request request{.model = arguments_,
                                  .sources = {.input = scene_.fitted.path(), .test_input = scene_.few_held_out.path()},
                                  .max_loss = budget_.max_loss};
     request.accepts = [&](std::string_view onnx, double limit) -> Result<bool> {
       TIDELINE_TRY(const LoadedModel level, load(onnx));
-      TIDELINE_TRY(const SceneAgreement agreement, measure(level, option));
-      levels.emplace(sha256(onnx).hex(), agreement);
+      const std::string hash = sha256(onnx).hex();
+      TIDELINE_TRY(const SceneAgreement agreement, measure(level, option, results[hash] = FrameResults()));
+      levels.insert_or_assign(hash, agreement);
       if (name == "int8" && levels.size() == 1 && !agreement.is_within(limit)) {
         TIDELINE_TRY(const double time, relative_time(level));
         if (time > kFailedInt8TimeMax)
@@ -407,6 +429,7 @@ class LossyTrials final : public LossyFit {
     if (outcome.cut) TIDELINE_CHECK_OK(check_kept_blocks(variant, option.cut));
     if (!record(option, levels.at(option.sha256))) return false;
     TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
+    try_following(option_name(option), results.at(option.sha256));
     TIDELINE_CHECK_OK(offer());
     if (outcome.cut || measured_or_frozen(outcome.after.time / outcome.before.time, kNominalInt8Time) > kInt8TimeMax) return true;
     has_fast_int8_ = true;
@@ -422,7 +445,9 @@ class LossyTrials final : public LossyFit {
   const LoadedModel& loaded_ = *budget_.loaded;
   const std::size_t picture_ = picture_tensor(loaded_.chain).value_or(0);
   std::vector<Tensor> images_;  // held out, at the model's size
-  std::vector<std::vector<Tensor>> reference_;
+  const bool follows_ = budget_.tries_following && budget_.returns_results && scene_.rate_hz > 0 && can_follow(loaded_.chain);
+  std::vector<BoxFollower::Frame> flow_frames_;  // the same, if it follows
+  FrameResults reference_;
   std::optional<VideoEnds> video_{VideoEnds()};  // replaced to end their processes
   std::vector<CodecLadder> untried_;
   std::vector<Ladder> passed_;  // within the budget for the original

@@ -19,10 +19,12 @@ struct LossBudget {
   std::string folder;           // lossy_folder()
   bool builds_variants = true;  // false: only codecs are tried
   bool tries_video = true;
+  bool tries_following = true;
   // On the source. With any, no option sends images or holds the mean scene.
   std::uint32_t kept_blocks = 0;
   bool returns_results = true;  // false: they go to another node (`result_to`), which must not get weak boxes
   double link_bytes = 0;        // what the narrowest link carries for each frame at the wanted rates; 0: unknown
+  bool has_links = true;        // false: all runs on one machine, so no bytes need saving
 
   // By which boxes are judged.
   std::optional<BoxThreshold> threshold() const {

@@ -405,7 +405,8 @@ void report_route(const RouteReporters& route, const LoadedModel& loaded, const 
 }  // namespace
 
 bool RunReport::has_early_answers() const {
-  return std::any_of(gates.begin(), gates.end(), [](const GateCount& gate) { return gate.answered > 0; });
+  return std::any_of(gates.begin(), gates.end(), [](const GateCount& gate) { return gate.answered > 0; }) ||
+         std::ranges::any_of(answers, [](const RunAnswer& answer) { return answer.origin.is_followed; });
 }
 
 std::uint32_t RunReport::main_plan() const {

@@ -13,6 +13,7 @@
 #include "core/base/hash.h"
 #include "core/platform/files.h"
 #include "planning/fleet/task_budget.h"
+#include "planning/fleet/task_check.h"
 
 namespace tideline::fleet {
 namespace {
@@ -60,6 +61,7 @@ Status load_lossy_options(const TaskCaller& caller, Fleet& fleet) {
     std::string key = fmt::format("{} {} {}", contents[task.model], allowed_loss(fleet, task), scene_key(fleet, task));
     if (task.keep_on_source > 0) key.insert(0, fmt::format("kept {} ", task.keep_on_source));
     if (fleet.cluster.result_to != ResultTo::kSource.place) key.insert(0, "elsewhere ");
+    if (fleet.cluster.links.empty()) key.insert(0, "alone ");
     const auto [lossy, is_new] = stored.try_emplace(key);
     if (is_new)
       lossy->second = read_lossy_options(lossy_folder(profiles_folder(fleet.cluster_file) + "/max-loss", key, kUnusedFitLife));
@@ -81,14 +83,17 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
   for (const FleetTask& task : fleet.tasks) {
     if (!task.max_loss || !folders.insert(task.lossy.folder).second) continue;
     const std::string name = fmt::format("max_loss of task '{}'", task.name);
+    const Features features = features_of(fleet, task);
     const LossBudget budget{.arguments = arguments_of(fleet.models[task.model]),
                             .loaded = {loaded, &loaded->models[task.model]},
                             .max_loss = allowed_loss(fleet, task),
                             .folder = task.lossy.folder,
                             .builds_variants = can_profile_variants(as_written.models[task.model]),
+                            .tries_following = !features.has(Feature::kMixedSources) && !features.has(Feature::kCrops),
                             .kept_blocks = task.keep_on_source,
                             .returns_results = fleet.cluster.result_to == ResultTo::kSource.place,
-                            .link_bytes = link_bytes_for(fleet.cluster, rate_hz)};
+                            .link_bytes = link_bytes_for(fleet.cluster, rate_hz),
+                            .has_links = !fleet.cluster.links.empty()};
     if (const Status applies = check_budget_applies(budget.arguments, *budget.loaded); !applies)
       return with_context(applies.error(), name);
     if (!exact[task.model]) {
@@ -100,6 +105,7 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
          .check = std::make_shared<LossCheck>(*budget.loaded, exact[task.model], budget.max_loss, budget.threshold()),
          .source = scene_source(fleet, task),
          .rate_hz = task.rate_hz});
+    budgets.back().check->set_following(task.lossy.following);
   }
   return budgets;
 }

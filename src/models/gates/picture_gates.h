@@ -35,6 +35,7 @@ class SharedResult {
     Nanos age{0};              // that it had on arrival, when a cache on a node repeated it
     std::uint32_t plan = 0;    // as RunAnswer has it
     std::string variant = {};  // as ResultOrigin has it
+    bool is_followed = false;  // the same
   };
   void set(Value value);
   void fail();
@@ -85,6 +86,8 @@ class PictureGates {
     Nanos since_sent{0};                       // of the frame that it belongs to; its age is this plus Value::age
     bool is_checked = false;                   // the frame is sent anyway, to compare the results
     std::shared_ptr<SharedResult> own = {};    // of a frame that is sent: the caller must set() or fail() it
+    // Set by a BoxFollower: makes this frame's outputs of `known`. Nothing: the frame has to be sent after all.
+    std::function<std::optional<std::vector<Tensor>>(const SharedResult::Value&)> follow = {};
     bool is_hit() const { return gate && !is_checked; }
   };
 

@@ -36,6 +36,7 @@ struct ResultOrigin {
   std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
   std::string variant = {};        // of the model that computed it, also of a repeated result; empty: the full model
   bool is_shared = false;          // a shared cache has repeated another caller's result
+  bool is_followed = false;        // it is repeated, and its boxes were moved by optical flow
 };
 
 struct RunAnswer {

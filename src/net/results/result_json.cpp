@@ -132,6 +132,7 @@ void add_origin(const ResultOrigin& origin, Json& object) {
   if (!origin.exit.empty()) object["exit"] = origin.exit;
   if (!origin.gate.empty()) object["gate"] = origin.gate;
   if (origin.is_repeated) object["repeated"] = true;
+  if (origin.is_followed) object["followed"] = true;
   if (origin.is_shared) object["shared"] = true;
   if (origin.age) object["age_ms"] = static_cast<std::int64_t>(std::floor(origin.age->count()));
 }

@@ -63,7 +63,16 @@ std::string option_name(const Plan& plan) {
   return option_name(LossyOption{.variant = plan.variant, .codec = codec == plan.codecs.end() ? "" : *codec});
 }
 
+std::string following_name(const std::string& option) { return option.empty() ? "follow" : option + "+follow"; }
+
 bool withdraw_option(const std::string& name, LossyOptions& lossy) {
+  for (FollowingOption& failed : lossy.following) {
+    if (following_name(failed.option) != name || !failed.is_within_budget) continue;
+    for (FollowingOption& each : lossy.following)
+      if (failed.option.empty() || each.agreement <= failed.agreement) each.is_within_budget = false;
+    lossy.fitted_ms = 0;
+    return true;
+  }
   const auto failed = std::ranges::find(lossy.options, name, [](const LossyOption& option) { return option_name(option); });
   if (failed == lossy.options.end() || !failed->is_within_budget) return false;
   for (const LossyOption& base : lossy.options) {

@@ -28,6 +28,18 @@ struct LossyOption {
   bool operator==(const LossyOption&) const = default;
 };
 
+// Following the boxes of one option's results by optical flow (models/gates/box_follower.h), judged together with that option.
+// Plans do not count on it.
+struct FollowingOption {
+  std::string option;        // its option_name(); empty: exact results
+  std::uint32_t frames = 0;  // the most in a row while anything moves
+  double run_share = 1;      // of the frames, those that the model still runs on
+  double agreement = 1;
+  std::optional<double> strict = {};
+  bool is_within_budget = true;
+  bool operator==(const FollowingOption&) const = default;
+};
+
 struct LossyOptions {
   std::vector<LossyOption> options;
   std::string host;     // whose times these are
@@ -37,6 +49,7 @@ struct LossyOptions {
   std::int64_t fitted_ms = 0;  // since 1970; 0: never, or the scene has changed since
   std::string folder = {};     // where they are stored
   bool is_complete = true;     // false: the fit has further options to measure
+  std::vector<FollowingOption> following = {};
   bool operator==(const LossyOptions&) const = default;
 };
 
@@ -52,6 +65,8 @@ inline constexpr char kSceneSeparator = '.';
 // As in events: "int8", "h264:23", "int8+jpeg:75". Empty for an exact plan.
 std::string option_name(const LossyOption& option);
 std::string option_name(const Plan& plan);
+// "follow" for exact results, otherwise as in "h264:23+follow".
+std::string following_name(const std::string& option);
 
 // The option of that name has left the budget. Rules out all that are no safer. False if it was ruled out already.
 bool withdraw_option(const std::string& name, LossyOptions& lossy);

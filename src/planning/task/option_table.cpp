@@ -218,9 +218,9 @@ Rows goal_rows() {
          return set_limit(spec, Objective::kAccuracy, accuracy);
        }, kMinAccuracy, kCluster},
       {"--max-loss", kSingle | kAtPlan | kAtWatch | kTask, kWord, "PERCENT",
-       "Agreement with the original model that a plan may lose, such as 3%. Measures int8, JPEG, video and a bottleneck on the "
-       "source's frames, and plans with those that stay within it (docs/guides/max-loss.md)",
-       read_max_loss, kMaxLoss, kCluster},
+       "Agreement with the original model that a plan may lose, such as 3%. Measures video, JPEG, int8, a bottleneck and "
+       "following by optical flow on the source's frames, and uses those that stay within it (docs/guides/max-loss.md)",
+       read_max_loss, kMaxLoss},
       {"--deadline", kServices, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},
       {"--deadline", kAtWatch | kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",

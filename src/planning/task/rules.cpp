@@ -38,6 +38,7 @@ std::span<const TaskRule> task_rules() {
        "the coordinator fits to the frames and checks them; give the camera's address under `frames`", kFleetTask},
       {kMaxLoss, {kSeveralSources, kPin}, kUnsupported, "it chooses the routes of one source", kFleetTask},
       {kMaxLoss, {kSound, kSeries, kState, kNodeGates}, kUnsupported, "it judges the whole model on single images"},
+      {kMaxLoss, {kMixedSources}, kInvalid, "it needs --cluster, because only one camera's frames can be followed", kLocal},
       {kMaxLoss, {kResultNowhere}, kUnsupported, "it checks the results"},
       // Tiles, strips and divided layers
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},

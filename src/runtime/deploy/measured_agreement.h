@@ -16,8 +16,11 @@ struct MeasuredAgreement {
   double overall = 1;
   std::string worst_class = {};  // empty: no class has lost more than a few
   double of_worst_class = 1;
-  std::optional<double> strict = {};  // `overall` without the score margin; nothing: there is none
+  std::optional<double> strict = {};    // `overall` without the score margin; nothing: there is none
+  std::optional<double> followed = {};  // the share of its results that were followed; nothing: it follows none
 
+  // With following, the option's following_name().
+  std::string name() const;
   std::string text() const;
 };
 

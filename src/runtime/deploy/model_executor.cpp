@@ -129,6 +129,11 @@ std::optional<adapt::PlanId> plan_without_slow_uploads(adapt::ModelReplanner& pl
 
 }  // namespace
 
+std::shared_ptr<Executor> ModelExecutorOptions::watched(std::shared_ptr<Executor> routes) const {
+  if (!loss_check) return routes;
+  return loss_check->watch(std::move(routes), !source.has(Feature::kMixedSources) && !source.has(Feature::kCrops));
+}
+
 class ModelExecutor::Counted final : public Executor::Pending {
  public:
   Counted(GateTally& tally, std::shared_ptr<Executor> executor, std::unique_ptr<Pending> pending)
@@ -243,7 +248,9 @@ bool ModelExecutor::is_gated() const {
 
 Result<DeployReport> ModelExecutor::open(const LocalRoute& route, const Control& control) {
   TIDELINE_TRY(const ActiveGates active, gates_for({Feature::kLocal}));
-  TIDELINE_TRY(auto executor, open_local_executor(loaded_, route.engine, control.cancel));
+  const bool has_weak_boxes = options_.loss_check && options_.loss_check->needs_weak_boxes();
+  TIDELINE_TRY(auto executor,
+               (has_weak_boxes ? open_local_with_weak_boxes : open_local_executor)(loaded_, route.engine, control.cancel));
   tally_->follow(Program(), active);
   use(std::move(executor), active);
   takes_pixels_ = decodes_any_image(loaded_.chain);
@@ -384,7 +391,7 @@ void ModelExecutor::follow_input_form(const Plan& plan) {
 
 void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& active) {
   takes_pixels_ = false;
-  std::shared_ptr<Executor> watched = options_.loss_check ? options_.loss_check->watch(executor) : executor;
+  std::shared_ptr<Executor> watched = options_.watched(executor);
   const MutexLock lock(mutex_);
   // The previous ones are destroyed after the lock.
   executor_.swap(executor);

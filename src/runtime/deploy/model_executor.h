@@ -39,6 +39,9 @@ struct ModelExecutorOptions {
   SourcePolicy policy = {};                             // checked for every plan before it is installed
   std::shared_ptr<LossCheck> loss_check = nullptr;      // of a task with an accuracy budget
   std::shared_ptr<SourceGates> source_gates = nullptr;  // of the task's other routes; null: it makes its own
+
+  // `routes` behind the loss check, if there is one.
+  std::shared_ptr<Executor> watched(std::shared_ptr<Executor> routes) const;
 };
 
 // What reports on a route. Those of other kinds of routes are null.

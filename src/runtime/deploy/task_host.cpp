@@ -9,7 +9,6 @@
 #include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
 #include "runtime/deploy/kept_request.h"
-#include "runtime/deploy/loss_check.h"
 
 namespace tideline {
 namespace {
@@ -51,9 +50,7 @@ class Ungated final : public Executor {
 // The gates at the source and the loss check, in front of the dispatcher. They see each frame once, on whichever route.
 class TaskHost::Gated final : public Executor {
  public:
-  explicit Gated(const TaskHost& host) : host_(host), dispatcher_(host.dispatcher_) {
-    if (const std::shared_ptr<LossCheck>& check = host.options_.model.loss_check) dispatcher_ = check->watch(dispatcher_);
-  }
+  explicit Gated(const TaskHost& host) : host_(host), dispatcher_(host.options_.model.watched(host.dispatcher_)) {}
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
     MutexLock lock(host_.mutex_);
@@ -76,7 +73,7 @@ class TaskHost::Gated final : public Executor {
     const std::unique_ptr<Pending> pending;
   };
   const TaskHost& host_;
-  std::shared_ptr<Executor> dispatcher_;
+  const std::shared_ptr<Executor> dispatcher_;
 };
 
 TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options)

@@ -33,13 +33,22 @@ class SourceGates::Gated final : public Executor::Pending {
   Result<InferResponse> repeat() {
     const SharedResult::Value* const known = decision_.known->wait(request_.cancel);
     if (known == nullptr) return executor_->run(request_);
+    std::optional<std::vector<Tensor>> outputs = decision_.follow ? decision_.follow(*known) : copies_of(known->outputs);
+    if (!outputs) return executor_->run(request_);
     InferResponse response;
-    response.outputs = copies_of(known->outputs);
+    response.outputs = std::move(*outputs);
     response.latency = std::chrono::steady_clock::now() - began_;
     response.ending = known->ending;
     response.plan = known->plan;
     response.origin.variant = known->variant;
     response.origin.is_shared = known->is_shared;
+    response.origin.is_followed = known->is_followed || decision_.follow;
+    // Following is none of the model's gates, which `at_source` numbers.
+    if (decision_.follow) {
+      response.origin.is_repeated = true;
+      response.origin.age = decision_.since_sent;
+      return response;
+    }
     response.at_source = {.rule = decision_.gate.value_or(0)};
     const Rules& rules = gates_->rules_;
     if (rules.decide || !std::holds_alternative<PictureGates::External>(rules.rules[response.at_source->rule]))
@@ -51,10 +60,10 @@ class SourceGates::Gated final : public Executor::Pending {
     Result<InferResponse> response = sent_->wait();
     const Rules& rules = gates_->rules_;
     if (decision_.own && response && (!rules.may_keep || rules.may_keep(response->outputs)))
-      decision_.own->set({copies_of(response->outputs), response->ending,
-                          std::ranges::any_of(response->caches, &wire::CacheWord::is_shared),
-                          std::chrono::duration_cast<Nanos>(repeated_age(response->caches).value_or(Millis(0))), response->plan,
-                          response->origin.variant});
+      decision_.own->set(
+          {copies_of(response->outputs), response->ending, std::ranges::any_of(response->caches, &wire::CacheWord::is_shared),
+           std::chrono::duration_cast<Nanos>(repeated_age(response->caches).value_or(response->origin.age.value_or(Millis(0)))),
+           response->plan, response->origin.variant, response->origin.is_followed});
     if (decision_.own) decision_.own->fail();  // the first call counts
     if (!response || !decision_.is_checked) return response;
     if (const SharedResult::Value* const known = decision_.known->wait(request_.cancel)) {

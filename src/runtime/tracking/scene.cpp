@@ -113,7 +113,8 @@ void Scene::add_tracks(Detections::Frame& image, const Event& frame, double star
                             .time_ms = time_ms_ - (is_overtaken ? taken_ms_ - frame.taken_ms : 0),
                             .size = image.size,
                             .is_repeated = frame.origin.is_repeated,
-                            .start_score = start_score};
+                            .start_score = start_score,
+                            .is_followed = frame.origin.is_followed};
   if (is_overtaken) {
     const std::vector<std::uint64_t> ids = tracker_.identify(seen);
     for (std::size_t i = 0; i < ids.size(); ++i) image.boxes[i].track = ids[i];
@@ -180,14 +181,17 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
   // A missing track may have taken a false box somewhere else.
   const bool is_continued = !track.was_missing || overlap(track.previous, track.last) > 0;
   const bool is_passing = step.is_rare && box.prediction.score.value_or(1) >= step.start_score && is_passing_by(track);
-  stay.is_certain = stay.is_certain || (track.is_confirmed && is_continued && (stay.was_seen || is_passing));
+  // Followed boxes prolong a visit, but only the model's own begin one.
+  const bool is_computed = !step.frame.origin.is_followed;
+  stay.is_certain = stay.is_certain || (is_computed && track.is_confirmed && is_continued && (stay.was_seen || is_passing));
   stay.was_seen = true;
   stay.label = track.label();
   Visit& visit = stay.visit;
   visit.end_ms = visit.start_ms + (time_ms_ - stay.first_ms);
   keep_if_best(stay, box, step);
   if (!stay.is_open()) {
-    if (!stay.is_certain || (!step.zones.empty() && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms)) return;
+    if (!stay.is_certain || !is_computed || (!step.zones.empty() && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms))
+      return;
     // A node and the coordinator that fetches its results arrive at the same id.
     visit.id = fmt::format("{}-{:x}-{:x}", step.frame.id, *track.box, zone);
     visit.label = stay.label.name();

@@ -55,6 +55,7 @@ struct Candidate {
   const ScoredClass* prediction = nullptr;
   bool is_taken = false;
   bool is_untracked_object = false;  // it continues a box that had no track
+  bool is_followed = false;
 };
 
 // The best first.
@@ -107,7 +108,7 @@ void take_box(Track& track, Candidate& box, std::int64_t now_ms) {
   track.missing_since_ms.reset();
   track.misses = 0;
   add_vote(track, box);
-  track.is_confirmed = track.is_confirmed || now_ms - track.first_ms >= kConfirmMs;
+  track.is_confirmed = track.is_confirmed || (!box.is_followed && now_ms - track.first_ms >= kConfirmMs);
   if (overlap(track.rest.place, box.rect) < kRestOverlap) {
     if (has_rested(track)) track.departure = {track.rest, now_ms};
     track.rest = {box.rect, now_ms};
@@ -265,6 +266,7 @@ void Tracker::update(const Frame& frame) {
   }
   time_ms_ = now;
   std::vector<Candidate> boxes = candidates_of(frame);
+  for (Candidate& box : boxes) box.is_followed = frame.is_followed;
   const auto is_high = [&](const Candidate& box) { return box.score >= frame.start_score; };
   match_pass(tracks_, boxes, now, [&](const Track& track, const Rect& expected, const Candidate& box) {
     return track.is_confirmed && is_high(box) ? overlap(expected, box.rect) * box.score - kFirstPassMin : 0;
@@ -313,7 +315,7 @@ void Tracker::update(const Frame& frame) {
   }
   std::erase_if(tracks_, [&](const Track& track) { return has_ended(track, now); });
   for (Candidate& box : boxes) {
-    if (box.is_taken || !is_high(box)) continue;
+    if (box.is_taken || !is_high(box) || box.is_followed) continue;
     take_box(tracks_.emplace_back(++last_id_, box.rect, now), box, now);
     drop_duplicates(boxes, box);
   }

@@ -79,6 +79,7 @@ class Tracker {
     std::optional<Detections::Size> size = {};  // of the image; it may change from frame to frame
     bool is_repeated = false;                   // a gate has repeated an earlier result
     double start_score = answers::kVisitScore;  // the least score of a box that starts a track
+    bool is_followed = false;                   // no model has seen it, so it neither starts nor confirms a track
   };
   void update(const Frame& frame);
   // For a frame that later ones have overtaken: the id of each box, or 0. `time_ms` is before that of the last update().

@@ -66,7 +66,8 @@ class SceneTest : public testing::Test {
   void show(const std::vector<Detection>& boxes, int frames = 1, bool is_repeated = false) {
     for (int i = 0; i < frames; ++i) {
       last = frame_at(now_ms += period_ms, boxes);
-      last.origin.is_repeated = is_repeated;
+      last.origin.is_repeated = is_repeated || is_following;
+      last.origin.is_followed = is_following;
       for (Event& event : scene.see(last, zones, {}, start_score)) events.push_back(std::move(event));
     }
   }
@@ -78,6 +79,7 @@ class SceneTest : public testing::Test {
   std::int64_t now_ms = 1'000'000;
   std::int64_t period_ms = 200;
   double start_score = answers::kVisitScore;
+  bool is_following = false;
   Event last;
   std::vector<Event> events;
 };
@@ -383,6 +385,27 @@ TEST_F(SceneTest, GapsAndClockStepsEndNoVisit) {
     show({});
     show({person_at(100)}, 2);
   }
+  EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+}
+
+TEST_F(SceneTest, FollowedBoxesKeepTheirTrackAndStartNoVisit) {
+  const auto follow = [&](const std::vector<Detection>& boxes, int frames) {
+    is_following = true;
+    show(boxes, frames);
+    is_following = false;
+  };
+  // A false box of one frame.
+  show({person_at(100)});
+  follow({person_at(100)}, 9);
+  EXPECT_EQ(track(), 1);
+  show({}, 5);
+  follow({person_at(300)}, 9);
+  EXPECT_EQ(track(), 0);
+  // A person outside the zone, whose box the flow moves into it.
+  show({person_at(530)}, 3);
+  for (const double x : {515, 498, 490, 485}) follow({person_at(x)}, 1);
+  EXPECT_THAT(visits(), IsEmpty());
+  show({person_at(480)});
   EXPECT_THAT(visits(), ElementsAre("enter person drive"));
 }
 

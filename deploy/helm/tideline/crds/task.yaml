@@ -82,8 +82,8 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               max_loss:
                 description: Agreement with the original model that a plan may lose, such as 3%. Measures
-                  int8, JPEG, video and a bottleneck on the source's frames, and plans with those that
-                  stay within it (docs/guides/max-loss.md)
+                  video, JPEG, int8, a bottleneck and following by optical flow on the source's frames,
+                  and uses those that stay within it (docs/guides/max-loss.md)
                 x-kubernetes-preserve-unknown-fields: true
               dealer:
                 description: 'With `private`: the node that deals the randomness (default: dealer)'
