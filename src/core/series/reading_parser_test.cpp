@@ -6,6 +6,7 @@
 #include <ctime>
 #include <functional>
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -118,6 +119,13 @@ TEST_F(ReadingParser, WhatIsAmbiguousFollowsTheFileOrIsAnError) {
   EXPECT_THAT(file_of(dates).error, HasSubstr("f.csv:2: '01/02/2024 01:00' may have the day or the month first"));
   EXPECT_EQ(file_of(dates + "13/02/2024 01:00,1,2\n").readings[0].time->ms, february);
   EXPECT_EQ(file_of(dates, {.dates = DateOrder::kMonthFirst}).readings[0].time->ms, february - 30 * 86'400'000.0);
+}
+
+TEST_F(ReadingParser, AColumnOfMillisecondsNamesNoMachines) {
+  std::string rows;
+  for (int row = 0; row < 100; ++row) rows += fmt::format("2024-02-13 10:00:{:02},{},1.5,2.5\n", row / 2, 500 * (row % 2));
+  EXPECT_EQ(file_of("time,Millitm,x,y\n" + rows).error, "");
+  EXPECT_THAT(file_of("time,pump,x,y\n" + rows).error, HasSubstr("the column 'pump' names several sensors"));
 }
 
 TEST_F(ReadingParser, AWrongLayoutIsNamed) {

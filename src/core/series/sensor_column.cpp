@@ -36,6 +36,12 @@ bool names_a_source(std::string_view name) {
   return dot != std::string_view::npos && names_a_source(name.substr(dot + 1));
 }
 
+// Historians such as FactoryTalk write the milliseconds of a time into a column of their own.
+bool names_milliseconds(std::string_view name) {
+  const std::string word = lower_case(name);
+  return word.starts_with("milli") || word == "ms" || word == "msec";
+}
+
 }  // namespace
 
 SensorColumnCheck::Label* SensorColumnCheck::label_of(const std::string& name, bool is_field) {
@@ -101,7 +107,7 @@ std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::recurring() cons
   const std::optional<std::string> time = choice_.time();
   std::vector<const Label*> labels;
   for (const Label& label : labels_)
-    if (label.recurs() && label.name != time) labels.push_back(&label);
+    if (label.recurs() && label.name != time && !names_milliseconds(label.name)) labels.push_back(&label);
   std::ranges::stable_sort(labels, std::greater(), [](const Label* one) { return std::pair(!one->is_field, one->changes); });
   return labels;
 }
