@@ -89,6 +89,7 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/INSTALL_PROGRAM-asks", InstallProgram{.epoch = 7, .stages = {stage}});
   const WireTensor tensor = coded_tensor(0, DType::kFloat32, std::array<std::int64_t, 3>{1, 4, 16}, 100).value();
   write_message(folder + "/frame/RUN-coded", Run{.epoch = 7, .stage = 3, .deadline_us = 1000, .tensors = {tensor}});
+  write_message(folder + "/frame/RUN-quantiser", Run{.epoch = 7, .deadline_us = 1000, .tensors = {tensor}, .quantiser = 36});
   RunResult result{.epoch = 7, .tensors = {tensor}};
   result.stages.push_back({.node = "server", .stage = 3, .compute_ns = 5, .decode_ns = 6, .encode_ns = 7});
   write_message(folder + "/frame/RESULT-coded", result);

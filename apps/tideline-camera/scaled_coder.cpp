@@ -3,16 +3,20 @@
 #include <array>
 #include <cstdlib>
 #include <cstring>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "background.h"
 #include "core/base/limits.h"
 #include "core/platform/host.h"
 #include "decode.h"
 #include "ffmpeg.h"
 #include "runtime/camera/scaled_video.h"
 #include "teller.h"
+#include "yuv_input.h"
 
 namespace tideline::camera {
 namespace {
@@ -20,6 +24,14 @@ namespace {
 constexpr const char* kEncoderName = "libx264";
 // The encoder weighs its rate factor by the frame rate. A fixed one gives the same quality at any real rate.
 constexpr int kNominalRate = 5;
+// The transport is reliable, and a model has no use for what only looks sharper.
+constexpr const char* kRateFactorSettings = "keyint=infinite:psy=0";
+// With qcomp=1 the rate factor is the quantiser. Unlike x264's own constant quantiser, it can change while the encoder runs, and
+// it allows offsets for regions. Those need adaptive quantisation, which is therefore on, but too weak to have an effect.
+// Colour takes few bytes, and a detector's scores depend on it more than a viewer's impression does.
+constexpr const char* kQuantiserSettings =
+    "keyint=infinite:psy=0:scenecut=0:qcomp=1:ipratio=1:aq-mode=1:aq-strength=0.001:chroma-qp-offset=-10";
+constexpr int kSharpQuantiser = 20;
 // A decoder pads each side by less than this.
 constexpr std::int64_t kPaddedSide = 128;
 
@@ -42,6 +54,26 @@ Result<Owned<AVFrame>> blank_frame(AVPixelFormat format, int width, int height) 
   return frame;
 }
 
+// Replaces the frame's regions by these blocks, whose quantiser differs from the frame's by `offset`.
+Status set_regions(AVFrame& frame, const std::vector<Background::Corner>& blocks, int offset) {
+  av_frame_remove_side_data(&frame, AV_FRAME_DATA_REGIONS_OF_INTEREST);
+  if (blocks.empty()) return {};
+  std::vector<AVRegionOfInterest> regions;
+  regions.reserve(blocks.size());
+  for (const auto& [x, y] : blocks)
+    regions.push_back({.self_size = sizeof(AVRegionOfInterest),
+                       .top = y,
+                       .bottom = y + Background::kBlockSide,
+                       .left = x,
+                       .right = x + Background::kBlockSide,
+                       .qoffset = {offset, kQuantiserMax}});
+  const std::size_t bytes = regions.size() * sizeof(AVRegionOfInterest);
+  const AVFrameSideData* const data = av_frame_new_side_data(&frame, AV_FRAME_DATA_REGIONS_OF_INTEREST, bytes);
+  if (data == nullptr) return coding_error("out of memory");
+  std::memcpy(data->data, regions.data(), bytes);
+  return {};
+}
+
 class ScaledCoder {
  public:
   Result<std::string> reply(const CodingRequest& request, std::string_view body) {
@@ -50,7 +82,7 @@ class ScaledCoder {
     if (request.action == kNameDecoder) return name_and_licence(avcodec_find_decoder(AV_CODEC_ID_H264), "H.264 decoder");
     if (request.starts_run != 0) TIDELINE_CHECK_OK(start(request));
     if (!context_ || !request.has_size_of(run_) || request.action != run_.action) return coding_error("expected a key frame");
-    return request.action == kEncode ? encode(body) : decode(body, request.starts_run != 0);
+    return request.action == kEncode ? encode(body, request.quantiser()) : decode(body, request.starts_run != 0);
   }
 
  private:
@@ -60,20 +92,25 @@ class ScaledCoder {
 
   Status start(const CodingRequest& request) {
     context_.reset();
-    if (request.image_bytes() == 0 || request.image_bytes() > limits::kImageFileBytesMax)
+    background_.reset();
+    if ((request.channels != 1 && request.channels != 3) || request.image_bytes() == 0 ||
+        request.image_bytes() > limits::kImageFileBytesMax)
       return coding_error("the image is too large for video");
     run_ = request;
     const bool encodes = request.action == CodingRequest::Action::kEncode;
     const AVPixelFormat packed = request.channels == 1 ? AV_PIX_FMT_GRAY8 : AV_PIX_FMT_RGB24, planar = AV_PIX_FMT_YUV420P;
-    TIDELINE_TRY(image_, blank_frame(packed, width(), height()));
     // Subsampled colour needs even sides.
     TIDELINE_TRY(planes_, blank_frame(planar, width() + width() % 2, height() + height() % 2));
-    const int flags = SWS_BILINEAR | (encodes ? 0 : SWS_ACCURATE_RND | SWS_FULL_CHR_H_INT);
-    converter_.reset(sws_getContext(width(), height(), encodes ? packed : planar, width(), height(), encodes ? planar : packed,
-                                    flags, nullptr, nullptr, nullptr));
+    if (encodes) {
+      input_.emplace(run_.width, run_.height, run_.channels);
+    } else {
+      TIDELINE_TRY(image_, blank_frame(packed, width(), height()));
+      converter_.reset(sws_getContext(width(), height(), planar, width(), height(), packed,
+                                      SWS_BILINEAR | SWS_ACCURATE_RND | SWS_FULL_CHR_H_INT, nullptr, nullptr, nullptr));
+    }
     const AVCodec* codec = encodes ? avcodec_find_encoder_by_name(kEncoderName) : avcodec_find_decoder(AV_CODEC_ID_H264);
     Owned<AVCodecContext> context(codec == nullptr ? nullptr : avcodec_alloc_context3(codec));
-    if (!context || !converter_) return coding_error("FFmpeg cannot code this image as H.264");
+    if (!context || (!encodes && !converter_)) return coding_error("FFmpeg cannot code this image as H.264");
     context->thread_count = 1;
     Options options;
     if (encodes) {
@@ -84,9 +121,10 @@ class ScaledCoder {
       context->framerate = {kNominalRate, 1};
       options.set("preset", "veryfast");
       options.set("tune", "zerolatency");
-      options.set("crf", std::to_string(request.rate_factor).c_str());
-      // The transport is reliable, and a model has no use for what only looks sharper.
-      options.set("x264-params", "keyint=infinite:psy=0");
+      const bool has_quantiser = request.quantiser() != 0;
+      options.set("crf", std::to_string(has_quantiser ? request.quantiser() : request.quality).c_str());
+      options.set("x264-params", has_quantiser ? kQuantiserSettings : kRateFactorSettings);
+      if (has_quantiser) background_.emplace(width(), height());
     } else {
       context->flags |= AV_CODEC_FLAG_LOW_DELAY;
       context->err_recognition = AV_EF_EXPLODE;
@@ -104,11 +142,19 @@ class ScaledCoder {
     return {};
   }
 
-  Result<std::string> encode(std::string_view pixels) {
+  Status set_quantisers(std::uint8_t quantiser) {
+    if (!background_) return {};
+    if (quantiser == 0 || av_opt_set_double(context_->priv_data, "crf", quantiser, 0) < 0)
+      return coding_error("cannot change the quantiser");
+    return set_regions(*planes_, background_->next(planes_->data[0], planes_->linesize[0]),
+                       std::min(0, kSharpQuantiser - quantiser));
+  }
+
+  Result<std::string> encode(std::string_view pixels, std::uint8_t quantiser) {
     if (pixels.size() != run_.image_bytes()) return coding_error("the image does not have the announced size");
-    av_image_copy_plane(image_->data[0], image_->linesize[0], reinterpret_cast<const std::uint8_t*>(pixels.data()), row_bytes(),
-                        row_bytes(), height());
-    TIDELINE_CHECK_OK(convert(*image_, *planes_));
+    if (av_frame_make_writable(planes_.get()) < 0) return coding_error("out of memory");
+    input_->convert(pixels, *planes_);
+    TIDELINE_CHECK_OK(set_quantisers(quantiser));
     ++planes_->pts;
     const Owned<AVPacket> packet(av_packet_alloc());
     if (!packet || avcodec_send_frame(context_.get(), planes_.get()) < 0 ||
@@ -137,8 +183,10 @@ class ScaledCoder {
 
   CodingRequest run_;
   Owned<AVCodecContext> context_;
-  Owned<SwsContext> converter_;
-  Owned<AVFrame> image_, planes_;  // with the padding that the converter reads and writes
+  std::optional<YuvInput> input_;         // of an encoder
+  Owned<SwsContext> converter_;           // of a decoder
+  Owned<AVFrame> image_, planes_;         // with the padding that the converter reads and writes
+  std::optional<Background> background_;  // of a run with a quantiser
 };
 
 }  // namespace

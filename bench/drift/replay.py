@@ -26,7 +26,7 @@ def record(budget: Budget, option: Json, view: str) -> list[list[list[Box]]]:
     """The exact and the lossy boxes of each frame."""
     scene, codec = budget.scene, image_codec(option)
     lossy = scene.boxes(budget.files[variant_name(option)], view + codec,
-                        lambda: through_h264(scene.frames(view), int(codec.split(":")[1])) if codec else scene.frames(view))
+                        lambda: through_h264(scene.frames(view), codec) if codec else scene.frames(view))
     return [scene.truth(view), lossy]
 
 

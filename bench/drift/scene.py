@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 
 import numpy
 import onnxruntime
+from coder import DECODE, ENCODE, code
 from numpy.typing import NDArray
 
 Array: TypeAlias = NDArray[Any]
@@ -19,7 +20,6 @@ Box = list[float]
 CAMERA_HZ = 5
 SAMPLED, JUDGED = 160, 200
 SCORE_MIN = 0.5
-X264 = "-c:v libx264 -preset veryfast -tune zerolatency -x264-params keyint=infinite:psy=0 -pix_fmt yuv420p -sws_flags bilinear"
 YOLOX_CELLS = numpy.array([(x, y, stride) for stride in (8, 16, 32) for y in range(416 // stride) for x in range(416 // stride)])
 
 
@@ -35,11 +35,10 @@ def ffmpeg(words: list[str], data: bytes = b"") -> bytes:
                           capture_output=True, check=True).stdout
 
 
-def through_h264(frames: Array, factor: int) -> Array:
+def through_h264(frames: Array, codec: str) -> Array:
     _, height, width, _ = frames.shape
-    encode = f"-f rawvideo -pix_fmt rgb24 -s {width}x{height} -r {CAMERA_HZ} -i - {X264} -crf {factor} -f h264"
-    decode = "-f h264 -i - -sws_flags bilinear+accurate_rnd+full_chroma_int -f rawvideo -pix_fmt rgb24"
-    pixels = ffmpeg(decode.split(), ffmpeg(encode.split(), frames.tobytes()))
+    packets = code(ENCODE, codec, width, height, (frame.tobytes() for frame in frames))
+    pixels = b"".join(code(DECODE, codec, width, height, packets))
     return numpy.frombuffer(pixels, numpy.uint8).reshape(frames.shape)
 
 
@@ -68,16 +67,16 @@ def yolox_input(frame: Array) -> Array:
     return tensor
 
 
-def yolox_boxes(outputs: Json) -> list[Box]:
+def yolox_boxes(outputs: Json, score_min: float = SCORE_MIN) -> list[Box]:
     ((rows,),) = outputs.values()
-    is_object = rows[:, 4] >= SCORE_MIN
+    is_object = rows[:, 4] >= score_min
     scored = []
     for row, (x, y, stride) in zip(rows[is_object], YOLOX_CELLS[is_object], strict=True):
         centre, half = (row[:2] + numpy.array([x, y])) * stride, numpy.exp(row[2:4]) * stride / 2
         scored.append((row[4] * row[5:].max(), [*map(float, (*(centre - half), *(centre + half), row[5:].argmax()))]))
     kept: list[Box] = []
     for score, box in sorted(scored, reverse=True):
-        if score >= SCORE_MIN and all(overlap(box, other) <= 0.45 for other in kept):
+        if score >= score_min and all(overlap(box, other) <= 0.45 for other in kept):
             kept.append([*box, float(score)])
     return kept
 

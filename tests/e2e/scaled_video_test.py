@@ -54,8 +54,8 @@ class ScaledVideo(unittest.TestCase):
         return json.loads(self.tideline(words).stdout)
 
     def test_overlapping_requests_cross_one_hop_or_two_as_video(self):
-        for cluster, cuts in ("two", "2"), ("three", "2,2"):
-            report = self.json_of(f"local run {cluster}.yaml {RUN} --cuts {cuts} --codec h264:20 -n 40 --in-flight 4 "
+        for cluster, cuts, quality in ("two", "2", "20"), ("three", "2,2", "20"), ("three", "2,2", "qp24"):
+            report = self.json_of(f"local run {cluster}.yaml {RUN} --cuts {cuts} --codec h264:{quality} -n 40 --in-flight 4 "
                                   "--verify --tolerance 0.1")
             self.assertGreater(report["max_rel_diff"], 0)
             self.assertEqual([hop["bytes"] < 32 * 32 / 4 for hop in report["stages"][:-1]], [True] * len(cuts.split(",")))
@@ -90,6 +90,7 @@ class ScaledVideo(unittest.TestCase):
     def test_video_needs_an_image_and_a_rate_factor(self):
         self.assertIn("holds no image", self.tideline(f"local run two.yaml {RUN} --cuts 4 --codec h264:20", 3).stderr)
         self.assertIn("h264:CRF", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:52", 2).stderr)
+        self.assertIn("h264:qpN", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:qp9", 2).stderr)
 
     def test_plan_needs_no_cluster_file_and_stays_exact(self):
         done = self.tideline(f"{PLAN} --input clip.mp4 --bandwidth 1kbit/s")

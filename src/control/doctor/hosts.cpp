@@ -38,7 +38,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapPieces, "uploads without the weights that it holds"},
+    std::to_array<Feature>({{wire::kCapQuantiser, "encoding the video of `max_loss`"},
+                            {wire::kCapPieces, "uploads without the weights that it holds"},
                             {wire::kCapStreamDispatch, "spare capacity for its cameras", true},
                             {wire::kCapCompactFrames, "compact frames on slow links"},
                             {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},

@@ -35,15 +35,15 @@ static_assert(std::all_of(kCodecs.begin(), kCodecs.end(),
 
 constexpr std::size_t kJpegQualityMax = 100;
 
-std::vector<std::string> numbered_names(std::string_view scheme, std::size_t count) {
+std::vector<std::string> numbered_names(std::string_view prefix, std::size_t first, std::size_t last) {
   std::vector<std::string> names;
-  for (std::size_t number = 1; number <= count; ++number) names.push_back(fmt::format("{}:{}", scheme, number));
+  for (std::size_t number = first; number <= last; ++number) names.push_back(fmt::format("{}{}", prefix, number));
   return names;
 }
 
 // [quality - 1]
 const std::vector<std::string>& jpeg_names() {
-  static const std::vector<std::string> names = numbered_names("jpeg", kJpegQualityMax);
+  static const std::vector<std::string> names = numbered_names("jpeg:", 1, kJpegQualityMax);
   return names;
 }
 
@@ -54,16 +54,25 @@ bool is_valid_jpeg(const Codec& codec) {
 
 // [rate factor - 1]
 const std::vector<std::string>& video_names() {
-  static const std::vector<std::string> names = numbered_names("h264", kRateFactorMax);
+  static const std::vector<std::string> names = numbered_names("h264:", 1, kRateFactorMax);
+  return names;
+}
+
+// [quantiser - kQuantiserMin]
+const std::vector<std::string>& quantiser_names() {
+  static const std::vector<std::string> names = numbered_names("h264:qp", kQuantiserMin, kQuantiserMax);
   return names;
 }
 
 Result<Codec> find_scaled_video(std::string_view name) {
+  if (const auto found = std::ranges::find(quantiser_names(), name); found != quantiser_names().end())
+    return quantised_video(static_cast<std::uint8_t>(found - quantiser_names().begin() + kQuantiserMin));
   const auto found = std::ranges::find(video_names(), name);
   if (found == video_names().end())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[codec] '{}': expected h264:CRF with a rate factor from 1 (best) to {}, such as h264:23",
-                             printable(name), kRateFactorMax)};
+                 fmt::format("[codec] '{}': expected h264:CRF with a rate factor from 1 (best) to {}, such as h264:23, "
+                             "or h264:qpN with a quantiser from {} (best) to {}, such as h264:qp32",
+                             printable(name), kRateFactorMax, kQuantiserMin, kQuantiserMax)};
   return Codec{.scheme = kScaledVideo, .quality = static_cast<std::uint8_t>(found - video_names().begin() + 1)};
 }
 
@@ -103,6 +112,7 @@ Result<Codec> find_hop_codec(std::string_view name) {
 
 std::string_view name_of(const Codec& codec) {
   if (is_valid_jpeg(codec)) return jpeg_names()[codec.quality - 1U];
+  if (quantiser_of(codec) != 0) return quantiser_names()[std::size_t{quantiser_of(codec)} - kQuantiserMin];
   if (is_scaled_video(codec)) return video_names()[codec.quality - 1U];
   for (const std::span<const NamedCodec> list : {codecs(), std::span<const NamedCodec>(kCameraCodecs)})
     for (const NamedCodec& known : list)

@@ -16,12 +16,29 @@ constexpr bool is_video(const Codec& codec) { return codec == kVideo || codec ==
 inline constexpr Codec kOwnCamera{static_cast<Scheme>(6), Packing::kNone};  // the name of the node's camera: "camera"
 constexpr bool is_of_camera(const Codec& codec) { return is_video(codec) || codec == kOwnCamera; }
 
-// "h264:CRF": the sending node encodes the images at a cut as one stream (node/daemon/video_hop.h). Codec::quality is the
-// constant rate factor, so lower is better.
+// The sending node encodes the images at a cut as one stream (node/daemon/video_hop.h). For "h264:CRF", Codec::quality is the
+// constant rate factor. For "h264:qpN" it is kQuantiserOffset plus the constant quantiser N. In both, lower is better.
 inline constexpr Scheme kScaledVideo = static_cast<Scheme>(8);
 inline constexpr std::uint8_t kRateFactorMax = 51;
+inline constexpr std::uint8_t kQuantiserMin = 10, kQuantiserMax = 51, kQuantiserOffset = 64;
+constexpr bool is_quantiser(int number) { return number >= kQuantiserMin && number <= kQuantiserMax; }
+// REQUIRES: is_quantiser().
+constexpr Codec quantised_video(std::uint8_t quantiser) {
+  return {.scheme = kScaledVideo, .quality = static_cast<std::uint8_t>(kQuantiserOffset + quantiser)};
+}
+// The N of "h264:qpN"; 0 for any other codec.
+constexpr std::uint8_t quantiser_of(const Codec& codec) {
+  const int number = codec.quality - kQuantiserOffset;
+  const bool has_one = codec.scheme == kScaledVideo && codec.packing == Packing::kNone && is_quantiser(number);
+  return has_one ? static_cast<std::uint8_t>(number) : 0;
+}
 constexpr bool is_scaled_video(const Codec& codec) {
-  return codec.scheme == kScaledVideo && codec.packing == Packing::kNone && codec.quality >= 1 && codec.quality <= kRateFactorMax;
+  return quantiser_of(codec) != 0 || (codec.scheme == kScaledVideo && codec.packing == Packing::kNone && codec.quality >= 1 &&
+                                      codec.quality <= kRateFactorMax);
+}
+// The codec for a stage that only decodes or forwards it. Both forms have the same packets, and 1.0.0 knows only "h264:CRF".
+constexpr Codec as_received(const Codec& codec) {
+  return quantiser_of(codec) == 0 ? codec : Codec{.scheme = kScaledVideo, .quality = quantiser_of(codec)};
 }
 constexpr bool names_scaled_video(std::string_view name) { return name.starts_with("h264"); }
 

@@ -58,6 +58,7 @@ struct RunRequest {
   std::uint32_t plan = 0;        // 0: that of deploy(); otherwise what deploy_beside() returned
   std::uint64_t geometry = 0;    // picture_geometry() of a frame that travels as video; 0: read from the inputs where needed
   std::uint16_t spare_rank = 0;  // as in wire::Run
+  std::uint8_t quantiser = 0;    // the same
 };
 
 // Tensors that stay on the node of a plan with one segment, from one request to a later one by another plan of the same client.

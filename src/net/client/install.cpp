@@ -55,6 +55,8 @@ bool uses_jpeg(const wire::ProgramStage& stage) {
   return stage.codec_in.scheme == Scheme::kJpeg || stage.codec_out.scheme == Scheme::kJpeg;
 }
 
+bool uses_quantiser(const wire::ProgramStage& stage) { return quantiser_of(stage.codec_out) != 0; }
+
 bool uses_range_coder(const wire::ProgramStage& stage) {
   return stage.codec_in.packing == Packing::kRange || stage.codec_out.packing == Packing::kRange;
 }
@@ -159,6 +161,7 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
   if (via.empty()) {
     if (has_many && !target.takes_many_tensors()) return too_many;
     if (!target.knows_codecs() && any(uses_codecs)) return too_old("for codecs; update it, or plan without");
+    if (!target.knows(wire::kCapQuantiser) && any(uses_quantiser)) return too_old("to encode h264:qpN; update it");
     if (!target.knows_shares() && any(has_share)) return too_old("to reserve capacity; update it");
     if (!target.keeps_answers() && any(keeps_answer)) return too_old("to store results; update it");
     if (!target.knows_gates() && any(has_gates)) return no_gates;

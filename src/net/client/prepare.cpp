@@ -108,7 +108,7 @@ class ClusterClient::Preparation {
       if (fresh) next_->parts.push_back({ways[stage.id], {}});
       const Way& at = next_->parts[part->second].way;
       wire::ProgramStage told{.id = stage.id, .inputs = stage.inputs, .outputs = stage.outputs};
-      told.codec_in = codec_in;
+      told.codec_in = as_received(codec_in);
       told.codec_out = codec_out;
       told.keeps_answer = stage.keeps_answer;
       if (stage.keeps_answer) {
@@ -136,6 +136,7 @@ class ClusterClient::Preparation {
             told.hears_caches && std::ranges::any_of(caches_, [](const GatedCache& cache) { return cache.max_age_ms > 0; });
       }
       if (stage.blocks || !stage.caches.empty()) TIDELINE_CHECK_OK(place_blocks(at, program, stage, told));
+      if (!told.segment && told.gates.empty() && codec_in == codec_out) told.codec_out = told.codec_in;
       told.share = share_of(shares, stage.node, told);
       next_->parts[part->second].stages.push_back(std::move(told));
     }

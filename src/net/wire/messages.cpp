@@ -157,12 +157,15 @@ void visit(Codec& codec, Ref<Codec, Run> message) {
   if constexpr (Codec::kReading) {
     if (codec.at_end()) return;
   } else {
-    if (message.geometry == 0 && message.spare_rank == 0) return;
+    if (message.geometry == 0 && message.spare_rank == 0 && message.quantiser == 0) return;
   }
   codec.number(message.geometry);
-  if (!has_trailer(codec, message.spare_rank != 0)) return codec.require(message.geometry != 0, "has an empty geometry");
+  if (!has_trailer(codec, message.spare_rank != 0 || message.quantiser != 0))
+    return codec.require(message.geometry != 0, "has an empty geometry");
   codec.number(message.spare_rank);
-  codec.require(message.spare_rank != 0, "has an empty rank");
+  if (!has_trailer(codec, message.quantiser != 0)) return codec.require(message.spare_rank != 0, "has an empty rank");
+  codec.number(message.quantiser);
+  codec.require(is_quantiser(message.quantiser), "has an invalid quantiser");
 }
 
 template <class Codec>

@@ -305,6 +305,8 @@ struct Share {
 inline constexpr std::uint64_t kCapSharedCaches = std::uint64_t{1} << 46U;
 // Run::spare_rank, StageTiming::path and StartStream::hedging.
 inline constexpr std::uint64_t kCapHedges = std::uint64_t{1} << 60U;
+// Stages that encode "h264:qpN", and Run::quantiser.
+inline constexpr std::uint64_t kCapQuantiser = std::uint64_t{1} << 39U;
 
 // Stages with the same name, `results` and settings use one cache on their node, whoever has installed them.
 struct SharedCache {
@@ -487,6 +489,8 @@ struct Run {
   std::uint64_t geometry = 0;
   // Above 0: it runs only on workers that no other request wants, and a higher rank goes first. Only to a peer with kCapHedges.
   std::uint16_t spare_rank = 0;
+  // Above 0: the first stage that encodes "h264:qpN" codes this frame with it instead of N. Only to a peer with kCapQuantiser.
+  std::uint8_t quantiser = 0;
   bool operator==(const Run&) const = default;
 };
 

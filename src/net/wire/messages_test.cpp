@@ -373,6 +373,17 @@ TEST(Hedges, RanksAndPathsFollowTheReleasedFields) {
   check(RunResult{.stages = {{.node = "a"}}}, RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}}});
 }
 
+TEST(Video, AQuantiserFollowsTheRank) {
+  for (const wire::Run& run : {wire::Run{.quantiser = 10}, wire::Run{.geometry = 77, .spare_rank = 3, .quantiser = 51}}) {
+    expect_round_trip(run);
+    auto bytes = encoded(run);
+    for (const int invalid : {0, 9, 52}) {
+      bytes.back() = static_cast<std::byte>(invalid);
+      EXPECT_FALSE(decode<wire::Run>(bytes, 0)) << invalid;
+    }
+  }
+}
+
 TEST(Expiry, AgesAndGeometryTravelOnlyWhereThereAreAny) {
   ProgramStage stage = gated_stage();
   stage.gates.insert(stage.gates.begin(), StageGate{.ending = 0, .tensors = {"y"}, .cache = StageCache{.eviction = 1}});

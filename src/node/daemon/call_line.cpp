@@ -58,9 +58,11 @@ class OutgoingCall final : public Outgoing {
         deadline_(request.deadline),
         cancel_(request.cancel),
         stage_(request.stage),
+        quantiser_(request.quantiser),
         tensors_(std::move(tensors)) {
     if (stage_->relays_ages()) run.geometry = request.geometry;
     if (line_.peer_->knows(wire::kCapHedges)) run.spare_rank = request.spare_rank;
+    if (line_.peer_->knows(wire::kCapQuantiser)) run.quantiser = quantiser_;
   }
 
   wire::Run run;
@@ -116,7 +118,8 @@ class OutgoingCall final : public Outgoing {
   Status encode_video(SteadyTime& began) {
     VideoHop* const video = stage_->video();
     if (video == nullptr || !video->encodes()) return {};
-    TIDELINE_TRY(packet_, video->encode(tensors_, line_.opened_ns_));
+    TIDELINE_TRY(packet_, video->encode(tensors_, line_.opened_ns_, quantiser_));
+    run.quantiser = 0;
     TIDELINE_TRY(run.tensors, announce(tensors_));
     const Nanos took = Clock::now() - began;
     began += took;
@@ -159,6 +162,7 @@ class OutgoingCall final : public Outgoing {
   const SteadyTime deadline_;
   const CancelToken cancel_;
   const std::shared_ptr<Stage> stage_;   // that calls
+  const std::uint8_t quantiser_;         // as in wire::Run
   std::shared_ptr<LinkLoad> in_pieces_;  // when it leaves beyond its share
   TensorSet tensors_;
   std::uint64_t packet_ = 0;  // as in CallLine::Entry

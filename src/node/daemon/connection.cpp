@@ -150,7 +150,7 @@ Status NodeConnection::greet() {
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms |
                          wire::kCapStreamDispatch;
-  ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges;
+  ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser;
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapPieces;
   ours.capabilities |=

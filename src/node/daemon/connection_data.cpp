@@ -490,6 +490,7 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   ready.fired = arrived;
   ready.geometry = run->geometry;
   ready.spare_rank = run->spare_rank;
+  ready.quantiser = run->quantiser;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);
   if (stage->video() != nullptr) {

@@ -36,9 +36,7 @@ Status emulate_slowdown(const Beginning& began, const camera::CodedFrame& frame,
 }  // namespace
 
 VideoHop::VideoHop(const wire::ProgramStage& program, double slowdown)
-    : rate_factor_(is_scaled_video(program.codec_out) ? program.codec_out.quality : 0),
-      decodes_(is_scaled_video(program.codec_in)),
-      slowdown_(slowdown) {}
+    : codec_out_(program.codec_out), decodes_(is_scaled_video(program.codec_in)), slowdown_(slowdown) {}
 
 Result<std::shared_ptr<VideoHop>> VideoHop::open(const wire::ProgramStage& program, double slowdown) {
   const bool arrives = is_scaled_video(program.codec_in), leaves = is_scaled_video(program.codec_out);
@@ -64,7 +62,10 @@ void VideoHop::report_loss(std::uint64_t packet) {
   for (std::uint64_t known = newest_loss_; known < packet && !newest_loss_.compare_exchange_weak(known, packet);) continue;
 }
 
-Result<std::uint64_t> VideoHop::encode(TensorSet& tensors, std::uint64_t connection) {
+Result<std::uint64_t> VideoHop::encode(TensorSet& tensors, std::uint64_t connection, std::uint8_t quantiser) {
+  if (quantiser != 0 && quantiser_of(codec_out_) == 0)
+    return Error{ErrorCode::kInvalidArgument, "[node] a request has a quantiser, but its codec has a rate factor"};
+  const Codec codec = quantiser != 0 ? quantised_video(quantiser) : codec_out_;
   const auto at = first_coded_image(tensors);
   if (!at) return std::uint64_t{0};
   const std::vector<std::int64_t>& shape = tensors.about[*at].spec.shape;
@@ -76,7 +77,7 @@ Result<std::uint64_t> VideoHop::encode(TensorSet& tensors, std::uint64_t connect
     encoder_.restart();
     key_packet_ = packets_;
   }
-  TIDELINE_TRY(camera::CodedFrame packet, encoder_.encode(shape, chars_of(tensors.bytes[*at].subspan(head)), rate_factor_));
+  TIDELINE_TRY(camera::CodedFrame packet, encoder_.encode(shape, chars_of(tensors.bytes[*at].subspan(head)), codec.quality));
   // On the wire an encoded tensor is between its head and its raw form in size. H.264 allows trailing zeros.
   packet.bytes.resize(std::max(packet.bytes.size(), head));
   if (packet.bytes.size() <= tensors.bytes[*at].size())

@@ -20,10 +20,11 @@ class VideoHop {
   static Result<std::shared_ptr<VideoHop>> open(const wire::ProgramStage& program, double slowdown);
   VideoHop(const wire::ProgramStage& program, double slowdown);
 
-  bool encodes() const { return rate_factor_ != 0; }
+  bool encodes() const { return is_scaled_video(codec_out_); }
   // Replaces the first image by a packet. `connection` identifies where it is about to be written: another one than last time
-  // gets a key frame. Returns the packet's number, from 1; 0 if there is no image. REQUIRES: encodes().
-  Result<std::uint64_t> encode(TensorSet& tensors, std::uint64_t connection);
+  // gets a key frame. Returns the packet's number, from 1; 0 if there is no image. `quantiser`: as in wire::Run.
+  // REQUIRES: encodes().
+  Result<std::uint64_t> encode(TensorSet& tensors, std::uint64_t connection, std::uint8_t quantiser);
   // The receiver may have missed that packet. The next one is a key frame, unless one has followed it already.
   void report_loss(std::uint64_t packet);
   // Of the last request that left.
@@ -33,7 +34,7 @@ class VideoHop {
   Status decode(TensorSet& tensors);
 
  private:
-  const std::uint8_t rate_factor_;
+  const Codec codec_out_;
   const bool decodes_;
   const double slowdown_;
   std::atomic<std::uint64_t> newest_loss_{0}, recent_bytes_{0};

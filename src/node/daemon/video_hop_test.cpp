@@ -1,5 +1,6 @@
 // Goal: a cancelled or expired request costs its H.264 stream nothing, and a lost packet costs one key frame.
 // Method: the real coder on one still image of noise, whose key frames are large and whose other frames are tiny.
+#include <atomic>
 #include <csignal>
 #include <random>
 
@@ -35,7 +36,8 @@ class VideoStream : public FaultsTest {
   }
   void send(std::uint64_t id, const wire::WireTensor& tensor, const std::string& bytes, std::uint64_t deadline_us = 60'000'000) {
     const auto piece = std::as_bytes(std::span(bytes));
-    ASSERT_TRUE(data_->send(id, wire::Run{.epoch = 1, .deadline_us = deadline_us, .tensors = {tensor}}, {&piece, 1}));
+    ASSERT_TRUE(data_->send(id, wire::Run{.epoch = 1, .deadline_us = deadline_us, .tensors = {tensor}, .quantiser = quantiser_},
+                            {&piece, 1}));
   }
   // Returns when the node has it.
   void cancel(std::uint64_t id) {
@@ -45,6 +47,7 @@ class VideoStream : public FaultsTest {
   ErrorCode next_error() { return data_->receive<wire::RunResult>().error().code; }
 
   std::string pixels_ = std::string(std::size_t{64} * 64 * 3, '\0');
+  std::uint8_t quantiser_ = 0;  // of the next requests
   const wire::SessionId session_ = wire::random_session_id();
   std::optional<RawCaller> control_, data_;
 };
@@ -74,8 +77,9 @@ class VideoSender : public VideoStream {
       const MutexLock lock(mutex_);
       line_ = &channel;
       frames_ += run.tensors.front().bytes >= kKeyFrameBytesMin ? 'I' : 'P';
+      bytes_ = run.tensors.front().bytes;
     });
-    install({.calls = true, .next = 1, .next_node = "far", .next_address = "127.0.0.1:700", .codec_out = kH264});
+    install({.calls = true, .next = 1, .next_node = "far", .next_address = "127.0.0.1:700", .codec_out = codec_});
   }
   void offer(std::uint64_t deadline_us = 60'000'000) {
     send(++last_id_, wire::wire_tensor(0, DType::kUint8, kImageShape).value(), pixels_, deadline_us);
@@ -96,12 +100,37 @@ class VideoSender : public VideoStream {
   }
 
   const Error gap_ = video_gap("[test]"), late_{ErrorCode::kDeadlineExceeded, "[test]"};
+  Codec codec_ = kH264;
+  std::atomic<std::uint64_t> bytes_ = 0;  // of the latest packet
   std::uint64_t last_id_ = 0;
   Mutex mutex_;
   Channel* line_ TIDELINE_GUARDED_BY(mutex_) = nullptr;
   std::string frames_ TIDELINE_GUARDED_BY(mutex_);
   std::optional<FakeNode> far_;  // last: its threads use the members above
 };
+
+class QuantisedSender : public VideoSender {
+ protected:
+  QuantisedSender() { codec_ = quantised_video(20); }
+};
+
+TEST_F(QuantisedSender, ARequestSetsTheQuantiserOfItsOwnFrame) {
+  std::mt19937 random(2);
+  std::vector<std::uint64_t> bytes;
+  for (const int quantiser : {0, 45, 0}) {
+    for (char& value : pixels_) value = static_cast<char>(random());
+    quantiser_ = static_cast<std::uint8_t>(quantiser);
+    pass_one();
+    bytes.push_back(bytes_);
+  }
+  EXPECT_LT(2 * bytes[1], std::min(bytes[0], bytes[2]));
+}
+
+TEST_F(VideoSender, AQuantiserIsRefusedForARateFactor) {
+  quantiser_ = 45;
+  offer();
+  EXPECT_EQ(next_error(), ErrorCode::kInvalidArgument);
+}
 
 TEST_F(VideoSender, OneLossCostsOneKeyFrame) {
   for (int i = 0; i < 3; ++i) pass_one();

@@ -137,7 +137,7 @@ Status read_exit_deadline(Spec spec, Text text) { return store(spec.exit_deadlin
 std::string codec_choices() {
   std::string text = "NAME,...:{";
   for (const NamedCodec& codec : codecs()) text += fmt::format("{},", codec.name);
-  return text + "jpeg:QUALITY,h264:CRF}";
+  return text + "jpeg:QUALITY,h264:CRF,h264:qpN}";
 }
 
 using enum Feature;

@@ -39,11 +39,12 @@ Result<std::string> ScaledVideo::open(CodingRequest::Action action) {
   return printable(reply->bytes, 200);
 }
 
-Result<CodedFrame> ScaledVideo::encode(std::span<const std::int64_t> shape, std::string_view pixels, std::uint8_t rate_factor) {
+Result<CodedFrame> ScaledVideo::encode(std::span<const std::int64_t> shape, std::string_view pixels, std::uint8_t quality) {
   CodingRequest request = request_for(CodingRequest::Action::kEncode, shape);
-  if (!request.has_size_of(last_) || rate_factor != last_.rate_factor) restart();
+  request.quality = quality;
+  const bool keeps_encoder = quality == last_.quality || (request.quantiser() != 0 && last_.quantiser() != 0);
+  if (!request.has_size_of(last_) || !keeps_encoder) restart();
   const std::uint64_t number = std::exchange(next_, 0);
-  request.rate_factor = rate_factor;
   request.starts_run = number == 0 ? 1 : 0;
   last_ = request;
   if (number == 0) {
@@ -52,7 +53,7 @@ Result<CodedFrame> ScaledVideo::encode(std::span<const std::int64_t> shape, std:
   }
   auto frame = ask(request, pixels);
   // If the child has exited, a new one can code the same image as a key frame.
-  if (!frame) return number > 0 ? encode(shape, pixels, rate_factor) : std::move(frame);
+  if (!frame) return number > 0 ? encode(shape, pixels, quality) : std::move(frame);
   next_ = number + 1;
   std::string head(kPacketStart);
   head.resize(kPacketHeadBytes);

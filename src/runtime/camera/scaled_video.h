@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/codec/video.h"
 #include "runtime/camera/coder_process.h"
 
 namespace tideline::camera {
@@ -19,16 +20,21 @@ struct CodingRequest {
   enum class Action : std::uint8_t { kNameEncoder, kNameDecoder, kEncode, kDecode };
   Action action = Action::kNameEncoder;
   std::uint8_t starts_run = 0;
-  std::uint8_t rate_factor = 0;
+  std::uint8_t quality = 0;  // as in the Codec of scaled video
   std::uint8_t channels = 0;
   std::uint32_t width = 0;
   std::uint32_t height = 0;
 
+  // 0: the quality is a rate factor.
+  std::uint8_t quantiser() const { return quantiser_of({.scheme = kScaledVideo, .quality = quality}); }
   std::size_t image_bytes() const { return std::size_t{width} * height * channels; }
   bool has_size_of(const CodingRequest& other) const {
     return width == other.width && height == other.height && channels == other.channels;
   }
 };
+
+// With a constant quantiser, so many frames after the key frame sharpen what stands still, each an equal part of the image.
+inline constexpr std::size_t kSharpeningFrames = 48;
 
 struct CodedFrame {
   std::string bytes;
@@ -44,7 +50,8 @@ class ScaledVideo {
   Result<std::string> open_encoder() { return open(CodingRequest::Action::kNameEncoder); }
   Result<std::string> open_decoder() { return open(CodingRequest::Action::kNameDecoder); }
 
-  Result<CodedFrame> encode(std::span<const std::int64_t> shape, std::string_view pixels, std::uint8_t rate_factor);
+  // `quality`: as in the Codec. A change from one quantiser to another continues the run; any other change starts one.
+  Result<CodedFrame> encode(std::span<const std::int64_t> shape, std::string_view pixels, std::uint8_t quality);
   // The next packet starts a run.
   void restart() { next_ = 0; }
 

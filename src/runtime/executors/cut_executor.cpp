@@ -8,8 +8,11 @@ namespace tideline {
 namespace {
 
 RunRequest run_request_of(const InferRequest& request) {
-  return {
-      .timeout = request.timeout, .cancel = request.cancel, .geometry = request.frame.geometry, .spare_rank = request.spare_rank};
+  return {.timeout = request.timeout,
+          .cancel = request.cancel,
+          .geometry = request.frame.geometry,
+          .spare_rank = request.spare_rank,
+          .quantiser = request.quantiser};
 }
 
 class PendingCut final : public Executor::Pending {

@@ -59,6 +59,7 @@ struct InferRequest {
   Nanos timeout = limits::kRequestDeadlineDefault;
   CancelToken cancel = CancelToken::none();
   std::uint16_t spare_rank = 0;  // as in wire::Run
+  std::uint8_t quantiser = 0;    // the same
 };
 
 // What a gate at the source has done with a request.
