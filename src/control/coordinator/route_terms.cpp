@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "control/tasks/video_levels.h"
 #include "planning/fleet/replan.h"
 #include "planning/fleet/site.h"
+#include "planning/fleet/task_budget.h"
 
 namespace tideline::fleet {
 
@@ -40,7 +42,8 @@ dispatch::Contract contract_of(const Fleet& site, const FleetProfiles& profiles,
           // A result that stays on another node must be stored once.
           .may_duplicate =
               site.cluster.result_to == ResultTo::kSource.place && std::ranges::none_of(profiles.of_task(task), adds_noise),
-          .group = equality_key(site, task, task.rate_hz)};
+          .group = equality_key(site, task, task.rate_hz),
+          .video = video_levels(task.lossy, task.max_loss ? allowed_loss(site, task) : 0)};
 }
 
 }  // namespace tideline::fleet

@@ -258,6 +258,8 @@ Status TaskSource::deploy(std::vector<PlanRoute> plans, DispatchTerms terms, boo
     if (cluster.result_to != ResultTo::kSource.place) {
       TIDELINE_TRY(replica.plan, deliver_to(replica.plan, *seen, {cluster.result_to}));
     }
+  for (std::size_t i = 0; i < std::min(plans.size(), terms.routes.size()); ++i)
+    terms.routes[i].option = option_name(plans[i].plan);
   std::vector<ModelRoute> routes(plans.begin(), plans.end());
   if (!embedded_) return embedded_.error();
   const EmbeddedNode* const own = embedded_->get();

@@ -50,6 +50,8 @@ struct LossyOptions {
   std::string folder = {};     // where they are stored
   bool is_complete = true;     // false: the fit has further options to measure
   std::vector<FollowingOption> following = {};
+  // In a fleet, `options` has only those within the budget, and this has the others.
+  std::vector<LossyOption> outside = {};
   bool operator==(const LossyOptions&) const = default;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <utility>
 
 #include "planning/fleet/task_variants.h"
@@ -17,7 +18,9 @@ void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
   constexpr std::size_t kSceneDigits = 8;
   const double accuracy = fleet.models[task.model].accuracy;
   task.min_accuracy = accuracy - allowed_loss(fleet, task);
-  std::erase_if(lossy.options, [](const LossyOption& option) { return !option.is_within_budget; });
+  const auto is_outside = [](const LossyOption& option) { return !option.is_within_budget; };
+  std::ranges::copy_if(lossy.options, std::back_inserter(lossy.outside), is_outside);
+  std::erase_if(lossy.options, is_outside);
   std::ranges::stable_sort(lossy.options, std::greater<>(), &LossyOption::agreement);
   for (LossyOption& option : lossy.options) {
     if (option.variant.empty()) continue;

@@ -1,6 +1,6 @@
 # Decides for each frame on which route it runs, and when.
 tideline_library(dispatch
-  SOURCES dispatch_executor.cpp dispatch_hub.cpp dispatcher.cpp lanes.cpp route_state.cpp
+  SOURCES dispatch_executor.cpp dispatch_hub.cpp dispatcher.cpp lanes.cpp loss_account.cpp route_state.cpp
   DEPENDS tideline_base tideline_executors tideline_platform
   PRIVATE fmt::fmt)
 tideline_test(dispatch_test

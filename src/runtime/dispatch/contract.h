@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "core/base/units.h"
 
@@ -15,6 +17,18 @@ using RouteId = std::uint64_t;
 // The wire::Run::spare_rank of a task with this priority, -1000 to 1000.
 constexpr std::uint16_t spare_rank_of(std::int64_t priority) { return static_cast<std::uint16_t>(priority + 1001); }
 constexpr std::int64_t priority_of(std::uint16_t spare_rank) { return std::int64_t{spare_rank} - 1001; }
+
+// How far the video of one lossy option may be lowered. Losses are shares of one frame's result.
+struct VideoLevels {
+  struct Level {
+    std::uint8_t quantiser = 0;
+    double extra_loss = 0;  // beyond that of the planned quality; above 0
+    bool operator==(const Level&) const = default;
+  };
+  std::vector<Level> lower = {};  // by falling quality
+  double income = 0;              // what each result of the option pays into the task's account of loss
+  bool operator==(const VideoLevels&) const = default;
+};
 
 struct Contract {
   std::int64_t priority = 0;
@@ -29,6 +43,7 @@ struct Contract {
   bool may_duplicate = true;
   // Tasks with the same group are served equally, however the plan has divided its reservations among them. Empty: none.
   std::string group = {};
+  std::map<std::string, VideoLevels> video = {};  // by RouteTerms::option
   bool operator==(const Contract&) const = default;
 };
 
@@ -49,6 +64,7 @@ struct RouteTerms {
   double rate_max_hz = 0;
   // A standby that is less accurate, and so takes a frame only if that would otherwise be late.
   bool is_last_resort = false;
+  std::string option = {};  // the name of its lossy option; empty: it is exact
   bool operator==(const RouteTerms&) const = default;
 };
 

@@ -152,6 +152,7 @@ class DispatchExecutor final : public Executor {
   std::set<Attempt*> running_;  // also those without a request
   Traffic traffic_;
   std::vector<StageReport> overtaken_;  // for the next result
+  bool has_lowered_quality_ = false;
   std::optional<Millis> standby_since_;
   std::optional<std::string> standby_in_use_;
   std::map<RouteId, Millis> downtimes_;  // of the latest failed routes

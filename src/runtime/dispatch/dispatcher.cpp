@@ -31,6 +31,15 @@ constexpr Millis kSchedulingSlack{50};
 constexpr double kRecheckShare = 0.125;
 constexpr Millis kRecheckMin{10}, kRecheckMax{500};
 
+// A frame is lowered by one level for each such share of its route's allowance that it has waited.
+constexpr double kWaitPerLevel = 0.5;
+
+// Null: the route has one quality.
+const VideoLevels* levels_of(const Contract& contract, const RouteState& route) {
+  const auto found = contract.video.find(route.terms.option);
+  return found == contract.video.end() || route.link == nullptr ? nullptr : &found->second;
+}
+
 // Its bottleneck.
 const void* lane_of(const RouteState& route) {
   return route.link != nullptr ? static_cast<const void*>(route.link) : route.engine;
@@ -245,6 +254,8 @@ void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<
   known.routes = std::move(next);
   for (const RouteState& route : known.routes)
     if (route.link != nullptr) route.link->set_allowance(task, route.allowance);
+  // A new fit has other losses, and may follow a breach of the budget.
+  if (contract.video != known.contract.video) known.account = {};
   known.contract = contract;
   known.guarantee.set(contract.guaranteed_hz,
                       2 + contract.guaranteed_hz * contract.deadline.value_or(kGuaranteeBurst).count() / 1e3);
@@ -281,7 +292,8 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   const auto frame = task.frames.find(ended.frame);
   const bool has_frame = frame != task.frames.end();
   const bool has_result = ending.kind == kResult || ending.kind == kShortCut;
-  if (const auto route = std::ranges::find(task.routes, ended.route, &RouteState::id); route != task.routes.end() && is_measured)
+  const auto route = std::ranges::find(task.routes, ended.route, &RouteState::id);
+  if (route != task.routes.end() && is_measured)
     route->observe(now, {.took = now - ended.began,
                          .was_alone = ended.was_alone && !was_preempted,
                          .has_won = has_frame && has_result,
@@ -295,6 +307,8 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
     frame->second.overdue_at = now;
   }
   if (!has_result) return;
+  if (const VideoLevels* levels = route == task.routes.end() ? nullptr : levels_of(task.contract, *route))
+    task.account.earn(*levels);
   if (now > ended.due && task.may_drop()) {
     if (frame->second.is_guaranteed) note_shortfall(now, task);
     // A task that cannot be on time at all must not take every turn.
@@ -382,6 +396,19 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   return chosen;
 }
 
+std::uint8_t Dispatcher::lowered_quantiser(Millis now, Task& task, const Frame& frame, const RouteState& route) {
+  const VideoLevels* const levels = levels_of(task.contract, route);
+  // Fewer bytes do not help a frame that has waited for an engine.
+  if (levels == nullptr || route.full_at < frame.entered) return 0;
+  return task.account.spend(*levels, static_cast<std::size_t>((now - frame.entered) / (kWaitPerLevel * route.allowance)));
+}
+
+void Dispatcher::note_full_links(Millis now, Task& task) {
+  if (task.waiting == 0) return;
+  for (RouteState& route : task.routes)
+    if (levels_of(task.contract, route) != nullptr && !route.link->has_room(now, route.link_work())) route.full_at = now;
+}
+
 void Dispatcher::start(Millis now, const Candidate& chosen) {
   Task& task = tasks_.at(chosen.task);
   Frame& frame = task.frames.at(chosen.frame);
@@ -397,7 +424,8 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .route = route.id,
                       .is_guaranteed = chosen.is_guaranteed,
                       .is_standby = chosen.is_standby,
-                      .is_hedge = chosen.is_hedge});
+                      .is_hedge = chosen.is_hedge,
+                      .quantiser = lowered_quantiser(now, task, frame, route)});
   if (route.link != nullptr) route.link->begin(now, id, route.link_work());
   if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
   route.limit.take(now);
@@ -424,6 +452,7 @@ std::vector<Action> Dispatcher::step(Millis now) {
     if (Task& task = tasks_.at(id); task.may_drop()) drop_stale(now, id, task);
   }
   while (const std::optional<Candidate> chosen = choose(now)) start(now, *chosen);
+  for (const TaskId id : active_) note_full_links(now, tasks_.at(id));
   return std::exchange(actions_, {});
 }
 

@@ -17,6 +17,7 @@
 
 #include "runtime/dispatch/contract.h"
 #include "runtime/dispatch/lanes.h"
+#include "runtime/dispatch/loss_account.h"
 #include "runtime/dispatch/route_state.h"
 
 namespace tideline::dispatch {
@@ -49,6 +50,7 @@ struct Action {
   bool is_guaranteed = false;  // the frame is within its task's guarantee
   bool is_standby = false;     // the node should run it only on idle workers
   bool is_hedge = false;       // another attempt of the frame is running
+  std::uint8_t quantiser = 0;  // of a lowered frame of video; 0: the planned quality
 };
 
 struct Ending {
@@ -103,6 +105,7 @@ class Dispatcher {
     Millis started_at = Millis::min();  // its latest frame
     TokenBucket guarantee = {};
     RecentCount served = {};
+    LossAccount account = {};
     bool may_drop() const { return contract.may_drop && contract.deadline; }
   };
   struct Attempt {
@@ -122,6 +125,9 @@ class Dispatcher {
   void drop_stale(Millis now, TaskId id, Task& task);
   std::optional<Candidate> choose(Millis now);
   void start(Millis now, const Candidate& chosen);
+  // Takes its loss from the task's account. 0: the planned quality.
+  static std::uint8_t lowered_quantiser(Millis now, Task& task, const Frame& frame, const RouteState& route);
+  static void note_full_links(Millis now, Task& task);
   // Forgets the frame. Attempts on links go on if `keeps_links`: their bytes are in flight anyway, and measure the link.
   void remove(TaskId id, Task& task, FrameId frame, bool keeps_links);
   void note_shortfall(Millis now, const Task& task);

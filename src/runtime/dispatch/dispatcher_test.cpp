@@ -46,6 +46,46 @@ TEST_F(Decisions, AnOverdueFrameIsRepeatedOnAnIdleEngineAndItsFirstAttemptGoesOn
   EXPECT_THAT(step(350), IsEmpty());
 }
 
+TEST_F(Decisions, OnlyAWaitForTheLinkLowersVideoAndOnlyFromSavings) {
+  contract_.may_drop = false;
+  contract_.video["video"] = {.lower = {{36, 1}}, .income = 1};
+  const RouteTerms slow_link{.latency = Millis(300), .link_time = Millis(600), .option = "video"};
+  RouteTerms slow_engine = slow_link;
+  slow_engine.link_time = Millis(1);
+  slow_engine.engine = "gateway";
+  slow_engine.engine_time = Millis(300);
+  double now = 0;
+  // Of the second of two frames that arrive together.
+  const auto quantiser_after_a_wait = [&](const RouteTerms& terms) {
+    routes_ = {{routes_.front().id + 1, terms}};
+    // A link of which nothing is known yet.
+    routes_.front().terms.link = std::to_string(routes_.front().id);
+    offer();
+    submit(now);
+    submit(now);
+    const Action first = only_action(now);
+    EXPECT_EQ(first.quantiser, 0);
+    dispatcher_.end(Millis(now += 300), first.attempt, {});
+    const Action second = only_action(now);
+    dispatcher_.end(Millis(now += 300), second.attempt, {});
+    return second.quantiser;
+  };
+  EXPECT_EQ(quantiser_after_a_wait(slow_link), 36);
+  EXPECT_EQ(quantiser_after_a_wait(slow_engine), 0);
+  // New levels empty the account.
+  contract_.video["video"].lower.front().extra_loss = 2;
+  EXPECT_EQ(quantiser_after_a_wait(slow_link), 0);
+  EXPECT_EQ(quantiser_after_a_wait(slow_link), 36);
+}
+
+TEST(LossAccount, SavingsAreBounded) {
+  const VideoLevels levels{.lower = {{34, 30}, {38, 160}}, .income = 1};
+  LossAccount account;
+  for (int i = 0; i < 1000; ++i) account.earn(levels);
+  EXPECT_EQ(account.spend(levels, 0), 0);
+  for (const int quantiser : {38, 34, 0}) EXPECT_EQ(account.spend(levels, 5), quantiser);
+}
+
 TEST_F(Decisions, TheLoserOnAnEngineIsCancelled) {
   submit(0);
   const Action first = only_action(0), hedge = only_action(150);

@@ -51,6 +51,7 @@ struct RouteState {
   bool is_measured = false;
   Millis on_time_at{0};  // its latest result within the deadline, or its first one
   Millis probe_at{0};
+  Millis full_at = Millis::min();  // when its link last had no room for a waiting frame
 
   void set_terms(const RouteTerms& next, std::optional<Millis> deadline);
   bool is_standby() const { return terms.share <= 0; }

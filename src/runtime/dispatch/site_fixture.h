@@ -12,6 +12,8 @@
 
 namespace tideline::dispatch {
 
+inline constexpr const char* kSimulatedVideo = "video";  // the option of the routes over the uplink
+
 struct SimulatedCamera {
   double rate_hz = 5;
   Contract contract = {.guaranteed_hz = 5, .deadline = Millis(1000), .may_drop = true};
@@ -28,12 +30,15 @@ struct SimulatedSite {
   double planned_frames_per_s = 20;
   // What the uplink carries, in frames a second.
   std::function<double(Millis)> capacity = [](Millis) { return 20; };
+  // Of a lowered frame, by its quantiser: its bytes over those of a planned one.
+  std::map<std::uint8_t, double> lowered_sizes = {};
 };
 
 struct SimulatedOutcome {
   struct Camera {
     int offered = 0, on_time = 0, late = 0, dropped = 0, local = 0, hedges = 0;
-    Millis silence{0};  // the longest time without a result on time
+    Millis silence{0};                         // the longest time without a result on time
+    std::map<std::uint8_t, int> lowered = {};  // by quantiser
     double share() const { return static_cast<double>(on_time) / offered; }
   };
   std::vector<Camera> cameras;
@@ -56,9 +61,12 @@ class SiteSimulation {
     for (const SimulatedCamera& camera : site_.cameras) {
       std::vector<RouteOffer> routes;
       if (camera.remote_share >= 0)
-        routes.push_back(
-            {kRemote,
-             {.latency = link_time + site_.beyond_link, .link = "up", .link_time = link_time, .share = camera.remote_share}});
+        routes.push_back({kRemote,
+                          {.latency = link_time + site_.beyond_link,
+                           .link = "up",
+                           .link_time = link_time,
+                           .share = camera.remote_share,
+                           .option = kSimulatedVideo}});
       routes.push_back({kLocal,
                         {.latency = site_.local_time,
                          .engine = "gateway",
@@ -131,7 +139,9 @@ class SiteSimulation {
     switch (action.kind) {
       case Action::Kind::kStart:
         outcome_.cameras[frames_.at(action.frame).first].hedges += action.is_hedge ? 1 : 0;
-        (action.route == kRemote ? link_ : engine_).push_back({action});
+        if (action.quantiser != 0) ++outcome_.cameras[frames_.at(action.frame).first].lowered[action.quantiser];
+        (action.route == kRemote ? link_ : engine_)
+            .push_back({action, action.quantiser != 0 ? site_.lowered_sizes.at(action.quantiser) : 1});
         return;
       case Action::Kind::kDrop: ++outcome_.cameras[frames_.extract(action.frame).mapped().first].dropped; return;
       case Action::Kind::kCancel:

@@ -55,6 +55,36 @@ TEST(SiteSimulation, MobileUplinksStayNearTheOfflineBound) {
   EXPECT_GE(on_time, 0.95 * bound);
 }
 
+const VideoLevels kTwoLevels{.lower = {{34, 0.01}, {38, 0.04}}, .income = 0.01};
+
+SimulatedSite with_levels(SimulatedSite site) {
+  site.lowered_sizes = {{34, 0.8}, {38, 0.55}};
+  for (SimulatedCamera& camera : site.cameras) camera.contract.video[kSimulatedVideo] = kTwoLevels;
+  return site;
+}
+
+TEST(SiteSimulation, LoweredVideoSavesFramesAndStaysWithinItsAccount) {
+  int plain = 0, lowered = 0;
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    SCOPED_TRACE(seed);
+    const SimulatedSite site{.planned_frames_per_s = 8, .capacity = mobile_uplink(seed, 8)};
+    plain += 900 - simulate(site).sum(&Camera::on_time);
+    SimulatedOutcome outcome = simulate(with_levels(site));
+    lowered += 900 - outcome.sum(&Camera::on_time);
+    EXPECT_LE(spread(outcome), 0.07);
+    for (Camera& camera : outcome.cameras) {
+      double spent = 0;
+      for (const VideoLevels::Level& level : kTwoLevels.lower) spent += level.extra_loss * camera.lowered[level.quantiser];
+      EXPECT_LE(spent, kTwoLevels.income * (camera.on_time + camera.late - camera.local));
+    }
+  }
+  EXPECT_LT(lowered, 0.95 * plain);
+}
+
+TEST(SiteSimulation, VideoIsNotLoweredWhileItsLinkHasRoom) {
+  for (const Camera& camera : simulate(with_levels({})).cameras) EXPECT_TRUE(camera.lowered.empty());
+}
+
 TEST(SiteSimulation, AHealthyLinkCarriesEveryFrameOnce) {
   const SimulatedOutcome outcome = simulate({});
   EXPECT_EQ(outcome.sum(&Camera::on_time), 900);

@@ -1,0 +1,51 @@
+#include "control/tasks/video_levels.h"
+
+#include <algorithm>
+
+#include "core/codec/video.h"
+
+namespace tideline::fleet {
+namespace {
+
+// Of the loss that an option leaves unused. The rest is a margin for the error of its fit, and keeps the running checks quiet.
+constexpr double kSpendableShare = 0.5;
+// In budgets. A level that loses more is no use even in a fade.
+constexpr double kLevelLossMax = 3;
+// In budgets, for each step of the quantiser: a lower level is never free, although few frames may suggest that.
+constexpr double kStepLossMin = 0.05;
+
+std::uint8_t quantiser_in(const LossyOption& option) {
+  const auto codec = find_hop_codec(option.codec);
+  return codec ? quantiser_of(*codec) : 0;
+}
+
+dispatch::VideoLevels levels_below(const LossyOption& planned, const std::vector<LossyOption>& outside, double max_loss) {
+  dispatch::VideoLevels levels{.income = kSpendableShare * (max_loss - (1 - planned.agreement))};
+  for (const LossyOption& option : outside) {
+    const int steps = quantiser_in(option) - quantiser_in(planned);
+    if (option.variant != planned.variant.substr(0, planned.variant.find(kSceneSeparator)) || steps <= 0) continue;
+    if (1 - option.agreement > kLevelLossMax * max_loss) continue;
+    levels.lower.push_back(
+        {quantiser_in(option), std::max(planned.agreement - option.agreement, steps * kStepLossMin * max_loss)});
+  }
+  std::ranges::sort(levels.lower, {}, &dispatch::VideoLevels::Level::quantiser);
+  for (std::size_t i = 1; i < levels.lower.size(); ++i)
+    levels.lower[i].extra_loss = std::max(levels.lower[i].extra_loss, levels.lower[i - 1].extra_loss);
+  return levels;
+}
+
+}  // namespace
+
+std::map<std::string, dispatch::VideoLevels> video_levels(const LossyOptions& lossy, double max_loss) {
+  std::map<std::string, dispatch::VideoLevels> by_option;
+  // After a breach the figures are those of another scene.
+  if (lossy.fitted_ms == 0) return by_option;
+  for (const LossyOption& option : lossy.options) {
+    if (quantiser_in(option) == 0) continue;
+    dispatch::VideoLevels levels = levels_below(option, lossy.outside, max_loss);
+    if (levels.income > 0 && !levels.lower.empty()) by_option[option_name(option)] = std::move(levels);
+  }
+  return by_option;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,22 @@
+#include "runtime/dispatch/loss_account.h"
+
+#include <algorithm>
+
+namespace tideline::dispatch {
+
+void LossAccount::earn(const VideoLevels& levels) {
+  // An option with a small income must not take away what another one has saved.
+  balance_ = std::max(balance_, std::min(balance_ + levels.income, kSavedResultsMax * levels.income));
+}
+
+std::uint8_t LossAccount::spend(const VideoLevels& levels, std::size_t wanted) {
+  for (std::size_t count = std::min(wanted, levels.lower.size()); count > 0; --count) {
+    const VideoLevels::Level& level = levels.lower[count - 1];
+    if (level.extra_loss > balance_) continue;
+    balance_ -= level.extra_loss;
+    return level.quantiser;
+  }
+  return 0;
+}
+
+}  // namespace tideline::dispatch
