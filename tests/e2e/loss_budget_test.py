@@ -10,9 +10,11 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import urllib.error
 import urllib.request
@@ -108,7 +110,7 @@ class BudgetSite(unittest.TestCase):
                 [program, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=log,
                 stderr=log) as process:
             try:
-                yield
+                yield process
             finally:
                 process.terminate()
 
@@ -119,9 +121,10 @@ class BudgetSite(unittest.TestCase):
         return wait_for(lambda: f"no '{pattern}' in {self.log(name)}", lambda: re.search(pattern, self.log(name)))
 
     def start_site(self, server=BINARY, server_host="127.0.0.1"):
-        nodes = []
+        nodes, self.processes = [], {}
         for name, tier, program, host in ("gateway", "edge", BINARY, "127.0.0.1"), ("server", "cloud", server, server_host):
-            self.enterContext(self.running(name, f"node --name {name} --listen {host}:0 --store {name}", program))
+            self.processes[name] = self.enterContext(
+                self.running(name, f"node --name {name} --listen {host}:0 --store {name}", program))
             nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(rf"{host}:[1-9]\d+", name)[0]})
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes,
                                                "links": [{"from": "gateway", "to": "server", "bandwidth": "72kbit/s", "rtt": "1ms"}]})
@@ -144,7 +147,7 @@ class BudgetSite(unittest.TestCase):
 
 class LossBudget(BudgetSite):
     def wait_for_step_back(self):
-        self.wait_for_line(r"h264:\d+ has .*colour: .*outside the budget")
+        self.wait_for_line(r"h264:qp\d+ has .*colour: .*outside the budget")
         wait_for(self.log, lambda: [(label(event), event.get("variant")) for event in self.events()[-20:]] == [("colour", None)] * 20)
 
     def test_a_fleet_improves_remembers_steps_back_and_fits_again(self):
@@ -155,9 +158,9 @@ class LossBudget(BudgetSite):
             door = wait_for(self.log, lambda: (door := self.door())["agreement"] and door)
             self.assertEqual((door["agreement"][0]["overall"], door["lowered_rate_hz"]), (1, None))
             self.assertIn("100.0 % agreement", self.tideline("fleet status fleet.yaml").stdout)
-            wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()))
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()))
         (planned,) = json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"]
-        self.assertEqual(planned["codec"], "h264:35")
+        self.assertEqual(planned["codec"], "h264:qp42")
         self.assertTrue((self.folder / planned["max_loss_folder"] / "options.json").exists())
         self.write_scene(night=64)
         with self.fleet():
@@ -177,12 +180,12 @@ class LossBudget(BudgetSite):
         with self.fleet():
             self.wait_for_line("within the budget")
         stored = json.loads((folder / "options.json").read_text())
-        self.assertEqual((stored["options"][0]["codec"], stored["is_complete"]), ("h264:24", True))
+        self.assertEqual((stored["options"][0]["codec"], stored["is_complete"]), ("h264:qp33", True))
         video = [option for option in stored["options"] if option["codec"].startswith("h264")]
         write_json(folder / "options.json", stored | {"options": video, "is_complete": False})
-        self.assertEqual(json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"][0]["codec"], "h264:35")
+        self.assertEqual(json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"][0]["codec"], "h264:qp42")
         with self.fleet():
-            self.wait_for_line("within the budget: .*h264:35.*jpeg")
+            self.wait_for_line("within the budget: .*h264:qp42.*jpeg")
 
     def test_a_fit_and_a_new_reservation_restart_no_task_or_encoder(self):
         def encoders():
@@ -195,7 +198,7 @@ class LossBudget(BudgetSite):
         write_json(self.folder / "fleet.yaml", fleet | {"tasks": [self.task, yard]})
         with self.fleet():
             self.wait_for_line("within the budget")
-            wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()))
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()))
             before = encoders()
             self.assertGreater(before, 0)
             # The task reserves more of a slower server.
@@ -204,7 +207,7 @@ class LossBudget(BudgetSite):
             write_json(self.folder / "server.json", profile | {"whole_ms": 2})
             self.tideline("fleet reload fleet.yaml")
             seen = len(self.events())
-            wait_for(self.log, lambda: any(event.get("variant") == "h264:35" for event in self.events()[seen:]))
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()[seen:]))
             self.assertEqual(encoders(), before)
             self.assertNotIn("restarted", self.log())
             for task in "door", "yard":
@@ -220,10 +223,10 @@ class LossBudget(BudgetSite):
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
             self.wait_for_line("within the budget")
-            door = wait_for(self.log, lambda: "h264:35" in str((door := self.door())["agreement"]) and door)
+            door = wait_for(self.log, lambda: "h264:qp42" in str((door := self.door())["agreement"]) and door)
             local, remote = (round(16 * route["rate_hz"] / 34) for route in door["routes"])
             self.assertLess(local, remote)
-            self.assertEqual([(route["variant"], route["codec"]) for route in door["routes"]], [(None, "raw"), (None, "h264:35")])
+            self.assertEqual([(route["variant"], route["codec"]) for route in door["routes"]], [(None, "raw"), (None, "h264:qp42")])
             self.assertIn("frames are divided", " ".join(door["notes"]))
             wait_for(self.log, lambda: sum("variant" in event for event in self.events()) > 4 * remote)
             # On a busy machine, hedges change the share for a while.
@@ -236,7 +239,7 @@ class LossBudget(BudgetSite):
         with self.fleet():
             self.wait_for_line(r"reloaded.*net/int8\.")
             self.assertNotIn("restarted", self.log())
-            self.wait_for_line(r"no bottleneck: h264:\d+ takes .* the links have room")
+            self.wait_for_line(r"no bottleneck: h264:qp\d+ takes .* the links have room")
             self.wait_for_line("within the budget")
         next(self.folder.glob("site.yaml.profiles/max-loss/*/*.onnx")).write_text("damaged")
         with self.fleet():
@@ -256,6 +259,35 @@ class LossBudget(BudgetSite):
         self.assertEqual([any((self.folder / node).rglob(f"{digits}*")) for node in PROFILES], [True, False])
         profiles = (json.loads(file.read_text()) for file in self.folder.glob("site.yaml.profiles/*-server-*"))
         self.assertIn(digits, [profile["model_sha256"][:len(digits)] for profile in profiles])
+
+    def test_frames_that_wait_for_the_link_are_sent_at_a_lower_quality(self):
+        # The gateway cannot take over, and the rate is too low to fill the window of requests before the link counts as stalled.
+        profile = json.loads((self.folder / "gateway.json").read_text())
+        profile["blocks"][3]["time_ms"] = 50000
+        write_json(self.folder / "gateway.json", profile | {"whole_ms": 50000})
+        self.task["rate"] = "8/s"
+        self.start_site()
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("within the budget: .*h264:qp42.*jpeg")
+        (file,) = self.folder.glob("site.yaml.profiles/max-loss/*/options.json")
+        stored = json.loads(file.read_text())
+        for option in stored["options"]:
+            if option["codec"] == "h264:qp42":
+                option |= {"is_within_budget": False, "agreement": 0.89}
+        write_json(file, stored)
+
+        def is_lowered_after_a_stall():
+            self.processes["server"].send_signal(signal.SIGSTOP)
+            time.sleep(1)
+            self.processes["server"].send_signal(signal.SIGCONT)
+            time.sleep(1)
+            return "are sent at a lower quality" in self.log()
+
+        with self.fleet():
+            wait_for(self.log, lambda: any("h264" in event.get("variant", "") for event in self.events()))
+            wait_for(self.log, is_lowered_after_a_stall)
+            self.assertNotIn("h264:qp42", [event.get("variant") for event in self.events()])
 
     def test_a_server_without_a_decoder_gets_no_video(self):
         # Beside `bin`, so that the copy finds the same libraries.
@@ -277,7 +309,7 @@ class LossBudget(BudgetSite):
                           "-n 20000 --events events.jsonl --profile gateway=gateway.json --profile server=server.json" + flags):
             self.wait_for_step_back()
         self.assertIn("changed the plan after", self.log())
-        self.assertIn("h264:35", [event.get("variant") for event in self.events()[:160]])
+        self.assertIn("h264:qp", str([event.get("variant") for event in self.events()[:160]]))
 
     def test_a_service_starts_exact_fits_to_its_requests_and_remembers(self):
         self.start_site()

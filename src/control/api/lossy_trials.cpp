@@ -39,8 +39,8 @@ struct CodecLadder {
 std::vector<CodecLadder> codec_ladders() {
   return {
       // One step saves an eighth of the bytes.
-      {{"h264:14", "h264:17", "h264:19", "h264:20", "h264:21", "h264:22", "h264:23", "h264:24", "h264:25", "h264:26", "h264:27",
-        "h264:28", "h264:30", "h264:32", "h264:35"},
+      {{"h264:qp18", "h264:qp22", "h264:qp24", "h264:qp26", "h264:qp28", "h264:qp30", "h264:qp32", "h264:qp33", "h264:qp34",
+        "h264:qp35", "h264:qp36", "h264:qp37", "h264:qp38", "h264:qp40", "h264:qp42"},
        true},
       {{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"}, false},
   };
@@ -74,6 +74,8 @@ Chain chain_to_judge(const LoadedModel& model) {
   chain.output_steps = with_weak_boxes(chain.output_steps);
   return chain;
 }
+
+bool is_video_option(const LossyOption& option) { return names_scaled_video(option.codec); }
 
 Result<SegmentBench::Tail> load_behind_resize(const LoadedModel& model, SegmentBench& bench) {
   bench.set_sample(model.sample);
@@ -205,11 +207,21 @@ class LossyTrials final : public LossyFit {
     return Tensor{image.spec, Buffer::copy_of(std::as_bytes(std::span(decoded.bytes)))};
   }
 
+  // A stream has its key frame and its first sharpening only once. They get frames of their own, played backwards to the first.
+  Status lead_in(LossyOption& option) {
+    if (!is_video_option(option)) return {};
+    video_->encoder.restart();
+    const std::size_t last = images_.size() - 1;
+    for (std::size_t i = camera::kSharpeningFrames + 1; i > 0; --i)
+      TIDELINE_CHECK_OK(transmit(images_[std::min(i, last)], 0, option));
+    return {};
+  }
+
   Status run_frames(const LoadedModel& model, LossyOption& option, const OnResult& take) {
     const Chain chain = chain_to_judge(model);
     SegmentBench bench(*model.engine, model.model, chain, &control_.cancel);
     TIDELINE_TRY(SegmentBench::Tail tail, load_behind_resize(model, bench));
-    video_->encoder.restart();
+    TIDELINE_CHECK_OK(lead_in(option));
     const std::string title = fmt::format("{} {}", option.variant, option.codec);
     for (std::size_t i = 0; i < images_.size(); ++i) {
       TIDELINE_CHECK_OK(control_.check());
@@ -288,16 +300,13 @@ class LossyTrials final : public LossyFit {
     return measured_or_frozen(ratios[ratios.size() / 2], kNominalInt8Time);
   }
 
-  // Takes the key frame out of a video's mean, since a stream has only one, and measures its growth.
+  // Measures the growth of a video. REQUIRES: its trial has just reached the last frame, from which this goes back.
   Status measure_stream(LossyOption& option) {
-    if (!is_scaled_video(*find_hop_codec(option.codec))) return {};
-    video_->encoder.restart();
-    LossyOption key{.codec = option.codec}, sparse = key;
-    const auto count = static_cast<double>(images_.size());
-    TIDELINE_CHECK_OK(transmit(images_.front(), 1, key));
-    option.bytes = std::max(1.0, (count * option.bytes - key.bytes) / (count - 1));
-    for (std::size_t i = kSparseStep; i < images_.size(); i += kSparseStep)
-      TIDELINE_CHECK_OK(transmit(images_[i], 1 / std::floor((count - 1) / kSparseStep), sparse));
+    if (!is_video_option(option)) return {};
+    LossyOption sparse{.codec = option.codec};
+    const std::size_t last = images_.size() - 1, steps = last / kSparseStep;
+    for (std::size_t step = 1; step <= steps; ++step)
+      TIDELINE_CHECK_OK(transmit(images_[last - step * kSparseStep], 1 / static_cast<double>(steps), sparse));
     option.growth = std::clamp(std::log(sparse.bytes / option.bytes) / std::log(kSparseStep), 0.0, 1.0);
     return {};
   }

@@ -19,9 +19,18 @@ std::uint8_t quantiser_in(const LossyOption& option) {
   return codec ? quantiser_of(*codec) : 0;
 }
 
-dispatch::VideoLevels levels_below(const LossyOption& planned, const std::vector<LossyOption>& outside, double max_loss) {
-  dispatch::VideoLevels levels{.income = kSpendableShare * (max_loss - (1 - planned.agreement))};
-  for (const LossyOption& option : outside) {
+// Following spends the same budget.
+double planned_loss(const LossyOption& planned, const LossyOptions& lossy) {
+  double agreement = planned.agreement;
+  for (const FollowingOption& following : lossy.following)
+    if (following.is_within_budget && following.option == option_name(planned))
+      agreement = std::min(agreement, following.agreement);
+  return 1 - agreement;
+}
+
+dispatch::VideoLevels levels_below(const LossyOption& planned, const LossyOptions& lossy, double max_loss) {
+  dispatch::VideoLevels levels{.income = kSpendableShare * (max_loss - planned_loss(planned, lossy))};
+  for (const LossyOption& option : lossy.outside) {
     const int steps = quantiser_in(option) - quantiser_in(planned);
     if (option.variant != planned.variant.substr(0, planned.variant.find(kSceneSeparator)) || steps <= 0) continue;
     if (1 - option.agreement > kLevelLossMax * max_loss) continue;
@@ -42,7 +51,7 @@ std::map<std::string, dispatch::VideoLevels> video_levels(const LossyOptions& lo
   if (lossy.fitted_ms == 0) return by_option;
   for (const LossyOption& option : lossy.options) {
     if (quantiser_in(option) == 0) continue;
-    dispatch::VideoLevels levels = levels_below(option, lossy.outside, max_loss);
+    dispatch::VideoLevels levels = levels_below(option, lossy, max_loss);
     if (levels.income > 0 && !levels.lower.empty()) by_option[option_name(option)] = std::move(levels);
   }
   return by_option;

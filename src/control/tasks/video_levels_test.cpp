@@ -33,6 +33,12 @@ TEST(VideoLevels, AreTheCoarserQuantisersOfTheSameModelAtARisingCost) {
   EXPECT_THAT(levels.at("h264:qp32").income, near(0.01));
 }
 
+TEST(VideoLevels, FollowingLeavesLessToSpend) {
+  LossyOptions lossy = fitted_video();
+  lossy.following = {{.option = "h264:qp32", .agreement = 0.98}, {.option = "", .agreement = 0.971}};
+  EXPECT_NEAR(video_levels(lossy, 0.03).at("h264:qp32").income, 0.005, 1e-9);
+}
+
 TEST(VideoLevels, AVariantHasItsOwn) {
   LossyOptions lossy = fitted_video();
   lossy.options = {{.variant = "int8.0123abcd", .codec = "h264:qp32", .agreement = 0.98}};
