@@ -26,6 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = decode_request(encode(*request));
     if (!again || encode(*again) != encode(*request)) std::abort();
     if (request->join) try_signing_request(request->join->signing_request);
+    if (request->late_renewal) try_signing_request(request->late_renewal->signing_request);
   }
   if (const auto reply = decode_reply(text)) {
     if (!decode_reply(encode(*reply))) std::abort();

@@ -1,4 +1,5 @@
 """`tideline trust`, `node --join` and renewal with real processes. The openssl program and Python's TLS are the judges."""
+import base64
 import concurrent.futures
 import contextlib
 import hashlib
@@ -536,7 +537,8 @@ class Joining(Site):
         self.join("gateway", "store/trust")
         issuer.stop(signal.SIGTERM)
         self.serve()
-        self.assertRegex(self.tideline(self.NODE_COMMAND, DENIED), "expired.*already used")
+        self.issue("gateway", out="replacement")
+        self.assertRegex(self.tideline(self.NODE_COMMAND, DENIED), "expired.*replaced.*new token")
         keys = {(folder / "key.pem").read_text()}
         for _ in ("expired", "revoked while it was down"):
             self.token("gateway")
@@ -685,6 +687,114 @@ class Renewal(Site):
         self.issue("gateway", options="--valid 1h", environment=shifted_clock(-3000))
         self.start(f"node --listen {NODE} --trust gateway")
         self.wait_for_log("has not been renewed")
+
+
+class LateRenewal(Site):
+    """The authority's clock is some days ahead, and so are those of the hosts unless a test says otherwise."""
+
+    def late_request(self, folder, key=None):
+        self.openssl(f"req -new -key {(key or folder) / 'key.pem'} -subj /CN=admin/OU=caller -out request.pem")
+        return {"request": "refresh", "expired_serial": stored_serial(folder), "csr": (self.folder / "request.pem").read_text()}
+
+    def assert_refused(self, request, reason):
+        before = self.show("ca --all")["certificates"]
+        reply = self.ask(request)
+        self.assertNotIn("certificate", reply)
+        self.assertIn(reason, reply["message"])
+        self.assertEqual(len(self.show("ca --all")["certificates"]), len(before))
+
+    def test_a_joined_node_returns_with_its_key_name_and_role(self):
+        folder, command = self.folder / "store/trust", f"node --listen {NODE} --store store --join {ISSUER} --token-file"
+        self.issue("laptop", "caller", "--valid 900d")
+        issuer = self.serve()
+        self.token("gateway")
+        self.join("gateway", "store/trust")
+        key = (folder / "key.pem").read_text()
+        self.token("gateway", options="--expires 1min")
+        (self.folder / "gateway.token").rename(self.folder / "stale.token")
+        for days, token in ((179, "missing.token"), (2 * 179, "stale.token")):
+            clock, old = shifted_clock(days * DAY), stored_serial(folder)
+            issuer.stop(signal.SIGTERM)
+            issuer = self.serve(clock)
+            node = self.start(f"{command} {token}", environment=clock)
+            self.status("laptop", 0, clock)
+            self.wait_for_log(f"node 'gateway' renewed its expired certificate {old}")
+            self.assertIn(": OK", self.verify("store/trust", f"-attime {round(time.time()) + days * DAY} -purpose sslserver"))
+            self.assertEqual((folder / "key.pem").read_text(), key)
+            node.stop(signal.SIGTERM)
+
+    def test_a_command_renews_and_so_does_a_join_with_the_used_token(self):
+        issuer = self.serve()
+        self.token("desk", "observer")
+        self.join("desk")
+        laptop = self.issue("laptop", "caller", f"--issuer {ISSUER}")
+        old, clock = {folder: stored_serial(folder) for folder in (laptop, self.folder / "desk")}, shifted_clock(100 * DAY)
+        issuer.stop(signal.SIGTERM)
+        self.serve(clock)
+        self.join("desk", environment=clock)
+        command = [BINARY, "status", "site.yaml", "--trust", "laptop"]
+        self.status("desk", UNREACHABLE, clock)
+        wait_for("no renewal", lambda: self.run_program(command, clock) and stored_serial(laptop) != old[laptop])
+        for folder, serial in old.items():
+            self.assertNotEqual(stored_serial(folder), serial)
+
+    def test_the_request_chooses_nothing_and_a_lost_reply_is_sent_again(self):
+        folder = self.issue("screen", "observer", "--valid 10d")
+        self.serve(shifted_clock(11 * DAY))
+        first = self.ask(self.late_request(folder))["certificate"]
+        self.assertEqual(self.ask(self.late_request(folder))["certificate"], first)
+        (self.folder / "renewed.pem").write_text(first)
+        self.assertEqual(*(self.openssl(f"x509 -noout -subject -pubkey -in {name}")
+                           for name in ("renewed.pem", "screen/certificate.pem")))
+        self.assertEqual(len(self.show("ca --all")["certificates"]), 2)
+        self.tideline("trust revoke ca screen", environment=shifted_clock(11 * DAY))
+        self.assert_refused(self.late_request(folder), "was revoked")
+
+    def test_each_refusal(self):
+        folders = {name: self.issue(name, options="--valid 10d") for name in ("member", "named", "serial", "replaced", "role")}
+        folders["old"] = self.issue("old", options="--valid 8d")
+        valid = self.issue("valid", options="--valid 900d")
+        self.tideline("trust revoke ca named")
+        self.tideline(f"trust revoke ca --serial {stored_serial(folders['serial'])}")
+        # The later certificate counts, although it expires first.
+        self.issue("replaced", options="--valid 9d", out="replacement")
+        self.issue("role", "observer", out="other-role")
+        self.tideline("trust init other")
+        self.tideline("trust issue other member --role node --valid 10d --out foreign")
+        self.serve(shifted_clock(99 * DAY))
+        for name, reason in (("named", "was revoked"), ("serial", "was revoked"), ("replaced", "has been replaced"),
+                             ("role", "has been replaced"), ("old", "only 90 days")):
+            self.assert_refused(self.late_request(folders[name]), reason)
+        self.assert_refused(self.late_request(self.folder / "foreign"), "no such certificate")
+        self.assert_refused(self.late_request(folders["member"], key=valid), "no such certificate")
+        request = self.late_request(folders["member"])
+        signed = bytearray(base64.b64decode("".join(request["csr"].splitlines()[1:-1])))
+        signed[-1] ^= 1
+        damaged = ssl.DER_cert_to_PEM_cert(bytes(signed)).replace("CERTIFICATE", "CERTIFICATE REQUEST")
+        self.assert_refused(request | {"csr": damaged}, "request")
+        self.assert_refused({"request": "refresh", "expired_serial": request["expired_serial"]}, "malformed")
+        self.assertNotIn("certificate", self.ask(self.late_request(valid)))
+        self.assertNotIn("certificate", self.ask(request, valid))
+        self.assertIn("certificate", self.ask(request))
+
+    def test_a_certificate_that_was_renewed_in_time_has_been_replaced(self):
+        folder = self.issue("gateway", options="--valid 9d")
+        issuer = self.serve(shifted_clock(7 * DAY))
+        self.assertIn("certificate", self.ask({"request": "refresh"}, folder))
+        issuer.stop(signal.SIGTERM)
+        self.serve(shifted_clock(10 * DAY))
+        self.assert_refused(self.late_request(folder), "has been replaced")
+
+    def test_an_expired_certificate_opens_no_connection(self):
+        expired = self.issue("laptop", "caller", "--valid 1min", shifted_clock(-600))
+        self.issue("gateway")
+        self.serve()
+        self.start(f"node --listen {NODE} --trust gateway")
+        for address in (ISSUER, NODE):
+            with self.assertRaisesRegex(ssl.SSLError, "expired"), connect(address, expired / "authority.pem", expired) as refused:
+                refused.recv(1)
+        self.assertIn("certificate", self.ask(self.late_request(expired)))
+        self.status("laptop", DENIED)
 
 
 if __name__ == "__main__":

@@ -1,16 +1,19 @@
 // tideline fleet: many tasks on one site.
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/coordinator/control.h"
 #include "control/launch/fleet_load.h"
 #include "control/site/invitations.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/local_socket.h"
 #include "fleet_print.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
@@ -36,18 +39,35 @@ Result<fleet::FleetProfiles> load_with_profiles(Context& context, const FleetArg
   return load_fleet_to_plan(caller_of(context), fleet, arguments.plan.profile_seconds);
 }
 
+// Applies the new address of a member to the site, if that runs.
+Status reload_moved(const Context& context, const std::string& folder, const std::string& fleet_file) {
+  // A reload may have to profile a model.
+  constexpr std::chrono::minutes kReloadTimeout{10};
+  if (!site::is_running(folder)) return {};
+  std::error_code unknown;
+  const fleet::ControlRequest request{.command = fleet::ControlCommand::kReload,
+                                      .file = std::filesystem::absolute(fleet_file, unknown).string()};
+  const auto line = ask_local(fleet_file + ".sock", fleet::write_control(request), limits::kControlAnswerBytesMax,
+                              deadline_in(kReloadTimeout), context.interrupted);
+  const auto reply = line ? fleet::parse_answer(*line) : line;
+  return reply ? Status() : with_context(reply.error(), "the cluster file has the new address, but the site has not reloaded it");
+}
+
 Status invite_machine(const Context& context, const FleetArguments& arguments) {
   const auto folder = site::folder_of(arguments.file);
   if (!folder)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("{} is no site of `tideline watch --site`; for other fleets see docs/operate/certificates.md",
                              printable(arguments.file, 400))};
-  TIDELINE_TRY(const site::Invited invited, site::invite(*folder, arguments.invitation));
+  TIDELINE_TRY(const site::Invited invited, site::invite(*folder, arguments.invitation, context.interrupted));
+  if (invited.has_moved) TIDELINE_CHECK_OK(reload_moved(context, *folder, arguments.file));
   if (context.output == Output::kJson)
     fmt::print("{}\n", nlohmann::json{{"name", invited.name},
                                       {"command", invited.command},
                                       {"token", invited.token.empty() ? nlohmann::json() : nlohmann::json(invited.token)}}
                            .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  else if (invited.has_moved)
+    fmt::print("Node '{}' has proven its identity at the new address, and the cluster file now has that.\n", invited.name);
   else if (invited.token.empty())
     fmt::print(
         "Copy the folder {} to the new machine over a private channel, and run there:\n\n  {}\n\nIts certificate lasts a year.\n",
@@ -55,10 +75,16 @@ Status invite_machine(const Context& context, const FleetArguments& arguments) {
   else
     fmt::print("On the new machine, run:\n\n  {}\n\nand paste this token, which works once, within an hour:\n\n  {}\n\n",
                invited.command, invited.token);
-  print_note(context, site::is_running(*folder)
-                          ? fmt::format("the site adds node '{}' as soon as that responds; `tideline doctor {}` checks it",
-                                        invited.name, printable(*folder, 400))
-                          : "start the site too: tideline watch --site " + printable(*folder, 400));
+  if (!site::is_running(*folder))
+    print_note(context, "start the site too: tideline watch --site " + printable(*folder, 400));
+  else if (!invited.is_member)
+    print_note(context, fmt::format("the site adds node '{}' as soon as that responds; `tideline doctor {}` checks it",
+                                    invited.name, printable(*folder, 400)));
+  if (invited.is_member && !invited.token.empty())
+    print_note(context,
+               fmt::format("'{}' is already a member. If only this machine's address has changed, nothing needs to be run "
+                           "there: running nodes follow it",
+                           invited.name));
   return {};
 }
 
@@ -134,7 +160,8 @@ void add_fleet_command(CLI::App& app, Context& context) {
                    "This machine's address, where nodes join and renew their certificates from now on (default port: 7410)")
       ->type_name("HOST[:PORT]");
   invite_command
-      ->add_option("--address", invitation.address, "The new node's address (default: the host that it joins from, port 7411)")
+      ->add_option("--address", invitation.address,
+                   "The node's address (default: the host that it joins from, port 7411); another one for a member moves it")
       ->type_name("[HOST][:PORT]");
   invite_command
       ->add_option("--out", invitation.out, "For a machine that cannot reach this one: write its trust folder instead of a token")

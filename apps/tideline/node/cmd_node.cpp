@@ -20,6 +20,7 @@
 #include "core/platform/host.h"
 #include "core/platform/memory_ceiling.h"
 #include "models/engine/devices.h"
+#include "net/authority/caller_watch.h"
 #include "net/authority/folder.h"
 #include "net/authority/join.h"
 #include "net/transport/shaped/adjustable.h"
@@ -323,7 +324,8 @@ Status run_node(NodeArguments options, Context& context) {
   node_options.streams = cameras.get();
   streams::VideoDecoders video(pictures ? &*pictures : nullptr);
   node_options.video = &video;
-  TIDELINE_TRY(const auto node, NodeServer::start(node_options, *tcp, onward ? *onward : *tcp, *engine));
+  const auto listening = authority::watch_callers(*tcp, context.credentials);
+  TIDELINE_TRY(const auto node, NodeServer::start(node_options, *listening, onward ? *onward : *tcp, *engine));
 
   const auto collect_metrics = [&](metrics::Exposition& out) {
     node->add_metrics(out);

@@ -220,6 +220,36 @@ void check_unused_nodes(const std::string& file, const fleet::Fleet& fleet, Repo
                                            invited.address.port)});
 }
 
+// Names the command that repairs a changed address of this machine or of a member.
+void check_addresses(const std::string& file, const Cluster& cluster, Report& report) {
+  const auto folder = site::folder_of(file);
+  if (!folder || !site::has(*folder, site::kAuthorityFolder)) return;
+  const auto settings = site::read_settings(*folder);
+  if (!settings || settings->own_node.empty()) return;
+  const std::string invite = "tideline fleet invite " + shell_word(*folder);
+  std::string any_member;
+  for (std::size_t i = 0; i < cluster.nodes.size(); ++i) {
+    const Node& node = cluster.nodes[i];
+    if (node.name == settings->own_node) continue;
+    any_member = " " + node.name;
+    // After a change by DHCP, another node may have the address.
+    const std::optional<Error>& error = report.survey.nodes.at(i).direct_error;
+    const bool is_taken = error && error->reason == ErrorReason::kWrongCertificate;
+    for (Finding& finding : report.findings)
+      if (finding.subject == node.name &&
+          (finding.severity == Severity::kUnreachable || (is_taken && is_error(finding.severity))))
+        finding.fix += fmt::format(". If its address has changed, run `{} {} --address NEW_ADDRESS`", invite, node.name);
+  }
+  const auto issuer = site::issuer_address(*folder);
+  if (!issuer || !*issuer || site::check_issuer_host(**issuer)) return;
+  report.findings.push_back(
+      {Severity::kFailed, Check::kCertificate, std::string(kThisMachine),
+       fmt::format("cannot listen at {}, so nodes cannot join, renew their certificates or fetch revocations",
+                   to_string(**issuer)),
+       fmt::format("run `{}{} --listen NEW_ADDRESS:{}` with this machine's address (`hostname -I` shows it)", invite, any_member,
+                   (*issuer)->port)});
+}
+
 // Release 1.0.0 revoked nothing when an invitation's file was deleted, and no release does when a node leaves the cluster file.
 void check_unused_certificates(const std::string& file, const Cluster& cluster, Report& report) {
   const auto folder = site::folder_of(file);
@@ -267,6 +297,7 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
   for (Probe& probe : probes)
     if (!probe.finding.message.empty()) report.findings.push_back(std::move(probe.finding));
   if (status.is_object()) check_running(status, report);
+  check_addresses(file, fleet.cluster, report);
   check_unused_nodes(file, fleet, report);
   check_unused_certificates(file, fleet.cluster, report);
   std::ranges::stable_sort(report.findings, std::greater(), &Finding::severity);

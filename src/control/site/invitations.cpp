@@ -7,6 +7,7 @@
 
 #include "control/site/host.h"
 #include "control/site/invitation_ledger.h"
+#include "control/site/members.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
@@ -15,6 +16,7 @@
 #include "core/platform/private_file.h"
 #include "net/authority/authority.h"
 #include "net/transport/transport.h"
+#include "net/trust/credentials.h"
 
 namespace tideline::site {
 namespace {
@@ -70,18 +72,17 @@ Status check_can_invite(const std::string& folder, const Cluster& cluster, const
 }
 
 Result<Address> node_address(const Cluster& cluster, const std::string& name, const std::string& given, bool is_local) {
-  if (const std::size_t known = node_index(cluster, name); known < cluster.nodes.size()) {
-    const Address present{cluster.nodes[known].host, cluster.nodes[known].port};
-    if (given.empty() || given == present.host || given == to_string(present)) return present;
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the cluster file has '{}' at {}: edit it there, or choose another name", name, to_string(present))};
-  }
+  const std::size_t known = node_index(cluster, name);
+  const Node* const member = known < cluster.nodes.size() ? &cluster.nodes[known] : nullptr;
+  if (member != nullptr && (given.empty() || given == member->host)) return Address{member->host, member->port};
   // Nodes of one machine need different ports.
-  auto address = with_default_port(given, static_cast<std::uint16_t>(kNodePort + (is_local ? cluster.nodes.size() : 0)));
+  const auto free_port = static_cast<std::uint16_t>(kNodePort + (is_local ? cluster.nodes.size() : 0));
+  auto address = with_default_port(given, member != nullptr ? member->port : free_port);
   if (!address) return with_context(address.error(), "--address");
+  if (member != nullptr && address->host.empty()) address->host = member->host;
   if (address->port == 0) return Error{ErrorCode::kInvalidArgument, "--address: expected a port other than 0"};
   for (const Node& node : cluster.nodes)
-    if (Address{node.host, node.port} == *address)
+    if (&node != member && Address{node.host, node.port} == *address)
       return Error{ErrorCode::kInvalidArgument, fmt::format("--address: node '{}' has that address", node.name)};
   return address;
 }
@@ -98,6 +99,17 @@ std::string node_command(const Address& node, const std::optional<Address>& issu
                      word(to_string(Address{is_any ? host_name() : issuer->host, issuer->port})));
 }
 
+Status move_invited(const std::string& folder, const std::string& cluster_file, const Node& member, const Address& address,
+                    const CancelToken& cancel) {
+  TIDELINE_TRY(const auto credentials, trust::Credentials::open(path_in(folder, kCoordinatorTrust)));
+  const Status moved = move_member(credentials, cluster_file, member.name, address, cancel);
+  if (moved || cancel.cancelled()) return moved;
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the cluster file has '{}' at {}, and it cannot be moved to {} ({}): start it at that address, edit "
+                           "the file, or choose another name",
+                           member.name, to_string(Address{member.host, member.port}), to_string(address), moved.error().message)};
+}
+
 void remove_invitation(const std::string& folder, const std::string& name) {
   std::error_code ignored;
   std::filesystem::remove(path_in(path_in(folder, kInvitedFolder), name + ".txt"), ignored);
@@ -105,7 +117,7 @@ void remove_invitation(const std::string& folder, const std::string& name) {
 
 }  // namespace
 
-Result<Invited> invite(const std::string& folder, const InviteRequest& request) {
+Result<Invited> invite(const std::string& folder, const InviteRequest& request, const CancelToken& cancel) {
   TIDELINE_TRY(const Settings settings, read_settings(folder));
   TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(path_in(folder, kFleetFile)));
   const Cluster& cluster = fleet.cluster;
@@ -115,6 +127,20 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request) 
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("'{}' cannot name the new node: expected {}, other than {} and coordinator", printable(name),
                              kNameRule, settings.own_node)};
+  const std::size_t index = node_index(cluster, name);
+  const bool is_member = index < cluster.nodes.size();
+  if (is_member) {
+    const Node& member = cluster.nodes[index];
+    TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, false));
+    if (address != Address{member.host, member.port}) {
+      if (!request.listen.empty() || !request.out.empty())
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("the cluster file has '{}' at {}: move it with --address alone, or choose another name", name,
+                                 to_string(Address{member.host, member.port}))};
+      TIDELINE_CHECK_OK(move_invited(folder, fleet.cluster_file, member, address, cancel));
+      return Invited{.name = name, .command = {}, .token = {}, .is_member = true, .has_moved = true};
+    }
+  }
   std::optional<Address> issuer;
   if (request.out.empty()) {
     TIDELINE_TRY(issuer, choose_issuer(folder, request.listen));
@@ -125,7 +151,7 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request) 
 
   TIDELINE_CHECK_OK(create_trust(folder, settings.own_node));
   TIDELINE_TRY(const auto authority, authority::Authority::open(path_in(folder, kAuthorityFolder)));
-  Invited invited{.name = name, .command = node_command(address, issuer, request.out), .token = {}};
+  Invited invited{.name = name, .command = node_command(address, issuer, request.out), .token = {}, .is_member = is_member};
   const authority::Subject subject{name, trust::Role::kNode};
   // The new file must not revive an earlier invitation of this name.
   TIDELINE_CHECK_OK(revoke_withdrawn(folder, fleet.cluster_file));
@@ -140,7 +166,7 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request) 
   }
   TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
   if (issuer) TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
-  if (node_index(cluster, name) < cluster.nodes.size()) return invited;
+  if (is_member) return invited;
   TIDELINE_CHECK_OK(bind_to_invitation(folder, name, credential));
   TIDELINE_CHECK_OK(store_invitation(folder, {name, address}));
   return invited;
@@ -200,6 +226,13 @@ std::filesystem::file_time_type invitations_revision(const std::string& folder) 
 
 Result<std::optional<Address>> issuer_address(const std::string& folder) {
   return authority::read_issuer(path_in(folder, kTrustFolder));
+}
+
+Status check_issuer_host(const Address& issuer) {
+  const auto transport = make_tcp_transport({});
+  // The site itself may hold the port.
+  TIDELINE_CHECK_OK(transport->listen({issuer.host, 0}));
+  return {};
 }
 
 }  // namespace tideline::site

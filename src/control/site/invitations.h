@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/base/address.h"
+#include "core/base/cancel.h"
 #include "core/base/result.h"
 
 namespace tideline::site {
@@ -26,11 +27,14 @@ struct InviteRequest {
 
 struct Invited {
   std::string name;
-  std::string command;  // to run on the new machine
-  std::string token;    // empty with InviteRequest::out
+  std::string command;  // to run on the new machine; empty after a move
+  std::string token;    // empty with InviteRequest::out, and after a move
+  bool is_member = false;
+  bool has_moved = false;  // the cluster file has the member's new address; a running site needs a reload
 };
 
-Result<Invited> invite(const std::string& folder, const InviteRequest& request);
+// Another address for a member moves it (members.h); kInvalidArgument if it does not respond there.
+Result<Invited> invite(const std::string& folder, const InviteRequest& request, const CancelToken& cancel);
 
 // Without those whose token has expired unused.
 std::vector<Invitation> pending_invitations(const std::string& folder);
@@ -45,5 +49,7 @@ Status revoke_withdrawn(const std::string& folder, const std::string& cluster_fi
 std::filesystem::file_time_type invitations_revision(const std::string& folder);
 // Where the site's issuer listens; nothing before the first invitation with a token.
 Result<std::optional<Address>> issuer_address(const std::string& folder);
+// Fails if this machine cannot listen at the host of that address, as after a change of its own.
+Status check_issuer_host(const Address& issuer);
 
 }  // namespace tideline::site

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/site/members.h"
 #include "control/site/yaml_lists.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -21,6 +22,10 @@ namespace tideline::site {
 namespace {
 
 constexpr std::chrono::seconds kReceptionPeriod{1};
+// A starting node contacts the issuer before it listens, so a failed check of its address is retried for this long.
+constexpr std::chrono::minutes kSightingRetryTime{2};
+// A node behind NAT always connects from another address, and each check costs it a handshake.
+constexpr std::chrono::minutes kSightingRecheckPeriod{30};
 // The file states what plans can rely on, and this is one measurement.
 constexpr double kReliableShare = 0.8;
 // Above 1 Gbit/s a measurement mostly shows how busy the processors are.
@@ -69,6 +74,43 @@ void Reception::poll() {
     if (!invitation.address.host.empty())
       attempt(fmt::format("still waiting to add node '{}' at {}", invitation.name, to_string(invitation.address)),
               [&] { return admit(invitation); });
+  follow_members();
+}
+
+void Reception::see(const trust::Identity& holder, const std::string& peer) {
+  const auto from = parse_address(peer);
+  if (!from || holder.role != trust::Role::kNode) return;
+  const SteadyTime now = std::chrono::steady_clock::now();
+  const MutexLock lock(sightings_mutex_);
+  Sighting& last = sightings_[holder.name];
+  if (last.host != from->host || now - last.since >= kSightingRecheckPeriod) last = {.host = from->host, .since = now};
+}
+
+void Reception::follow_members() {
+  std::map<std::string, Sighting> sightings;
+  {
+    const MutexLock lock(sightings_mutex_);
+    sightings = sightings_;
+  }
+  for (const auto& entry : sightings) {
+    const std::string& name = entry.first;
+    const Sighting& seen = entry.second;
+    if (seen.is_checked) continue;
+    const std::string activity = fmt::format("node '{}' does not respond at its address, and cannot be moved", name);
+    if (std::chrono::steady_clock::now() - seen.since > kSightingRetryTime) {
+      // Its next contact starts another check.
+      const MutexLock lock(sightings_mutex_);
+      if (sightings_[name].since == seen.since) sightings_.erase(name);
+      continue;
+    }
+    attempt(activity, [&]() -> Status {
+      TIDELINE_TRY(const bool has_moved, follow_member(host_.credentials(), cluster_file_, name, seen.host, stop_));
+      if (has_moved) has_changed_ = true;
+      const MutexLock lock(sightings_mutex_);
+      if (Sighting& last = sightings_[name]; last.since == seen.since) last.is_checked = true;
+      return {};
+    });
+  }
 }
 
 void Reception::attempt(const std::string& activity, const std::function<Status()>& work) {
@@ -102,10 +144,11 @@ Status Reception::follow_issuer_address() {
   TIDELINE_TRY(auto authority, authority::Authority::open(path_in(folder_, kAuthorityFolder)));
   auto next = std::make_unique<RunningIssuer>();
   next->address = *address;
-  const auto on_join = [this](const trust::Identity& joined, const std::string& peer) {
-    record_host(folder_, joined.name, peer);
-  };
-  TIDELINE_TRY(next->issuer, authority::Issuer::listen(std::move(authority), *address, on_join));
+  const authority::IssuerHooks hooks{
+      .on_join = [this](const trust::Identity& joined, const std::string& peer) { record_host(folder_, joined.name, peer); },
+      .on_refresh = [this](const trust::Identity& holder, const std::string& peer) { see(holder, peer); },
+      .check_member = [this](const trust::Identity& holder) { return check_member(cluster_file_, holder); }};
+  TIDELINE_TRY(next->issuer, authority::Issuer::listen(std::move(authority), *address, hooks));
   if (!next->pool.post([running = next.get()] { running->issuer->run(running->stop); }))
     return Error{ErrorCode::kOverloaded, "cannot start a thread"};
   issuer_ = std::move(next);

@@ -1,5 +1,6 @@
 // Reception: the coordinator's side of invitations.h. It runs the site's issuer. When an invited node responds, it measures the
-// link to it and adds both to the cluster file. Works on threads of its own; failures are logged and retried. Thread-safe.
+// link to it and adds both to the cluster file. It also follows members whose address has changed (members.h). Works on threads
+// of its own; failures are logged and retried. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -10,7 +11,9 @@
 #include "control/site/host.h"
 #include "control/site/invitations.h"
 #include "core/base/backoff.h"
+#include "core/base/mutex.h"
 #include "core/platform/thread_pool.h"
+#include "net/trust/identity.h"
 
 namespace tideline::site {
 
@@ -22,7 +25,7 @@ class Reception {
   Reception(const Reception&) = delete;
   Reception& operator=(const Reception&) = delete;
 
-  // Whether it has added a node since the last call. The fleet then needs a reload.
+  // Whether it has added or moved a node since the last call. The fleet then needs a reload.
   bool take_change() { return has_changed_.exchange(false); }
 
  private:
@@ -32,7 +35,15 @@ class Reception {
     SteadyTime at = {};
     std::string logged = {};
   };
+  // A node has contacted the issuer from `host`.
+  struct Sighting {
+    std::string host;
+    SteadyTime since = {};
+    bool is_checked = false;
+  };
   void poll();
+  void see(const trust::Identity& holder, const std::string& peer);
+  void follow_members();
   void attempt(const std::string& activity, const std::function<Status()>& work);
   Status follow_withdrawals();
   Status follow_issuer_address();
@@ -43,6 +54,8 @@ class Reception {
   const std::string cluster_file_;
   const CancelToken stop_;
   std::atomic<bool> has_changed_ = false;
+  Mutex sightings_mutex_;
+  std::map<std::string, Sighting> sightings_ TIDELINE_GUARDED_BY(sightings_mutex_);  // by the node's name
   // Of the pool's thread:
   std::unique_ptr<RunningIssuer> issuer_;
   std::optional<std::filesystem::file_time_type> followed_revision_;

@@ -68,6 +68,15 @@ Status wait_past_revocation(Ledger& ledger, const std::string& name) {
   return {};
 }
 
+// Too early for a certificate that the end of the root has shortened.
+WallTime issue_time(const CertificateRecord& record) { return record.identity.not_after - record.grant.lifetime; }
+
+// Whether `next` is the reply to an earlier request to renew `held` after its expiry, and is still valid.
+bool is_late_renewal_of(const CertificateRecord& next, const CertificateRecord& held) {
+  return next.key_id == held.key_id && next.identity.role == held.identity.role && !next.revoked &&
+         issue_time(next) >= held.identity.not_after && trust::wall_now() < next.identity.not_after;
+}
+
 Result<std::vector<Revocation>> unknown_to(Ledger& ledger, std::vector<Revocation> listed) {
   TIDELINE_TRY(const auto recorded, ledger.revocations(std::numeric_limits<int>::max()));
   std::map<std::string, WallTime> times;
@@ -321,6 +330,38 @@ Result<CertificateRecord> Authority::renew(const std::string& serial) const {
   const trust::Key key(X509_get_pubkey(certificates.front().get()));
   if (!key) return Error{ErrorCode::kCorrupt, "[trust] a certificate in the ledger has no key: " + trust::openssl_reason()};
   return sign(ledger, held.grant, *key);
+}
+
+Result<std::optional<CertificateRecord>> Authority::renew_late(const LateRenewal& request,
+                                                               const MemberCheck& check_member) const {
+  const auto key = key_of_signing_request(request.signing_request);
+  if (!key) return Error{ErrorCode::kUnauthenticated, key.error().message};
+  TIDELINE_TRY(const std::string id, key_id(**key));
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  TIDELINE_CHECK_OK(adopt_listed(ledger));
+  TIDELINE_TRY(const auto found, ledger.certificates(Ledger::By::kSerial, request.serial));
+  // One message for both, so that a sender without the key learns nothing about the ledger.
+  if (found.empty() || found.front().key_id != id)
+    return not_accepted("the authority's ledger has no such certificate with this key; join again with a new token");
+  const CertificateRecord& held = found.front();
+  const trust::Identity& holder = held.identity;
+  const WallTime now = trust::wall_now();
+  if (now < holder.not_after) return std::optional<CertificateRecord>();
+  const auto refuse = [&](std::string_view why) {
+    return not_accepted(fmt::format("the certificate of '{}' expired on {} and {}; join again with a new token", holder.name,
+                                    trust::format_time(holder.not_after), why));
+  };
+  TIDELINE_TRY(const auto name_revoked, ledger.revocation_time(trust::name_serial(holder.name)));
+  if (held.revoked || (name_revoked && *name_revoked >= issue_time(held))) return refuse("was revoked");
+  if (now > holder.not_after + kLateRenewalPeriod)
+    return refuse(fmt::format("could be renewed for only {} days after that", kLateRenewalPeriod / kDay));
+  TIDELINE_TRY(const auto successors, ledger.certificates(Ledger::By::kSuccessorOf, holder.serial));
+  if (successors.size() > 1 || (successors.size() == 1 && !is_late_renewal_of(successors.front(), held)))
+    return refuse("has been replaced by a newer one");
+  if (check_member) TIDELINE_CHECK_OK(check_member(holder));
+  if (!successors.empty()) return std::optional(successors.front());
+  TIDELINE_TRY(CertificateRecord renewed, sign(ledger, held.grant, **key));
+  return std::optional(std::move(renewed));
 }
 
 Result<std::string> Authority::refresh_issuer_folder() const {

@@ -9,6 +9,7 @@
 //   TIDELINE_TRY(const auto identity, authority.issue({{"gateway", trust::Role::kNode}, kRenewedLifetime}, "gateway-trust"));
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -21,7 +22,9 @@
 namespace tideline::authority {
 
 inline constexpr Seconds kDay = std::chrono::hours(24);
-// Defaults. A host that renews may be switched off for a third of its lifetime.
+// How long after its expiry a certificate can still be renewed: a season, for a machine that is switched off over the winter.
+inline constexpr Seconds kLateRenewalPeriod = 90 * kDay;
+// Defaults.
 inline constexpr Seconds kRenewedLifetime = 90 * kDay;
 inline constexpr Seconds kManualLifetime = 365 * kDay;
 inline constexpr Seconds kRootLifetime = 20 * 365 * kDay;
@@ -41,6 +44,14 @@ struct Application {
   std::string name = {};
   std::optional<trust::Role> role = {};
 };
+
+// A request to renew a certificate that has expired, and so cannot be presented in a handshake.
+struct LateRenewal {
+  std::string serial;
+  std::string signing_request;  // PEM; it proves that the sender has the certificate's key
+};
+// Whether the holder of a certificate still belongs to the site. An error, usually kUnauthenticated, refuses it.
+using MemberCheck = std::function<Status(const trust::Identity& holder)>;
 
 class Authority {
  public:
@@ -71,6 +82,10 @@ class Authority {
   // The latest certificate with the key of this one; a new one if that is due. kUnauthenticated if this one is unknown, expired
   // or revoked. REQUIRES: the requester has proven that it holds the certificate.
   Result<CertificateRecord> renew(const std::string& serial) const;
+  // A new certificate with the same key, name and role; the same one again while it is valid, in case a reply was lost. Nothing
+  // if the certificate has not expired. kUnauthenticated unless it is in the ledger, has the request's key, is not revoked, is
+  // the newest of its name, expired within kLateRenewalPeriod, and passes `check_member`, which may be null.
+  Result<std::optional<CertificateRecord>> renew_late(const LateRenewal& request, const MemberCheck& check_member) const;
   // The issuer's trust folder, whose certificate is created or renewed if needed.
   Result<std::string> refresh_issuer_folder() const;
 

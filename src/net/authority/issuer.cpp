@@ -29,13 +29,13 @@ Result<bool> has_lost_entries(const std::string& pem, const std::string& earlier
 
 }  // namespace
 
-Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Address& address, OnJoin on_join) {
+Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Address& address, IssuerHooks hooks) {
   // A `revoke` may have ended between the ledger and the list.
   TIDELINE_CHECK_OK(authority.publish_revocations());
   TIDELINE_TRY(const std::string folder, authority.refresh_issuer_folder());
   TIDELINE_TRY(auto credentials, trust::Credentials::open(folder));
   std::unique_ptr<Issuer> issuer(new Issuer(std::move(authority)));
-  issuer->on_join_ = std::move(on_join);
+  issuer->hooks_ = std::move(hooks);
   TIDELINE_CHECK_OK(issuer->revocations_after(0));
   issuer->transport_ = make_tls_transport(std::move(credentials), {.anonymous_clients = true});
   TIDELINE_TRY(issuer->listener_, issuer->transport_->listen(address));
@@ -114,6 +114,8 @@ Reply Issuer::respond(const Request& request, const Connection& connection) {
 // Our clock decides when a renewal is due, because the client may have none.
 Result<std::string> Issuer::certificate_for(const Request& request, const Connection& connection) {
   const trust::Identity* peer = connection.identity();
+  if (peer == nullptr && request.late_renewal) return renew_late(*request.late_renewal, connection);
+  if (peer != nullptr && !request.join && hooks_.on_refresh) hooks_.on_refresh(*peer, connection.peer());
   if (!request.join && (peer == nullptr || trust::wall_now() < renewal_time(*peer))) return std::string();
   TIDELINE_TRY(const CertificateRecord record, request.join ? authority_.redeem(*request.join) : authority_.renew(peer->serial));
   const trust::Identity& issued = record.identity;
@@ -121,8 +123,18 @@ Result<std::string> Issuer::certificate_for(const Request& request, const Connec
   log(LogLevel::kInfo,
       fmt::format("{} '{}' {} from {}: serial {}, valid until {}", to_string(issued.role), issued.name,
                   request.join ? "joined" : "renewed", connection.peer(), issued.serial, trust::format_time(issued.not_after)));
-  if (request.join && on_join_) on_join_(issued, connection.peer());
+  if (request.join && hooks_.on_join) hooks_.on_join(issued, connection.peer());
   return record.pem;
+}
+
+Result<std::string> Issuer::renew_late(const LateRenewal& request, const Connection& connection) {
+  TIDELINE_TRY(const std::optional<CertificateRecord> record, authority_.renew_late(request, hooks_.check_member));
+  if (!record) return std::string();
+  const trust::Identity& issued = record->identity;
+  log(LogLevel::kWarning,
+      fmt::format("{} '{}' renewed its expired certificate {} from {}: serial {}, valid until {}", to_string(issued.role),
+                  issued.name, request.serial, connection.peer(), issued.serial, trust::format_time(issued.not_after)));
+  return record->pem;
 }
 
 Result<std::string> Issuer::revocations_after(std::int64_t number) {

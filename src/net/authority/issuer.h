@@ -14,11 +14,18 @@
 
 namespace tideline::authority {
 
+// What a site adds to its issuer. Each may be null, and is called on any thread, before the host gets its reply.
+struct IssuerHooks {
+  // `peer`: the HOST:PORT that the host has connected from.
+  using OnHost = std::function<void(const trust::Identity& host, const std::string& peer)>;
+  OnHost on_join = nullptr;
+  OnHost on_refresh = nullptr;         // only for a host that has presented a valid certificate
+  MemberCheck check_member = nullptr;  // before a late renewal
+};
+
 class Issuer {
  public:
-  // Called on any thread, before the host gets its certificate. `peer`: the HOST:PORT that it has connected from.
-  using OnJoin = std::function<void(const trust::Identity& joined, const std::string& peer)>;
-  static Result<std::unique_ptr<Issuer>> listen(Authority authority, const Address& address, OnJoin on_join = {});
+  static Result<std::unique_ptr<Issuer>> listen(Authority authority, const Address& address, IssuerHooks hooks = {});
 
   Address address() const { return listener_->address(); }
   // Serves until `stop`. Call once.
@@ -33,10 +40,11 @@ class Issuer {
   void serve(Connection& connection);
   Reply respond(const Request& request, const Connection& connection);
   Result<std::string> certificate_for(const Request& request, const Connection& connection);
+  Result<std::string> renew_late(const LateRenewal& request, const Connection& connection);
   Result<std::string> revocations_after(std::int64_t number);
 
   const Authority authority_;
-  OnJoin on_join_;
+  IssuerHooks hooks_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<Listener> listener_;
   std::array<std::deque<std::weak_ptr<Connection>>, 2> clients_;  // of run()'s thread; the oldest first

@@ -14,7 +14,7 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "net/authority/folder_holder.h"
-#include "net/authority/protocol.h"
+#include "net/authority/renewal.h"
 
 namespace tideline::authority {
 namespace {
@@ -51,16 +51,17 @@ Result<trust::Key> pending_key(const std::string& folder, const Token& token) {
   return key;
 }
 
-Result<Reply> apply(const JoinOptions& options, const Token& token, EVP_PKEY& key, SteadyTime until, const CancelToken& cancel) {
-  TIDELINE_TRY(const auto credentials, trust::Credentials::pinned(token.authority));
-  TIDELINE_TRY(std::string signing_request, make_signing_request(key));
-  const Request request{.join = Application{token.secret, std::move(signing_request), options.name, options.role}};
+Result<Reply> apply(const Address& issuer, const Sha256& root, const Request& request, SteadyTime until,
+                    const CancelToken& cancel) {
+  TIDELINE_TRY(const auto credentials, trust::Credentials::pinned(root));
+  const std::string failure =
+      fmt::format("cannot {} at {}", request.join ? "join" : "renew the expired certificate", to_string(issuer));
   Backoff backoff(std::chrono::milliseconds(250), Seconds(15));
   LogLimit retries;
   for (;;) {
-    auto reply = ask_issuer(credentials, options.issuer, request, cancel);
+    auto reply = ask_issuer(credentials, issuer, request, cancel);
     if (reply && !reply->error) return reply;
-    const Error error = with_context(reply ? *reply->error : reply.error(), "cannot join at " + to_string(options.issuer));
+    const Error error = with_context(reply ? *reply->error : reply.error(), failure);
     const SteadyTime now = std::chrono::steady_clock::now();
     if (!cancel.cancelled()) {
       if (!is_temporary(error) || now >= until) return error;
@@ -81,7 +82,9 @@ Result<trust::Identity> obtain(const JoinOptions& options, const Token& token, S
     expected.role = holder->role;
   }
   TIDELINE_TRY(const trust::Key key, pending_key(options.folder, token));
-  TIDELINE_TRY(const Reply reply, apply(expected, token, *key, until, cancel));
+  TIDELINE_TRY(std::string signing_request, make_signing_request(*key));
+  const Request request{.join = Application{token.secret, std::move(signing_request), expected.name, expected.role}};
+  TIDELINE_TRY(const Reply reply, apply(options.issuer, token.authority, request, until, cancel));
   const auto roots = trust::parse_certificates(reply.authority);
   const auto chain = trust::parse_certificates(reply.certificate);
   if (!roots || roots->size() != 1 || trust::fingerprint(*roots->front()) != token.authority || !chain ||
@@ -103,6 +106,31 @@ Result<trust::Identity> keep(const JoinOptions& options, trust::Identity identit
   TIDELINE_TRY(const FolderLock lock, FolderLock::take(options.folder));
   TIDELINE_CHECK_OK(write_issuer(options.folder, options.issuer));
   return identity;
+}
+
+bool has_expired(const std::string& folder) {
+  const auto credentials = trust::Credentials::open(folder);
+  return credentials && trust::wall_now() >= (*credentials)->identity().not_after;
+}
+
+Result<trust::Identity> renew_expired(const JoinOptions& options, const CancelToken& cancel) {
+  TIDELINE_TRY(const auto holder, trust::Credentials::open(options.folder));
+  const trust::Identity expired = holder->identity();
+  TIDELINE_CHECK_OK(
+      check_holder(options.folder, options.name.empty() ? expired.name : options.name, options.role.value_or(expired.role)));
+  TIDELINE_TRY(const trust::Certificate root, own_root(*holder));
+  TIDELINE_TRY(const Request request, late_renewal_request(*holder, *root));
+  TIDELINE_TRY(const Reply reply,
+               apply(options.issuer, trust::fingerprint(*root), request, deadline_in(options.patience), cancel));
+  // There is none if this host's clock is ahead, or if the issuer's release has no late renewals.
+  if (!reply.certificate.empty()) {
+    TIDELINE_CHECK_OK(apply_renewal(*holder, *root, reply.certificate));
+    TIDELINE_CHECK_OK(store_certificate(options.folder, reply.certificate));
+  }
+  if (const Status valid = holder->check(); !valid)
+    return Error{ErrorCode::kUnauthenticated,
+                 valid.error().message + ". If the clock is right, create a new token with `tideline trust token` to join again"};
+  return keep(options, holder->identity());
 }
 
 // One line, so that a pasted token needs no end of input. kNotFound for an empty one.
@@ -129,13 +157,18 @@ Result<Token> read_token_from_input(bool is_optional, const CancelToken& cancel)
 Result<trust::Identity> join(const JoinOptions& options, const CancelToken& cancel) {
   const auto held = valid_identity(options.folder);
   const bool may_keep = held && options.keeps_valid_certificate;
-  const auto token = options.token_file == "-" ? read_token_from_input(may_keep, cancel) : read_token(options.token_file);
+  const bool is_expired = !held && has_expired(options.folder);
+  const bool may_renew = is_expired && options.keeps_valid_certificate;
+  const auto token =
+      options.token_file == "-" ? read_token_from_input(may_keep || may_renew, cancel) : read_token(options.token_file);
   if (token && has_joined_with(options.folder, *token)) {
     if (held) return keep(options, *held);
+    if (is_expired) return renew_expired(options, cancel);
     return Error{ErrorCode::kUnauthenticated,
                  fmt::format("{}. The token in '{}' was already used: create a new one with `tideline trust token` to join again",
                              held.error().message, printable(options.token_file, 400))};
   }
+  if (!token && may_renew && token.error().code == ErrorCode::kNotFound) return renew_expired(options, cancel);
   if (!token && !may_keep) return token.error();
   if (!token && token.error().code == ErrorCode::kNotFound) return keep(options, *held);
 
@@ -147,7 +180,10 @@ Result<trust::Identity> join(const JoinOptions& options, const CancelToken& canc
     return keep(options, *held);
   }
   // Another process may have joined with this folder and token meanwhile.
-  return has_joined_with(options.folder, *token) ? valid_identity(options.folder) : joined;
+  if (has_joined_with(options.folder, *token)) return valid_identity(options.folder);
+  if (!may_renew) return joined;
+  log(LogLevel::kWarning, joined.error().message + "; renewing the present certificate instead");
+  return renew_expired(options, cancel);
 }
 
 }  // namespace tideline::authority

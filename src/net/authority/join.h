@@ -22,11 +22,12 @@ struct JoinOptions {
   // How long an unreachable issuer is retried.
   std::chrono::nanoseconds patience = std::chrono::nanoseconds::max();
   // For a daemon, which must start whenever it can: if the folder has a valid certificate, a missing token file is no error, and
-  // a new token is tried once.
+  // a new token is tried once. An expired certificate is renewed if there is no token that works.
   bool keeps_valid_certificate = false;
 };
 
 // Returns the folder's identity. If it has a valid certificate from this token, only the issuer's address is updated.
+// If that certificate has expired, it is renewed (Authority::renew_late).
 // kUnauthenticated or kPermissionDenied for a refused token or a wrong server, kCancelled, or the last error of the connection.
 Result<trust::Identity> join(const JoinOptions& options, const CancelToken& cancel);
 

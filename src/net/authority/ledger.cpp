@@ -51,6 +51,10 @@ const char* condition_of(Ledger::By by) {
     case Ledger::By::kSerial: return "serial = ?1";
     case Ledger::By::kName: return "name = ?1";
     case Ledger::By::kKey: return "key_id = ?1";
+    // Rows are never deleted, so their ids are in the order of issue, whatever the clock said.
+    case Ledger::By::kSuccessorOf:
+      return "name = (SELECT name FROM certificates WHERE serial = ?1) AND "
+             "rowid > (SELECT rowid FROM certificates WHERE serial = ?1)";
     case Ledger::By::kAll: break;
   }
   return "?1 IS NOT NULL";

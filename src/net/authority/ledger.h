@@ -54,7 +54,8 @@ class Ledger {
   Ledger(Ledger&&) noexcept;
   ~Ledger();
 
-  enum class By { kAll, kSerial, kName, kKey };
+  // kSuccessorOf takes a serial number, and selects the certificates that were issued to its name after it.
+  enum class By { kAll, kSerial, kName, kKey, kSuccessorOf };
   // In the order of their expiry.
   Result<std::vector<CertificateRecord>> certificates(By by, const std::string& value = "");
   // All of them if `hash` is empty.

@@ -26,7 +26,13 @@ Result<Request> request_from(std::string_view body) {
   Request request;
   TIDELINE_TRY(const std::string kind, map.text("request"));
   TIDELINE_TRY(request.revocation_number, map.integer_or("revocation_number", 0, 0, std::numeric_limits<std::int64_t>::max()));
-  if (kind == "refresh") return request;
+  if (kind == "refresh") {
+    if (!map.has("expired_serial")) return request;
+    LateRenewal& late = request.late_renewal.emplace();
+    TIDELINE_TRY(late.serial, map.text("expired_serial"));
+    TIDELINE_TRY(late.signing_request, map.text("csr"));
+    return request;
+  }
   if (kind != "join") return map.error("request", "is unknown");
   Application& join = request.join.emplace();
   TIDELINE_TRY(join.secret, map.text("secret"));
@@ -67,6 +73,9 @@ std::string encode(const Request& request) {
     body["csr"] = join->signing_request;
     if (!join->name.empty()) body["name"] = join->name;
     if (join->role) body["role"] = to_string(*join->role);
+  } else if (const auto& late = request.late_renewal) {
+    body["expired_serial"] = late->serial;
+    body["csr"] = late->signing_request;
   }
   return json_text(body);
 }

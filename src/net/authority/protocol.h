@@ -22,6 +22,8 @@ inline constexpr std::size_t kReplyBytesMax = trust::kPemBytesMax + (std::size_t
 struct Request {
   // Without it, a client with a certificate asks for its renewal.
   std::optional<Application> join = {};
+  // Of a client without a certificate, and not with `join`.
+  std::optional<LateRenewal> late_renewal = {};
   // Of the revocation list that the client has.
   std::int64_t revocation_number = 0;
 };

@@ -1,9 +1,11 @@
 #include "net/authority/renewer.h"
 
+#include <deque>
 #include <filesystem>
 #include <map>
 #include <system_error>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -14,7 +16,7 @@
 #include "core/base/log.h"
 #include "core/base/mutex.h"
 #include "core/base/text.h"
-#include "net/authority/protocol.h"
+#include "net/authority/renewal.h"
 #include "net/trust/policy.h"
 
 namespace tideline::authority {
@@ -28,6 +30,8 @@ constexpr Seconds kWarningPeriod = std::chrono::hours(1);
 constexpr int kQuietFailures = 3;
 // For the first exchange. A short command should not be slow while the issuer is down.
 constexpr Seconds kLongStartWait{5}, kShortStartWait{1};
+// Each is tried as the issuer's host while that does not respond.
+constexpr std::size_t kCallerHostsMax = 4;
 
 milliseconds poll_period(const trust::Identity& identity) {
   return std::clamp(milliseconds(identity.not_after - identity.not_before) / 10, kPollPeriodMin, kPollPeriodMax);
@@ -36,14 +40,6 @@ milliseconds poll_period(const trust::Identity& identity) {
 // Later than other authorities' agents renew, which is usually when a third is left.
 bool is_near_expiry(const trust::Identity& identity) {
   return identity.not_after - trust::wall_now() <= std::min(30 * kDay, (identity.not_after - identity.not_before) / 6);
-}
-
-Result<trust::Certificate> own_root(trust::Credentials& credentials) {
-  trust::Policy::Files files = credentials.policy()->files();
-  for (trust::Certificate& root : files.authorities)
-    if (is_signed_by(*files.chain.front(), *root)) return std::move(root);
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[trust] no root in '{}' has signed its certificate", printable(credentials.folder(), 400))};
 }
 
 class Renewer {
@@ -63,6 +59,13 @@ class Renewer {
   void wait_for_first_round() const {
     if (!first_round_.wait_for(is_node() || is_due() ? kLongStartWait : kShortStartWait) && is_node())
       log(LogLevel::kWarning, fetch_failure(fmt::format("the issuer has not replied within {} s", kLongStartWait.count())));
+  }
+
+  void note_caller(const std::string& host) {
+    const MutexLock lock(callers_mutex_);
+    std::erase(caller_hosts_, host);
+    caller_hosts_.push_front(host);
+    if (caller_hosts_.size() > kCallerHostsMax) caller_hosts_.pop_back();
   }
 
  private:
@@ -101,11 +104,15 @@ class Renewer {
     // For the same reasons this is the folder's number, and not that of the list in force.
     const Request request{.revocation_number = revocation_number(folder, *root)};
     auto reply = ask_issuer(credentials_, *issuer, request, stop_);
+    if (!reply && is_offline(reply.error()))
+      if (auto moved = ask_moved_issuer(*issuer, request)) reply = std::move(*moved);
     Status asked = reply ? Status() : reply.error();
     if (!reply && reply.error().code != ErrorCode::kDeadlineExceeded && !stop_.cancelled()) {
       // The list is public, so a holder whose certificate is refused can still learn why.
       TIDELINE_TRY(auto anonymous, trust::Credentials::pinned(trust::fingerprint(*root)));
-      reply = ask_issuer(std::move(anonymous), *issuer, request, stop_);
+      TIDELINE_TRY(const Request late, late_renewal_request(*credentials_, *root));
+      reply = ask_issuer(std::move(anonymous), *issuer, late, stop_);
+      if (reply && !reply->certificate.empty()) asked = {};
     }
     if (!reply) return asked;
     const Status listed = reply->revoked.empty() ? Status() : apply_list(*root, reply->revoked);
@@ -114,6 +121,31 @@ class Renewer {
     if (!reply->certificate.empty()) TIDELINE_CHECK_OK(apply_certificate(*root, reply->certificate));
     TIDELINE_CHECK_OK(listed);
     return reply->error ? Status(*reply->error) : asked;
+  }
+
+  // A site's coordinator runs its issuer, so after a change of address the issuer is where the callers now come from. A host
+  // name is left to DNS.
+  std::optional<Reply> ask_moved_issuer(const Address& stored, const Request& request) {
+    if (!is_ip_address(stored.host)) return std::nullopt;
+    for (const std::string& host : caller_hosts()) {
+      if (host == stored.host || stop_.cancelled()) continue;
+      const Address moved{host, stored.port};
+      auto reply = ask_issuer(credentials_, moved, request, stop_);
+      if (!reply) continue;
+      const auto lock = FolderLock::take(credentials_->folder());
+      // A folder that cannot be written finds the issuer in this way each time.
+      if (lock) (void)write_issuer(credentials_->folder(), moved);
+      if (std::exchange(moved_issuer_, moved) != moved)
+        log(LogLevel::kWarning, fmt::format("the issuer has moved from {} to {}; if this node has --join, change that too",
+                                            to_string(stored), to_string(moved)));
+      return std::move(*reply);
+    }
+    return std::nullopt;
+  }
+
+  std::deque<std::string> caller_hosts() {
+    const MutexLock lock(callers_mutex_);
+    return caller_hosts_;
   }
 
   Status apply_list(const X509& root, const std::string& pem) {
@@ -127,10 +159,7 @@ class Renewer {
   }
 
   Status apply_certificate(const X509& root, const std::string& pem) {
-    auto chain = trust::parse_certificates(pem);
-    if (!chain || !is_signed_by(*chain->front(), root))
-      return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that our authority has not signed"};
-    TIDELINE_TRY(const bool is_new, credentials_->renew(std::move(*chain)));
+    TIDELINE_TRY(const bool is_new, apply_renewal(*credentials_, root, pem));
     if (!is_new) return {};
     renewed_pem_ = pem;
     if (const Status stored = store_certificate(credentials_->folder(), pem); !stored)
@@ -179,7 +208,16 @@ class Renewer {
   int failures_ = 0;
   std::string last_topic_;
   SteadyTime next_warning_;
+  Address moved_issuer_;  // as last logged
+  Mutex callers_mutex_;
+  std::deque<std::string> caller_hosts_ TIDELINE_GUARDED_BY(callers_mutex_);  // the newest first
   std::thread thread_;
+};
+
+// The deleter of the pointers that open_renewing() returns. It keeps their Renewer, and lets note_caller() find it.
+struct RenewerHandle {
+  std::shared_ptr<Renewer> renewer;
+  void operator()(trust::Credentials* /*credentials*/) { renewer.reset(); }
 };
 
 Result<std::shared_ptr<Renewer>> shared_renewer(const std::string& folder) {
@@ -213,7 +251,11 @@ Result<std::shared_ptr<Renewer>> shared_renewer(const std::string& folder) {
 Result<std::shared_ptr<trust::Credentials>> open_renewing(const std::string& folder) {
   TIDELINE_TRY(const std::shared_ptr<Renewer> renewer, shared_renewer(folder));
   renewer->wait_for_first_round();
-  return std::shared_ptr<trust::Credentials>(renewer, renewer->credentials());
+  return std::shared_ptr<trust::Credentials>(renewer->credentials(), RenewerHandle{renewer});
+}
+
+void note_caller(const std::shared_ptr<trust::Credentials>& credentials, const std::string& host) {
+  if (const auto* handle = std::get_deleter<RenewerHandle>(credentials)) handle->renewer->note_caller(host);
 }
 
 }  // namespace tideline::authority

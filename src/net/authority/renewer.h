@@ -18,4 +18,8 @@ namespace tideline::authority {
 // credentials while any of them holds these, so none is without a revocation that another has seen. Thread-safe.
 Result<std::shared_ptr<trust::Credentials>> open_renewing(const std::string& folder);
 
+// A caller has authenticated itself from this host. While the issuer does not respond, the Renewer looks for it there. Does
+// nothing unless `credentials` are from open_renewing(). Thread-safe.
+void note_caller(const std::shared_ptr<trust::Credentials>& credentials, const std::string& host);
+
 }  // namespace tideline::authority

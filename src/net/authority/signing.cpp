@@ -31,11 +31,6 @@ Error openssl_failure(std::string_view action) {
   return {ErrorCode::kInternal, fmt::format("[trust] cannot {}: {}", action, trust::openssl_reason())};
 }
 
-bool is_ip_address(const std::string& text) {
-  in6_addr address{};
-  return ::inet_pton(AF_INET, text.c_str(), &address) == 1 || ::inet_pton(AF_INET6, text.c_str(), &address) == 1;
-}
-
 // RFC 1123. A last label of digits would read as an address.
 bool is_dns_name(std::string_view text) {
   if (text.empty() || text.size() > 253 || text.back() == '.') return false;
@@ -97,6 +92,11 @@ Result<std::string> written_text(const Write& write) {
 }
 
 }  // namespace
+
+bool is_ip_address(const std::string& text) {
+  in6_addr address{};
+  return ::inet_pton(AF_INET, text.c_str(), &address) == 1 || ::inet_pton(AF_INET6, text.c_str(), &address) == 1;
+}
 
 Status check_subject(const Subject& subject) {
   if (!is_node_name(subject.name))

@@ -25,6 +25,8 @@ struct Subject {
   trust::Role role = trust::Role::kNode;
   std::vector<std::string> hosts = {};  // further DNS names and IP addresses, for HTTPS
 };
+// As opposed to a name.
+bool is_ip_address(const std::string& text);
 // kInvalidArgument for a bad name or host.
 Status check_subject(const Subject& subject);
 
