@@ -3,6 +3,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -18,6 +19,10 @@ import wave
 
 import onnx.parser
 from watch_test import BINARY, PASSWORD, QUICK, TESTS, TIMEOUT_S, Commands, MockHub, reader_files
+
+# isort: split
+from certificates import shifted_clock  # watch_test puts tests/chaos on the path
+from deployment import own_loopback_address
 
 OFF = ("--dashboard", "off", *QUICK)
 ZONE = ("--zone", "all=0,0,1,0,1,1,0,1")
@@ -223,6 +228,131 @@ class Sites(Commands):
         self.assertEqual(self.errors("home", 0), [])
         self.tideline("trust", "revoke", "home/trust/authority", "far")
         self.assertIn("certificate", self.errors("home", 6))
+
+    def test_members_and_the_gateway_change_their_addresses(self):
+        command = ("watch", "yolov8n.onnx", "door=" + self.camera() + "/mjpeg", "--site", "home", "--rate", "1",
+                   "--events", "events.jsonl", *OFF)
+        watch = self.start(BINARY, *command)
+        self.wait_for_person(watch, {"door"})
+        # Connections to any loopback address come from `usual`.
+        usual, other, port, issuer_port = "127.0.0.1", own_loopback_address(), self.reserve_port(), self.reserve_port()
+        invited = self.tideline("fleet", "invite", "home", "--listen", f"{other}:{issuer_port}", "--address", f":{port}",
+                                "-o", "json")
+        (self.folder / "token").write_text(json.loads(invited)["token"])
+        join = ("--join", f"{other}:{issuer_port}", "--token-file", "token", "--store", "server")
+        cluster = self.folder / "home/cluster.yaml"
+
+        def start_server(host):
+            server = self.start(BINARY, "node", "--listen", f"{host}:{port}", *join)
+            self.assertIn("listening", server.stdout.readline())
+            return server
+
+        def assert_server_works():
+            before = len(self.events("events.jsonl"))
+            self.wait_for(watch, lambda: any("server" in event["nodes"] for event in self.events("events.jsonl")[before:]))
+
+        def advised(exit_code, address):
+            report = self.tideline("doctor", "home", "--no-links", exit_code=exit_code)
+            (advice,) = re.findall("`tideline (fleet invite [^`]*)`", report)
+            return shlex.split(advice.replace("NEW_ADDRESS", address))
+
+        server = start_server(usual)
+        self.logged(watch, r"(added node 'server')[\s\S]*reloaded.*server")
+        self.edit("home/cluster.yaml", "nodes:", "nodes:  # mine")
+        self.edit("home/fleet.yaml", "    source:", "    node: server\n    source:")
+        self.tideline("fleet", "reload", "home")
+
+        self.stop(server)
+        move, before = advised(5, other), cluster.read_text()
+        self.tideline("trust", "issue", "home/trust/authority", "neighbour", "--role", "node", "--out", "neighbour")
+        neighbour = self.start(BINARY, "node", "--listen", f"{other}:{port}", "--trust", "neighbour", "--store", "next")
+        self.assertIn("listening", neighbour.stdout.readline())
+        self.refused("expected the certificate of node", *move)
+        self.assertEqual(cluster.read_text(), before)
+        self.stop(neighbour)
+        server = start_server(other)
+        self.tideline(*move)
+        self.assertEqual(cluster.read_text(), before.replace(f"{usual}:{port}", f"{other}:{port}"))
+        assert_server_works()
+
+        self.stop(server)
+        self.stop(watch)
+        watch = self.start(BINARY, *command)
+        server = start_server(usual)
+        self.logged(watch, f"(node 'server' has moved from {other}:{port} to {usual}:{port})")
+        self.assertEqual(cluster.read_text(), before)
+        assert_server_works()
+
+        # This machine no longer has the address that the site listened at.
+        (self.folder / "home/trust/issuer.txt").write_text(f"192.0.2.10:{issuer_port}\n")
+        self.tideline(*advised(8, usual))
+        self.logged(watch, f"(renew their certificates at {usual}:{issuer_port})")
+        self.stop(server)
+        server = start_server(usual)
+        self.logged(server, f"(the issuer has moved from {other}:{issuer_port} to {usual}:{issuer_port})")
+        self.assertEqual((self.folder / "server/trust/issuer.txt").read_text().strip(), f"{usual}:{issuer_port}")
+        assert_server_works()
+        self.assertEqual(self.errors("home", 0), [])
+
+        self.tideline("trust", "issue", "home/trust/authority", "removed", "--role", "node", "--valid", "1min",
+                      "--out", "removed", **shifted_clock(-600))
+        self.refused("'removed' is not a node of this site", "node", "--listen", f"{usual}:0", "--join", f"{usual}:{issuer_port}",
+                     "--token-file", "missing", "--trust", "removed", exit_code=6)
+
+    def test_two_sites_share_a_broker(self):
+        port = self.reserve_port()
+        (self.folder / "broker.conf").write_text(f"listener {port} 127.0.0.1\nallow_anonymous true\nuser root\n")
+        broker = self.start(shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-c", "broker.conf")
+        self.logged(broker, "(mosquitto version .* running)")
+        client = ("-h", "127.0.0.1", "-p", str(port))
+        self.start("sh", "-c", 'exec mosquitto_sub "$@" -t "#" -v > seen', "sh", *client)
+        self.write_model("1, 1, 1", "input: {window: {length: 1, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
+
+        def last():
+            lines = (self.folder / "seen").read_text().split("\n")[:-1] if (self.folder / "seen").exists() else []
+            return dict(line.split(" ", 1) for line in lines)
+
+        def start(site, value):
+            watch = self.start(BINARY, "watch", "pump", f"pump=mqtt://127.0.0.1:{port}/in/{value}", "--site", site,
+                               "--home-assistant", f"127.0.0.1:{port}", *OFF)
+
+            def alert():
+                self.finish(self.start("mosquitto_pub", *client, "-t", f"in/{value}", "-m", str(value)))
+                alerts = [json.loads(text) for topic, text in last().items() if topic.endswith("/alert_level/config")]
+                return next((each for each in alerts if f'"level":{value}' in last().get(each["state_topic"], "")), None)
+
+            return watch, self.wait_for(watch, alert)
+
+        def is_available(alert):
+            return all(last().get(each["topic"]) == "online" for each in alert["availability"])
+
+        (self.folder / "house/home").mkdir(parents=True)
+        shutil.copy(TESTS / "stored/site-id-1.txt", self.folder / "house/home/site-id.txt")
+        # Their folders and their tasks have the same names.
+        (house, house_alert), (barn, barn_alert) = start("house/home", 7), start("barn/home", 3)
+        site_id = (self.folder / "barn/home/site-id.txt").read_text().strip()
+        self.assertEqual(barn_alert["state_topic"], f"tideline/sites/{site_id}/pump/state")
+        self.assertEqual(house_alert["unique_id"], "tideline_tideline_sites_home-3f2a9c_pump_alert_level")
+        self.assertNotEqual(house_alert["unique_id"], barn_alert["unique_id"])
+        self.wait_for(barn, lambda: is_available(house_alert) and is_available(barn_alert)
+                      and {"tideline/pump", "tideline/pump/state", "tideline/pump/status", "tideline/status"} <= set(last()))
+        self.assertEqual(sum(topic.endswith("/alert_level/config") for topic in last()), 2)
+        barn.kill()
+        self.wait_for(house, lambda: not is_available(barn_alert) and last()["tideline/status"] == "online")
+        self.assertTrue(is_available(house_alert))
+        house.kill()
+        self.wait_for(broker, lambda: not is_available(house_alert) and last()["tideline/status"] == "offline")
+
+        (self.folder / "barn/home/site-id.txt").write_text("a/#\n")
+        self.refused("expected the site's id", "watch", "--site", "barn/home", *OFF)
+        # As a folder of release 1.0.0.
+        (self.folder / "barn/home/site-id.txt").unlink()
+        self.start(BINARY, "watch", "--site", "barn/home", *OFF)
+        released = "homeassistant/binary_sensor/tideline_tideline_pump/alert_level/config"
+        publish = ("mosquitto_pub", *client, "-t", "in/3", "-m", "3")
+        self.wait_for(broker, lambda: self.finish(self.start(*publish)) or released in last())
+        self.assertEqual(json.loads(last()[released])["availability"],
+                         [{"topic": "tideline/status"}, {"topic": "tideline/pump/status"}])
 
     def test_a_withdrawn_invitation_is_worthless(self):
         command = (BINARY, "watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "1", *OFF)

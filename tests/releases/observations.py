@@ -219,6 +219,7 @@ class Observer:
         # Which task and class have had their turn depends on timing.
         for topic, payload in dict(site.broker.other_topics).items():
             name = re.sub(r"(?<=frame_)(cat|dog|car|person)", "CLASS", re.sub("door|hall|posted|gate(?!way)", "TASK", topic))
+            name = re.sub("plant-[0-9a-f]{6}", "SITE", name)
             self.seen.setdefault(f"topic {name}", {"published"}).update(facts_of(payload, "json"))
 
     def start(self, site, command, ready):
@@ -433,7 +434,8 @@ class Observer:
         self.route("site", "/metrics")
         self.commands([("fleet status plant", JSON), ("doctor plant --no-links", JSON), ("fleet invite plant", JSON),
                        (f"fleet invite plant --listen {self.address('reception')}", JSON), ("watch --site plant", ())])
-        self.topics(site, "pumps/account", "pumps/sensors/east/state", "pumps/sensors/east/status")
+        self.topics(site, "tideline/pumps/account", "tideline/pumps/sensors/east/state", "tideline/pumps/sensors/east/status",
+                    "_pumps/account-lost/config", "_pumps_sensors_east/value_wear/config")
         watch.process.send_signal(signal.SIGINT)
         self.seen["watch --site"] = {f"exit {watch.process.wait(TIMEOUT_S)}",
                                      *(f"file {path.name}" for path in (self.folder / "plant").iterdir())}

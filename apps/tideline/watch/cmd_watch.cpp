@@ -36,6 +36,7 @@
 #include "options/trust_option.h"
 #include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
+#include "runtime/sinks/site_id.h"
 #include "runtime/sound/sound_input.h"
 
 namespace tideline::app {
@@ -321,9 +322,11 @@ Status save_site(const Context& context, const WatchArguments& arguments, watch:
   TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site)));
   print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
                                   printable(folder, 400)));
+  // With --save this run stays in the draft, and must announce the same entities as later ones.
+  std::error_code ignored;
+  std::filesystem::copy(site::path_in(folder, answers::kSiteIdFile), site::path_in(draft, answers::kSiteIdFile), ignored);
   if (arguments.site.empty() || !site.task.cluster.empty()) return {};
   // Without them the model is measured again.
-  std::error_code ignored;
   std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
                         profiles_folder(site::path_in(folder, site::kClusterFile)), ignored);
   print_note(context,

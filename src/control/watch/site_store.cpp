@@ -26,6 +26,7 @@
 #include "planning/choose/tiled_choice.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/plan/tiling.h"
+#include "runtime/sinks/site_id.h"
 
 namespace tideline::watch {
 namespace {
@@ -417,6 +418,7 @@ Result<std::vector<std::string>> create_site(const std::string& folder, Site sit
   TIDELINE_CHECK_OK(imported.take(site));
   settings.origins = origins_of(site, imported);
   if (!site.secrets.empty()) imported.files[site::kSecretsFile] = site::with_secrets("", secret_values(site));
+  if (!site::has(folder, answers::kSiteIdFile)) imported.files[answers::kSiteIdFile] = answers::new_site_id_file(folder);
   TIDELINE_CHECK_OK(write_new_files(folder, with_site_files(imported.files, site, settings), imported.copies));
   if (imported.files.contains(site.config))
     imported.notes.push_back(

@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/backoff.h"
 #include "core/base/text.h"
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/mqtt_connection.h"
@@ -66,7 +67,8 @@ class MqttSink : public Sink {
     settings_.on_message = [this](const MqttMessage& message) { see_status(message); };
     for (const AnswerSink& entry : entries_) {
       states_.emplace_back();
-      if (entry.home_assistant) states_.back().emplace(entry, is_site_ ? status_topic_ : "", settings.discovery_ids);
+      if (entry.home_assistant)
+        states_.back().emplace(entry, is_site_ ? status_topic_ : "", settings.discovery_ids, settings.site_id);
       if (const auto& states = states_.back()) sensor_filter_ = states->sensor_status_filter();
     }
     for (const Route& route : settings.routes)
@@ -369,7 +371,88 @@ class MqttSink : public Sink {
   std::deque<std::string> pending_;                // topics, the longest waiting first
 };
 
+// The sink of a site with an id. A connection has only one will, and the status of the prefix and that of the site each need one,
+// so the site's own topics have a second connection. Events do not depend on it.
+class SiteMqttSink : public Sink {
+ public:
+  SiteMqttSink(MqttSinkSettings settings, SinkHealth& health)
+      : site_id_(settings.site_id),
+        health_(health),
+        shared_(shared_part(settings), health),
+        own_(own_part(std::move(settings)), health) {}
+
+  Status check() const { return shared_.check(); }
+
+  void observe(const AnswerSink& entry, const Event& event, const Event* passed) override {
+    shared_.observe(entry, event, passed);
+    if (entry.home_assistant) own_.observe(own_entry(entry, site_id_), event, passed);
+  }
+
+  bool has_pending_work() const override { return shared_.has_pending_work() || (!own_retry_at_ && own_.has_pending_work()); }
+
+  Status maintain(const CancelToken& cancel) override {
+    TIDELINE_CHECK_OK(shared_.maintain(cancel));
+    if (own_retry_at_ && std::chrono::steady_clock::now() < *own_retry_at_) return {};
+    if (const Status kept = own_.maintain(cancel); kept) {
+      own_retry_at_.reset();
+      own_backoff_.reset();
+    } else {
+      // One failure is normal when the broker restarts.
+      if (own_retry_at_ && !cancel.cancelled())
+        health_.warn("the topics for Home Assistant are not published: " + kept.error().message);
+      own_retry_at_ = deadline_in(own_backoff_.next());
+    }
+    return {};
+  }
+
+  std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override { return shared_.send(events, cancel); }
+
+  void close(std::chrono::milliseconds grace) override {
+    own_.close(grace);
+    shared_.close(grace);
+  }
+
+ private:
+  static AnswerSink own_entry(AnswerSink entry, const std::string& site_id) {
+    entry.topic = site_topic_of(entry.topic, site_id);
+    // A broker ends the older of two connections with one id.
+    if (!entry.client_id.empty()) entry.client_id += "-site";
+    entry.picture = entry.picture && entry.home_assistant;
+    return entry;
+  }
+  static MqttSinkSettings shared_part(MqttSinkSettings settings) {
+    settings.discovery_ids = nullptr;
+    return settings;
+  }
+  static MqttSinkSettings own_part(MqttSinkSettings settings) {
+    for (AnswerSink& entry : settings.entries) entry = own_entry(entry, settings.site_id);
+    return settings;
+  }
+
+  const std::string site_id_;
+  SinkHealth& health_;
+  MqttSink shared_;
+  MqttSink own_;
+  Backoff own_backoff_{std::chrono::seconds(1), std::chrono::seconds(60)};
+  std::optional<SteadyTime> own_retry_at_;  // set while its connection fails
+};
+
+template <class Kind>
+Result<std::unique_ptr<Sink>> open_checked(MqttSinkSettings settings, SinkHealth& health) {
+  auto sink = std::make_unique<Kind>(std::move(settings), health);
+  TIDELINE_CHECK_OK(sink->check());
+  return std::unique_ptr<Sink>(std::move(sink));
+}
+
 }  // namespace
+
+std::string site_topic_of(const std::string& topic, const std::string& site_id) {
+  if (site_id.empty()) return topic;
+  const std::string status = status_topic_of(topic);
+  const std::size_t names = topic.find('{');
+  return fmt::format("{}/sites/{}{}", status.substr(0, status.rfind('/')), site_id,
+                     names == std::string::npos ? "" : "/" + topic.substr(names));
+}
 
 std::string status_topic_of(const std::string& topic) {
   const std::string prefix = topic.substr(0, topic.find('{'));
@@ -382,9 +465,9 @@ Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHeal
   for (const Route& route : settings.routes)
     if (settings.is_site && with_names(topic, route.task, route.source) == status_topic_of(topic))
       return status_topic_clash(route.task, status_topic_of(topic));
-  auto sink = std::make_unique<MqttSink>(std::move(settings), health);
-  TIDELINE_CHECK_OK(sink->check());
-  return std::unique_ptr<Sink>(std::move(sink));
+  if (!settings.site_id.empty() && std::ranges::any_of(settings.entries, &AnswerSink::home_assistant))
+    return open_checked<SiteMqttSink>(std::move(settings), health);
+  return open_checked<MqttSink>(std::move(settings), health);
 }
 
 }  // namespace tideline::answers

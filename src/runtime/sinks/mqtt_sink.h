@@ -21,7 +21,12 @@ struct MqttSinkSettings {
   std::shared_ptr<DiscoveryIds> discovery_ids;
   std::string node = {};                                                     // as in OutletOptions
   std::function<std::map<std::string, SourceAccount>()> accounts = nullptr;  // the same
+  // If set (site_id.h), entries with `home_assistant` also publish under site_topic_of(), and discovery refers only to that.
+  std::string site_id = {};
 };
+
+// The topic template with "PREFIX/sites/ID" in place of PREFIX; `topic` itself if the id is empty.
+std::string site_topic_of(const std::string& topic, const std::string& site_id);
 
 // "PREFIX/status", where PREFIX is the topic template before its first placeholder.
 std::string status_topic_of(const std::string& topic);

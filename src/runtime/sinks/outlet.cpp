@@ -18,6 +18,7 @@
 #include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/filter_state.h"
 #include "runtime/sinks/mqtt_sink.h"
+#include "runtime/sinks/site_id.h"
 #include "runtime/sinks/spool_migration.h"
 
 namespace tideline::answers {
@@ -31,6 +32,12 @@ DeliverySettings delivery_settings(bool is_site, bool has_spool) {
   if (is_site) return {};
   return {.drain = seconds(60), .drain_idle = seconds(has_spool ? 5 : 60), .grace = seconds(30)};
 }
+
+// How Home Assistant tells this outlet's tasks from each other, and from those of other sites.
+struct Discovery {
+  std::string site_id;
+  std::shared_ptr<DiscoveryIds> ids;
+};
 
 // Pictures are too large, and the standard output of one run is not that of the next.
 bool needs_spool(const AnswerSink& sink, bool is_site) {
@@ -54,11 +61,11 @@ class DeliveryOutlet final : public Outlet {
 
   Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options, Backlog& backlog) {
     add_entries(sinks, store);
-    const auto discovery_ids = reserve_discovery_ids(options.routes);
+    TIDELINE_TRY(const Discovery discovery, prepare_discovery(options));
     // All are checked before any of them touches a spool or a broker.
     std::vector<std::unique_ptr<Sink>> opened;
     for (const auto& lane : lanes_) {
-      auto sink = open_sink(*lane, options, discovery_ids);
+      auto sink = open_sink(*lane, options, discovery);
       if (!sink) return with_context(sink.error(), "sink " + lane->health.name());
       opened.push_back(std::move(*sink));
     }
@@ -91,12 +98,12 @@ class DeliveryOutlet final : public Outlet {
   Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) const override {
     DeliveryOutlet next;
     next.add_entries(sinks, store);
-    const auto discovery_ids = next.reserve_discovery_ids(options.routes);
+    TIDELINE_TRY(const Discovery discovery, next.prepare_discovery(options));
     for (const auto& lane : next.lanes_) {
       const bool is_open = std::ranges::any_of(lanes_, [&](const auto& own) { return own->destination == lane->destination; });
       // A broker's topics depend on the tasks.
       if (is_open && lane->config.kind != AnswerSink::Kind::kMqtt) continue;
-      if (const auto sink = next.open_sink(*lane, options, discovery_ids); !sink)
+      if (const auto sink = next.open_sink(*lane, options, discovery); !sink)
         return with_context(sink.error(), "sink " + lane->health.name());
     }
     return {};
@@ -306,16 +313,19 @@ class DeliveryOutlet final : public Outlet {
     entries_.push_back(std::make_unique<Entry>(Entry{.config = sink, .lane = lane->get(), .filter = EventFilter(sink.filter)}));
   }
 
-  std::shared_ptr<DiscoveryIds> reserve_discovery_ids(const std::vector<Route>& routes) const {
+  Result<Discovery> prepare_discovery(const OutletOptions& options) const {
+    std::string site_id;
+    if (options.is_site && options.node.empty()) {
+      TIDELINE_TRY(site_id, read_site_id(options.folder));
+    }
     std::vector<std::string> topics;
-    for (const Route& route : routes)
+    for (const Route& route : options.routes)
       if (const AnswerSink& sink = entries_.at(route.sink)->config; sink.home_assistant && !route.task.empty())
-        topics.push_back(with_names(sink.topic, route.task, route.source));
-    return std::make_shared<DiscoveryIds>(std::move(topics));
+        topics.push_back(with_names(site_topic_of(sink.topic, site_id), route.task, route.source));
+    return Discovery{std::move(site_id), std::make_shared<DiscoveryIds>(std::move(topics))};
   }
 
-  Result<std::unique_ptr<Sink>> open_sink(Lane& lane, const OutletOptions& options,
-                                          const std::shared_ptr<DiscoveryIds>& ids) const {
+  Result<std::unique_ptr<Sink>> open_sink(Lane& lane, const OutletOptions& options, const Discovery& discovery) const {
     const AnswerSink& config = lane.config;
     switch (config.kind) {
       case AnswerSink::Kind::kFile: return open_file_sink(config.target);
@@ -324,7 +334,8 @@ class DeliveryOutlet final : public Outlet {
       case AnswerSink::Kind::kPost: return open_post_sink(config, lane.health);
       case AnswerSink::Kind::kMqtt: break;
     }
-    MqttSinkSettings settings{.is_site = options.is_site, .discovery_ids = ids, .node = options.node};
+    MqttSinkSettings settings{
+        .is_site = options.is_site, .discovery_ids = discovery.ids, .node = options.node, .site_id = discovery.site_id};
     for (std::size_t i = 0; i < entries_.size(); ++i) {
       if (entries_[i]->lane != &lane) continue;
       for (Route route : options.routes) {

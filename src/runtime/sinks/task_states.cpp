@@ -56,10 +56,11 @@ std::string DiscoveryIds::id_of(const std::string& topic) {
   return ids_[topic] = id;
 }
 
-TaskStates::TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids)
+TaskStates::TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids, std::string site_id)
     : sink_(std::move(sink)),
       status_topic_(std::move(status_topic)),
       ids_(std::move(ids)),
+      site_id_(std::move(site_id)),
       filter_({.classes = sink_.filter.classes, .score = sink_.filter.score, .changes = true, .zones = sink_.filter.zones}) {}
 
 TaskStates::Task& TaskStates::task_at(const std::string& topic, const std::string& name) {
@@ -177,7 +178,7 @@ void TaskStates::end() {
 void TaskStates::send_zones(const std::string& topic, Task& task) {
   new_[topic + "/zones"] = task.zones.state();
   if (!task.zones.take_new_entities()) return;
-  for (const std::string& earlier : std::exchange(task.zone_entities, {})) new_[earlier].clear();
+  for (const std::string& earlier : std::exchange(task.zone_entities, {})) withdraw(earlier);
   for (ValueEntity& entity : task.zones.entities(topic + "/zones"))
     task.zone_entities.insert(announce(topic, task, entity.component, entity.object_id, std::move(entity.config)));
 }
@@ -215,6 +216,7 @@ void TaskStates::send_values(const std::string& topic, Task& task, Time now, boo
 
 std::string TaskStates::announce(const std::string& topic, const Task& task, const std::string& component,
                                  const std::string& object_id, Json config) {
+  if (!ids_) return {};
   const std::string id = ids_->id_of(topic);
   config["unique_id"] = id + "_" + object_id;
   if (!status_topic_.empty()) config["availability"].push_back(Json{{"topic", status_topic_}});
@@ -222,10 +224,16 @@ std::string TaskStates::announce(const std::string& topic, const Task& task, con
   if (!config.contains("entity_category")) config["availability"].push_back(Json{{"topic", topic + "/status"}});
   config["availability_mode"] = "all";
   config["device"] = {{"identifiers", Json::array({id})}, {"name", task.name}, {"manufacturer", "Tideline"}};
+  if (!site_id_.empty()) config["device"]["model"] = "Site " + site_id_;
   config["origin"] = {{"name", "Tideline"}};
   std::string config_topic = fmt::format("homeassistant/{}/{}/{}/config", component, id, object_id);
   new_[config_topic] = write_json(config);
   return config_topic;
+}
+
+// An empty message removes an entity.
+void TaskStates::withdraw(const std::string& config_topic) {
+  if (ids_) new_[config_topic].clear();
 }
 
 void TaskStates::set_has_counts(const std::string& topic, Task& task, bool has_counts) {
@@ -243,9 +251,9 @@ void TaskStates::set_has_counts(const std::string& topic, Task& task, bool has_c
                 {"json_attributes_topic", state},
                 {"json_attributes_template", "{{ value_json.classes | tojson }}"},
                 {"icon", "mdi:counter"}})};
-  // An empty message removes an entity, also one that an earlier run or release announced.
+  // An earlier run or release may have announced them.
   if (!has_counts)
-    for (const std::string& each : topics) new_[each].clear();
+    for (const std::string& each : topics) withdraw(each);
   if (has_counts) {
     task.values.clear();
     task.has_new_values = false;
@@ -262,7 +270,7 @@ void TaskStates::announce_values(const std::string& topic, Task& task) {
     description += fmt::format("{}\n{}\n{}\n{}\n", value.name, value.unit, value.device_class, value.is_alert.has_value());
   if (description == task.announced) return;
   task.announced = std::move(description);
-  for (const std::string& earlier : std::exchange(task.entities, {})) new_[earlier].clear();
+  for (const std::string& earlier : std::exchange(task.entities, {})) withdraw(earlier);
   for (ValueEntity& entity : value_entities(task.values, topic + "/state"))
     task.entities.insert(announce(topic, task, entity.component, entity.object_id, std::move(entity.config)));
 }

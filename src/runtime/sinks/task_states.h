@@ -42,8 +42,10 @@ class DiscoveryIds {
 class TaskStates {
  public:
   using Time = std::chrono::steady_clock::time_point;
-  // `status_topic`: where "online" says that the site runs; empty: nowhere.
-  TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids = std::make_shared<DiscoveryIds>());
+  // `status_topic`: where "online" says that the site runs; empty: nowhere. Without `ids` there are no discovery messages.
+  // `site_id` is shown with each device, unless it is empty.
+  TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids = std::make_shared<DiscoveryIds>(),
+             std::string site_id = "");
 
   // Announces a task before its first event. It is offline until then. Numeric sensors are announced with their first value.
   void expect(const std::string& task, const std::string& source, std::int64_t period_ms, bool is_numeric = false);
@@ -84,6 +86,7 @@ class TaskStates {
   // Publishes the discovery message of an entity of the task's device, and returns its topic.
   std::string announce(const std::string& topic, const Task& task, const std::string& component, const std::string& object_id,
                        nlohmann::ordered_json config);
+  void withdraw(const std::string& config_topic);
   void set_has_counts(const std::string& topic, Task& task, bool has_counts);
   void announce_values(const std::string& topic, Task& task);
   void send_values(const std::string& topic, Task& task, Time now, bool is_urgent);
@@ -94,6 +97,7 @@ class TaskStates {
   const AnswerSink sink_;
   const std::string status_topic_;
   const std::shared_ptr<DiscoveryIds> ids_;
+  const std::string site_id_;
   EventFilter filter_;
   std::map<std::string, Task> tasks_;  // by their topic
   std::map<std::string, std::string> new_;
