@@ -168,6 +168,8 @@ class Anomaly(unittest.TestCase):
             (self.folder / "pumps.csv").write_text("time,pump,flow\n" + "".join(rows[:count]))
             self.assertIn("read as one machine; if 'pump' names machines or quantities, set `sensor: pump`",
                           self.tideline("train", "--anomaly", "pumps.csv", "--out", f"rows{count}", exit_code=exit_code))
+        self.assertIn("has 'pump' as a field", self.tideline("train", "--anomaly", "pumps.csv", "--readings", "{sensor: pump}",
+                                                             "--out", "rows600", exit_code=3))
 
     def test_a_long_recording_bounds_the_range_of_a_slow_field(self):
         for rows, interval_s, is_long in (8760, 1, True), (480, 60, True), (336, 1, False):

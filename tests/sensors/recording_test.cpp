@@ -23,9 +23,7 @@ TEST(Recording, CountsReadingsAsARunDoesAndNamesOmittedColumns) {
   const std::string file = folder.path() + "/tank.csv";
   std::ofstream(file) << text;
   const Recording recording = read_recording(file, {}).value();
-  EXPECT_EQ(recording.columns,
-            "time: 'epoch'; not read: 'flow', 'heat'; read as one machine; if 'level' names machines or quantities, set `sensor: "
-            "level`");
+  EXPECT_EQ(recording.columns, "time: 'epoch'; not read: 'flow', 'heat'");
 
   for (const std::size_t length : {1U, 4U, 8U})
     for (const std::size_t hop : {1U, 3U, 11U}) {

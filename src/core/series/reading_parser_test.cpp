@@ -328,7 +328,8 @@ TEST_F(ReadingParser, OtherRecurringColumnsAreReadWithAHint) {
        })) {
     EXPECT_EQ(note_of(text),
               "; read as one machine, although times repeat; if 'state' names machines or quantities, set `sensor: state`");
-    EXPECT_EQ(note_of(text, {.fields = {"x", "state"}}), "");
+    EXPECT_THAT(note_of(text, {.fields = {"x", "state"}}), HasSubstr("if 'state' names")) << "although it rarely changes";
+    EXPECT_THAT(note_of(text, {.fields = {"x", "state", "count"}}), testing::Not(HasSubstr("count"))) << "a measurement";
   }
 }
 
@@ -440,6 +441,17 @@ TEST_F(ReadingParser, EachTopicWithSeveralMachinesIsAdvisedOnce) {
   EXPECT_THAT(lines,
               ElementsAre(HasSubstr("in 'one', read as one machine; if 'shift'"), HasSubstr("in 'shared', the column 'device'"),
                           HasSubstr("in 'tagged', the column 'tags.host'")));
+}
+
+TEST_F(ReadingParser, AHarmlessTopicDoesNotUseUpTheHint) {
+  SensorColumnWatch watch(kXy);
+  std::vector<std::string> lines;
+  for (const std::string key : {"linkquality", "dryer"})
+    for (int row = 0; row < 100; ++row) {
+      const Parsed parsed = message_of(fmt::format(R"({{"x":1,"y":2,"{}":{}}})", key, row % 3));
+      if (std::string line = watch.add(parsed.readings.at(0), "plant/" + key); !line.empty()) lines.push_back(std::move(line));
+    }
+  EXPECT_THAT(lines, ElementsAre(HasSubstr("if 'linkquality'"), HasSubstr("if 'dryer'")));
 }
 
 TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {

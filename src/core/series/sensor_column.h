@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -76,7 +77,7 @@ class SensorColumnWatch {
   explicit SensorColumnWatch(const ReadingFormat& format)
       : fields_(format.fields), is_off_(format.is_one_sensor || !format.has_long_windows) {}
 
-  // Returns a refusal once for each topic, and the hint once. Otherwise it is empty.
+  // Returns a refusal once for each topic, and each different hint once. Otherwise it is empty.
   std::string add(const Reading& reading, std::string_view topic = {});
   // The end of the line about columns, or empty.
   std::string note() const;
@@ -85,13 +86,14 @@ class SensorColumnWatch {
   struct Topic {
     SensorColumnCheck check;
     bool is_warned = false;
+    bool is_hinted = false;
   };
 
   std::vector<std::string> fields_;
   bool is_off_;
   std::map<std::string, Topic, std::less<>> topics_;
   std::size_t bytes_ = 0;  // of all checks
-  bool has_hinted_ = false;
+  std::set<std::string> hints_;
   std::string advice_;  // the latest
 };
 

@@ -111,6 +111,7 @@ Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Rec
 }
 
 Result<Recording> read_request(const SensorModelRequest& request, SignalSection input, const SensorModelControl& control) {
+  const bool has_earlier_fields = input.field_names == request.fields;
   RecordingOptions options{.input = std::move(input)};
   options.input.field_names = request.fields;
   if (!request.readings.empty()) {
@@ -119,6 +120,10 @@ Result<Recording> read_request(const SensorModelRequest& request, SignalSection 
     TIDELINE_CHECK_OK(read_recording_keys(map, options));
     TIDELINE_CHECK_OK(map.finish());
   }
+  if (has_earlier_fields && std::ranges::count(request.fields, options.format.sensor) > 0)
+    return invalid(
+        fmt::format("the model in this folder has '{}' as a field, so a new machine would alert: train into a new folder",
+                    printable(options.format.sensor)));
   TIDELINE_TRY(Recording recording, read_recording(request.file, options));
   if (request.forecast && std::ranges::count(recording.fields, *request.forecast) == 0)
     return invalid(fmt::format("--forecast: '{}' is none of the fields: {}", printable(*request.forecast),
