@@ -70,7 +70,7 @@ LARGE = '"$PYTHON" bench/large/goals.py --exit-zero --only'
 DETECTOR = '--model "$YOLOX_NANO" --format yolox --side 416'
 BENCHMARKS = {
     "site": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" '
-                       '--side ${SITE_SIDES:-tideline video hybrid} --trace ${SITE_TRACES:-constant steady fading driving} '
+                       '--side ${SITE_SIDES:-tideline inferred hybrid} --trace ${SITE_TRACES:-constant steady fading driving} '
                        '--repeat "${SITE_RUNS:-3}"'],
                       "Medians of the valid runs, and one cold start.",
                       lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),

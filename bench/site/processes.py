@@ -26,6 +26,7 @@ class Result:
     latency_s: float
     variant: str
     boxes: list[Json]
+    is_followed: bool
 
 
 class Run(contextlib.ExitStack):
@@ -38,6 +39,7 @@ class Run(contextlib.ExitStack):
         self.results: dict[tuple[int, int], Result] = {}  # by camera and tick
         self.processes: dict[str, subprocess.Popen[str]] = {}
         self.log: list[str] = []
+        self.counts_followed = True
         self.cameras = self.enter_context(Cameras(scene, options.cameras, self.zero))
         background(self.cameras.serve_forever)
         self.callback(self.cameras.shutdown)
@@ -78,7 +80,9 @@ class Run(contextlib.ExitStack):
         camera = int(event["task"].removeprefix("camera"))
         tick = self.cameras.tick_at(camera, datetime.datetime.fromisoformat(event["time"]).timestamp())
         latency_s = time.time() - self.cameras.time_of(camera, tick)
-        self.results.setdefault((camera, tick), Result(latency_s, event.get("variant", "exact"), event["answer"]["boxes"]))
+        result = Result(latency_s, event.get("variant", "exact"), event["answer"]["boxes"], bool(event.get("followed")))
+        if self.counts_followed or not result.is_followed:
+            self.results.setdefault((camera, tick), result)
 
     def start_server(self, *words: object) -> None:
         self.start("namespace", "unshare", "-n", "sh", "-c", "echo ready; exec sleep infinity", ready="ready")

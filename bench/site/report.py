@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from setting import Json
 
 SIDES = {"video": ("script with H.264", "#a8adb4"), "hybrid": ("script with H.264 and local runs", "#e69f00"),
-         "tideline": ("Tideline", "#0072b2")}
+         "inferred": ("Tideline without following", "#56b4e9"), "tideline": ("Tideline", "#0072b2")}
 BASELINE = "hybrid"
 Cells = dict[tuple[str, str], list[Json]]  # the valid runs by trace and side
 
@@ -66,9 +66,10 @@ def site_chart(lines: list[str]) -> str:
     traces = list(dict.fromkeys(trace for trace, side in cells if side in SIDES))
     sides = {side: look for side, look in SIDES.items() if any(side == run for _, run in cells)}
     parts = [text(20, 26, "Frames within their deadline, by the uplink's trace", 15, "start")]
-    for i, (name, colour) in enumerate(sides.values()):
-        parts += [f'<rect x="{20 + 260 * i}" y="40" width="12" height="12" fill="{colour}"/>',
-                  text(38 + 260 * i, 50, name, 12, "start")]
+    left = 20
+    for name, colour in sides.values():
+        parts += [f'<rect x="{left}" y="40" width="12" height="12" fill="{colour}"/>', text(left + 18, 50, name, 12, "start")]
+        left += 44 + 7 * len(name)
     for group, trace in enumerate(traces):
         centre = width * (group + 0.5) / len(traces)
         parts.append(text(centre, base + 16, trace))

@@ -61,6 +61,7 @@ def score_of(run: Run, seconds: int) -> Json:
     late = [result for (_, tick), result in dict(run.results).items() if 0 <= tick < offered and result.latency_s > DEADLINE_S]
     sent = sum(size for _, size, _ in carried(run, 0, seconds))
     return {"on_time": round(len(judged) / offered / count, 3), "by_camera": [round(len(own) / offered, 2) for own in ticks],
+            "followed": round(sum(result.is_followed for _, result in judged) / offered / count, 3),
             "late": round(len(late) / offered / count, 3),
             "agreement": agreement([(truth, result.boxes) for truth, result in judged]),
             # Near 1, unless events are matched with the wrong frames.

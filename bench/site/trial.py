@@ -8,6 +8,7 @@ YOLOX sees the central 256 x 256 pixels of its usual input: the same weights and
 
 Sides
     tideline  `fleet up` with `max_loss: 3%`. The cluster file states the true slowdown and the uplink's mean rate.
+    inferred  The same with following removed from its stored options, so that every result on time comes from the model.
     video     Sends scaled H.264 at one quality, and skips frames while its socket is backed up.
     hybrid    The same, but runs a frame on the gateway whenever that is idle.
     cold      Tideline with empty stores, until it has settled. `tideline` restarts from what this leaves in DIR, and runs it
@@ -18,6 +19,7 @@ trace. traces.py describes the generated traces.
 
 Scores (printed, and appended to DIR/scores.jsonl; logs and a timeline are in DIR/runs)
     on_time       offered frames whose event was read within the deadline of the camera sending them
+    followed      the part of on_time whose boxes were moved by optical flow; `inferred` counts no such event as on time
     agreement     of those events with onnxruntime: boxes of both sides that have a partner of their class at an overlap of 0.5
     uplink_kb     IP bytes that crossed the uplink; link_use is their share of its capacity
     silence_s     the longest time in which one camera had no result on time
@@ -50,6 +52,7 @@ from setting import DEADLINE_S, DOWNLINK_KBIT, ONE_THREAD, Json, Options, key_of
 from traces import KINDS, rates_of
 
 SCRIPT_WARM_UP_S = 7  # They reach their full rate within 2 s.
+TIDELINE_SIDES = ("tideline", "inferred")
 
 
 def settle(run: Run, until: float) -> bool:
@@ -77,12 +80,21 @@ def cold_start(options: Options, scene: Scene, trace: str, folder: Path) -> Json
     return score
 
 
+def remove_following(folder: Path) -> None:
+    for file in folder.glob("site.yaml.profiles/max-loss/*/options.json"):
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"following": []}))
+
+
 def warm_run(options: Options, scene: Scene, trace: str, folder: Path, side: str) -> Json:
-    if side == "tideline":
+    is_tideline = side in TIDELINE_SIDES
+    if is_tideline:
         shutil.copytree(prepared_site(options), folder, dirs_exist_ok=True)
-    warm_up = options.warm_up if side == "tideline" else SCRIPT_WARM_UP_S
+    if side == "inferred":
+        remove_following(folder)
+    warm_up = options.warm_up if is_tideline else SCRIPT_WARM_UP_S
     with Run(options, scene, folder, Capacity(trace, options.kbit, options.duration), warm_up) as run:
-        if side == "tideline":
+        run.counts_followed = side != "inferred"
+        if is_tideline:
             run.start_tideline()
             for moment in range(0, options.duration + 1, 10):
                 sleep_until(run.zero + moment)
@@ -127,7 +139,7 @@ def parse_options() -> Options:
     add("--trace", nargs="+", default=["constant", *KINDS], help="these names, NAME:SEED, or files (traces.py)")
     add("--repeat", type=int, default=1, help="runs of each side on each trace")
     add("--table", action="store_true", help="print the medians as a Markdown table instead of the JSON lines")
-    add("--side", nargs="+", default=["tideline", "video", "hybrid"], choices=["cold", "tideline", "video", "hybrid"])
+    add("--side", nargs="+", default=[*TIDELINE_SIDES, "hybrid"], choices=["cold", *TIDELINE_SIDES, "video", "hybrid"])
     add("--duration", type=int, default=60, help="counted seconds")
     add("--warm-up", type=int, default=22, help="seconds from Tideline's start to the trace")
     add("--cold-limit", type=int, default=1200, help="counted seconds of a cold start, at most")
@@ -160,7 +172,7 @@ def run_trials(options: Options) -> None:
     options.slowdown = options.slowdown or max(1, round(options.gateway_ms / scene.model_ms, 1))
     lines = []
     for _, trace, side in itertools.product(range(options.repeat), options.trace, options.side):
-        if side == "tideline" and not prepared_site(options).exists():
+        if side in TIDELINE_SIDES and not prepared_site(options).exists():
             lines.append(measure(options, scene, "constant", "cold"))
         lines.append(measure(options, scene, trace, side))
     if options.table:
