@@ -454,6 +454,17 @@ TEST_F(ReadingParser, AHarmlessTopicDoesNotUseUpTheHint) {
   EXPECT_THAT(lines, ElementsAre(HasSubstr("if 'linkquality'"), HasSubstr("if 'dryer'")));
 }
 
+TEST_F(ReadingParser, AMachineThatAppearsLateIsNamedBesideHarmlessLabels) {
+  SensorColumnWatch watch(kXy);
+  std::string last;
+  for (int row = 0; row < 300; ++row) {
+    const Parsed parsed = message_of(
+        fmt::format(R"({{"x":1,"y":2,"a":{0},"b":{0},"c":{0},"kiln":{1}}})", row % 2, row > 100 && row % 10 == 0 ? 2 : 1));
+    if (std::string line = watch.add(parsed.readings.at(0), "plant"); !line.empty()) last = std::move(line);
+  }
+  EXPECT_THAT(last, HasSubstr("'kiln'"));
+}
+
 TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {
   for (const bool is_unique : {false, true})
     for (const std::string& text : both_formats({"time", "line", "pump", "x"}, 80, [&](int row) {

@@ -20,7 +20,7 @@ constexpr std::array<std::string_view, 10> kSourceWords{"asset",   "device", "en
 constexpr std::array<std::string_view, 5> kSourceEndings{"", "id", "name", "no", "number"};
 // A field with more values is a measurement.
 constexpr std::size_t kHintedValuesMax = 1000, kHintedFieldValuesMax = 16;
-constexpr std::size_t kHintedLabelsMax = 3, kHintsMax = 32;
+constexpr std::size_t kHintedLabelsMax = 20, kHintsMax = 32;
 // A sender chooses the columns, their values and the topics. An entry of a hash table takes about kEntryBytes.
 constexpr std::size_t kLabelsMax = 256, kPairedLabelsMax = 32, kValuesMax = 10'000, kCheckedBytesMax = 128 << 20;
 constexpr std::size_t kWatchedTopicsMax = 10'000, kTopicBytesMax = 200, kWatchedBytesMax = 32 << 20, kEntryBytes = 48;
@@ -193,7 +193,7 @@ std::string SensorColumnWatch::add(const Reading& reading, std::string_view topi
   }
   auto found = topics_.find(topic);
   if (found == topics_.end()) found = topics_.emplace(topic, Topic{SensorColumnCheck(fields_)}).first;
-  auto& [check, is_warned, is_hinted] = found->second;
+  auto& [check, is_warned] = found->second;
   bytes_ -= check.bytes();
   if (check.rows() == kWatchedRowsMax) check.forget_rows();
   const std::size_t earlier = check.rows();
@@ -202,10 +202,9 @@ std::string SensorColumnWatch::add(const Reading& reading, std::string_view topi
   if (is_warned || check.rows() == earlier || check.rows() < kWatchedRowsMin || !std::has_single_bit(check.rows())) return {};
   std::string advice = check.refusal();
   is_warned = !advice.empty();
-  if (!is_warned && !is_hinted && hints_.size() < kHintsMax) {
+  if (!is_warned && hints_.size() < kHintsMax) {
     advice = check.hint();
-    is_hinted = !advice.empty();
-    if (is_hinted && !hints_.insert(advice).second) return {};
+    if (!advice.empty() && !hints_.insert(advice).second) return {};
   }
   if (advice.empty()) return {};
   advice_ = topic.empty() ? advice : fmt::format("in '{}', {}", printable(topic, kTopicBytesMax), advice);

@@ -86,7 +86,6 @@ class SensorColumnWatch {
   struct Topic {
     SensorColumnCheck check;
     bool is_warned = false;
-    bool is_hinted = false;
   };
 
   std::vector<std::string> fields_;
