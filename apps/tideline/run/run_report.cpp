@@ -175,7 +175,8 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
   json["gates"] = nlohmann::json(gates_json(report.gates));
   if (report.tiling) json["tiling"] = nlohmann::json::parse(write_plan({.tiling = report.tiling}))["tiling"];
   if (!report.variants.empty()) json["variants"] = report.variants;
-  if (!report.agreement.empty()) json["agreement"] = agreement_json(report.agreement);
+  // On a busy host, a short run may end before its first check.
+  if (!report.agreement.empty() || !report.variants.empty()) json["agreement"] = agreement_json(report.agreement);
   if (report.deadline) json["deadline"] = deadline_json(report);
   if (report.adaptation) {
     json["switches"] = nlohmann::json::array();
