@@ -327,8 +327,9 @@ TEST_F(ReadingParser, OtherRecurringColumnsAreReadWithAHint) {
          return std::vector<std::string>{unix_time(row / 4), std::to_string(row / 7 % 2), std::to_string(row / 2), "1", "2"};
        })) {
     EXPECT_EQ(note_of(text),
-              "; read as one machine, although times repeat; if 'state' names machines or quantities, set `sensor: state`");
-    EXPECT_THAT(note_of(text, {.fields = {"x", "state"}}), HasSubstr("if 'state' names")) << "although it rarely changes";
+              "; read as one machine, although times repeat; if 'count' names machines or quantities, set `sensor: count` "
+              "(likewise 'state')");
+    EXPECT_THAT(note_of(text, {.fields = {"x", "state"}}), HasSubstr("'state'")) << "although it rarely changes";
     EXPECT_THAT(note_of(text, {.fields = {"x", "state", "count"}}), testing::Not(HasSubstr("count"))) << "a measurement";
   }
 }

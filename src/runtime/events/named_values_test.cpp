@@ -125,7 +125,7 @@ TEST(NamedValues, AnAlertHasItsReasonInEventsAndInHomeAssistant) {
   EXPECT_FALSE(result_json(*event_of(0.5F, {0, 1, 60, 54, 106, 5, 60}).result).contains("reasons"));
   // The numbers come from another node.
   for (const std::vector<float>& damaged :
-       {std::vector<float>{0, 2, 0, 0, 0, 0, 0}, {4, 0, 0, 0, 0, 0, 0}, {NAN, -1, 0, 0, 0, 0, 0}, {0, 0}})
+       {std::vector<float>{0, 2, 0, 0, 0, 0, 0}, {kReasonCheckNames.size(), 0, 0, 0, 0, 0, 0}, {NAN, -1, 0, 0, 0, 0, 0}, {0, 0}})
     EXPECT_FALSE(result_json(*event_of(2, damaged).result).contains("reasons"));
 
   answers::TaskStates states({.topic = "home/{task}"}, "");
