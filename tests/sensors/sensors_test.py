@@ -139,7 +139,7 @@ class Sensors(unittest.TestCase):
         self.assert_counts(report["readings"], used=400, incomplete=1, late=1, duplicate=1, missing=1, unavailable=1, out_of_range=1,
                            malformed=1)
         self.assertEqual((report["dropped"], report["readings"]["gaps"], report["made_up_inputs"]), (0, 1, []))
-        self.assertRegex(report["readings"]["columns"], "^time: 'time'; read as one machine; if 'a' names")
+        self.assertEqual(report["readings"]["columns"], "time: 'time'")
 
     def test_a_command_ends_a_run_and_errors_name_their_cause(self):
         done = self.run_on('{command: "seq 8 | paste - -", fields: [a, b]}')

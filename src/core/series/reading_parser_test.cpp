@@ -457,13 +457,13 @@ TEST_F(ReadingParser, AHarmlessTopicDoesNotUseUpTheHint) {
 
 TEST_F(ReadingParser, AMachineThatAppearsLateIsNamedBesideHarmlessLabels) {
   SensorColumnWatch watch(kXy);
-  std::string last;
-  for (int row = 0; row < 300; ++row) {
+  std::vector<std::string> lines;
+  for (int row = 0; row < 2200; ++row) {
     const Parsed parsed = message_of(
-        fmt::format(R"({{"x":1,"y":2,"a":{0},"b":{0},"c":{0},"kiln":{1}}})", row % 2, row > 100 && row % 10 == 0 ? 2 : 1));
-    if (std::string line = watch.add(parsed.readings.at(0), "plant"); !line.empty()) last = std::move(line);
+        fmt::format(R"({{"x":1,"y":2,"a":{0},"b":{0},"c":{0},"kiln":{1}}})", row % 2, row > 2100 && row % 10 == 0 ? 2 : 1));
+    if (std::string line = watch.add(parsed.readings.at(0), "plant"); !line.empty()) lines.push_back(std::move(line));
   }
-  EXPECT_THAT(last, HasSubstr("'kiln'"));
+  EXPECT_THAT(lines, ElementsAre(HasSubstr("'a'"), HasSubstr("'kiln'")));
 }
 
 TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <cmath>
 #include <set>
 #include <utility>
@@ -20,12 +19,12 @@ constexpr std::array<std::string_view, 10> kSourceWords{"asset",   "device", "en
 constexpr std::array<std::string_view, 5> kSourceEndings{"", "id", "name", "no", "number"};
 // A field with more values is a measurement.
 constexpr std::size_t kHintedValuesMax = 1000, kHintedFieldValuesMax = 16;
-constexpr std::size_t kHintedLabelsMax = 20, kHintsMax = 32;
+constexpr std::size_t kHintedLabelsMax = 20, kHintedNamesMax = 100;
 // A sender chooses the columns, their values and the topics. An entry of a hash table takes about kEntryBytes.
 constexpr std::size_t kLabelsMax = 256, kPairedLabelsMax = 32, kValuesMax = 10'000, kCheckedBytesMax = 128 << 20;
 constexpr std::size_t kWatchedTopicsMax = 10'000, kTopicBytesMax = 200, kWatchedBytesMax = 32 << 20, kEntryBytes = 48;
-// A topic is judged whenever the number of its rows has doubled.
-constexpr std::size_t kWatchedRowsMin = 32, kWatchedRowsMax = 4096;
+// A topic is judged after its first rows, and then at a fixed interval.
+constexpr std::size_t kWatchedRowsMin = 32, kWatchInterval = 64, kWatchedRowsMax = 4096;
 
 std::size_t hash_of(std::string_view text) { return std::hash<std::string_view>()(text); }
 
@@ -171,17 +170,25 @@ std::string SensorColumnCheck::refusal() const {
       labels.size() == 1 && !has_sensors_ ? "`sensor: " + name + "`" : "`sensor` to a column that is unique to each machine");
 }
 
-std::string SensorColumnCheck::hint() const {
+std::vector<std::string> SensorColumnCheck::hinted_names() const {
   std::vector<const Label*> labels = recurring();
   std::erase_if(labels, [](const Label* label) {
     return label->codes.size() > (label->is_field ? kHintedFieldValuesMax : kHintedValuesMax);
   });
-  if (labels.empty() || has_sensors_) return {};
+  std::vector<std::string> names;
+  for (const Label* label : labels)
+    if (!has_sensors_ && names.size() < kHintedLabelsMax) names.push_back(label->name);
+  return names;
+}
+
+std::string SensorColumnCheck::hint() const {
+  const std::vector<std::string> names = hinted_names();
+  if (names.empty()) return {};
   std::string others;
-  for (std::size_t i = 1; i < std::min(labels.size(), kHintedLabelsMax); ++i)
-    others += fmt::format("{}'{}'", i == 1 ? " (likewise " : ", ", printable(labels[i]->name, 80));
+  for (std::size_t i = 1; i < names.size(); ++i)
+    others += fmt::format("{}'{}'", i == 1 ? " (likewise " : ", ", printable(names[i], 80));
   return fmt::format("read as one machine{0}; if '{1}' names machines or quantities, set `sensor: {1}`{2}",
-                     repeated_times() != nullptr ? ", although times repeat" : "", printable(labels.front()->name, 80),
+                     repeated_times() != nullptr ? ", although times repeat" : "", printable(names.front(), 80),
                      others.empty() ? "" : others + ")");
 }
 
@@ -199,12 +206,13 @@ std::string SensorColumnWatch::add(const Reading& reading, std::string_view topi
   const std::size_t earlier = check.rows();
   check.add(reading);
   bytes_ += check.bytes();
-  if (is_warned || check.rows() == earlier || check.rows() < kWatchedRowsMin || !std::has_single_bit(check.rows())) return {};
+  if (is_warned || check.rows() == earlier || (check.rows() != kWatchedRowsMin && check.rows() % kWatchInterval != 0)) return {};
   std::string advice = check.refusal();
   is_warned = !advice.empty();
-  if (!is_warned && hints_.size() < kHintsMax) {
-    advice = check.hint();
-    if (!advice.empty() && !hints_.insert(advice).second) return {};
+  if (!is_warned && hinted_.size() < kHintedNamesMax) {
+    const std::size_t known = hinted_.size();
+    for (std::string& name : check.hinted_names()) hinted_.insert(std::move(name));
+    if (hinted_.size() > known) advice = check.hint();
   }
   if (advice.empty()) return {};
   advice_ = topic.empty() ? advice : fmt::format("in '{}', {}", printable(topic, kTopicBytesMax), advice);

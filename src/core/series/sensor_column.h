@@ -28,6 +28,8 @@ class SensorColumnCheck {
   std::string refusal() const;
   // Rule 3: the columns that may name sensors. Empty: there are none.
   std::string hint() const;
+  // The labels that the hint is about.
+  std::vector<std::string> hinted_names() const;
 
   // Frees the rows. The values of each label are kept.
   void forget_rows();
@@ -77,7 +79,7 @@ class SensorColumnWatch {
   explicit SensorColumnWatch(const ReadingFormat& format)
       : fields_(format.fields), is_off_(format.is_one_sensor || !format.has_long_windows) {}
 
-  // Returns a refusal once for each topic, and each different hint once. Otherwise it is empty.
+  // Returns a refusal once for each topic, and the hint whenever it has a new label. Otherwise it is empty.
   std::string add(const Reading& reading, std::string_view topic = {});
   // The end of the line about columns, or empty.
   std::string note() const;
@@ -91,9 +93,9 @@ class SensorColumnWatch {
   std::vector<std::string> fields_;
   bool is_off_;
   std::map<std::string, Topic, std::less<>> topics_;
-  std::size_t bytes_ = 0;  // of all checks
-  std::set<std::string> hints_;
-  std::string advice_;  // the latest
+  std::size_t bytes_ = 0;         // of all checks
+  std::set<std::string> hinted_;  // the labels that hints have named
+  std::string advice_;            // the latest
 };
 
 }  // namespace tideline::series
