@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/coordinator/site_edit.h"
 #include "control/operator/resource_marks.h"
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"

@@ -102,7 +102,7 @@ std::string node_command(const Address& node, const std::optional<Address>& issu
 Status move_invited(const std::string& folder, const std::string& cluster_file, const Node& member, const Address& address,
                     const CancelToken& cancel) {
   TIDELINE_TRY(const auto credentials, trust::Credentials::open(path_in(folder, kCoordinatorTrust)));
-  const Status moved = move_member(credentials, cluster_file, member.name, address, cancel);
+  Status moved = move_member(credentials, cluster_file, member.name, address, cancel);
   if (moved || cancel.cancelled()) return moved;
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("the cluster file has '{}' at {}, and it cannot be moved to {} ({}): start it at that address, edit "
