@@ -406,6 +406,8 @@ class DetectorBudget(BudgetSite):
             self.wait_for_line("within the budget: .*h264")
             checked = wait_for(self.log, lambda: [each for each in self.door()["agreement"] if "h264" in each["variant"] and each["strict"] < 1])
             self.assertEqual(checked[0]["overall"], 1)
+            # The first check may come after a few lossy events, none of which has the second box.
+            wait_for(self.log, lambda: {len(event["answer"]["boxes"]) for event in self.events() if "variant" in event} >= {1, 2})
         self.assert_only_boxes_at_the_threshold([event for event in self.events() if "variant" not in event])
         self.assert_only_boxes_at_the_threshold([event for event in self.events() if "variant" in event])
 
