@@ -58,7 +58,7 @@ class BudgetKeeper {
     // Also after a success: a scene that keeps changing must not keep a core busy.
     Backoff backoff{std::chrono::seconds(5), std::chrono::minutes(30)};
     std::optional<LossyOptions> stored = {};  // nothing: not read yet
-    // Ends the fit that has offered options and is still under way. Nothing: there is none.
+    // Cancels the fit that has offered options and is still running. It is empty if there is none.
     std::optional<CancelToken> offering = {};
   };
   struct RunningFit;

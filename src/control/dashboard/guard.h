@@ -27,8 +27,8 @@ Result<Exposure> parse_exposure(std::string_view url, std::string_view embedders
 std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name,
                                               const PublicUrl& proxy = {}, const http::Security& security = {});
 
-// What every answer says to the browser: nothing from elsewhere is loaded, nobody else may read or keep it, and only
-// `embedders` may frame it.
+// The headers of every response. They forbid content from other origins, cross-origin reads and caching, and allow only
+// `embedders` to frame the page.
 http::Headers safe_headers(const std::vector<std::string>& embedders);
 
 }  // namespace tideline::page

@@ -78,7 +78,7 @@ std::optional<PictureGates::Decision> BoxFollower::follow(const Frame& frame, Na
   if (key.result->has_failed() || in_a_row > limit_(known_->get()->variant) || is_due(key, time, period, moves))
     return std::nullopt;
   std::vector<Box> boxes = moves ? boxes_on(*frame) : key.boxes;
-  // While the key frame's own result is under way, the boxes of an earlier one judge the change.
+  // While the key frame's own result is in flight, the boxes of an earlier one judge the change.
   changes.explain(key.boxes);
   changes.explain(boxes);
   if (changes.count(kUnexplainedLevels) >= kUnexplainedCells) return std::nullopt;

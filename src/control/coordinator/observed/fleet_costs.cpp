@@ -11,7 +11,7 @@ namespace {
 constexpr std::chrono::milliseconds kCameraPeriod{500};
 // A camera that is opened again may report its earlier load for this long.
 constexpr std::chrono::seconds kRemeasureTime{5};
-// A task that has run for this long starts its back-off anew.
+// A task that has run for this long resets its back-off.
 constexpr std::chrono::seconds kRemeasureResetTime{300};
 
 bool has_same_nodes(const std::vector<const Profile*>& before, const std::vector<const Profile*>& after) {
