@@ -1,4 +1,4 @@
-// TaskDeployer and TaskIo.
+// TaskDeployer, TaskUploads and TaskIo.
 #include "control/coordinator/parts_fixture.h"
 
 namespace tideline::fleet {
@@ -47,6 +47,32 @@ TEST_F(DeployerTest, CamerasContinueWithoutTheCoordinatorUnlessTheFleetIsTakenDo
   start(camera("door"));
   parts_->deployer.shut_down(true);
   EXPECT_TRUE(host("door")->route.empty());
+}
+
+TEST_F(DeployerTest, AnUploadIsRetriedAfterAnOutageAndItsTaskRunsLocallyMeanwhile) {
+  start(camera("door"));
+  ManagedTask& door = task("door");
+  // The pool has no thread, so no attempt ever runs.
+  ThreadPool pool(0);
+  TaskUploads uploads(parts_->wanted, parts_->speed, parts_->transport, parts_->wakeup, pool, pool);
+  door.run.life.is_lost = true;
+  door.run.upload = std::make_unique<SegmentUpload>();
+  SegmentUpload& upload = *door.run.upload;
+  upload.plans = {door.assigned.place->ways.at(0).plan};
+  const auto end_attempt = [&](Status outcome) {
+    std::promise<Status> promise;
+    promise.set_value(std::move(outcome));
+    upload.attempt = promise.get_future();
+    uploads.follow(door);
+  };
+  end_attempt(Error{ErrorCode::kDisconnected, "no connection"});
+  EXPECT_TRUE(door.run.needs_local());
+  EXPECT_FALSE(upload.attempt.valid()) << "before the retry is due";
+  clock_.advance(lifecycle::kRedeployDelay);
+  uploads.follow(door);
+  EXPECT_TRUE(upload.attempt.valid());
+  end_attempt({});
+  EXPECT_FALSE(door.run.awaits_upload());
 }
 
 TEST_F(DeployerTest, ASinkCountsEachOutcomeOfARequest) {
