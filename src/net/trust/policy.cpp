@@ -101,6 +101,9 @@ std::string explain(X509_STORE_CTX& check, Side side, bool is_pinned) {
 Result<std::shared_ptr<const Policy>> Policy::make(Files files) {
   std::shared_ptr<Policy> policy(new Policy);
   policy->files_ = std::move(files);
+  // OpenSSL parses a certificate's extensions at its first use. All threads share these, so that must not be left to them.
+  for (const auto* certificates : {&policy->files_.authorities, &policy->files_.chain})
+    for (const Certificate& certificate : *certificates) X509_check_purpose(certificate.get(), -1, 0);
   TIDELINE_TRY(policy->identity_, identity_of(*policy->files_.chain.front()));
   TIDELINE_CHECK_OK(policy->make_context());
   return std::shared_ptr<const Policy>(std::move(policy));
