@@ -52,14 +52,18 @@ std::string down_on_paths(const Fleet& whole, const Outage& outage, const FleetT
   return "";
 }
 
+// Names all that is slow on the first path that has any of it: the largest factor need not cost the most.
 std::string slow_on_paths(const Fleet& whole, const Outage& outage, const FleetTask& task) {
   for (std::size_t i = 0; i < task.sources.size() && !outage.slow.empty(); ++i)
-    for (const SitePath& path : paths_of(whole, task, i))
+    for (const SitePath& path : paths_of(whole, task, i)) {
+      std::string text;
       for (const SiteResource& resource :
-           {SiteResource::engine(path.gateway), SiteResource::engine(path.cloud), SiteResource{path.gateway, path.cloud},
-            SiteResource{task.sources[i].node, path.gateway}})
+           std::set{SiteResource::engine(path.gateway), SiteResource::engine(path.cloud), SiteResource{path.gateway, path.cloud},
+                    SiteResource{task.sources[i].node, path.gateway}})
         if (const auto slow = outage.slow.find(resource); slow != outage.slow.end())
-          return slowness_text(whole.cluster, resource, slow->second);
+          text += (text.empty() ? "" : "; ") + slowness_text(whole.cluster, resource, slow->second);
+      if (!text.empty()) return text;
+    }
   return "";
 }
 

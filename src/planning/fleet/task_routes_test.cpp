@@ -112,6 +112,13 @@ TEST(TaskRoutes, APinnedTaskRunsOnlyOnItsNode) {
   EXPECT_EQ(stop.value().error.message, "node 'b' cannot be reached");
 }
 
+TEST(TaskRoutes, ASlowServerDoesNotHideASlowLinkToIt) {
+  const RoutedSite site = two_servers({"name: t, source: gw, rate: 1/s, deadline: 500ms, node: b"});
+  const Outage outage{.slow = {{SiteResource::engine(2), {.factor = 3}}, {SiteResource{0, 2}, {.factor = 2}}}};
+  EXPECT_THAT(loss_of(site.fleet, outage, site.fleet.tasks[0]), testing::AllOf(testing::HasSubstr("node 'b' is 3.0 times slower"),
+                                                                               testing::HasSubstr("the link gw -> b has only")));
+}
+
 TEST(TaskRoutes, AHeavyTaskGetsReplicasUnlessANodeReadsItsCamera) {
   const std::string task = "name: t, source: gw, rate: 120/s, deadline: 200ms";
   const RoutedSite site = two_servers({task});
