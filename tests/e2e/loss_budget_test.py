@@ -256,6 +256,9 @@ class LossBudget(BudgetSite):
         self.tideline("fleet plan fleet.yaml --profile-time 0.1")
         with self.fleet():
             digits = self.wait_for_line(r"reloaded.*net/bottleneck\.(\w+)")[1]
+            # Both profiles follow the reload, which has waited for neither.
+            for node in PROFILES:
+                self.wait_for_line(f"(?s)reloaded.*node {node} has measured a \\w+ profile of net/bottleneck.{digits}")
         self.assertEqual([any((self.folder / node).rglob(f"{digits}*")) for node in PROFILES], [True, False])
         profiles = (json.loads(file.read_text()) for file in self.folder.glob("site.yaml.profiles/*-server-*"))
         self.assertIn(digits, [profile["model_sha256"][:len(digits)] for profile in profiles])

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/scaled_profiles.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/backoff.h"
 #include "core/base/guard.h"
@@ -102,8 +103,17 @@ Result<std::vector<SiteProfile>> ProfileRefiner::ask(PendingProfiles& pending, c
   }
   SiteProfileOptions options = pending.options;
   options.may_be_short = options.may_be_short && stage == Stage::kMissing;
-  return site_profiles(fleet_.cluster, nodes, arguments_of(model), whole ? *whole : models_[pending.model], transport_, options,
-                       {.cancel = stop_});
+  const LoadedModel& loaded = whole ? *whole : models_[pending.model];
+  const auto measure_on_nodes = [&] {
+    return site_profiles(fleet_.cluster, nodes, arguments_of(model), loaded, transport_, options, {.cancel = stop_});
+  };
+  if (stage == Stage::kMissing && !options.upload_time_max.empty()) {
+    TIDELINE_TRY(std::vector<SiteProfile> found, measure_on_nodes());
+    scale_deferred_profiles(fleet_, pending.model, loaded, nodes, transport_, stop_, found);
+    if (std::ranges::none_of(found, &SiteProfile::is_deferred)) return found;
+  }
+  options.upload_time_max.clear();
+  return measure_on_nodes();
 }
 
 void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& pauses) {

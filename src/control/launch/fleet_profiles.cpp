@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "control/api/missing_profiles.h"
-#include "control/launch/scaled_profiles.h"
+#include "control/coordinator/scaled_profiles.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
@@ -102,13 +102,18 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
     SiteProfileOptions first = options;
     if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(fleet, m, weight_bytes_of(loaded));
+    PendingProfiles pending{.model = m, .options = options};
+    // Every task can run without a fitted variant, so neither a start nor a reload waits for its measurement.
+    if (may_measure_later && model.is_fitted) {
+      pending.options.upload_time_max = first.upload_time_max;
+      for (const std::size_t node : nodes) first.upload_time_max[node] = Millis(0);
+    }
     TIDELINE_TRY(
         std::vector<SiteProfile> found,
         profiling == Profiling::kLocal || model.is_private
             ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
             : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, first, announced(caller, model.name)));
     scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
-    PendingProfiles pending{.model = m, .options = options};
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
       const bool is_needed = missing.needed.contains(nodes[i]);

@@ -1,4 +1,4 @@
-#include "control/launch/scaled_profiles.h"
+#include "control/coordinator/scaled_profiles.h"
 
 #include <algorithm>
 
