@@ -9,4 +9,8 @@ if(commit MATCHES "^[0-9a-f]+")
   string(SUBSTRING "${commit}" 0 8 commit)
   string(APPEND VERSION "+${commit}")
 endif()
+# `doctor` looks for this ending, also in the versions that nodes report.
+if(UNOPTIMISED)
+  string(APPEND VERSION " (unoptimised)")
+endif()
 file(CONFIGURE OUTPUT "${OUTPUT}" CONTENT "#include \"core/version/version.h\"\n\nconst char* tideline::version() { return \"${VERSION}\"; }\n")

@@ -93,6 +93,14 @@ void check_version(Examination& examination, const Node& node, const NodeReply& 
                                        : "run `tideline doctor` on a machine that reaches it directly, to see what it lacks");
 }
 
+// cmake/version.cmake adds this ending.
+void check_optimised(Examination& examination, std::string_view subject, std::string_view its_version) {
+  if (its_version.ends_with(" (unoptimised)"))
+    examination.add(Severity::kNote, Check::kVersion, subject,
+                    "runs an unoptimised build, as from `make demo`. Models run at full speed, but other code is slower",
+                    "run `make build` before you measure or deploy it");
+}
+
 // Of a node whose status has no clock.
 void add_earlier_release(Examination& examination, std::size_t index) {
   const Survey& survey = examination.report.survey;
@@ -164,6 +172,7 @@ void check_settings(Examination& examination, const Node& node, const wire::Node
 }  // namespace
 
 void check_hosts(Examination& examination) {
+  check_optimised(examination, kThisMachine, version());
   std::vector<ClockOffset> offsets;
   for (std::size_t i = 0; i < examination.cluster.nodes.size(); ++i) {
     const Node& node = examination.cluster.nodes[i];
@@ -175,6 +184,7 @@ void check_hosts(Examination& examination) {
       continue;
     }
     check_version(examination, node, *reply);
+    check_optimised(examination, node.name, reply->status.version);
     const auto clock = static_cast<std::int64_t>(reply->status.clock_unix_ms);
     offsets.push_back(
         {i, std::chrono::milliseconds(clock - reply->received_unix_ms), std::chrono::milliseconds(clock - reply->sent_unix_ms)});
