@@ -44,7 +44,6 @@ add_subdirectory(src)
 # A project that embeds the library has its own program.
 if(NOT TIDELINE_FUZZ AND PROJECT_IS_TOP_LEVEL)
   add_subdirectory(apps/tideline)
-  add_subdirectory(apps/tideline-demo)
   add_subdirectory(apps/tideline-train)
   add_subdirectory(apps/tideline-camera)
 endif()

@@ -1,5 +1,5 @@
 # The thin front door. Every target does its own set-up (tools/setup); a second run does nothing twice.
-#   make demo    a trained model on an emulated site whose uplink narrows and fails
+#   make demo    an emulated site whose tasks are scheduled and split, beside two fixed placements
 #   make test    the quick tier: unit, property, agreement and compatibility tests, and an end-to-end run of each main job
 #   make test-all   both tiers;  make test-rest  only the second, which needs libtorch and a browser
 #   make test-full  test-all, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes
@@ -49,9 +49,10 @@ setup:
 build: setup
 	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON)
 
-demo:
-	@tools/setup demo
-	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON,tideline-demo tideline-camera)
+# A first build optimises only numeric loops, to save time. An existing build keeps its setting; other targets restore the preset's.
+DEMO_OPTIMISE = $(or $(shell sed -n 's/^TIDELINE_OPTIMISE:[A-Z]*=//p' build/release/CMakeCache.txt 2>/dev/null),loops)
+demo: setup
+	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON -DTIDELINE_OPTIMISE=$(DEMO_OPTIMISE),tideline tideline-camera)
 	@tools/demo
 
 test:

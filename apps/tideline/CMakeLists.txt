@@ -9,7 +9,7 @@ target_link_libraries(tideline_cli PUBLIC
   tideline_flags tideline_authority tideline_base tideline_platform tideline_report tideline_transport tideline_version
   CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
 
-# main(), `local run` and `node`, shared with tideline-demo.
+# main(), `local run` and `node`, and the options and reports that other commands share with them.
 add_library(tideline_cli_run STATIC
   main.cpp diagnose/cmd_devices.cpp local/cmd_local.cpp node/cmd_node.cpp shell/completion.cpp local/fixed_plans.cpp
   options/http_options.cpp options/hub_models.cpp options/metrics_option.cpp options/model_options.cpp node/node_private.cpp

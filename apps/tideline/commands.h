@@ -5,7 +5,7 @@
 
 namespace tideline::app {
 
-// Those of this program: commands.cpp, here or in apps/tideline-demo.
+// Adds the commands that commands.cpp lists.
 void add_commands(CLI::App& app, Context& context);
 
 // One line per file cmd_NAME.cpp.

@@ -1,4 +1,4 @@
-# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx) at half the size of the frames of labels.py.
+# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx): the boxes of the lines of text.
 version: 1
 input:
   tensor: x

@@ -1,4 +1,4 @@
-"""Draws the scene of `make demo` into a folder: parcels with printed labels pass a fixed, slightly noisy camera."""
+"""Draws the pictures of the demo into a folder, as a slightly noisy camera sees them. It needs Pillow; the demo does not."""
 import random
 import sys
 from pathlib import Path
@@ -6,8 +6,6 @@ from pathlib import Path
 from PIL import Image, ImageChops, ImageDraw, ImageFilter, ImageFont
 
 SIZE = (640, 384)
-FRAMES = 320  # --max-loss samples the first 160
-STEP_PIXELS = 37
 PARCEL_PITCH = 330
 CITIES = ("LISBON", "OSLO", "GENOA", "NANTES", "BREMEN", "GDANSK", "BILBAO", "TALLINN")
 
@@ -26,16 +24,24 @@ def parcel(rng: random.Random) -> Image.Image:
     return box.rotate(rng.uniform(-4, 4), Image.Resampling.BICUBIC, expand=True)
 
 
+def photograph(rng: random.Random, scene: Image.Image, size: tuple[int, int], file: Path) -> None:
+    """Saves the scene as a JPEG of a model's input size."""
+    frame = ImageChops.add(scene.filter(ImageFilter.GaussianBlur(0.7)), noise(rng, scene.size, 8))
+    frame.resize(size, Image.Resampling.BILINEAR).save(file, quality=75)
+
+
 def main(folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     rng = random.Random(1)
     belt = ImageChops.add(Image.new("RGB", SIZE, (50, 56, 60)), noise(rng, (160, 96), 30).resize(SIZE))
-    parcels = [(parcel(rng), rng.randint(20, 110)) for _ in range(FRAMES * STEP_PIXELS // PARCEL_PITCH + 3)]
-    for number in range(FRAMES):
-        frame = belt.copy()
-        for index, (box, top) in enumerate(parcels):
-            frame.paste(box, (10 + index * PARCEL_PITCH - number * STEP_PIXELS, top), box)
-        ImageChops.add(frame.filter(ImageFilter.GaussianBlur(0.7)), noise(rng, SIZE, 8)).save(folder / f"{number:03}.jpg", quality=85)
+    for index in range(2):
+        box = parcel(rng)
+        belt.paste(box, (10 + index * PARCEL_PITCH, rng.randint(20, 110)), box)
+    photograph(rng, belt, (320, 192), folder / "detector.jpg")
+    line = Image.new("RGB", (640, 96), (232, 230, 222))
+    ImageDraw.Draw(line).text((20, 10), "12 Harbour Road", font=ImageFont.truetype("DejaVuSans.ttf", 66), fill=(25, 25, 30))
+    photograph(rng, line, (320, 48), folder / "reader.jpg")
+    photograph(rng, line.rotate(180), (192, 48), folder / "orientation.jpg")
 
 
 if __name__ == "__main__":
