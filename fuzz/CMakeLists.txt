@@ -41,6 +41,7 @@ tideline_fuzz(sensor_record SOURCES sensor_record_fuzz.cpp DEPENDS tideline_dash
 tideline_fuzz(frame SOURCES frame_fuzz.cpp DEPENDS tideline_transport)
 tideline_fuzz(compact_frame SOURCES compact_frame_fuzz.cpp DEPENDS tideline_transport)
 tideline_fuzz(codec SOURCES codec_fuzz.cpp DEPENDS tideline_codec)
+tideline_fuzz(code_stream SOURCES code_stream_fuzz.cpp DEPENDS tideline_codec)
 tideline_fuzz(handshake SOURCES handshake_fuzz.cpp DEPENDS tideline_node)
 
 tideline_fuzz(compress SOURCES compress_fuzz.cpp DEPENDS tideline_train_compress)

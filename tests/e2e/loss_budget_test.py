@@ -298,7 +298,7 @@ class LossBudget(BudgetSite):
         self.start_site(shutil.copy(BINARY, alone))
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
-            self.wait_for_line("planned without H.264")
+            self.wait_for_line("(?s)planned without h264:qpN.*planned without H.264")
             wait_for(self.log, lambda: self.door()["state"] == "running")
 
     def test_an_adaptive_run_steps_back(self):

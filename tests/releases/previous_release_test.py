@@ -19,10 +19,13 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 import wave
 
+import numpy
 import onnx
 from onnx import TensorProto, helper
+from PIL import Image
 
 sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "private")]
 
@@ -39,6 +42,7 @@ NODES = ("gateway", "server")
 MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) > 1]
 DENIED = 6
 # Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
+CODE_STREAMS, QUANTISER = 36, 39
 EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
 GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL, PIECES, COMPACT_FRAMES = 56, 57, 60, 61, 62, 63
 FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
@@ -70,6 +74,19 @@ def write_sound_model(folder, **keys):
     with wave.open(str(folder / "hall.wav"), "wb") as file:
         file.setparams((2, 2, 8000, 0, "NONE", ""))
         file.writeframes(struct.pack("<2h", 1024, 2048) * 1200)
+
+
+def write_scene(site):
+    """A still scene with a moving dot, and LeNet-5 for it. Returns the words of a run."""
+    site.run("zoo", "lenet5")
+    write_json(site.folder / "digits.yaml", {"input": {"size": [32, 32], "channels": "grey"}, "output": {"steps": ["softmax"]}})
+    (site.folder / "scene").mkdir()
+    background = numpy.random.default_rng(1).integers(200, size=(8, 8), dtype=numpy.uint8).repeat(4, 0).repeat(4, 1)
+    for number in range(60):
+        pixels = background.copy()
+        pixels[2:5, number // 2:number // 2 + 3] = 255
+        Image.fromarray(pixels).save(site.folder / f"scene/{number:02}.png")
+    return "--config digits.yaml --input scene"
 
 
 class Site(Deployment):
@@ -205,6 +222,39 @@ class PreviousRelease(unittest.TestCase):
                     self.assertTrue(report["verified"], report)
                     self.assertEqual([(node["node"], node.get("failure") or None) for node in report["nodes"]],
                                      [(name, None) for name in NODES])
+
+    def test_codes_are_streamed_only_between_nodes_that_can(self):
+        sizes = {}
+        for mix in ("old", "new", "new"), ("new", "old", "new"), ("new", "new", "old"):
+            with self.site(*mix) as site:
+                site.start_nodes()
+                scene = write_scene(site)
+                site.json(f"compress lenet5.onnx {scene} --method bottleneck --set epochs=0 --set background=0 --out neck.onnx", "new")
+                site.call(f"profile neck.onnx {scene}/00.png --time 0.1s --out neck.json", "new")
+                blocks = [block["name"] for block in json.loads((site.folder / "neck.json").read_text())["blocks"]]
+                report = site.json(f"run neck.onnx {scene} --cluster site.yaml --profile neck.json --codec raw+range --verify "
+                                   f"--cuts {blocks.index('bottleneck_code') + 1} -n 40 --in-flight 4")
+                self.assertTrue(report["bit_identical"])
+                sizes[mix] = report["stages"][0]["bytes"]
+        streamed, *others = sizes.values()
+        self.assertEqual([streamed < 0.7 * size for size in others], [CODE_STREAMS not in previous_capabilities()] * 2, sizes)
+
+    def test_an_older_gateway_sends_the_video_of_a_budget(self):
+        wanted = r"h264:qp\d+" if QUANTISER in previous_capabilities() else r"h264:\d+"
+        with self.site("new", "old", "new") as site, unittest.mock.patch.dict(os.environ, XDG_CACHE_HOME=str(site.folder)):
+            site.start_nodes()
+            scene = write_scene(site)
+            site.call(f"profile lenet5.onnx {scene}/00.png --time 0.1s --out server.json")
+            # As planned, the gateway can afford the input steps and no layer, and each byte counts.
+            profile, cluster = (json.loads((site.folder / name).read_text()) for name in ("server.json", "site.yaml"))
+            for block in profile["blocks"][2:]:
+                block["time_ms"] = 5000
+            write_json(site.folder / "gateway.json", profile)
+            write_json(site.folder / "slow.yaml", cluster | {"links": [link | {"bandwidth": "10kbit/s"} for link in cluster["links"]]})
+            site.json(f"run lenet5.onnx {scene} --cluster slow.yaml --max-loss 20% --profile gateway=gateway.json "
+                      "--profile server=server.json -n 3 --events video.jsonl")
+            variant = json.loads((site.folder / "video.jsonl").read_text().splitlines()[0])["variant"]
+            self.assertRegex(variant, wanted)
 
     def test_hosts_join_and_are_revoked_across_versions(self):
         for authority, other in itertools.permutations(PROGRAMS):

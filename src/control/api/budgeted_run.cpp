@@ -86,9 +86,15 @@ Status BudgetedRun::revise(const CancelToken& cancel) {
       Revision{{.spec = task_.spec, .loaded = std::move(*loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
   Task& task = next->task;
   TIDELINE_CHECK_OK(use_loss_budget(std::move(lossy), budget_.arguments, task.loaded, task.spec.choice, caller.control));
-  if (const Status planned = plan_task(task, caller); !planned)
-    return planned.error().code == ErrorCode::kInfeasible ? fail(planned.error()) : planned.error();
-  TIDELINE_TRY(next->hosted, HostedTask::open(task, hosting_, caller.control));
+  while (!next->hosted) {
+    if (const Status planned = plan_task(task, caller); !planned)
+      return planned.error().code == ErrorCode::kInfeasible ? fail(planned.error()) : planned.error();
+    auto opened = HostedTask::open(task, hosting_, caller.control);
+    if (opened)
+      next->hosted = std::move(*opened);
+    else if (!avoid_old_node(task, opened.error(), caller))
+      return opened.error();
+  }
   const std::string option = option_name(task.chosen.plan);
   log(LogLevel::kInfo, fmt::format("{}: the new plan {}", printable(budget_.arguments.model, 400),
                                    option.empty() ? "has no lossy variant or codec" : "uses " + option));

@@ -12,6 +12,7 @@
 #include "control/api/lossy_store.h"
 #include "core/base/frozen_costs.h"
 #include "core/base/quantities.h"
+#include "core/codec/code_stream.h"
 #include "core/codec/video.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
@@ -20,6 +21,7 @@
 #include "models/compress/run/level_search.h"
 #include "models/compress/run/methods.h"
 #include "models/input/input_steps.h"
+#include "planning/choose/fallback_video.h"
 #include "planning/measure/bench.h"
 #include "planning/measure/nominal_times.h"
 #include "planning/plan/image_cuts.h"
@@ -42,6 +44,8 @@ std::vector<CodecLadder> codec_ladders() {
       {{"h264:qp18", "h264:qp22", "h264:qp24", "h264:qp26", "h264:qp28", "h264:qp30", "h264:qp32", "h264:qp33", "h264:qp34",
         "h264:qp35", "h264:qp36", "h264:qp37", "h264:qp38", "h264:qp40", "h264:qp42"},
        true},
+      // For a node that cannot encode those.
+      {{"h264:17", "h264:20", "h264:23", "h264:26", "h264:29", "h264:32", "h264:35"}, true},
       {{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"}, false},
   };
 }
@@ -63,7 +67,7 @@ constexpr double kFailedInt8TimeMax = 0.8;
 // Of the original's time, while costs are frozen.
 constexpr double kNominalInt8Time = 1;
 constexpr std::size_t kTimedFrames = 8;
-// Video is also measured on every so many frames.
+// Streams are also measured on every so many frames.
 constexpr std::size_t kSparseStep = 4;
 
 // Without a margin of its own, a detector gets the usual one, so that the fit can tell whether that would help.
@@ -77,10 +81,29 @@ Chain chain_to_judge(const LoadedModel& model) {
 
 bool is_video_option(const LossyOption& option) { return names_scaled_video(option.codec); }
 
-Result<SegmentBench::Tail> load_behind_resize(const LoadedModel& model, SegmentBench& bench) {
+// Up to the cut `end`, or else to the results.
+Result<SegmentBench::Tail> load_behind_resize(const LoadedModel& model, SegmentBench& bench, std::uint32_t end = 0) {
   bench.set_sample(model.sample);
   TIDELINE_CHECK_OK(bench.advance({0, kResizedCut - 1}));
-  return bench.load_tail(kResizedCut);
+  return end == 0 ? bench.load_tail(kResizedCut) : bench.load_blocks({kResizedCut, end - 1});
+}
+
+// Of frames at a `kSparseStep`th of the rate, as in LossyOption.
+double growth_of(double bytes, double sparse_bytes) {
+  return std::clamp(std::log(sparse_bytes / bytes) / std::log(kSparseStep), 0.0, 1.0);
+}
+
+// The mean size of the packets of every `step`th code, without the key frame. REQUIRES: more than `step` streamable codes.
+double streamed_bytes(const std::vector<Tensor>& codes, std::size_t step) {
+  CodeStream stream;
+  double bytes = 0, packets = 0;
+  for (std::size_t i = 0; i < codes.size(); i += step) {
+    const auto packet = stream.encode(codes[i].spec.shape, codes[i].data.span());
+    if (i == 0) continue;
+    bytes += static_cast<double>(packet ? packet->size() : codes[i].data.size());
+    ++packets;
+  }
+  return bytes / packets;
 }
 
 class LossyTrials final : public LossyFit {
@@ -96,7 +119,7 @@ class LossyTrials final : public LossyFit {
     if (try_following("", reference_)) TIDELINE_CHECK_OK(offer());
     choose_ladders();
     // Once one has passed, the task can wait for the others.
-    while (!untried_.empty() && (passed_.empty() || untried_.front().is_video)) TIDELINE_CHECK_OK(try_next_ladder());
+    while (!untried_.empty() && passed_.empty()) TIDELINE_CHECK_OK(try_next_ladder());
     note_margin();
     // The second stage may have to wait for those of other cameras.
     images_.clear();
@@ -307,7 +330,26 @@ class LossyTrials final : public LossyFit {
     const std::size_t last = images_.size() - 1, steps = last / kSparseStep;
     for (std::size_t step = 1; step <= steps; ++step)
       TIDELINE_CHECK_OK(transmit(images_[last - step * kSparseStep], 1 / static_cast<double>(steps), sparse));
-    option.growth = std::clamp(std::log(sparse.bytes / option.bytes) / std::log(kSparseStep), 0.0, 1.0);
+    option.growth = growth_of(option.bytes, sparse.bytes);
+    return {};
+  }
+
+  // The method has coded each frame alone, whereas nodes send a stream.
+  Status measure_code_stream(const LoadedModel& variant, const std::string& tensor, LossyOption& option) {
+    SegmentBench bench(*variant.engine, variant.model, variant.chain, &control_.cancel);
+    TIDELINE_TRY(SegmentBench::Tail head, load_behind_resize(variant, bench, option.cut));
+    std::vector<Tensor> codes, inputs(1);
+    for (const Tensor& image : images_) {
+      TIDELINE_CHECK_OK(control_.check());
+      inputs[0] = {image.spec, Buffer::copy_of(image.data.span())};
+      inputs[0].spec.name = variant.chain.cuts[kResizedCut].tensors[picture_].name;
+      TIDELINE_TRY(std::vector<Tensor> made, head.run(inputs));
+      for (Tensor& each : made)
+        if (each.spec.name == tensor && is_streamable_code(each.spec.dtype, each.spec.shape)) codes.push_back(std::move(each));
+    }
+    if (codes.size() <= kSparseStep) return {};
+    option.bytes = streamed_bytes(codes, 1);
+    option.growth = growth_of(option.bytes, streamed_bytes(codes, kSparseStep));
     return {};
   }
 
@@ -357,7 +399,8 @@ class LossyTrials final : public LossyFit {
   std::string why_no_bottleneck() const {
     const LossyOption* best = nullptr;
     for (const LossyOption& option : found_.options)
-      if (option.is_within_budget && is_image_codec(option.codec) && (best == nullptr || option.bytes < best->bytes))
+      if (option.is_within_budget && is_image_codec(option.codec) && !is_unneeded_fallback(option, found_) &&
+          (best == nullptr || option.bytes < best->bytes))
         best = &option;
     if (best == nullptr) return "";
     const std::string sent =
@@ -436,6 +479,7 @@ class LossyTrials final : public LossyFit {
       if (std::ranges::count(cuts[cut].tensors, outcome.cut->tensor, &TensorSpec::name) > 0)
         option = {.variant = name, .codec = outcome.cut->codec, .cut = cut, .bytes = outcome.cut_bytes, .sha256 = option.sha256};
     if (outcome.cut) TIDELINE_CHECK_OK(check_kept_blocks(variant, option.cut));
+    if (!option.codec.empty()) TIDELINE_CHECK_OK(measure_code_stream(variant, outcome.cut->tensor, option));
     if (!record(option, levels.at(option.sha256))) return false;
     TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
     try_following(option_name(option), results.at(option.sha256));

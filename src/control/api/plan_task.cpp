@@ -14,6 +14,7 @@
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "net/client/old_nodes.h"
+#include "planning/choose/fallback_video.h"
 #include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"
 #include "runtime/cascade/cascade.h"
@@ -195,6 +196,14 @@ bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller) 
   using enum Feature;
   for (const Feature manual : {kPlan, kCuts, kCodec, kSplit, kTiles, kPrivate, kExit})
     if (given.has(manual)) return false;
+  if (auto& lossy = task.spec.choice.lossy;
+      lossy && refusal.code == ErrorCode::kUnsupported && std::ranges::any_of(task.chosen.plan.codecs, names_quantised_video)) {
+    LossyOptions others = *lossy;
+    if (!remove_quantised_video(others)) return false;
+    lossy = std::make_shared<const LossyOptions>(std::move(others));
+    caller.note("planning again without h264:qpN: " + refusal.message);
+    return true;
+  }
   const std::optional<std::size_t> node = too_old_node(refusal, task.cluster);
   if (!node || static_cast<NodeId>(*node) == task.cluster.source || !task.spec.then.cuts.empty()) return false;
   if (std::erase_if(task.cluster.links, [&](const Link& link) { return link.to == static_cast<NodeId>(*node); }) == 0)

@@ -14,6 +14,7 @@ tideline_test(node_test
   DEPENDS tideline_node tideline_api tideline_zoo onnx_proto tideline_load)
 tideline_test(node_uploads_test SOURCES uploads_test.cpp DEPENDS tideline_node tideline_zoo onnx_proto)
 tideline_test(node_batches_test SOURCES batches_test.cpp DEPENDS tideline_node tideline_zoo tideline_load)
+tideline_test(code_hop_test SOURCES code_hop_test.cpp DEPENDS tideline_node tideline_camera)
 if(TIDELINE_CAMERAS)
   tideline_test(video_hop_test SOURCES video_hop_test.cpp DEPENDS tideline_node tideline_camera tideline_zoo tideline_load)
   if(TARGET video_hop_test)

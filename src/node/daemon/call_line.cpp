@@ -10,6 +10,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "net/wire/code_streams.h"
 #include "net/wire/compact_frame.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
@@ -118,7 +119,8 @@ class OutgoingCall final : public Outgoing {
   Status encode_video(SteadyTime& began) {
     VideoHop* const video = stage_->video();
     if (video == nullptr || !video->encodes()) return {};
-    TIDELINE_TRY(packet_, video->encode(tensors_, line_.opened_ns_, quantiser_));
+    const VideoHop::Receiver receiver{line_.opened_ns_, line_.peer_->knows(wire::kCapCodeStreams)};
+    TIDELINE_TRY(packet_, video->encode(tensors_, receiver, quantiser_));
     run.quantiser = 0;
     TIDELINE_TRY(run.tensors, announce(tensors_));
     const Nanos took = Clock::now() - began;

@@ -15,6 +15,7 @@
 #include "core/platform/host.h"
 #include "core/version/version.h"
 #include "net/trust/names.h"
+#include "net/wire/code_streams.h"
 #include "net/wire/compact_frame.h"
 #include "net/wire/group_sinks.h"
 #include "net/wire/stored_tiles.h"
@@ -152,7 +153,7 @@ Status NodeConnection::greet() {
                          wire::kCapStreamDispatch;
   ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser;
   ours.role = wire::Role::kNode;
-  ours.capabilities |= wire::kCapPieces;
+  ours.capabilities |= wire::kCapPieces | wire::kCapCodeStreams;
   ours.capabilities |=
       wire::kCapStrings |
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);

@@ -305,10 +305,10 @@ Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, B
       outputs.bytes.push_back(inputs.bytes[input]);
     }
   }
+  const Codec codec = video() != nullptr && video()->sends_codes() ? Codec{} : program_.codec_out;
   const auto is_raw = [](const TensorSet::About& tensor) { return tensor.encoding == wire::Encoding::kRaw; };
   if (!program_.codec_out.is_raw() && std::any_of(outputs.about.begin(), outputs.about.end(), is_raw))
-    TIDELINE_CHECK_OK(
-        timed([&] { return encode_tensors(program_.codec_out, buffers, outputs); }, timing.encode_ns, deadline, cancel));
+    TIDELINE_CHECK_OK(timed([&] { return encode_tensors(codec, buffers, outputs); }, timing.encode_ns, deadline, cancel));
   return outputs;
 }
 

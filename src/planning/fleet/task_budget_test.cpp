@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "planning/choose/fallback_video.h"
 #include "planning/fleet/route_mix.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -57,6 +58,14 @@ TEST_F(TaskBudget, FramesAreDividedByCapacity) {
   const FleetTaskPlan door = plan().tasks[0];
   EXPECT_EQ(door.codec, "h264:23");
   EXPECT_THAT(door.routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4, 4}, TaskRoute{0, 0, 1, 2, 12}));
+}
+
+TEST_F(TaskBudget, ARateFactorIsUsedOnlyWithoutAQuantiser) {
+  set_tasks("rate: 35/s");
+  give(0, {video, {.codec = "h264:qp30", .cut = 2, .bytes = video.bytes + 1, .agreement = 0.99}});
+  EXPECT_EQ(option_at(fleet.tasks[0], "", 2)->codec, "h264:qp30");
+  EXPECT_TRUE(remove_quantised_video(fleet.tasks[0].lossy));
+  EXPECT_EQ(plan().tasks[0].codec, "h264:23");
 }
 
 TEST_F(TaskBudget, AVariantLeavesASourceThatKeepsItsInputOnlyAtItsBottleneck) {

@@ -232,8 +232,12 @@ Result<std::vector<const Tensor*>> SegmentBench::cut_values(std::size_t cut) con
 }
 
 Result<SegmentBench::Tail> SegmentBench::load_tail(std::uint32_t cut) const {
+  return load_blocks({cut, chain_.block_count() - 1});
+}
+
+Result<SegmentBench::Tail> SegmentBench::load_blocks(SegmentRange range) const {
   TIDELINE_CHECK_OK(check_cancelled());
-  TIDELINE_TRY(Loaded loaded, load({cut, chain_.block_count() - 1}, {}));
+  TIDELINE_TRY(Loaded loaded, load(range, {}));
   return Tail(*this, std::move(loaded));
 }
 

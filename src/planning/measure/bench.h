@@ -80,6 +80,8 @@ class SegmentBench {
   // The blocks from a cut to the end as one segment, to be run on other values of the cut's tensors. This must outlive it.
   class Tail;
   Result<Tail> load_tail(std::uint32_t cut) const;
+  // The same for blocks that end earlier.
+  Result<Tail> load_blocks(SegmentRange range) const;
 
   // The engine's kernel times of the ops among these blocks as one segment; none when all of them are steps. REQUIRES: fill_cuts.
   Result<std::vector<KernelTime>> kernel_times(SegmentRange range, std::uint32_t runs);

@@ -1,16 +1,12 @@
 #include "runtime/camera/scaled_video.h"
 
-#include <random>
-
 #include "core/base/error_phrases.h"
 #include "core/base/text.h"
-#include "runtime/camera/little_endian.h"
 
 namespace tideline::camera {
 namespace {
 
 constexpr std::string_view kPacketStart = "TLV\x01";
-constexpr std::size_t kRunAt = 4, kNumberAt = 12, kPacketHeadBytes = 20;
 // Only for a child that hangs. A request's own deadline must not interrupt a frame that later ones refer to.
 constexpr std::chrono::seconds kCodingTimeout{20};
 
@@ -24,7 +20,7 @@ CodingRequest request_for(CodingRequest::Action action, std::span<const std::int
 
 }  // namespace
 
-bool is_video_packet(std::string_view bytes) { return bytes.size() > kPacketHeadBytes && bytes.starts_with(kPacketStart); }
+bool is_video_packet(std::string_view bytes) { return PacketRun::is_packet(bytes, kPacketStart); }
 
 Result<CodedFrame> ScaledVideo::ask(const CodingRequest& request, std::string_view body) {
   TIDELINE_TRY(Message reply, program_.ask({reinterpret_cast<const char*>(&request), sizeof request}, body,
@@ -44,38 +40,27 @@ Result<CodedFrame> ScaledVideo::encode(std::span<const std::int64_t> shape, std:
   request.quality = quality;
   const bool keeps_encoder = quality == last_.quality || (request.quantiser() != 0 && last_.quantiser() != 0);
   if (!request.has_size_of(last_) || !keeps_encoder) restart();
-  const std::uint64_t number = std::exchange(next_, 0);
-  request.starts_run = number == 0 ? 1 : 0;
+  const PacketRun::Position position = run_.begin_encoding();
+  request.starts_run = position.is_key() ? 1 : 0;
   last_ = request;
-  if (number == 0) {
-    std::random_device random;
-    run_ = std::uniform_int_distribution<std::uint64_t>()(random);
-  }
   auto frame = ask(request, pixels);
   // If the child has exited, a new one can code the same image as a key frame.
-  if (!frame) return number > 0 ? encode(shape, pixels, quality) : std::move(frame);
-  next_ = number + 1;
-  std::string head(kPacketStart);
-  head.resize(kPacketHeadBytes);
-  put(&head[kRunAt], run_);
-  put(&head[kNumberAt], number);
-  frame->bytes.insert(0, head);
+  if (!frame) return position.is_key() ? std::move(frame) : encode(shape, pixels, quality);
+  run_.finish(position);
+  frame->bytes.insert(0, PacketRun::head(kPacketStart, position));
   return frame;
 }
 
 Result<CodedFrame> ScaledVideo::decode(std::span<const std::int64_t> shape, std::string_view packet) {
   if (!is_video_packet(packet)) return Error{ErrorCode::kCorrupt, "[camera] expected a packet of scaled video"};
-  const auto run = get<std::uint64_t>(&packet[kRunAt]), number = get<std::uint64_t>(&packet[kNumberAt]);
-  if (number != 0 && (run != run_ || number != next_)) return video_gap("[camera] an earlier video frame is missing");
+  TIDELINE_TRY(const PacketRun::Position position, run_.begin_decoding(packet));
   CodingRequest request = request_for(CodingRequest::Action::kDecode, shape);
-  request.starts_run = number == 0 ? 1 : 0;
-  restart();
-  Result<CodedFrame> frame = ask(request, packet.substr(kPacketHeadBytes));
+  request.starts_run = position.is_key() ? 1 : 0;
+  Result<CodedFrame> frame = ask(request, packet.substr(PacketRun::kHeadBytes));
   if (!frame) return frame.error().code == ErrorCode::kOverloaded ? video_gap(frame.error().message) : frame.error();
   if (frame->bytes.size() != request.image_bytes())
     return Error{ErrorCode::kCorrupt, "[camera] a decoded frame has the wrong size"};
-  run_ = run;
-  next_ = number + 1;
+  run_.finish(position);
   return frame;
 }
 

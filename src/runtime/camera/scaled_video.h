@@ -1,8 +1,7 @@
 // Scaled video: images at a model's input size as one H.264 stream without delay (docs/internals/codecs.md). tideline-camera does
 // the coding. Not thread-safe. REQUIRES: this process ignores SIGPIPE.
 //
-// A packet, little-endian: "TLV" | u8 version 1 | u64 run | u64 number | one access unit. A run starts with a key frame, which
-// has the number 0. Any other packet is decoded only directly after its predecessor, so a loss never gives a damaged image.
+// A packet: the head of a PacketRun with the format "TLV" and the version 1 | one access unit.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/codec/packet_run.h"
 #include "core/codec/video.h"
 #include "runtime/camera/coder_process.h"
 
@@ -53,7 +53,7 @@ class ScaledVideo {
   // `quality`: as in the Codec. A change from one quantiser to another continues the run; any other change starts one.
   Result<CodedFrame> encode(std::span<const std::int64_t> shape, std::string_view pixels, std::uint8_t quality);
   // The next packet starts a run.
-  void restart() { next_ = 0; }
+  void restart() { run_.restart(); }
 
   // kOverloaded: an earlier packet is missing, or the child has exited. kCorrupt: it is no image of that shape.
   Result<CodedFrame> decode(std::span<const std::int64_t> shape, std::string_view packet);
@@ -64,8 +64,7 @@ class ScaledVideo {
 
   CoderProcess program_{"--code"};
   CodingRequest last_;
-  std::uint64_t run_ = 0;
-  std::uint64_t next_ = 0;
+  PacketRun run_;
 };
 
 }  // namespace tideline::camera

@@ -9,6 +9,7 @@
 #include "core/base/limits.h"
 #include "core/codec/video.h"
 #include "net/client/old_nodes.h"
+#include "planning/choose/fallback_video.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -295,8 +296,10 @@ void FleetPlanner::learn_from(const TaskDeployer::Failure& failure) {
   FleetTask& task = failure.task->task;
   TaskAssignment& assigned = failure.task->assigned;
   if (failure.error.code == ErrorCode::kUnsupported && is_h264(assigned.plan.codec)) {
-    log(LogLevel::kWarning, fmt::format("task '{}' is planned without H.264: {}", task.name, failure.error.message));
-    std::erase_if(task.lossy.options, [](const LossyOption& option) { return is_h264(option.codec); });
+    const bool had_quantisers = remove_quantised_video(task.lossy);
+    if (!had_quantisers) std::erase_if(task.lossy.options, [](const LossyOption& option) { return is_h264(option.codec); });
+    log(LogLevel::kWarning, fmt::format("task '{}' is planned without {}: {}", task.name, had_quantisers ? "h264:qpN" : "H.264",
+                                        failure.error.message));
     assigned.home.reset();
     is_plan_due_ = true;
     return;
