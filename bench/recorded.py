@@ -74,6 +74,10 @@ BENCHMARKS = {
                        '--repeat "${SITE_RUNS:-3}"'],
                       "Medians of the valid runs, and one cold start.",
                       lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),
+    "six": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" --cameras 6 --kbit 100 '
+                      '--margin 0.1 --crf 29 --side tideline hybrid --trace ${SITE_TRACES:-steady fading driving} '
+                      '--repeat "${SITE_RUNS:-3}"'],
+                     "Medians of the valid runs, and one cold start.", site_tables),
     "fifty": Benchmark(["MINUTES=2 bench/fleet/cameras"],
                        "Memory and descriptors at the start, middle and end of one run. The gateway's row leaves out its 50 "
                        "camera processes; `cameras` is the test server.",

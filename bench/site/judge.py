@@ -1,5 +1,6 @@
 """The judge: onnxruntime with pre- and post-processing that share no code with Tideline, and the agreement of boxes."""
 import io
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, TypeAlias
@@ -36,10 +37,12 @@ def agreement(pairs: list[tuple[list[Json], list[Json]]]) -> float | None:
 
 
 class Detector:
-    def __init__(self, model: Path) -> None:
+    def __init__(self, model: Path, margin: float = 0) -> None:
+        """With a margin, it also returns the boxes that are so far below the threshold."""
         config = yaml.safe_load(model.with_suffix(".yaml").read_text())
         boxes = config["output"]["steps"][0]["boxes"]
-        self.side, self.score_min, self.is_yolox = config["input"]["size"][0], boxes["score"], boxes["format"] == "yolox"
+        self.side, self.is_yolox = config["input"]["size"][0], boxes["format"] == "yolox"
+        self.threshold, self.score_min = boxes["score"], boxes["score"] - margin
         self.input, self.outputs = config["input"]["tensor"], config["output"].get("tensors")
         self.cells = np.array([(x, y, s) for s in STRIDES for y in range(self.side // s) for x in range(self.side // s)])
         options = onnxruntime.SessionOptions()
@@ -55,7 +58,7 @@ class Detector:
         for score, label, corners in sorted(self.yolox(frame) if self.is_yolox else self.ssd(frame), key=lambda row: -row[0]):
             box = dict(zip(CORNERS, corners.clip(0, frame.shape[1::-1] * 2).tolist(), strict=True)) | {"class": label}
             if score >= self.score_min and not (self.is_yolox and any(overlap(box, other) > 0.45 for other in kept)):
-                kept.append(box)
+                kept.append(box | {"score": float(score)})
         return kept
 
     def yolox(self, frame: Pixels) -> Iterator[tuple[float, int, Any]]:
@@ -75,6 +78,16 @@ class Detector:
 
 def pixels_of(jpeg: bytes) -> Pixels:
     return np.asarray(Image.open(io.BytesIO(jpeg)))
+
+
+def with_margin(model: Path, margin: float, work: Path) -> Path:
+    if not margin:
+        return model
+    config, file = yaml.safe_load(model.with_suffix(".yaml").read_text()), work / f"{model.stem}-margin-{margin}.onnx"
+    config["output"]["steps"][0]["boxes"]["score_margin"] = margin
+    shutil.copyfile(model, file)
+    file.with_suffix(".yaml").write_text(yaml.safe_dump(config))
+    return file
 
 
 def cropped_model(model: Path, side: int, work: Path) -> Path:

@@ -1,4 +1,5 @@
 """One run of one side: its cameras, its link, its processes, and the events that they print."""
+import abc
 import contextlib
 import dataclasses
 import datetime
@@ -29,20 +30,18 @@ class Result:
     is_followed: bool
 
 
-class Run(contextlib.ExitStack):
-    """The cameras, the link and the processes of one side. Its times are seconds from the end of the warm-up."""
+class Processes(contextlib.ExitStack, abc.ABC):
+    """Processes on both ends of a link. Its times are seconds from `zero`."""
 
-    def __init__(self, options: Options, scene: Scene, folder: Path, capacity: Capacity, warm_up_s: int) -> None:
+    def __init__(self, folder: Path, capacity: Capacity, zero: float, congestion: str = "cubic") -> None:
         super().__init__()
-        self.options, self.scene, self.folder, self.uplink = options, scene, folder, Lane(capacity)
-        self.warm_up_s, self.zero = warm_up_s, time.time() + warm_up_s
-        self.results: dict[tuple[int, int], Result] = {}  # by camera and tick
+        self.folder, self.uplink, self.zero, self.congestion = folder, Lane(capacity), zero, congestion
         self.processes: dict[str, subprocess.Popen[str]] = {}
         self.log: list[str] = []
-        self.counts_followed = True
-        self.cameras = self.enter_context(Cameras(scene, options.cameras, self.zero))
-        background(self.cameras.serve_forever)
-        self.callback(self.cameras.shutdown)
+
+    @abc.abstractmethod
+    def add_event(self, event: Json) -> None:
+        """Takes each line of JSON that a process prints."""
 
     def now(self) -> float:
         return time.time() - self.zero
@@ -76,6 +75,25 @@ class Run(contextlib.ExitStack):
                     self.log.append(entry := f"{self.now():7.1f} {name}: {line}")
                     file.write(entry)
 
+    def start_server(self, *words: object) -> None:
+        self.start("namespace", "unshare", "-n", "sh", "-c", "echo ready; exec sleep infinity", ready="ready")
+        far_pid = self.processes["namespace"].pid
+        self.enter_context(relay(self.uplink, self.zero, far_pid, self.congestion))
+        self.start("server", "nsenter", "-n", "-t", far_pid, *words, ready="listening on")
+
+
+class Run(Processes):
+    """The cameras, the link and the processes of one side. Its times are seconds from the end of the warm-up."""
+
+    def __init__(self, options: Options, scene: Scene, folder: Path, capacity: Capacity, warm_up_s: int) -> None:
+        super().__init__(folder, capacity, time.time() + warm_up_s, options.congestion)
+        self.options, self.scene, self.warm_up_s = options, scene, warm_up_s
+        self.results: dict[tuple[int, int], Result] = {}  # by camera and tick
+        self.counts_followed = True
+        self.cameras = self.enter_context(Cameras(scene, options.cameras, self.zero))
+        background(self.cameras.serve_forever)
+        self.callback(self.cameras.shutdown)
+
     def add_event(self, event: Json) -> None:
         camera = int(event["task"].removeprefix("camera"))
         tick = self.cameras.tick_at(camera, datetime.datetime.fromisoformat(event["time"]).timestamp())
@@ -83,12 +101,6 @@ class Run(contextlib.ExitStack):
         result = Result(latency_s, event.get("variant", "exact"), event["answer"]["boxes"], bool(event.get("followed")))
         if self.counts_followed or not result.is_followed:
             self.results.setdefault((camera, tick), result)
-
-    def start_server(self, *words: object) -> None:
-        self.start("namespace", "unshare", "-n", "sh", "-c", "echo ready; exec sleep infinity", ready="ready")
-        far_pid = self.processes["namespace"].pid
-        self.enter_context(relay(self.uplink, self.zero, far_pid, self.options.congestion))
-        self.start("server", "nsenter", "-n", "-t", far_pid, *words, ready="listening on")
 
     def start_script(self, side: str) -> None:
         shared = ("scene", "model", "work", "cameras", "slowdown", "kbit", "crf")

@@ -42,7 +42,7 @@ import time
 from pathlib import Path
 
 from cameras import Scene
-from judge import cropped_model
+from judge import cropped_model, with_margin
 from link import Capacity
 from processes import Run
 from report import site_tables
@@ -150,6 +150,7 @@ def parse_options() -> Options:
     add("--gateway-ms", type=float, default=125, help="the model's time on the gateway, which sets the slowdown on any machine")
     add("--slowdown", type=float, help="instead of --gateway-ms")
     add("--max-loss", default="3%")
+    add("--margin", type=float, default=0, help="Tideline's `score_margin`; `agreement` stays strict")
     add("--crf", type=int, default=27, help="the scripts' quality; choose it for each scene and model by `agreement`")
     add("--congestion", default="cubic", help="TCP's congestion control")
     add("--fleet-words", default="", help="further options of `fleet up`")
@@ -167,7 +168,8 @@ def run_trials(options: Options) -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     options.work.mkdir(parents=True, exist_ok=True)
-    whole_model, options.model = options.model, cropped_model(options.model, options.crop, options.work)
+    whole_model = options.model
+    options.model = with_margin(cropped_model(whole_model, options.crop, options.work), options.margin, options.work)
     scene = Scene.load(options.scene, whole_model, options.model, options.work)
     options.slowdown = options.slowdown or max(1, round(options.gateway_ms / scene.model_ms, 1))
     lines = []

@@ -1,0 +1,207 @@
+"""Uplink bytes of one camera with `--max-loss 3%` and all inference on the server, beside two scripts tuned with hindsight.
+
+    bench/site/uplink.py --model yolox_nano.onnx ssdlite.onnx --scene vtest.avi room.mp4
+
+Needs root, iproute2, and the Python of `tools/setup cases`. Each model has its NAME.yaml beside it. The figures are counts, so the
+machine may be busy. Results are kept in --work: remove a side's files, or all, after a change. docs/performance.md has the method.
+"""
+import argparse
+import io
+import itertools
+import json
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import numpy as np
+import yaml
+from clips import FITTED, FRAMES, JUDGED, MARGIN, Clip, Results, cached
+from judge import Pixels, pixels_of
+from link import Capacity
+from PIL import Image
+from processes import Processes
+from report import table
+from setting import CAMERA_HZ, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, Json, Options, wait_for
+from tuned_scripts import expert_script, plain_script, stream_mean, with_video
+
+# As planned, the gateway cannot run the model, and the link has too much room for a bottleneck to be fitted.
+CLUSTER = {"version": 2, "source": "gateway",
+           "nodes": [{"name": "gateway", "tier": "edge", "address": f"127.0.0.1:{PORT}", "slowdown": 100},
+                     {"name": "server", "tier": "cloud", "address": f"{SERVER_IP}:{PORT}"}],
+           "links": [{"from": "gateway", "to": "server", "bandwidth": "500kbit/s", "rtt": f"{RTT_S}s"}]}
+PADDING = 114
+RUN_S_MAX = 1800
+
+
+class ClipRun(Processes):
+    """`tideline run` on a clip, with two nodes and a link that has room for everything."""
+
+    def __init__(self, program: Path, clip: Clip, folder: Path) -> None:
+        super().__init__(folder, Capacity("constant", DOWNLINK_KBIT), time.time())
+        folder.mkdir(exist_ok=True)
+        self.program, self.clip, self.events = program, clip, list[Json]()
+        config = yaml.safe_load(clip.model.with_suffix(".yaml").read_text())
+        config["output"]["steps"][0]["boxes"]["score_margin"] = MARGIN
+        (self.folder / "model.yaml").write_text(yaml.safe_dump(config))
+        (self.folder / "site.yaml").write_text(yaml.safe_dump(CLUSTER))
+
+    def add_event(self, event: Json) -> None:
+        self.events.append(event | {"read_at": self.now()})
+
+    def start_nodes(self, server: Path) -> None:
+        self.start_server(server, "node", "--name", "server", "--store", "server", "--listen", f"{SERVER_IP}:{PORT}")
+        self.start("gateway", self.program, "node", "--name", "gateway", "--store", "gateway", "--listen", f"127.0.0.1:{PORT}",
+                   ready="listening on")
+
+    def run(self, frames: int, *words: str) -> None:
+        profile = self.clip.folder.with_name(f"{self.clip.model.stem}.profile.json")
+        profiling = ["--measure-here", "--profile-time", "0.5s"]
+        # A bottleneck needs a profile of its own.
+        if not words:
+            profiling = ["--profile", str(profile)] if profile.exists() else [*profiling, "--profile-out", str(profile)]
+        self.start("run", self.program, "run", self.clip.model, "--config", "model.yaml", "--cluster", "site.yaml", *profiling,
+                   "--input", self.clip.lossless_file(), "--max-loss", "3%", "--rate", CAMERA_HZ, "--drop", "none", "--warmup", 0,
+                   "-n", frames, "--events", "-", *words)
+        if self.processes["run"].wait(RUN_S_MAX) != 0:
+            sys.exit("".join(self.log[-5:]))
+        wait_for("last event", lambda: len(self.events) >= frames)
+
+    def options_file(self) -> Path:
+        return next(self.folder.glob(".cache/tideline/max-loss/*/options.json"))
+
+    def carried(self, first: int, last: int) -> int:
+        """Between the events of those frames."""
+        begin, end = (self.events[number]["read_at"] for number in (first, last))
+        return sum(size for at, size, _ in self.uplink.carried if begin <= at < end)
+
+
+def fitted_options(program: Path, clip: Clip) -> Json:
+    shutil.rmtree(clip.folder / ".cache", ignore_errors=True)
+    with ClipRun(program, clip, clip.folder) as run:
+        run.start_nodes(program)
+        run.run(1)
+    return dict(json.loads(run.options_file().read_text()))
+
+
+def as_on_the_hop(clip: Clip, frame: Pixels) -> Pixels:
+    padding = ((0, clip.detect.side - len(frame)), (0, 0), (0, 0))
+    return np.pad(frame[:, :, ::-1], padding, constant_values=PADDING) if clip.detect.is_yolox else frame
+
+
+def transmit(frames: list[Pixels], codec: str) -> Iterator[tuple[int, Pixels]]:
+    if codec.startswith("h264"):
+        yield from with_video(frames, codec)
+        return
+    for frame in frames:
+        Image.fromarray(frame).save(file := io.BytesIO(), "jpeg", quality=int(codec.removeprefix("jpeg:")))
+        yield file.tell(), pixels_of(file.getvalue())
+
+
+def replay(clip: Clip, events: list[Json], codec: str) -> tuple[int, Results]:
+    """The key frame's bytes and the results. Events lack the boxes within the margin, so those come from coding the same frames
+    again. A followed frame gets them from its key frame, unmoved."""
+    sent = [number for number, event in enumerate(events) if not event.get("followed")]
+    arrivals = list(transmit([as_on_the_hop(clip, clip.frames[number]) for number in sent], codec))
+    results = Results()
+    for number, end, (_, image) in zip(sent, [*sent[1:], FRAMES], arrivals, strict=True):
+        boxes = clip.detect(image[:, :, ::-1] if clip.detect.is_yolox else image) if end > FITTED else []
+        weak = [box for box in boxes if box["score"] < clip.detect.threshold]
+        for event in events[max(number, FITTED):end]:
+            results.append(weak + [box | {"followed": event.get("followed")} for box in event["answer"]["boxes"]])
+    return arrivals[0][0], results
+
+
+def tideline(program: Path, clip: Clip, follows: bool) -> Json:
+    """Of the fitted options it keeps the smallest image codec, which a fleet takes for a route to the server."""
+    fit = cached(clip.folder / "fit.json", lambda: fitted_options(program, clip))
+    passed = [option for option in fit["options"] if option["is_within_budget"] and not option["variant"]]
+    if not passed:
+        return {}
+    best = min([option for option in passed if "qp" in option["codec"]] or passed, key=lambda option: option["bytes"])
+    codec = best["codec"]
+    following = [each for each in fit["following"] if follows and each["is_within_budget"] and each["option"] == codec]
+    if follows and not following:
+        return side_of(program, clip, "inferred")
+    with ClipRun(program, clip, clip.folder) as run:
+        chosen = {"options": [best], "following": following, "fitted_ms": int(1e3 * time.time())}
+        run.options_file().write_text(json.dumps(fit | chosen))
+        run.start_nodes(program)
+        run.run(FRAMES)
+    if [event.get("variant") for event in run.events] != [codec] * FRAMES:
+        sys.exit(f"{clip.folder}: expected {FRAMES} results of {codec}; see log.txt")
+    key_frame, results = replay(clip, run.events, codec)
+    mean = stream_mean(key_frame + run.carried(0, FITTED - 1), run.carried(FITTED - 1, FRAMES - 1))
+    followed = statistics.mean(bool(run.events[number].get("followed")) for number in JUDGED)
+    return {"quality": codec.removeprefix("h264:"), "bytes": mean, "followed": followed} | clip.scores(results)
+
+
+SIDES: dict[str, tuple[str, Callable[[Path, Clip], Json]]] = {
+    "script": ("Script", lambda _, clip: plain_script(clip)),
+    "expert": ("Script with Tideline's encoder and a motion filter", lambda _, clip: expert_script(clip)),
+    "inferred": ("Tideline without following", lambda program, clip: tideline(program, clip, False)),
+    "tideline": ("Tideline", lambda program, clip: tideline(program, clip, True))}
+
+
+def side_of(program: Path, clip: Clip, side: str) -> Json:
+    """Empty if no quality keeps the agreement."""
+    return dict(cached(clip.folder / f"{side}.json", lambda: SIDES[side][1](program, clip)))
+
+
+def cell(own: Json, script: Json) -> str:
+    if not own:
+        return "none"
+    size = f"{own['bytes']:,.0f} B" if own is script or not script else f"{own['bytes'] / script['bytes']:.2f}"
+    return f"{size} at {own['quality']}; {100 * own['agreement']:.1f} ({100 * own['strict']:.1f})"
+
+
+def summary(side: str, cases: list[Json]) -> Json:
+    pairs = [(case[side], case["script"]) for case in cases if case[side] and case["script"]]
+    ratios = [own["bytes"] / script["bytes"] for own, script in pairs] or [1]
+    visits, missed, extra = (sum(own[key] for own, _ in pairs) for key in ("visits", "missed", "extra"))
+    return {"Side": SIDES[side][0], "Cases": len(pairs), "Bytes over the script's": f"{statistics.geometric_mean(ratios):.2f}",
+            "Largest": f"{max(ratios):.2f}", "Visits found": f"{visits - missed} of {visits}", "Extra": extra}
+
+
+def parse_options() -> Options:
+    def path(text: str) -> Path:
+        return Path(text).resolve()
+
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--model", type=path, nargs="+", required=True)
+    parser.add_argument("--scene", type=path, nargs="+", required=True, help="video files, at least as wide as they are high")
+    parser.add_argument("--side", nargs="+", default=list(SIDES), choices=SIDES)
+    parser.add_argument("--work", type=path, default="build/uplink", help="folder for clips, logs and results")
+    return parser.parse_args()
+
+
+def enter_own_network() -> None:
+    """Starts the script again, in a network namespace of its own."""
+    if "TIDELINE_BENCH_ISOLATED" not in os.environ:
+        environment = os.environ | ONE_THREAD | {"TIDELINE_BENCH_ISOLATED": "1"}
+        os.execvpe("unshare", ["unshare", "-n", sys.executable, "-B", *sys.argv], environment)
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+
+
+def program_path() -> Path:
+    return Path(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline")).resolve()
+
+
+def main() -> None:
+    options, program = parse_options(), program_path()
+    enter_own_network()
+    sides, rows, cases = list(dict.fromkeys(["script", *options.side])), [], []
+    for model, scene in itertools.product(options.model, options.scene):
+        clip = Clip(scene, model, options.work)
+        cases.append(case := {side: side_of(program, clip, side) for side in sides})
+        cells = {SIDES[side][0]: cell(case[side], case["script"]) for side in sides}
+        rows.append({"Model": model.stem, "Scene": scene.stem} | cells)
+    print(table(summary(side, cases) for side in sides) + table(rows), end="")
+
+
+if __name__ == "__main__":
+    main()
