@@ -3,7 +3,7 @@
 # Options, output and signals, shared with tideline-train.
 add_library(tideline_cli STATIC
   command.cpp cli/command_line.cpp cli/help.cpp cli/output.cpp cli/overwriting.cpp cli/page_file.cpp cli/pages.cpp
-  cli/signals.cpp options/log_option.cpp options/train_options.cpp options/trust_option.cpp)
+  cli/signals.cpp options/log_option.cpp options/train_options.cpp options/trust_option.cpp cli/readiness.cpp)
 target_include_directories(tideline_cli PUBLIC .)
 target_link_libraries(tideline_cli PUBLIC
   tideline_flags tideline_authority tideline_base tideline_platform tideline_report tideline_transport tideline_version

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/output.h"
+#include "cli/readiness.h"
 #include "cli/signals.h"
 #include "cli/usage_secrets.h"
 #include "commands.h"
@@ -42,6 +43,7 @@ int run(int argc, char** argv) {
   // Outlives this function: what is printed is written out after it.
   static Context context;
   raise_open_file_limit();
+  take_notify_socket();
   watch_signals(context.interrupted);
   guard_output([] { return context.output == Output::kJson; });
 

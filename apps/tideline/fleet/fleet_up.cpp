@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
+#include "cli/readiness.h"
 #include "cli/signals.h"
 #include "control/coordinator/coordinator.h"
 #include "control/coordinator/site_edit.h"
@@ -160,6 +161,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     return request && request->command == fleet::ControlCommand::kReload ? reloader->reload(request->file)
                                                                          : coordinator->answer(line);
   };
+  // Commands are answered from here on. Tasks may need much longer, for example to upload a model.
+  report_ready();
   bool was_short = false, is_said = false, is_complete = false;
   SteadyTime next_trim{};
   while (!coordinator->is_ending() && !context.interrupted.cancelled()) {

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "cli/readiness.h"
 #include "commands.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -338,6 +339,7 @@ Status run_node(NodeArguments options, Context& context) {
   // The one line of data: who started this waits for it.
   fmt::print("listening on {}\n", to_string(node->address()));
   std::fflush(stdout);
+  report_ready();
   if (!context.credentials && !is_loopback(node_options.listen))
     log(LogLevel::kWarning,
         "listening on a non-loopback address without authentication: anyone who connects can use this node; add --trust");
