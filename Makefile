@@ -2,7 +2,8 @@
 #   make demo    an emulated site whose tasks are scheduled and split, beside two fixed placements
 #   make test    the quick tier: unit, property, agreement and compatibility tests, and an end-to-end run of each main job
 #   make test-all   both tiers;  make test-rest  only the second, which needs libtorch and a browser
-#   make test-full  test-all, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes
+#   make test-full  test-all, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes,
+#                   Home Assistant, systemd
 #   make docs    the manual as searchable HTML, in build/docs
 #   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
@@ -79,9 +80,13 @@ test-full: test-all
 	@tests/serve/run_kserve
 	@tools/setup ntfy
 	@/usr/bin/python3 -B tests/alerts/ntfy_test.py
+	@tools/setup home-assistant
+	@tests/services/home_assistant_test.py
 	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test[.]"
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run
+	@tools/setup guest
+	@tests/services/systemd_test.py
 	@tests/kubernetes/run
 
 docs:
@@ -154,4 +159,4 @@ tidy:
 
 clean:
 	rm -rf build/release build/package build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
-	rm -rf build/no-unity build/released build/check-release build/docs
+	rm -rf build/no-unity build/released build/check-release build/docs build/guests

@@ -11,8 +11,8 @@ import shutil
 import signal
 import unittest
 
-from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PHOTO, ROOT, Case, built, free_port, native_architecture, run, wait_for,
-                     write_cluster)
+from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PHOTO, ROOT, Case, built, free_port, native_architecture, next_version,
+                     run, wait_for, write_cluster)
 
 NODE, FLEET = "tideline-node", "tideline-fleet"
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -141,14 +141,6 @@ class BareSystem(Case):
     def kept(self):
         return self.inside(f"find /var/lib/{NODE} /var/lib/{FLEET} -type f -exec sha256sum {{}} + -printf '%p %u %m\\n' | sort")
 
-    def next_version(self, package):
-        tree = self.folder / "next"
-        run("dpkg-deb", "--raw-extract", package, tree)
-        control = tree / "DEBIAN/control"
-        control.write_text(re.sub(r"^(Version: .*)$", r"\1+1", control.read_text(), flags=re.M))
-        run("dpkg-deb", "-Znone", "--build", tree, self.folder / "next.deb")
-        return self.folder / "next.deb"
-
     def check_units(self):
         """With the host's systemd, which must find the program."""
         copies = [self.folder / f"{service}.service" for service in (NODE, FLEET)]
@@ -176,7 +168,7 @@ class BareSystem(Case):
 
         state, options = self.kept(), self.inside("cat /etc/default/tideline-*")
         self.assertIn("fleet.yaml.state", state)
-        self.install(self.next_version(package))
+        self.install(next_version(package, self.folder / "next.deb"))
         self.assertTrue(self.inside("dpkg-query --show tideline").strip().endswith("+1"))
         self.assertEqual((self.kept(), self.inside("cat /etc/default/tideline-*")), (state, options))
         self.run_services()

@@ -39,6 +39,17 @@ def built(pattern):
     return found[0]
 
 
+def next_version(package, path):
+    """Writes the same files as a later version."""
+    with tempfile.TemporaryDirectory() as folder:
+        tree = pathlib.Path(folder, "tree")
+        run("dpkg-deb", "--raw-extract", package, tree)
+        control = tree / "DEBIAN/control"
+        control.write_text(re.sub(r"^(Version: .*)$", r"\1+1", control.read_text(), flags=re.M))
+        run("dpkg-deb", "-Znone", "--build", tree, path)
+    return path
+
+
 def free_port():
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
