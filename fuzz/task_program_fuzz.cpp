@@ -17,6 +17,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (!again || write_task_program(*again) != written) std::abort();
     if (program->two_party) (void)private_run_of(*program->two_party, "gateway");
   }
+  if (const auto report = read_check_report(bytes))
+    for (const MeasuredAgreement& breach : report->breaches)
+      if (breach.text().find('\n') != std::string::npos) std::abort();
   FrameCounts counts;
   read_source_counts(bytes, counts);
   if (counts.readings && series::to_json_text(*counts.readings).empty()) std::abort();

@@ -4,6 +4,8 @@ The classifier tells whether an image has colour. By day it is grey or red. At n
 blends. The detector finds a red square, and a box of class 1 whose score flickers around 0.5 with any change of the pixels.
 """
 import contextlib
+import http.server
+import io
 import itertools
 import json
 import os
@@ -14,6 +16,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 import urllib.error
@@ -68,6 +71,43 @@ def label(event):
     return event["answer"]["classes"][0]["label"]
 
 
+class LiveCamera(http.server.ThreadingHTTPServer):
+    """Plays the images of a folder in a loop, as MJPEG at 10 frames a second."""
+
+    class Stream(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.server.connections += 1
+            self.send_response(200)
+            self.send_header("Content-Type", "multipart/x-mixed-replace; boundary=frame")
+            self.end_headers()
+            with contextlib.suppress(OSError):
+                for number in range(6000):
+                    frames = self.server.frames
+                    frame = frames[number % len(frames)]
+                    self.wfile.write(b"--frame\r\nContent-Type: image/jpeg\r\nContent-Length: %d\r\n\r\n%s\r\n" % (len(frame), frame))
+                    time.sleep(0.1)
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, folder):
+        super().__init__(("127.0.0.1", 0), self.Stream)
+        self.connections, self.url = 0, f"http://127.0.0.1:{self.server_port}/"
+        self.show(folder)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def show(self, folder):
+        frames = []
+        for path in sorted(folder.iterdir()):
+            Image.open(path).save(file := io.BytesIO(), "JPEG", quality=100, subsampling=0)
+            frames.append(file.getvalue())
+        self.frames = frames
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
 class BudgetSite(unittest.TestCase):
     def setUp(self):
         self.enterContext(frozen_costs())
@@ -120,14 +160,24 @@ class BudgetSite(unittest.TestCase):
     def wait_for_line(self, pattern, name="caller"):
         return wait_for(lambda: f"no '{pattern}' in {self.log(name)}", lambda: re.search(pattern, self.log(name)))
 
-    def start_site(self, server=BINARY, server_host="127.0.0.1"):
+    def start_site(self, server=BINARY, server_host="127.0.0.1", gateway_flags=""):
         nodes, self.processes = [], {}
         for name, tier, program, host in ("gateway", "edge", BINARY, "127.0.0.1"), ("server", "cloud", server, server_host):
             self.processes[name] = self.enterContext(
-                self.running(name, f"node --name {name} --listen {host}:0 --store {name}", program))
+                self.running(name, f"node --name {name} --listen {host}:0 --store {name} " + gateway_flags * (tier == "edge"), program))
             nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(rf"{host}:[1-9]\d+", name)[0]})
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes,
                                                "links": [{"from": "gateway", "to": "server", "bandwidth": "72kbit/s", "rtt": "1ms"}]})
+
+    def start_site_with_camera(self):
+        camera = self.enterContext(LiveCamera(self.folder / "frames"))
+        write_json(self.folder / "cameras.yaml", {"door": camera.url})
+        self.start_site(gateway_flags="--cameras cameras.yaml")
+        return camera
+
+    def options_file(self):
+        (task,) = json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"]
+        return self.folder / task["max_loss_folder"] / "options.json"
 
     def write_fleet(self, **keys):
         model = {"name": "net", "file": "net.onnx", "config": "net.yaml", "input": "frames"} | keys
@@ -349,14 +399,65 @@ class LossBudget(BudgetSite):
         write_json(self.folder / "net.yaml", config | {"gates": [{"filter": "motion", "max_age": "10ms"}]})
         self.test_a_run_steps_back()
 
+    def test_a_node_withdraws_video_without_the_coordinator(self):
+        camera = self.start_site_with_camera()
+        # A fit to files spares the half minute that a camera's sample takes.
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("within the budget: .*h264")
+        options = self.options_file().read_text()
+        self.task |= {"frames": {"camera": "door"}, "rate": "10/s"}
+        profile = json.loads((self.folder / "gateway.json").read_text())
+        profile["blocks"][3]["time_ms"] = 500
+        write_json(self.folder / "gateway.json", profile | {"whole_ms": 500})
+        self.write_fleet(profiles=PROFILES)
+        self.options_file().parent.mkdir(exist_ok=True)
+        self.options_file().write_text(options)
+        with self.fleet() as coordinator:
+            wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()))
+            wait_for(self.log, lambda: "h264:qp42" in str(self.door()["agreement"]))
+            coordinator.kill()
+        self.write_scene(night=64)
+        camera.show(self.folder / "frames")
+        self.wait_for_line(r"h264:qp42 has .*colour: .*withdrawn", "gateway")
+        with self.fleet():
+            self.wait_for_step_back()
+        self.assertEqual(camera.connections, 1)
+
+    def test_a_nodes_camera_uses_spare_capacity_beyond_its_guarantee(self):
+        camera = self.start_site_with_camera()
+        # A still image gives no fit, so the guarantee stays low.
+        camera.frames = camera.frames[:1]
+        self.task |= {"frames": {"camera": "door"}, "rate": "10/s"}
+        for node in PROFILES:
+            profile = json.loads((self.folder / PROFILES[node]).read_text())
+            profile["blocks"][3]["time_ms"] = 1000
+            write_json(self.folder / PROFILES[node], profile | {"whole_ms": 1000})
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("tasks run")
+            door = wait_for(self.door, lambda: (door := self.door())["achieved_rate_hz"] > 3 * door["guaranteed_rate_hz"] > 0 and door)
+        self.assertEqual((door["rate_hz"], door["lowered_rate_hz"]), (10, door["guaranteed_rate_hz"]))
+
+    def test_a_run_on_a_live_camera_starts_exact(self):
+        camera = self.start_site_with_camera()
+        done = self.tideline(f"run net.onnx --config net.yaml --input {camera.url} --cluster site.yaml --max-loss 10% -n 5 "
+                             "--events events.jsonl --profile gateway=gateway.json --profile server=server.json")
+        self.assertIn("results are exact until", done.stderr)
+        self.assertEqual([event.get("variant") for event in self.events()], [None] * 5)
+
     def test_what_cannot_be_checked_is_refused(self):
         self.assertIn("needs --cluster for this model", self.tideline("run net.onnx --config net.yaml --input frames --max-loss 3%", 3).stderr)
         self.start_site()
         self.write_fleet(profiles=PROFILES)
         self.assertIn("a trial keeps one", self.tideline("local fleet fleet.yaml --links none", 3).stderr)
         self.task["frames"] = {"camera": "door"}
-        self.write_fleet(profiles=PROFILES)
-        self.assertIn("give the camera's address", self.tideline("fleet plan fleet.yaml", 3).stderr)
+        task = self.task
+        for keys, why in (({"keep_on_source": "input"}, "need frames in the coordinator"), ({"following": "never"}, "on or off"),
+                          ({"frames": {"camera": "door", "video": "1Mbit/s"}}, "must decode the frames")):
+            self.task = task | keys
+            self.write_fleet(profiles=PROFILES)
+            self.assertIn(why, self.tideline("fleet plan fleet.yaml", 3).stderr)
 
 
 class DetectorBudget(BudgetSite):
@@ -456,6 +557,32 @@ class DetectorBudget(BudgetSite):
             self.assertNotIn("h264", self.wait_for_line("within the budget: .*follow.*")[0])
             wait_for(self.log, lambda: any(each["followed"] > 0 for each in self.door()["agreement"]))
             self.assertNotRegex(" ".join(self.door()["notes"]), "exact|no lossy option")
+
+    def test_a_nodes_camera_is_fitted_followed_and_checked(self):
+        camera = self.start_site_with_camera()
+        self.task |= {"frames": {"camera": "door"}, "rate": "10/s"}
+        profile = json.loads((self.folder / "gateway.json").read_text())
+        profile["blocks"][3]["time_ms"] = 500
+        write_json(self.folder / "gateway.json", profile | {"whole_ms": 500})
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("within the budget: .*h264.*follow")
+            wait_for(self.log, lambda: any(event.get("followed") and "h264" in event.get("variant", "") for event in self.events()))
+            wait_for(self.log, lambda: any(each["followed"] > 0 for each in self.door()["agreement"]))
+            self.assert_only_boxes_at_the_threshold(self.events())
+        self.assertTrue(all(event["repeated"] and event["age_ms"] > 0 for event in self.events() if "followed" in event))
+        self.assertEqual(camera.connections, 1)
+
+    def test_following_can_be_turned_off(self):
+        self.assertIn("needs --cluster with --following off", self.tideline(self.RUN + " --following off", 3).stderr)
+        self.start_site()
+        self.task["following"] = "off"
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.assertNotIn("follow", self.wait_for_line("within the budget: .*h264.*")[0])
+        del self.task["max_loss"]
+        self.write_fleet(profiles=PROFILES)
+        self.assertIn("`following` needs `max_loss`", self.tideline("fleet plan fleet.yaml", 3).stderr)
 
     def test_a_node_that_gets_the_results_gets_no_weak_boxes(self):
         self.start_site()

@@ -108,6 +108,8 @@ RECIPES = [
     Recipe({"max-loss": "3%"}, error="at least 40 frames", at=(RUN,)),
     # A site or a service starts exact; tests/e2e/loss_budget_test.py follows it from there.
     Recipe({"max-loss": "3%"}, effect=cut_behind("a"), at=ENTRIES[1:]),
+    Recipe({"max-loss": "3%", "following": "off"}, cluster=None, error="needs .*cluster", at=(RUN,)),
+    Recipe({"max-loss": "3%", "following": "off"}, effect=cut_behind("a"), at=ENTRIES[1:]),
     Recipe({"max-loss": "3%", "keep-on-source": 5}, effect=cut_behind("b"), at=(LIBRARY, FLEET)),
     Recipe({"max-loss": "3%"} | THEN, effect=lambda seen: any(second_results(seen)), at=(LIBRARY, FLEET)),
     Recipe({"keep-on-source": 5}, effect=cut_behind("b")),
@@ -303,7 +305,7 @@ def conflict_cells():
                     messages.append((3, f"{b} cannot be used with {a}"))
                 task = Task(first.options | second.options, model, first.cluster and second.cluster, config=config)
                 if scope == on_node:
-                    task.options = task.options | {"frames": CAMERA}
+                    task.options = {"frames": CAMERA} | task.options
                 # These are checked behind the roles of the nodes, or behind the first model's plan.
                 if "private" in task.options:
                     task.options, task.cluster = task.options | {"server": "server", "dealer": "helper"}, "parties"

@@ -1,7 +1,6 @@
 #include "control/api/budget_keeper.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -128,11 +127,7 @@ std::shared_ptr<LossCheck> BudgetKeeper::check_of(const std::string& folder) con
 std::string BudgetKeeper::progress_of(const std::string& folder) const {
   const MutexLock lock(mutex_);
   const auto found = entries_.find(folder);
-  if (found == entries_.end()) return "";
-  const auto& [progress, stored] = std::tie(found->second.progress, found->second.stored);
-  const bool only_follows =
-      stored && has_following(*stored) && std::ranges::none_of(stored->options, &LossyOption::is_within_budget);
-  return progress.empty() && only_follows ? "only following is within the budget" : progress;
+  return found == entries_.end() ? "" : found->second.progress;
 }
 
 std::vector<KeptBudget> BudgetKeeper::budgets() const {
@@ -190,7 +185,7 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
         for (LossyOption& option : lossy.options) option.is_within_budget = false;
         for (FollowingOption& following : lossy.following) following.is_within_budget = false;
       }
-      kept.check->set_following(lossy.following);
+      kept.check->set_options(lossy);
       report_(LogLevel::kWarning,
               fmt::format("{}: {}; its latest results are outside the budget: stepping back{} and fitting again", kept.name,
                           breach.text(), withdraws_all ? " to exact results" : ""));
@@ -271,7 +266,7 @@ Status BudgetKeeper::store(RunningFit& fit, LossyOptions lossy) {
   // The time also tells revisions apart.
   if (lossy.fitted_ms == previous.fitted_ms) ++lossy.fitted_ms;
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
-  fit.kept.check->set_following(lossy.following);
+  fit.kept.check->set_options(lossy);
   update(fit.kept, [&](Entry& entry) {
     // The checks start again with a fit's first option, and with each variant, whose file is new under its old name.
     entry.has_new_fit = entry.has_new_fit || !entry.offering || has_new_variant(previous, lossy);

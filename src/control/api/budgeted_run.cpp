@@ -19,9 +19,9 @@ Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const Cance
   // use_loss_budget() has merged the budget with an explicit limit.
   const double least = task.spec.choice.question.limits.of(Objective::kAccuracy).value_or(0);
   TIDELINE_TRY(const LossBudget budget, budget_of(task));
-  auto check =
-      std::make_shared<LossCheck>(task.loaded, std::move(exact), task.loaded.accuracy.value_or(1) - least, budget.threshold());
-  check->set_following(task.spec.choice.lossy->following);
+  auto check = std::make_shared<LossCheck>(
+      check_rules_of(task.loaded, task.loaded.accuracy.value_or(1) - least, budget.threshold()), std::move(exact));
+  check->set_options(*task.spec.choice.lossy);
   return check;
 }
 

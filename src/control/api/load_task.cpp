@@ -140,7 +140,11 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   } else if (task.spec.choice.max_loss) {
     const std::string& place = spec.choice.result_to.empty() ? task.cluster.result_to : spec.choice.result_to;
     TIDELINE_CHECK_OK(check_task(spec, known.set(Feature::kResultNowhere, place == ResultTo::kNowhere.place)));
-    TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.cluster, task.loaded, task.spec.choice, caller));
+    // An exact plan might not keep a limit, and --verify keeps its first plan.
+    const bool starts_exact =
+        live && !camera::is_video_file(source) && !known.has(Feature::kVerify) && !features_of(spec).has(Feature::kLimit);
+    TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.cluster, task.loaded, task.spec.choice, caller,
+                                        starts_exact ? FirstFit::kWhileRunning : FirstFit::kBeforeStart));
   }
   task.credentials = caller.credentials;
   task.live = std::move(live);

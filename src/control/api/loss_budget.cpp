@@ -43,6 +43,8 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
   if (cluster.nodes.empty() && !can_follow(loaded.chain))
     return Error{ErrorCode::kInvalidArgument,
                  "it needs --cluster for this model: in one process it can only follow a detector's boxes"};
+  if (cluster.nodes.empty() && !choice.may_follow)
+    return Error{ErrorCode::kInvalidArgument, "it needs --cluster with --following off: in one process it can only follow boxes"};
   // Variants are cut like the model.
   arguments.cut_width = loaded.cut_width;
   std::vector<std::string> blocks;
@@ -61,6 +63,7 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
                     .max_loss = choice.max_loss.value_or(0),
                     // Only nodes run variants.
                     .builds_variants = !cluster.nodes.empty(),
+                    .tries_following = choice.may_follow,
                     .kept_blocks = kept,
                     .returns_results = destination == ResultTo::kSource.place,
                     .link_bytes = link_bytes_for(cluster, choice.rate_per_s),
@@ -72,18 +75,19 @@ Result<std::string> cache_folder_of(const LossBudget& budget, const std::string&
     return Error{ErrorCode::kInvalidArgument, "there is no folder for the cache: set XDG_CACHE_HOME or HOME to an absolute path"};
   const Chain& chain = budget.loaded->chain;
   const std::string key =
-      fmt::format("{} {} {} {} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
+      fmt::format("{} {} {} {} {} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
                   budget.threshold().value_or(BoxThreshold()).margin, budget.kept_blocks, budget.tries_video,
-                  budget.builds_variants, budget.has_links, budget.returns_results, scene);
+                  budget.builds_variants, budget.has_links, budget.returns_results, budget.tries_following, scene);
   return lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
 }
 
-Result<LossyOptions> prepared_options(const std::string& source, LossBudget budget, double rate_per_s, const TaskCaller& caller) {
+Result<LossyOptions> prepared_options(const std::string& source, LossBudget budget, double rate_per_s, const TaskCaller& caller,
+                                      FirstFit first_fit = FirstFit::kBeforeStart) {
   const double rate_hz = rate_per_s > 0 ? std::min(rate_per_s, SceneFrames::kRateMax) : SceneFrames::kRateMax;
   TIDELINE_TRY(budget.folder,
                cache_folder_of(budget, fmt::format("{} {} {}", rate_hz, budget.link_bytes, source_identity(source))));
   LossyOptions lossy = read_lossy_options(budget.folder);
-  if (!needs_fit(lossy)) return lossy;
+  if (!needs_fit(lossy) || first_fit == FirstFit::kWhileRunning) return lossy;
   TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, *budget.loaded, caller.control));
   TIDELINE_TRY(lossy, try_lossy_options(budget, std::move(frames), caller.control));
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
@@ -158,10 +162,10 @@ Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel
 }
 
 Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, const Cluster& cluster, LoadedModel& loaded,
-                         PlanChoice& choice, const TaskCaller& caller) {
+                         PlanChoice& choice, const TaskCaller& caller, FirstFit first_fit) {
   const auto budget = make_budget(arguments, cluster, loaded, choice);
-  return note_and_use(budget ? prepared_options(source, *budget, choice.rate_per_s, caller) : budget.error(), arguments, loaded,
-                      choice, caller);
+  return note_and_use(budget ? prepared_options(source, *budget, choice.rate_per_s, caller, first_fit) : budget.error(),
+                      arguments, loaded, choice, caller);
 }
 
 Status apply_loss_budget(Task& task, const TaskCaller& caller) {
@@ -172,7 +176,7 @@ Result<LossBudget> budget_of(const Task& task) {
   const TaskSpec& spec = task.spec;
   TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.cluster, task.loaded, spec.choice));
   // Both would carry traces of one client's image into the result of another.
-  budget.tries_video = budget.tries_following = !spec.is_shared;
+  if (spec.is_shared) budget.tries_video = budget.tries_following = false;
   if (spec.choice.lossy) budget.folder = spec.choice.lossy->folder;
   return budget;
 }

@@ -1,6 +1,7 @@
 // --max-loss: turns one budget into variants, codecs and an accuracy limit for the planner (docs/guides/max-loss.md).
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "control/api/lossy_trials.h"
@@ -9,10 +10,13 @@
 
 namespace tideline {
 
+// kWhileRunning: without cached options the task starts exact, and BudgetedRun fits to its frames.
+enum class FirstFit : std::uint8_t { kBeforeStart, kWhileRunning };
+
 // Measures the lossy options on the frames of `source`, or reads them from the cache. Those within the budget become the variants
 // of `loaded` and PlanChoice::lossy. REQUIRES: choice.max_loss; `loaded` was made from `arguments`.
 Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, const Cluster& cluster, LoadedModel& loaded,
-                         PlanChoice& choice, const TaskCaller& caller);
+                         PlanChoice& choice, const TaskCaller& caller, FirstFit first_fit = FirstFit::kBeforeStart);
 
 // The same for a task whose caller sends the inputs. It starts exact, or with the options of a service's previous run, and
 // BudgetedRun fits to its requests. A folder of images as its sample is measured first.

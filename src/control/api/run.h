@@ -17,7 +17,7 @@
 #include "net/client/client.h"
 #include "planning/cost/cost.h"
 #include "runtime/adapt/deadline_executor.h"
-#include "runtime/deploy/measured_agreement.h"
+#include "runtime/events/measured_agreement.h"
 #include "runtime/gating/gate_counts.h"
 #include "runtime/pipeline/stream.h"
 

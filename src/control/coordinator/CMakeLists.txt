@@ -22,5 +22,5 @@ tideline_test(recovery_test
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
 tideline_test(coordinator_parts_test
   SOURCES observed/observed_test.cpp planning/fleet_planner_test.cpp status/status_test.cpp tasks/task_deployer_test.cpp
-          tasks/task_lifecycle_test.cpp wanted/requests_test.cpp
+          tasks/task_lifecycle_test.cpp wanted/budget_revisions_test.cpp wanted/requests_test.cpp
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

@@ -17,7 +17,7 @@
 #include "net/trust/standing.h"
 #include "net/wire/messages.h"
 #include "planning/fleet/plan_fleet.h"
-#include "runtime/deploy/measured_agreement.h"
+#include "runtime/events/measured_agreement.h"
 #include "runtime/executors/tile_sharing.h"
 #include "runtime/gating/gate_counts.h"
 #include "runtime/sinks/sink_status.h"

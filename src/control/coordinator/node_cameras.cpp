@@ -23,12 +23,14 @@
 #include "planning/choose/source_policy.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/second_task.h"
+#include "runtime/deploy/loss_check.h"
 #include "runtime/dispatch/route_state.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/task_program.h"
 #include "runtime/executors/stateful_executor.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/gate_tally.h"
+#include "runtime/multiview/group_part.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
@@ -77,7 +79,24 @@ bool is_dispatched_by(const Peer& node, const FleetTask& task, const CameraRoute
 HostedDispatch hosted_dispatch(const CameraRoutes& routes, double wanted_hz) {
   // Under a power budget the node does not even decode the frames that it may not run.
   const double rate_hz = routes.terms.rate_max_hz > 0 ? wanted_hz * routes.rate_share : wanted_hz;
-  return {.interval_us = interval_us_of(rate_hz), .contract = *routes.contract, .first = routes.terms};
+  HostedDispatch terms{.interval_us = interval_us_of(rate_hz), .contract = *routes.contract, .first = routes.terms};
+  if (routes.loss_check) terms.first.option = option_name(routes.plan);
+  return terms;
+}
+
+// Gives the node the original model, with which it checks results.
+Result<HostedBudget> push_budget(const LossCheck& check, const LoadedModel& loaded, const std::string& node, const Peer& peer,
+                                 ClusterClient& client, const CancelToken& cancel) {
+  if (!peer.knows(wire::kCapStreamDispatch))
+    return node_too_old(node, "to check its camera for `max_loss`: update it, or give the camera's address under `frames`",
+                        ErrorCode::kInvalidArgument);
+  Plan whole = whole_on(loaded.chain, node);
+  whole.has_weak_boxes = check.needs_weak_boxes();
+  TIDELINE_TRY(const PlanParts exact, client.push(loaded.model, loaded.chain, whole, cancel));
+  return HostedBudget{
+      .rules = check.rules(),
+      .orders = check.orders(),
+      .exact = {.task = "exact", .camera = "exact", .parts = exact.parts, .roots = exact.roots, .outputs = exact.outputs}};
 }
 
 void add_readings(series::ReadingCounts& sum, const series::ReadingCounts& more) {
@@ -124,6 +143,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
       return stored.error();
     }
     InferResponse& made = stored->response;
+    if (stored->sampled.sample != 0) {
+      const std::lock_guard lock(mutex_);
+      if (check_) check_->take_frame(Millis(static_cast<double>(answer.taken_ms)), stored->sampled);
+    }
     if (const auto* tiling = std::any_cast<TilingDetails>(&made.details)) {
       if (sink_.sent_tiles) sink_.sent_tiles(*tiling);
       const std::lock_guard lock(mutex_);
@@ -148,6 +171,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     counts_.bad = news->damaged;
     counts_.load = news->load;
     read_source_counts(news->counts, counts_);
+    if (auto report = check_ ? read_check_report(news->counts) : std::nullopt) check_->take_report(std::move(*report));
     counts_.ended = news->has_ended;
     is_on_fallback_ = news->is_on_fallback;
     lacks_fallback_ = news->lacks_fallback;
@@ -163,6 +187,15 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     const std::lock_guard lock(mutex_);
     is_begun_ = is_begun;
     is_lost_ = false;
+  }
+  void set_check(std::shared_ptr<LossCheck> check, CheckOrders sent) {
+    const std::lock_guard lock(mutex_);
+    check_ = std::move(check);
+    orders_ = std::move(sent);
+  }
+  bool has_new_orders() const {
+    const std::lock_guard lock(mutex_);
+    return check_ && check_->orders() != orders_;
   }
   bool take_lost() {
     const std::lock_guard lock(mutex_);
@@ -212,7 +245,9 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   // Guarded by mutex_:
   FrameCounts counts_;
   StealCounts tile_counts_;
-  dispatch::TokenBucket guarantee_;  // by capture time
+  dispatch::TokenBucket guarantee_;   // by capture time
+  std::shared_ptr<LossCheck> check_;  // null: there is no budget, or no deployment yet
+  CheckOrders orders_;                // that the node has
   std::vector<std::string> notes_;
   std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
@@ -385,6 +420,10 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
     program.tiles = std::move(pushed.tiles);
     own.tiles_note = std::move(pushed.note);
   }
+  if (routes.loss_check) {
+    TIDELINE_TRY(program.budget,
+                 push_budget(*routes.loss_check, setup_.loaded, seen.nodes[own.node()].name, *peer, client, cancel));
+  }
   // To its camera and its gates, a private task or one in tiles is one that runs on the source.
   Plan untiled = plan;
   untiled.tiling.reset();
@@ -395,7 +434,9 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
                                     fmt::join(program.needs(), ", ")),
                         ErrorCode::kInvalidArgument);
   const auto push = [&](const Plan& wanted, const NodeShares& reserved) -> Result<PlanParts> {
-    TIDELINE_TRY(const LoadedModel* runs, variant_of(setup_.loaded, wanted.variant));
+    const auto fitted = routes.fitted.find(wanted.variant);
+    TIDELINE_TRY(const LoadedModel* runs,
+                 variant_of(fitted != routes.fitted.end() ? *fitted->second : setup_.loaded, wanted.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(wanted, seen, runs->chain));
     return client.push(runs->model, runs->chain, wanted, cancel, reserved, exits,
                        standby_caches(caches, runs->chain, wanted, plan, seen));
@@ -445,6 +486,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
       else if (peer->knows(wire::kCapHedges))
         stream.hedging = {dispatch::spare_rank_of(task.priority), !fallback->adds_noise, ms(task.deadline),
                           ms(fallback->first_latency), ms(fallback->terms.latency)};
+      if (program.dispatch && program.budget) program.dispatch->fallback.option = option_name(fallback->plan);
     } else if (!cancel.cancelled()) {
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }
@@ -470,6 +512,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
     return start(source, routes, seen, use, cancel);
   own.has_begun(started.has_value());
   if (!started) return started;
+  if (program.budget) own.set_check(routes.loss_check, program.budget->orders);
   own.has_standby = !stream.fallback_parts.empty() && (program.dispatch || stream.hedging);
   own.set_guarantee(wanted_hz * routes.rate_share, task.deadline);
   return started;
@@ -518,6 +561,10 @@ bool NodeCameras::take_lost() {
   bool is_lost = false;
   for (const auto& source : sources_) is_lost = source->take_lost() || is_lost;
   return is_lost;
+}
+
+bool NodeCameras::has_new_orders() const {
+  return std::ranges::any_of(sources_, [](const auto& source) { return source->has_new_orders(); });
 }
 
 FrameCounts NodeCameras::counts() const {

@@ -54,6 +54,7 @@ class NodeCameras final : public TaskCameras {
   void end() override;
   // A node has lost what was installed; once for each time.
   bool take_lost() override;
+  bool has_new_orders() const override;
   bool go_on_alone() const override { return true; }
   FrameCounts counts() const override;
   bool can_run_variants() const override;

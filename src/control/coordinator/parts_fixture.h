@@ -22,17 +22,20 @@ struct RecordingHost final : TaskCameras {
     ++deployments;
     if (refusal) return *refusal;
     route = routes.plan.route;
+    has_orders = false;
     return {};
   }
   void rest() override { route.clear(); }
   void end() override { route.clear(); }
   bool take_lost() override { return std::exchange(is_lost, false); }
+  bool has_new_orders() const override { return has_orders; }
   bool go_on_alone() const override { return false; }
   FrameCounts counts() const override { return frames; }
   std::vector<GateCount> gates() const override { return {}; }
 
   std::optional<Error> refusal;
   bool is_lost = false;
+  bool has_orders = false;
   FrameCounts frames{.read = 1};
   int deployments = 0;
   std::vector<std::string> route;  // It is empty while the camera is not read.

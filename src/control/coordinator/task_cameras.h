@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "control/coordinator/fallback_plan.h"
+#include "control/coordinator/held_model.h"
 #include "net/client/client.h"
 #include "planning/plan/plan.h"
 #include "runtime/gating/gate_counts.h"
@@ -24,6 +26,9 @@ struct CameraRoutes {
   dispatch::RouteTerms terms = {};
   bool is_own_gateway = false;           // the source is
   std::optional<Standby> previous = {};  // the route to a server that the plan has left
+  // Of a task with `max_loss`:
+  std::shared_ptr<LossCheck> loss_check = nullptr;
+  FittedVariants fitted = {};
 };
 
 class TaskCameras {
@@ -39,6 +44,8 @@ class TaskCameras {
   virtual void end() = 0;
   // A node has lost what was installed; once for each time.
   virtual bool take_lost() = 0;
+  // Whether its LossCheck has orders that only another deploy() brings to the node.
+  virtual bool has_new_orders() const { return false; }
   // Whether nodes read and answer them also when nobody here is left.
   virtual bool go_on_alone() const = 0;
   virtual FrameCounts counts() const = 0;

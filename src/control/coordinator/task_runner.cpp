@@ -45,6 +45,8 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
   if (setup_.cameras) {
     const SourcePlan& first = ways.front();
     CameraRoutes routes{.plan = first.plan, .rate_share = first.rate_share, .terms = first.terms};
+    routes.loss_check = setup_.loss_check;
+    routes.fitted = change.fitted;
     routes.is_own_gateway = first.path.source == first.path.gateway;
     if (setup_.with_shares) routes.shares = first.shares;
     if (setup_.fails_over) routes.contract = first.contract;
@@ -106,11 +108,12 @@ Status TaskRunner::change(Change next, const CancelToken& cancel) {
     if (next.is_lost && !source->host().has_lost_route()) source->host().mark_lost();
     if (next.working) source->host().abort(*next.working);
   }
+  const bool has_new_orders = setup_.cameras && setup_.cameras->has_new_orders();
   // After an error the sources are under different plans, and the next call installs all.
   const std::vector<SourcePlan> before = std::exchange(ways_, {});
   for (std::size_t source = 0; source < setup_.task.sources.size(); ++source) {
     const std::vector<SourcePlan> ways = ways_from(source, next.ways), previous = ways_from(source, before);
-    if (!ways.empty() && (next.is_lost || next.working || ways != previous))
+    if (!ways.empty() && (next.is_lost || next.working || has_new_orders || ways != previous))
       TIDELINE_CHECK_OK(deploy_source(source, ways, next, cancel));
   }
   ways_ = std::move(next.ways);

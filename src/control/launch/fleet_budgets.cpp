@@ -42,6 +42,9 @@ std::string scene_source(const Fleet& fleet, const FleetTask& task) {
 
 // The same from every working directory.
 std::string scene_key(const Fleet& fleet, const FleetTask& task) {
+  // Each node names its own cameras, and checks each task by itself.
+  if (task.frames.is_on_node())
+    return fmt::format("{} {} {}", fleet.cluster.nodes[task.sources.front().node].name, task.frames.text, task.name);
   const std::string source = scene_source(fleet, task);
   if (source.empty() || is_camera_address(source)) return task.frames.text;
   std::error_code ignored;
@@ -61,6 +64,7 @@ Status load_lossy_options(const TaskCaller& caller, Fleet& fleet) {
     std::string key = fmt::format("{} {} {}", contents[task.model], allowed_loss(fleet, task), scene_key(fleet, task));
     if (task.keep_on_source > 0) key.insert(0, fmt::format("kept {} ", task.keep_on_source));
     if (fleet.cluster.result_to != ResultTo::kSource.place) key.insert(0, "elsewhere ");
+    if (!task.may_follow) key.insert(0, "unfollowed ");
     if (fleet.cluster.links.empty()) key.insert(0, "alone ");
     const auto [lossy, is_new] = stored.try_emplace(key);
     if (is_new)
@@ -84,28 +88,30 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
     if (!task.max_loss || !folders.insert(task.lossy.folder).second) continue;
     const std::string name = fmt::format("max_loss of task '{}'", task.name);
     const Features features = features_of(fleet, task);
-    const LossBudget budget{.arguments = arguments_of(fleet.models[task.model]),
-                            .loaded = {loaded, &loaded->models[task.model]},
-                            .max_loss = allowed_loss(fleet, task),
-                            .folder = task.lossy.folder,
-                            .builds_variants = can_profile_variants(as_written.models[task.model]),
-                            .tries_following = !features.has(Feature::kMixedSources) && !features.has(Feature::kCrops),
-                            .kept_blocks = task.keep_on_source,
-                            .returns_results = fleet.cluster.result_to == ResultTo::kSource.place,
-                            .link_bytes = link_bytes_for(fleet.cluster, rate_hz),
-                            .has_links = !fleet.cluster.links.empty()};
+    const LossBudget budget{
+        .arguments = arguments_of(fleet.models[task.model]),
+        .loaded = {loaded, &loaded->models[task.model]},
+        .max_loss = allowed_loss(fleet, task),
+        .folder = task.lossy.folder,
+        .builds_variants = can_profile_variants(as_written.models[task.model]),
+        .tries_following = task.may_follow && !features.has(Feature::kMixedSources) && !features.has(Feature::kCrops),
+        .kept_blocks = task.keep_on_source,
+        .returns_results = fleet.cluster.result_to == ResultTo::kSource.place,
+        .link_bytes = link_bytes_for(fleet.cluster, rate_hz),
+        .has_links = !fleet.cluster.links.empty()};
     if (const Status applies = check_budget_applies(budget.arguments, *budget.loaded); !applies)
       return with_context(applies.error(), name);
-    if (!exact[task.model]) {
+    const bool is_checked_here = !task.frames.is_on_node();
+    if (is_checked_here && !exact[task.model]) {
       TIDELINE_TRY(exact[task.model], LossCheck::open_exact(*budget.loaded, cancel));
     }
-    budgets.push_back(
-        {.budget = budget,
-         .name = name,
-         .check = std::make_shared<LossCheck>(*budget.loaded, exact[task.model], budget.max_loss, budget.threshold()),
-         .source = scene_source(fleet, task),
-         .rate_hz = task.rate_hz});
-    budgets.back().check->set_following(task.lossy.following);
+    budgets.push_back({.budget = budget,
+                       .name = name,
+                       .check = std::make_shared<LossCheck>(check_rules_of(*budget.loaded, budget.max_loss, budget.threshold()),
+                                                            is_checked_here ? exact[task.model] : nullptr),
+                       .source = scene_source(fleet, task),
+                       .rate_hz = task.rate_hz});
+    budgets.back().check->set_options(task.lossy);
   }
   return budgets;
 }

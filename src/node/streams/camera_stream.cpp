@@ -8,6 +8,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/endpoints/camera_limits.h"
@@ -21,6 +22,7 @@
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
 #include "runtime/deploy/kept_request.h"
+#include "runtime/deploy/stream_budget.h"
 #include "runtime/deploy/waiting_request.h"
 #include "runtime/events/result_details.h"
 #include "runtime/events/stored_result.h"
@@ -67,6 +69,11 @@ Codec codec_of(const wire::StartStream& request) {
   return stages.empty() ? Codec{} : stages.front().codec_out;
 }
 
+// Other codecs apply behind the camera, which therefore stays open when they change.
+bool reads_camera_alike(const wire::StartStream& next, const wire::StartStream& present) {
+  return codec_of(next) == codec_of(present) || (!is_video(codec_of(next)) && !is_video(codec_of(present)));
+}
+
 // Whether frames that were taken for one plan can run under the next. Pixels must not cross a link, and a piece of video needs
 // the decoder of its predecessors.
 bool takes_frames_of(const wire::StartStream& next, const wire::StartStream& present) {
@@ -106,7 +113,8 @@ Result<KeptAnswer> keep(const RunAnswer& result, std::span<const Tensor> outputs
   answer.ending = result.ending;
   answer.caches = result.caches;
   answer.absent = result.absent;
-  answer.variant = result.origin.variant;
+  // The details have any other variant.
+  if (is_name(result.origin.variant)) answer.variant = result.origin.variant;
   for (const StageReport& stage : result.stages)
     answer.stages.push_back({.node = stage.node,
                              .compute_ns = static_cast<std::uint64_t>(1e6 * stage.compute.count()),
@@ -150,6 +158,7 @@ class CameraStream::Routes final : public Executor {
     // A replaced client must end with its last request: the next plan may need its shares.
     std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
     const std::shared_ptr<SourceGates> gates = stream_.gates_;
+    const std::shared_ptr<StreamBudget> budget = stream_.budget_;
     // A piece of video cannot be repeated without its predecessors.
     const bool waits = stream_.camera_ && stream_.camera_->is_lossless() && !request.frame.is_video;
     lock.unlock();
@@ -160,6 +169,7 @@ class CameraStream::Routes final : public Executor {
       return stream.plans_.executor();
     };
     if (waits) plan = waiting_out_outages(std::move(plan), next_plan, stream_.stop_);
+    if (budget) plan = budget->watch(std::move(plan));
     return gates ? gates->start(plan, timed) : plan->start(timed);
   }
 
@@ -451,17 +461,18 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   std::shared_ptr<const EventSource> publisher;
   TIDELINE_TRY(StreamProgram program, StreamProgram::read(request, next->inputs));
   std::optional<HostedDispatch> terms = std::exchange(program.task.dispatch, std::nullopt);
+  const std::optional<HostedBudget> wanted_budget = std::exchange(program.task.budget, std::nullopt);
   if (!terms) terms = implied_dispatch(request, place_.node, place_.workers);
   const std::uint64_t interval_us = terms ? terms->interval_us : request.interval_us;
   {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
-    if (plans_.first && !lacks_segment() && is_same) return {};
+    if (has_usable_plans() && !lacks_segment() && is_same) return {};
     // A file that is read in full has no rate of its own, and would begin again.
     const bool keeps_rate = interval_us == interval_us_ || (camera_ && camera_->is_lossless());
     if (request.camera == now_->request.camera && keeps_rate && request.every_frame == now_->request.every_frame &&
-        codec_of(request) == codec_of(now_->request))
+        reads_camera_alike(request, now_->request))
       camera = camera_;
     // Its filters keep their state across a change of the plan.
     if (request.task == now_->request.task && request.sinks == now_->request.sinks && format_of(*next) == format_of(*now_))
@@ -485,12 +496,18 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   if (terms) set_drop_rule(*terms, request, camera.get(), !task.state.empty());
   const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
+  wire::StartStream allowed = request;
+  std::shared_ptr<StreamBudget> budget;
+  if (wanted_budget) {
+    TIDELINE_TRY(budget, hosted->program.keep_budget(budget_, *wanted_budget, request, caller, stop_));
+    budget->restrict_plans(allowed, *terms, place_.workers);
+  }
   Plans present = plans_;
   // Such frames end on the routes that they were taken for.
   if ((hosted != hosted_ || !takes_frames_of(request, now_->request)) && !keeps_session(plans_, *next, place_))
     present.routes.reset();
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, hosted->program.install(present, request, caller, terms, start, stop_));
+  TIDELINE_TRY(Plans plans, hosted->program.install(present, allowed, caller, terms, start, stop_));
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
@@ -498,6 +515,8 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   // What is known of other pictures holds as long as the same is asked of them.
   if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_.swap(gates);
   hosted_.swap(hosted);
+  budget_.swap(budget);
+  terms_ = std::move(terms);
   now_ = next;
   interval_us_ = interval_us;
   trouble_.reset();
@@ -530,7 +549,7 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
 std::optional<SteadyTime> CameraStream::prepare() {
   {
     const std::lock_guard lock(mutex_);
-    if (plans_.first) return std::nullopt;
+    if (has_usable_plans()) return std::nullopt;
   }
   {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
@@ -570,6 +589,7 @@ void CameraStream::store(Completion& done) {
   Begun now;
   bool is_crop = false;
   KeptAnswer kept;
+  std::shared_ptr<StreamBudget> budget;
   std::shared_ptr<const EventSource> publisher;
   {
     const std::lock_guard lock(mutex_);
@@ -577,6 +597,7 @@ void CameraStream::store(Completion& done) {
     if (result) kept.answer.gates = gate_words(now->request.gates, *result, hosted_->program.task.filters);
     is_crop = hosted_->program.task.takes_crops();
     publisher = publisher_;
+    budget = budget_;
     outage_.reset();
   }
   kept.answer.taken_ms = frame.taken_ms;
@@ -588,7 +609,8 @@ void CameraStream::store(Completion& done) {
     if (frame.snapshot) jpeg = now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot);
     // The outputs of a crop are stored with its box.
     const std::span<const Tensor> outputs(result->outputs.data(), is_crop ? 0 : result->outputs.size());
-    auto whole = keep(*result, outputs, write_result_details(frame, *result), jpeg, kept.answer);
+    const SampledFrame sampled = budget ? budget->sample(done.request) : SampledFrame();
+    auto whole = keep(*result, outputs, write_result_details(frame, *result, sampled), jpeg, kept.answer);
     if (whole)
       kept = std::move(*whole);
     else
@@ -616,11 +638,14 @@ bool CameraStream::lacks_segment() const {
   return plans_missing_ >= kPlansMissingMax || plans_.lacks_segment() || (hosted_ && hosted_->is_stale());
 }
 
+bool CameraStream::has_usable_plans() const { return plans_.first && !(budget_ && budget_->has_withdrawn(*terms_)); }
+
 CameraStream::State CameraStream::state() const {
   const std::lock_guard lock(mutex_);
   State state{.name = now_->request.camera, .camera = {}};
   if (camera_) {
     state.camera = camera_->state();
+    if (budget_) state.counts = write_check_report(budget_->report());
   } else if (hosted_) {
     const FrameCounts counts = hosted_->windows ? hosted_->windows->counts() : hosted_->crops->counts();
     state.camera = {.frames = counts.read,

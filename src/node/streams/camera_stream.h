@@ -28,6 +28,8 @@
 
 namespace tideline::streams {
 
+class StreamBudget;
+
 // What a stream reads: a camera, or a test's frames.
 using OpenCamera = std::function<Result<std::unique_ptr<camera::FrameReader>>(const camera::CameraSettings& settings)>;
 Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSettings& settings);
@@ -73,7 +75,7 @@ class CameraStream {
     bool lacks_plan = false;     // a node has lost a segment
     bool is_on_fallback = false;
     bool lacks_fallback = false;
-    std::vector<std::byte> counts = {};  // write_source_counts()
+    std::vector<std::byte> counts = {};  // write_source_counts() or write_check_report()
   };
   State state() const;
 
@@ -85,7 +87,7 @@ class CameraStream {
   using Start = StreamPlans::Start;
   // What outlasts a change of the plan.
   struct Hosted {
-    StreamProgram program = {};  // without its terms for the dispatcher
+    StreamProgram program = {};  // without its terms for the dispatcher and its budget
     std::shared_ptr<void> private_memory = nullptr;
     std::shared_ptr<FeedLease> windows = nullptr;  // of sound or readings
     std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
@@ -106,6 +108,8 @@ class CameraStream {
   Status take_crops();
 
   bool lacks_segment() const;  // with mutex_
+  // Whether plans are installed, and none of them has left the accuracy budget. With mutex_.
+  bool has_usable_plans() const;
   Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, std::uint64_t interval_us,
                                                     const camera::FrameDemand& demand) const;
   Status start_pipeline();
@@ -131,6 +135,8 @@ class CameraStream {
   std::shared_ptr<const Hosted> hosted_;
   std::shared_ptr<camera::FrameReader> camera_;
   std::shared_ptr<SourceGates> gates_;            // null: there are none
+  std::shared_ptr<StreamBudget> budget_;          // null: the task has none
+  std::optional<HostedDispatch> terms_;           // of the installed plans
   std::shared_ptr<const EventSource> publisher_;  // null: the stream has no sinks
   std::optional<Error> trouble_;                  // why there is no plan
   std::optional<Error> outage_;                   // why windows wait

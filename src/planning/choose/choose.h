@@ -53,6 +53,7 @@ struct PlanChoice {
   // The share of agreement with the original model that a plan may lose, and what was measured for it (lossy_options.h).
   std::optional<double> max_loss = {};
   std::shared_ptr<const LossyOptions> lossy = nullptr;
+  bool may_follow = true;  // whether the budget may be spent on following boxes
 };
 
 // The names of the codecs of a plan that lose something, each once.

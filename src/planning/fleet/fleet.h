@@ -161,6 +161,7 @@ struct FleetTask {
   std::optional<double> max_loss = {};  // a fraction
   LossyOptions lossy = {};              // those within it; set by give_lossy_options()
   bool keeps_only_for_noise = false;    // `keep_on_source` was 0 before the model's noise raised it
+  bool may_follow = true;               // whether `max_loss` may be spent on following boxes
 
   // Whether only features may leave the source. The inputs behind a group's devices are features already.
   bool keeps_raw_input() const { return keep_on_source > 0 && !keeps_only_for_noise && devices.empty(); }

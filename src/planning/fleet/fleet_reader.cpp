@@ -342,6 +342,7 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
   task.deadline = Millis(limits.by[static_cast<std::size_t>(Objective::kLatency)].value_or(task.deadline.count()));
   task.min_accuracy = limits.by[static_cast<std::size_t>(Objective::kAccuracy)];
   task.max_loss = choice.max_loss;
+  task.may_follow = choice.may_follow;
   if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
   task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
   task.exit = choice.exit;
@@ -374,6 +375,8 @@ void check_dependent_keys(YamlMap& map, const TaskSpec& spec, ErrorList& errors)
       refuse("cannot be used with `private`");
     else if (!spec.is_private && option->needs == Feature::kPrivate)
       refuse("needs `private`");
+    else if (option->needs == Feature::kMaxLoss && !spec.choice.max_loss)
+      refuse("needs `max_loss`");
     else if (option->flag == "--leakage-file" && !spec.choice.question.limits.leakage)
       refuse("needs a limit, as in `limit: leakage=0.5`");
   }

@@ -9,6 +9,7 @@
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/camera_limits.h"
 #include "planning/choose/leakage_limit.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -82,6 +83,10 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
       return Error{ErrorCode::kInvalidArgument, "--max-loss adds models, so write the task into the fleet file and reload"};
     if (model.is_live)
       return Error{ErrorCode::kInvalidArgument, "--max-loss reloads the model, and standard input can be opened only once"};
+    if (task.frames.is_on_node() && has_power_budget(fleet, task.sources.front().node))
+      return Error{ErrorCode::kInvalidArgument,
+                   "--max-loss checks a node's camera on that node, outside its `power_budget`: give the camera's address under "
+                   "`frames`"};
     // Tiles would reserve the nodes that its lossy options need.
     task.allows_tiles = false;
   }

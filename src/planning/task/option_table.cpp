@@ -132,6 +132,11 @@ Status read_max_loss(Spec spec, Text text) {
   return {};
 }
 
+Status read_following(Spec spec, Text text) {
+  spec.choice.may_follow = text == "on";
+  return text == "on" || text == "off" ? Status() : bad_value("on or off", text);
+}
+
 Status read_exit_deadline(Spec spec, Text text) { return store(spec.exit_deadline, above_zero(parse_latency(text))); }
 
 std::string codec_choices() {
@@ -221,6 +226,9 @@ Rows goal_rows() {
        "Agreement with the original model that a plan may lose, such as 3%. Measures video, JPEG, int8, a bottleneck and "
        "following by optical flow on the source's frames, and uses those that stay within it (docs/guides/max-loss.md)",
        read_max_loss, kMaxLoss},
+      {"--following", kAtRun | kAtLibrary | kAtPlan | kAtWatch | kTask, kWord, "MODE:{on,off}",
+       "With an accuracy budget: whether a detector's boxes may be moved by optical flow between runs of the model (default: on)",
+       read_following, kNone, kMaxLoss},
       {"--deadline", kServices, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
        read_deadline, kLatency, kCluster},
       {"--deadline", kAtWatch | kTask | kAtThen, kSetting, "DURATION", "Latency that admission must guarantee, such as 100ms",

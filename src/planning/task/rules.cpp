@@ -34,8 +34,11 @@ std::span<const TaskRule> task_rules() {
        "it chooses the model file, the cuts and the codecs"},
       {kMaxLoss, {kLeakageLimit}, kUnsupported, "leakage is measured for the original model only; use --keep-on-source"},
       {kMaxLoss, {kNoise}, kUnsupported, "no two runs agree, so there is no exact result to compare with"},
-      {kMaxLoss, {kNodeCamera}, kUnsupported,
-       "the coordinator fits to the frames and checks them; give the camera's address under `frames`", kFleetTask},
+      {kMaxLoss, {kKeepOnSource}, kUnsupported,
+       "its fits need frames in the coordinator; run that on the source, and give the camera's address under `frames`",
+       kNodeCamera},
+      {kMaxLoss, {kDeviceSource, kCameraVideo}, kUnsupported, "the node must decode the frames and check their results",
+       kNodeCamera},
       {kMaxLoss, {kSeveralSources, kPin}, kUnsupported, "it chooses the routes of one source", kFleetTask},
       {kMaxLoss, {kSound, kSeries, kState, kNodeGates}, kUnsupported, "it judges the whole model on single images"},
       {kMaxLoss, {kMixedSources}, kInvalid, "it needs --cluster, because only one camera's frames can be followed", kLocal},
@@ -109,6 +112,7 @@ std::span<const AbsentOptions> absent_options() {
       {{"--in-flight", "--camera-timeout", "--hwaccel", "--drop"}, kServers | kAtLibrary, "the caller sends the inputs"},
       {{"--camera-timeout", "--hwaccel"}, kAtFleet, "write `timeout` or `hwaccel` under `frames`"},
       {{"--then-config"}, kAtFleet, "write `config` under `models`"},
+      {{"--following"}, kServers, "the images of unrelated clients are never followed"},
       {{"--zone"}, kAtServe, "objects cannot be tracked across unrelated clients"},
   };
   // clang-format on

@@ -63,7 +63,7 @@ TEST(TaskOptions, ResourcesHaveOnlyTheAllowedKeys) {
       task_keys(kAtFleet | kAtResource),
       testing::UnorderedElementsAre("model", "source", "rate", "deadline", "frames", "devices", "count", "priority", "node",
                                     "keep_on_source", "tiles", "drop", "codec", "events", "tolerance", "min_accuracy", "max_loss",
-                                    "zones", "then", "work_stealing", "via", "exit", "private", "server", "dealer"));
+                                    "following", "zones", "then", "work_stealing", "via", "exit", "private", "server", "dealer"));
   EXPECT_THAT(task_keys(kAtThen | kAtResource),
               testing::UnorderedElementsAre("model", "rate", "deadline", "classes", "score", "pad", "max_boxes", "priority",
                                             "keep_on_source", "codec", "tolerance", "min_accuracy", "node", "via"));

@@ -6,6 +6,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/background.h"
+#include "core/platform/wall_time.h"
 #include "core/tensor/lists.h"
 #include "runtime/executors/local_executor.h"
 #include "runtime/gating/following.h"
@@ -14,8 +15,6 @@ namespace tideline {
 namespace {
 
 constexpr std::chrono::minutes kCheckTimeout{10};
-// With room for a camera's jitter.
-constexpr Millis kRecordedGapMin{900 / SceneFrames::kRateMax};
 constexpr std::chrono::milliseconds kRecordingPoll{200};
 
 }  // namespace
@@ -31,6 +30,14 @@ MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& s
   return measured;
 }
 
+CheckRules check_rules_of(const LoadedModel& loaded, double max_loss, std::optional<BoxThreshold> threshold) {
+  return {.max_loss = max_loss,
+          .signature = signature_of(loaded),
+          .parts = loaded.result_parts,
+          .threshold = threshold,
+          .can_follow = threshold && can_follow(loaded.chain)};
+}
+
 class LossCheck::Watched final : public Executor {
  public:
   Watched(std::shared_ptr<LossCheck> check, std::shared_ptr<Executor> routes, std::shared_ptr<SourceGates> following)
@@ -39,26 +46,31 @@ class LossCheck::Watched final : public Executor {
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
     const bool follows = following_ && request.frame.arrived != SteadyTime() && check_->follows_any();
     TIDELINE_TRY(auto pending, follows ? following_->start(routes_, request) : routes_->start(request));
-    return std::unique_ptr<Pending>(std::make_unique<Call>(*check_, request, follows, std::move(pending)));
+    return std::unique_ptr<Pending>(std::make_unique<Call>(check_, request, follows, std::move(pending)));
   }
   std::uint32_t max_in_flight() const override { return routes_->max_in_flight(); }
 
  private:
   struct Call final : Pending {
-    Call(LossCheck& owner, const InferRequest& sent, bool follows, std::unique_ptr<Pending> started)
-        : check(owner), inputs(sent.inputs), arrived(sent.frame.arrived), may_follow(follows), pending(std::move(started)) {}
+    Call(std::shared_ptr<LossCheck> owner, const InferRequest& sent, bool follows, std::unique_ptr<Pending> started)
+        : check(std::move(owner)),
+          inputs(sent.inputs),
+          arrived(sent.frame.arrived),
+          may_follow(follows),
+          pending(std::move(started)) {}
     Result<InferResponse> wait() override {
       Result<InferResponse> response = pending->wait();
       if (!response) return response;
       // A warm-up is no frame of the scene. Frames are offered only now, so that a damaged image cannot fail a fit.
       if (arrived != SteadyTime()) {
-        check.offer_frame(arrived, *inputs);
-        check.offer_result(*inputs, *response, may_follow);
+        check->offer_frame(arrived, *inputs);
+        check->offer_result(*inputs, *response, may_follow);
       }
-      if (check.needs_weak_boxes() && !response->outputs.empty()) drop_weak_boxes(check.threshold_->score, response->outputs[0]);
+      if (check->needs_weak_boxes() && !response->outputs.empty())
+        drop_weak_boxes(check->rules_.threshold->score, response->outputs[0]);
       return response;
     }
-    LossCheck& check;
+    const std::shared_ptr<LossCheck> check;
     const SharedInputs inputs;
     const SteadyTime arrived;
     const bool may_follow;
@@ -73,40 +85,44 @@ Result<std::shared_ptr<Executor>> LossCheck::open_exact(const LoadedModel& loade
   return open_local_with_weak_boxes(loaded, {.threads = 1}, cancel);
 }
 
-LossCheck::LossCheck(const LoadedModel& loaded, std::shared_ptr<Executor> exact, double max_loss,
-                     std::optional<BoxThreshold> threshold)
-    : exact_(std::move(exact)),
-      picture_(picture_tensor(loaded.chain).value_or(0)),
-      labels_(loaded.labels),
-      threshold_(threshold),
-      followed_input_(can_follow(loaded.chain) ? loaded.chain.input : std::nullopt),
-      checks_(loaded.result_parts, threshold, max_loss) {}
+LossCheck::LossCheck(CheckRules rules, std::shared_ptr<Executor> exact)
+    : exact_(std::move(exact)), rules_(std::move(rules)), checks_(rules_.parts, rules_.threshold, rules_.max_loss) {}
 
-std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> routes, bool may_follow) {
-  std::shared_ptr<SourceGates> following;
-  if (may_follow && followed_input_) {
-    const auto limit = [own = shared_from_this()](const std::string& option) { return own->following_limit(option); };
-    following = make_following_gate(*followed_input_, picture_, BoxFollower(threshold_->score, limit));
-  }
-  return std::make_shared<Watched>(shared_from_this(), std::move(routes), std::move(following));
+std::shared_ptr<SourceGates> LossCheck::make_follower() {
+  if (!rules_.can_follow) return nullptr;
+  const auto limit = [own = shared_from_this()](const std::string& option) { return own->following_limit(option); };
+  return make_following_gate(*rules_.signature.input, rules_.signature.image_input, BoxFollower(rules_.threshold->score, limit));
 }
 
-void LossCheck::set_following(const std::vector<FollowingOption>& options) {
+std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> routes, std::shared_ptr<SourceGates> follower) {
+  return std::make_shared<Watched>(shared_from_this(), std::move(routes), std::move(follower));
+}
+
+void LossCheck::set_options(const LossyOptions& lossy) {
   const MutexLock lock(mutex_);
-  following_.clear();
-  for (const FollowingOption& each : options)
-    if (each.is_within_budget) following_[each.option] = each.frames;
+  orders_.following.clear();
+  for (const FollowingOption& each : lossy.following)
+    if (each.is_within_budget) orders_.following[each.option] = each.frames;
+  // A withdrawal is no new fit, so a node must not forget what it has withdrawn.
+  if (lossy.fitted_ms == 0 || std::exchange(orders_.fit, lossy.fitted_ms) == lossy.fitted_ms) return;
+  reported_ = {};
+  taken_breaches_.clear();
+}
+
+void LossCheck::set_following(std::map<std::string, std::uint32_t> limits) {
+  const MutexLock lock(mutex_);
+  orders_.following = std::move(limits);
 }
 
 bool LossCheck::follows_any() const {
   const MutexLock lock(mutex_);
-  return !following_.empty();
+  return !orders_.following.empty();
 }
 
 std::uint32_t LossCheck::following_limit(const std::string& option) const {
   const MutexLock lock(mutex_);
-  const auto found = following_.find(option);
-  return found == following_.end() ? 0 : found->second;
+  const auto found = orders_.following.find(option);
+  return found == orders_.following.end() ? 0 : found->second;
 }
 
 void LossCheck::offer_result(const std::vector<Tensor>& inputs, const InferResponse& response, bool may_follow) {
@@ -114,7 +130,7 @@ void LossCheck::offer_result(const std::vector<Tensor>& inputs, const InferRespo
   const std::vector<Tensor>& outputs = response.outputs;
   const MutexLock lock(mutex_);
   // As in the fit, the followed results are judged together with those that they follow.
-  const bool is_following = origin.is_followed || (may_follow && following_.contains(origin.variant));
+  const bool is_following = origin.is_followed || (may_follow && orders_.following.contains(origin.variant));
   const std::string option = is_following ? following_name(origin.variant) : origin.variant;
   if (is_following) {
     FollowedCount& count = followed_.try_emplace(option, FollowedCount{origin.variant}).first->second;
@@ -148,7 +164,7 @@ void LossCheck::compare(const std::string& option, const SharedInputs& inputs, c
 std::vector<MeasuredAgreement> LossCheck::describe(const DriftChecks::Agreements& checked) const {
   std::vector<MeasuredAgreement> all;
   for (const auto& [name, scene] : checked) {
-    MeasuredAgreement& measured = all.emplace_back(measured_agreement(name, scene, labels_));
+    MeasuredAgreement& measured = all.emplace_back(measured_agreement(name, scene, rules_.signature.labels));
     const auto count = followed_.find(name);
     if (count == followed_.end()) continue;
     measured.option = count->second.option;
@@ -159,12 +175,15 @@ std::vector<MeasuredAgreement> LossCheck::describe(const DriftChecks::Agreements
 
 std::vector<MeasuredAgreement> LossCheck::measured() const {
   const MutexLock lock(mutex_);
-  return describe(checks_.measured());
+  return exact_ ? describe(checks_.measured()) : reported_.measured;
 }
 
 std::vector<MeasuredAgreement> LossCheck::take_breaches() {
   const MutexLock lock(mutex_);
-  return describe(checks_.take_breaches());
+  std::vector<MeasuredAgreement> breaches = describe(checks_.take_breaches());
+  for (const MeasuredAgreement& breach : reported_.breaches)
+    if (taken_breaches_.insert(breach.name()).second) breaches.push_back(breach);
+  return breaches;
 }
 
 void LossCheck::forget() {
@@ -174,29 +193,51 @@ void LossCheck::forget() {
 }
 
 void LossCheck::offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs) {
+  const Buffer& file = inputs[rules_.signature.image_input].data;
   const MutexLock lock(mutex_);
-  // The gap also leaves out retries and hedges.
-  if (!recording_ || recording_->is_full() || arrived - last_recorded_ < kRecordedGapMin) return;
-  const std::string_view file(reinterpret_cast<const char*>(inputs[picture_].data.data()), inputs[picture_].data.size());
-  // A repeated image, such as that of a health check, is no further evidence.
-  if (!recording_->files.empty() && recording_->files.back() == file) return;
-  if (recording_->files.empty())
-    first_recorded_ = arrived;
-  else
-    recording_->rate_hz = 1e3 * static_cast<double>(recording_->files.size()) / Millis(arrived - first_recorded_).count();
-  last_recorded_ = arrived;
+  add_frame(arrived.time_since_epoch(), {reinterpret_cast<const char*>(file.data()), file.size()});
+}
+
+void LossCheck::add_frame(Millis taken, std::string_view file) {
+  if (!recording_ || recording_->is_full()) return;
+  if (recording_->files.empty()) {
+    first_taken_ = taken;
+  } else {
+    // The gap also leaves out retries and hedges. A repeated image, such as that of a health check, is no further evidence.
+    if (taken - last_taken_ < SceneFrames::kGapMin || recording_->files.back() == file) return;
+    recording_->rate_hz = 1e3 * static_cast<double>(recording_->files.size()) / (taken - first_taken_).count();
+  }
+  last_taken_ = taken;
+  last_recorded_ = std::chrono::steady_clock::now();
   recording_->add(std::string(file));
 }
 
 SceneFrames LossCheck::record(Nanos timeout, const CancelToken& cancel) {
   const MutexLock lock(mutex_);
   recording_.emplace();
+  orders_.sample = static_cast<std::uint64_t>(wall_ms());
   last_recorded_ = std::chrono::steady_clock::now();
   while (!recording_->is_full() && std::chrono::steady_clock::now() - last_recorded_ < timeout && !cancel.cancelled()) {
     const MutexPause pause(mutex_);
     (void)cancel.wait_for(kRecordingPoll);
   }
+  orders_.sample = 0;
   return *std::exchange(recording_, std::nullopt);
+}
+
+CheckOrders LossCheck::orders() const {
+  const MutexLock lock(mutex_);
+  return orders_;
+}
+
+void LossCheck::take_report(CheckReport report) {
+  const MutexLock lock(mutex_);
+  if (report.fit == orders_.fit) reported_ = std::move(report);
+}
+
+void LossCheck::take_frame(Millis taken, const SampledFrame& frame) {
+  const MutexLock lock(mutex_);
+  if (frame.sample == orders_.sample) add_frame(taken, frame.file);
 }
 
 }  // namespace tideline

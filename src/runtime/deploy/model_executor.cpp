@@ -131,7 +131,8 @@ std::optional<adapt::PlanId> plan_without_slow_uploads(adapt::ModelReplanner& pl
 
 std::shared_ptr<Executor> ModelExecutorOptions::watched(std::shared_ptr<Executor> routes) const {
   if (!loss_check) return routes;
-  return loss_check->watch(std::move(routes), !source.has(Feature::kMixedSources) && !source.has(Feature::kCrops));
+  const bool is_one_camera = !source.has(Feature::kMixedSources) && !source.has(Feature::kCrops);
+  return loss_check->watch(std::move(routes), is_one_camera ? loss_check->make_follower() : nullptr);
 }
 
 class ModelExecutor::Counted final : public Executor::Pending {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/base/error_reason.h"
+#include "runtime/deploy/stream_budget.h"
 #include "runtime/deploy/task_host.h"
 #include "runtime/executors/neuron_executor.h"
 #include "runtime/executors/strip_executor.h"
@@ -92,6 +93,21 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
     scorers.push_back(plans->executor());
   }
   return make_source_gates(request, task.filters, scorers);
+}
+
+Result<std::shared_ptr<StreamBudget>> StreamProgram::keep_budget(std::shared_ptr<StreamBudget> present,
+                                                                 const HostedBudget& budget, const wire::StartStream& request,
+                                                                 const StreamPlans::Caller& caller,
+                                                                 const CancelToken& cancel) const {
+  if (budget.rules.signature.image_input != inputs.position || budget.exact.outputs.size() != request.outputs.size() ||
+      !request.endings.empty())
+    return Error{ErrorCode::kInvalidArgument, "[streams] the task's accuracy budget does not match its inputs and outputs"};
+  if (!present || !present->can_serve(budget, caller)) {
+    TIDELINE_TRY(const StreamPlans exact, install_locally(budget.exact, caller, cancel));
+    present = std::make_shared<StreamBudget>(budget, exact.executor(), caller, request.task);
+  }
+  present->set_orders(budget.orders);
+  return present;
 }
 
 Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wire::StartStream& request,

@@ -15,6 +15,8 @@
 
 namespace tideline::streams {
 
+class StreamBudget;
+
 struct StreamProgram {
   TaskProgram task = {};
   InputTemplate inputs = {};
@@ -25,6 +27,10 @@ struct StreamProgram {
   // Null if there are none. Installs the plans of its filter models, which end with the gates.
   Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request, const StreamPlans::Caller& caller,
                                                   const CancelToken& cancel) const;
+  // `present`, which may be null, if it can serve. Otherwise it installs the exact plan of a new one.
+  Result<std::shared_ptr<StreamBudget>> keep_budget(std::shared_ptr<StreamBudget> present, const HostedBudget& budget,
+                                                    const wire::StartStream& request, const StreamPlans::Caller& caller,
+                                                    const CancelToken& cancel) const;
   // StreamPlans::successors() of `present`, with the task's tiles or private inference. Those always have new sessions,
   // and no use for `terms`.
   Result<StreamPlans> install(const StreamPlans& present, const wire::StartStream& request, const StreamPlans::Caller& caller,

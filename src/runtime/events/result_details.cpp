@@ -9,6 +9,7 @@
 #include <task.pb.h>
 
 #include "core/base/limits.h"
+#include "core/base/name.h"
 #include "core/base/text.h"
 #include "net/results/model_result.h"
 #include "runtime/executors/tiling_executor.h"
@@ -21,6 +22,8 @@ using ArrayMessage = proto::Arrays::Array;
 
 // Bounds what the parser allocates. A box's result takes tens of bytes, or a few kB with an embedding.
 constexpr std::size_t kResultDetailsBytesMax = 4 << 20;
+// Real ages are seconds. This one still fits a clock.
+constexpr double kFollowedAgeMsMax = 1e12;
 
 void put(const ScoredClass& from, proto::ScoredClass& to) {
   if (from.class_id) to.set_id(*from.class_id);
@@ -167,13 +170,20 @@ void read_tile_work(const proto::ResultDetails& message, InferResponse& response
 
 }  // namespace
 
-std::string write_result_details(const FrameInfo& frame, const InferResponse& response) {
+std::string write_result_details(const FrameInfo& frame, const InferResponse& response, const SampledFrame& sampled) {
   proto::ResultDetails message;
   message.set_sensor(frame.source);
   message.set_file(frame.file);
   message.set_id(frame.id);
   message.set_is_time_estimated(frame.is_time_estimated);
   if (frame.position_ms) message.set_position_ms(*frame.position_ms);
+  if (!is_name(response.origin.variant)) message.set_variant(response.origin.variant);
+  if (response.origin.is_followed) message.set_followed_age_ms(response.origin.age.value_or(Millis(0)).count());
+  // The result matters more than its frame.
+  if (sampled.file.size() <= kResultDetailsBytesMax / 2) {
+    message.set_sample(sampled.sample);
+    message.set_sampled_frame(sampled.file);
+  }
   write_tile_work(response, message);
   if (!response.second) return message.SerializeAsString();
   for (const auto& second : response.second->by_box) {
@@ -186,21 +196,27 @@ std::string write_result_details(const FrameInfo& frame, const InferResponse& re
   return message.SerializeAsString();
 }
 
-Status read_result_details(std::span<const std::byte> bytes, FrameInfo& frame, InferResponse& response) {
+Result<SampledFrame> read_result_details(std::span<const std::byte> bytes, FrameInfo& frame, InferResponse& response) {
   proto::ResultDetails message;
   if (bytes.size() > kResultDetailsBytesMax || !message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
-      !std::isfinite(message.position_ms()))
+      !std::isfinite(message.position_ms()) || !(std::abs(message.followed_age_ms()) <= kFollowedAgeMsMax))
     return Error{ErrorCode::kCorrupt, "[events] the details of a stored result are damaged or too large"};
   frame.source = message.sensor();
   frame.file = message.file();
   frame.id = message.id();
   frame.is_time_estimated = message.is_time_estimated();
   if (message.has_position_ms()) frame.position_ms = message.position_ms();
+  ResultOrigin& origin = response.origin;
+  if (!message.variant().empty()) origin.variant = printable(message.variant());
+  if (message.has_followed_age_ms()) {
+    origin.is_followed = origin.is_repeated = true;
+    origin.age = Millis(message.followed_age_ms());
+  }
   read_tile_work(message, response);
   SecondResults results;
   for (const SecondMessage& second : message.second()) results.by_box.push_back(value_in(second));
   if (!results.by_box.empty()) response.second = std::make_shared<const SecondResults>(std::move(results));
-  return {};
+  return SampledFrame{message.sample(), std::move(*message.mutable_sampled_frame())};
 }
 
 }  // namespace tideline

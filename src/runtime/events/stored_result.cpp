@@ -11,7 +11,6 @@
 #include "models/gates/filter_rule.h"
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
-#include "runtime/events/result_details.h"
 #include "runtime/multiview/group_answers.h"
 #include "runtime/multiview/group_model.h"
 #include "runtime/multiview/group_program.h"
@@ -91,8 +90,11 @@ Result<StoredResult> read_stored_outputs(const wire::StreamAnswer& answer, std::
   FrameInfo frame{.number = answer.number, .taken_ms = answer.taken_ms};
   const std::span<const std::byte> image = payload.last(answer.picture_bytes);
   frame.snapshot = std::make_shared<const std::string>(reinterpret_cast<const char*>(image.data()), image.size());
-  if (has_details) TIDELINE_CHECK_OK(read_result_details(payload.first(answer.tensors.back().bytes), frame, made));
-  return StoredResult{{.inputs = nullptr, .frame = std::move(frame)}, std::move(made)};
+  SampledFrame sampled;
+  if (has_details) {
+    TIDELINE_TRY(sampled, read_result_details(payload.first(answer.tensors.back().bytes), frame, made));
+  }
+  return StoredResult{{.inputs = nullptr, .frame = std::move(frame)}, std::move(made), std::move(sampled)};
 }
 
 Result<StoredResult> read_event_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,

@@ -8,6 +8,7 @@
 
 #include "net/wire/stream_messages.h"
 #include "runtime/events/model_signature.h"
+#include "runtime/events/result_details.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline {
@@ -18,6 +19,7 @@ inline constexpr std::uint16_t kDetailsTensor = 0xffff;
 struct StoredResult {
   InferRequest request;  // without inputs
   InferResponse response;
+  SampledFrame sampled = {};
 };
 
 // `payload`: of this result, whose frame follows its tensors. kCorrupt when it does not fit the signature.

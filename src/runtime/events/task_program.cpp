@@ -10,6 +10,7 @@
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/codec/video.h"
 #include "planning/plan/tiling.h"
 #include "runtime/pipeline/stream.h"
 
@@ -40,6 +41,9 @@ Status check_program(const TaskProgram& program) {
   if (program.tiles && (program.signal || program.takes_crops() || !program.state.empty()))
     return damaged_program("has tiles with windows, crops or state");
   if (program.tiles && program.two_party) return damaged_program("has tiles in private inference");
+  if (program.budget && (program.signal || program.takes_crops() || !program.state.empty() || program.tiles || program.two_party))
+    return damaged_program("has an accuracy budget with windows, crops, state, tiles or private inference");
+  if (program.budget && !program.dispatch) return damaged_program("has an accuracy budget without terms for the dispatcher");
   if (program.tiles) TIDELINE_CHECK_OK(check_hosted_tiles(*program.tiles));
   if (!program.then) return {};
   const bool is_valid = program.then->pad >= 0 && program.then->pad <= kCropPadMax && program.then->score >= 0 &&
@@ -291,6 +295,7 @@ void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& 
     route.set_link(terms.link);
     route.set_link_ms(terms.link_time.count());
     route.set_is_last_resort(terms.is_last_resort);
+    route.set_option(terms.option);
   };
   message.set_interval_us(hosted.interval_us);
   message.set_priority(static_cast<std::int32_t>(hosted.contract.priority));
@@ -300,6 +305,15 @@ void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& 
   message.set_group(hosted.contract.group);
   write_route(hosted.first, *message.mutable_first());
   write_route(hosted.fallback, *message.mutable_fallback());
+  for (const auto& [option, levels] : hosted.contract.video) {
+    auto& video = *message.add_video();
+    video.set_option(option);
+    video.set_income(levels.income);
+    for (const dispatch::VideoLevels::Level& level : levels.lower) {
+      video.add_quantisers(level.quantiser);
+      video.add_extra_losses(level.extra_loss);
+    }
+  }
 }
 
 // Also false for NaN.
@@ -308,7 +322,7 @@ bool is_dispatch_amount(double value) { return value >= 0 && value <= kDispatchA
 Result<dispatch::RouteTerms> read_route_terms(const proto::TaskProgram::Dispatch::Route& route, double share) {
   if (!std::ranges::all_of(std::array{route.latency_ms(), route.engine_ms(), route.link_ms()}, is_dispatch_amount) ||
       route.workers() == 0 || !is_dispatch_amount(route.workers()) ||
-      std::max(route.engine().size(), route.link().size()) > kLaneNameBytesMax)
+      std::max(route.engine().size(), route.link().size()) > kLaneNameBytesMax || route.option().size() > limits::kNameBytesMax)
     return damaged_program("has invalid terms for a route");
   return dispatch::RouteTerms{.latency = Millis(route.latency_ms()),
                               .engine = route.engine(),
@@ -317,7 +331,20 @@ Result<dispatch::RouteTerms> read_route_terms(const proto::TaskProgram::Dispatch
                               .link = route.link(),
                               .link_time = Millis(route.link_ms()),
                               .share = share,
-                              .is_last_resort = route.is_last_resort()};
+                              .is_last_resort = route.is_last_resort(),
+                              .option = route.option()};
+}
+
+Result<dispatch::VideoLevels> read_video_levels(const proto::TaskProgram::Dispatch::Video& video) {
+  const auto is_level = [](std::uint32_t quantiser) { return quantiser >= kQuantiserMin && quantiser <= kQuantiserMax; };
+  if (!is_dispatch_amount(video.income()) || video.quantisers_size() != video.extra_losses_size() ||
+      video.quantisers_size() > kQuantiserMax || !std::all_of(video.quantisers().begin(), video.quantisers().end(), is_level) ||
+      !std::all_of(video.extra_losses().begin(), video.extra_losses().end(), is_dispatch_amount))
+    return damaged_program("has invalid qualities of video");
+  dispatch::VideoLevels levels{.income = video.income()};
+  for (int i = 0; i < video.quantisers_size(); ++i)
+    levels.lower.push_back({static_cast<std::uint8_t>(video.quantisers(i)), video.extra_losses(i)});
+  return levels;
 }
 
 Result<HostedDispatch> read_dispatch(const proto::TaskProgram::Dispatch& message) {
@@ -333,6 +360,9 @@ Result<HostedDispatch> read_dispatch(const proto::TaskProgram::Dispatch& message
   if (message.deadline_ms() > 0) hosted.contract.deadline = Millis(message.deadline_ms());
   TIDELINE_TRY(hosted.first, read_route_terms(message.first(), 1));
   TIDELINE_TRY(hosted.fallback, read_route_terms(message.fallback(), 0));
+  for (const auto& video : message.video()) {
+    TIDELINE_TRY(hosted.contract.video[video.option()], read_video_levels(video));
+  }
   return hosted;
 }
 
@@ -349,6 +379,7 @@ std::vector<std::string> TaskProgram::needs() const {
   if (tiles && !tiles->has_only_layers()) features.emplace_back(tiles->strips ? "strips" : "tiles");
   if (tiles && tiles->merges_on_gateway) features.emplace_back("merging on a gateway");
   if (two_party) features.emplace_back("private inference");
+  if (budget) features.emplace_back("accuracy budget");
   return features;
 }
 
@@ -358,6 +389,7 @@ std::string write_task_program(const TaskProgram& program) {
   if (message.needs().empty() && !program.dispatch) return {};
   message.set_version(kTaskProgramVersion);
   if (program.dispatch) write_dispatch(*program.dispatch, *message.mutable_dispatch());
+  if (program.budget) message.set_budget(write_hosted_budget(*program.budget));
   if (program.signal) message.set_signal(write_signal_section(*program.signal));
   message.set_drop(program.drop);
   message.mutable_state()->Add(program.state.begin(), program.state.end());
@@ -424,6 +456,9 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   }
   if (message.has_dispatch()) {
     TIDELINE_TRY(program.dispatch, read_dispatch(message.dispatch()));
+  }
+  if (!message.budget().empty()) {
+    TIDELINE_TRY(program.budget, parse_hosted_budget(message.budget()));
   }
   const std::vector<std::string> understood = program.needs();
   for (const std::string& feature : message.needs())

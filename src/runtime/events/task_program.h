@@ -15,6 +15,7 @@
 #include "models/gates/filter_rule.h"
 #include "models/model/gate_section.h"
 #include "models/signal/signal_section.h"
+#include "runtime/events/hosted_budget.h"
 #include "runtime/events/hosted_dispatch.h"
 #include "runtime/events/model_signature.h"
 #include "runtime/executors/hosted_private.h"
@@ -43,6 +44,7 @@ struct TaskProgram {
   std::optional<HostedTiles> tiles = {};
   std::optional<HostedPrivate> two_party = {};
   std::optional<HostedDispatch> dispatch = {};  // only to a peer with kCapStreamDispatch
+  std::optional<HostedBudget> budget = {};      // only with `dispatch`, which names the options of the plans
 
   bool takes_crops() const { return !crops_key.empty() && !then; }
   // What a node must support, for messages too. Empty: every node that reads cameras runs the task.

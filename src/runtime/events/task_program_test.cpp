@@ -43,6 +43,41 @@ TEST(TaskProgram, TermsForTheDispatcherReadBackNeedNothingAndAreChecked) {
   EXPECT_TRUE(is_refused([](HostedDispatch& terms) { terms.fallback.workers = 0; }));
 }
 
+TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
+  wire::StartStream exact{.task = "exact", .camera = "exact", .roots = {0}, .outputs = {{"y", DType::kFloat32, {2, 6}}}};
+  exact.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
+  InputSection input;
+  input.tensor = "x";
+  input.width = input.height = 32;
+  const ModelSignature signature{.endings = {{{"y", DType::kFloat32}}},
+                                 .input = parse_input_section_json(write_input_section(input)).value()};
+  TaskProgram program{.dispatch = HostedDispatch{.first = {.option = "h264:qp34"}, .fallback = {.share = 0}},
+                      .budget = HostedBudget{.rules = {.max_loss = 0.03,
+                                                       .signature = signature,
+                                                       .parts = {{.name = "y", .type = ResultType::kBoxes}},
+                                                       .threshold = BoxThreshold{0.5, 0.1},
+                                                       .can_follow = true},
+                                             .orders = {.following = {{"", 4}, {"h264:qp34", 2}}, .fit = 7, .sample = 9},
+                                             .exact = exact}};
+  program.dispatch->contract.video["h264:qp34"] = {.lower = {{36, 0.02}}, .income = 0.01};
+  EXPECT_THAT(program.needs(), testing::ElementsAre("accuracy budget"));
+  const auto read = parse_task_program(write_task_program(program));
+  ASSERT_TRUE(read) << read.error().message;
+  EXPECT_EQ(*read, program);
+  const auto is_refused = [&](void (*damage)(TaskProgram&)) {
+    TaskProgram damaged = program;
+    damage(damaged);
+    return !parse_task_program(write_task_program(damaged));
+  };
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.dispatch.reset(); }));
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.state = {1}; }));
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->rules.parts[0].tensor = 1; }));
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->rules.threshold.reset(); }));
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->rules.signature.input.reset(); }));
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->orders.following[""] = 1000; }));
+  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.dispatch->contract.video["h264:qp34"].lower[0].quantiser = 99; }));
+}
+
 TEST(TaskProgram, TilesReadBackAndUnsafeOnesAreRefused) {
   wire::StartStream plan{.task = "tiles", .camera = "tiles", .roots = {0}, .outputs = {{"y", DType::kFloat32, {1, 4, 5, 3}}}};
   plan.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});

@@ -77,6 +77,10 @@ spec:
                 description: The name of a Fleet in this namespace.
                 type: string
                 minLength: 1
+              following:
+                description: 'With an accuracy budget: whether a detector''s boxes may be moved by optical
+                  flow between runs of the model (default: on)'
+                x-kubernetes-preserve-unknown-fields: true
               exit:
                 description: Stop at this early exit of model.yaml (an output name)
                 x-kubernetes-preserve-unknown-fields: true

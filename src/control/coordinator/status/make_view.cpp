@@ -57,7 +57,9 @@ void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view
   else if (lossy.fitted_ms == 0)
     clauses.emplace_back("waiting for a fit");
   else if (lossy.options.empty())
-    clauses.emplace_back("no lossy option is within the budget");
+    clauses.emplace_back(std::ranges::any_of(lossy.following, &FollowingOption::is_within_budget)
+                             ? "only following is within the budget"
+                             : "no lossy option is within the budget");
   if (!clauses.empty())
     view.notes.push_back(fmt::format("max_loss {:g}%: {}", 100 * *task.task.max_loss, fmt::join(clauses, "; ")));
 }

@@ -25,6 +25,8 @@ constexpr std::chrono::milliseconds kOwnSharesTime{1500};
 
 Error out_of_resources() { return {ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"}; }
 
+bool has_new_orders(const ManagedTask& task) { return task.run.runner && task.io.cameras && task.io.cameras->has_new_orders(); }
+
 // What a deployment needs on its own thread.
 struct DeployJob {
   std::shared_ptr<DeployAttempt> attempt;
@@ -118,7 +120,7 @@ void TaskDeployer::advance(ManagedTask& task) {
   if (!run.needs_local()) run.interim.reset();
   if (run.needs_local() && !run.interim) run.interim = local_place(speed_.facts(), task, wanted_.tasks());
   const bool ran_locally = run.life.runs_locally;
-  handle(task, lifecycle::Checked{.is_current = run.runs_at(run.interim ? *run.interim : *place),
+  handle(task, lifecycle::Checked{.is_current = run.runs_at(run.interim ? *run.interim : *place) && !has_new_orders(task),
                                   .is_local = run.interim.has_value(),
                                   .can_deploy = !run.is_on_hold && (!run.awaits_upload() || run.interim)});
   // The task's local routes have become its plan, without a deployment.
@@ -307,7 +309,7 @@ void TaskDeployer::repair() {
       uploads_.drop(*task);
       handle(*task, lifecycle::Superseded{});
     }
-    if (uploads_again || run.life.is_pending() || run.awaits_upload() || run.interim) advance(*task);
+    if (uploads_again || run.life.is_pending() || run.awaits_upload() || run.interim || has_new_orders(*task)) advance(*task);
   }
 }
 

@@ -25,6 +25,9 @@ std::optional<Standby> standby_by_name(const CostSnapshot& costs, FleetTask task
   const Fleet& site = *costs.site;
   task.model = model_index(site, model);
   if (task.model == site.models.size() || seen.nodes.size() != site.cluster.nodes.size()) return std::nullopt;
+  // A fit changes the options of a running task.
+  if (const auto now = std::ranges::find(site.tasks, task.name, &FleetTask::name); now != site.tasks.end())
+    task.lossy = now->lossy;
   return fallback_plan(plan, site, std::move(task), seen, *costs.profiles);
 }
 

@@ -1,4 +1,4 @@
-// How one lossy option has recently agreed with the original model (loss_check.h). A value.
+// How one lossy option has recently agreed with the original model (runtime/deploy/loss_check.h). A value.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "runtime/deploy/measured_agreement.h"
+#include "runtime/events/measured_agreement.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
