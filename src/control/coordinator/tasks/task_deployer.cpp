@@ -258,15 +258,18 @@ void TaskDeployer::take_failure(ManagedTask& task, DeployAttempt& attempt, const
   if (is_offline(error) && !run.awaits_upload()) uploads_.drop(task);
   if (run.runner) attempt.runner.reset();
   release(std::move(attempt.runner), Requests::kAbandon);
-  // Such a task's capacity on the gateway becomes free when its server has loaded the model.
-  const auto leaves_gateway = [](const auto& other) {
-    return other->run.runner && other->run.life.runs_locally && !other->run.awaits_upload();
+  // A local run ends when its server has loaded the model, and a switch over a slow link can take longer than the retries.
+  // A switch that has failed does not count, so two tasks cannot wait for each other.
+  const auto may_release = [&](const auto& other) {
+    const lifecycle::State& life = other->run.life;
+    const bool is_switching = other.get() != &task && life.phase == lifecycle::Phase::kSwitching && !life.failing_since;
+    return is_switching || (other->run.runner && life.runs_locally && !other->run.awaits_upload());
   };
   handle(task, lifecycle::DeployFailed{.error = error,
                                        .is_local = attempt.is_local,
                                        .was_cancelled = attempt.cancel.cancelled(),
                                        .has_results = task.io.traffic->silence() < task.result_interval(),
-                                       .others_leave_gateway = std::ranges::any_of(wanted_.tasks(), leaves_gateway)});
+                                       .others_may_release = std::ranges::any_of(wanted_.tasks(), may_release)});
   log_failure(task, before, error, attempt.is_local);
 }
 

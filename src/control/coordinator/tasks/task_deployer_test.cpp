@@ -40,6 +40,20 @@ TEST_F(DeployerTest, ARunnerThatCannotFollowItsPlanStopsAndReturnsLater) {
   EXPECT_THAT(host("door")->route, testing::ElementsAre("gw1"));
 }
 
+TEST_F(DeployerTest, ATaskThatLacksSharesWaitsForASlowSwitchButNotForAFailedOne) {
+  start(camera("door", 0.2) + camera("yard", 0.2));
+  host("door")->refusal = Error{ErrorCode::kOverloaded, "cannot reserve"};
+  host("door")->is_lost = true;
+  lifecycle::State& yard = task("yard").run.life;
+  yard.phase = lifecycle::Phase::kSwitching;
+  run(10s);
+  EXPECT_THAT(log_, testing::Not(has_line("its deployments have failed for too long")));
+  EXPECT_EQ(task("door").state(), TaskState::kRunning);
+  yard.failing_since = clock_.now();
+  run(6s);
+  EXPECT_THAT(log_, has_line("its deployments have failed for too long"));
+}
+
 TEST_F(DeployerTest, CamerasContinueWithoutTheCoordinatorUnlessTheFleetIsTakenDown) {
   start(camera("door"));
   close();

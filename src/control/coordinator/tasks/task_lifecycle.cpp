@@ -88,8 +88,8 @@ Transition on(State state, const DeployFailed& event, SteadyTime now) {
     return retry(kShareRetryDelay, first_failure, "shares may become free");
   }
   if (state.runs_locally && is_offline(event.error)) return retry(kRedeployDelay, now, "its gateway gives results meanwhile");
-  if (lacks_shares && !state.runs_locally && event.others_leave_gateway)
-    return retry(kShareRetryDelay, now, "another task is about to leave the gateway");
+  if (lacks_shares && !state.runs_locally && event.others_may_release)
+    return retry(kShareRetryDelay, now, "another task is leaving its previous plan");
   if (has_time_left)
     return retry(event.was_cancelled ? Nanos(0) : kShareRetryDelay, first_failure, "shares may become free, or a probe moves it");
   // This does not hold after a timeout, because such results would hide a node that is stuck.
@@ -118,8 +118,8 @@ struct EventText {
   }
   std::string operator()(const Deployed& event) const { return fmt::format("Deployed(local={})", event.is_local); }
   std::string operator()(const DeployFailed& event) const {
-    return fmt::format("DeployFailed(local={} cancelled={} has_results={} others_leave_gateway={} {}: {})", event.is_local,
-                       event.was_cancelled, event.has_results, event.others_leave_gateway, tideline::to_string(event.error.code),
+    return fmt::format("DeployFailed(local={} cancelled={} has_results={} others_may_release={} {}: {})", event.is_local,
+                       event.was_cancelled, event.has_results, event.others_may_release, tideline::to_string(event.error.code),
                        event.error.message);
   }
   std::string operator()(const InputFailed& event) const { return fmt::format("InputFailed({})", event.error.message); }

@@ -85,8 +85,8 @@ struct DeployFailed {
   Error error;
   bool is_local = false;
   bool was_cancelled = false;
-  bool has_results = false;           // The previous plan or its standby still gives results.
-  bool others_leave_gateway = false;  // Another task is about to release the capacity of its local run.
+  bool has_results = false;         // The previous plan or its standby still gives results.
+  bool others_may_release = false;  // Another task is leaving its previous plan, whose shares it still holds.
 };
 // The source of the task's frames could not be opened.
 struct InputFailed {
