@@ -209,9 +209,18 @@ class Sites(Commands):
         def token():
             return self.enterContext((self.folder / "token").open())
 
-        join = invite("--listen", f"127.0.0.1:{self.reserve_port()}", "--address", f":{self.reserve_port()}")
+        def budget():
+            return json.loads(self.tideline("fleet", "status", "home", "-o", "json"))["monthly"]["budget_bytes"]
+
+        self.refused("at least 500 MB", "fleet", "invite", "home", "--listen", "127.0.0.1:0", "--monthly", "5")
+        join = invite("--listen", f"127.0.0.1:{self.reserve_port()}", "--address", f":{self.reserve_port()}", "--monthly", "5GB")
         server = self.start(BINARY, *join, stdin=token())
         self.logged(watch, r"(added node 'server')[\s\S]*reloaded.*server")
+        self.assertEqual(budget(), 5e9)
+        self.refused("only one link", "fleet", "invite", "home", "far", "--monthly", "1GB")
+        self.tideline("fleet", "invite", "home", "server", "--monthly", "1.5GB")
+        self.assertEqual(budget(), 1.5e9)
+        self.edit("home/cluster.yaml", ", monthly: 1500MB", "")
         self.tideline(*join, "--store", "other", stdin=token(), exit_code=6)
         self.stop(server)
         self.assertIn("with its --trust or --join", self.tideline("doctor", "home", "--no-links", exit_code=5))

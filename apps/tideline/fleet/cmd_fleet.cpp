@@ -39,7 +39,7 @@ Result<fleet::FleetProfiles> load_with_profiles(Context& context, const FleetArg
   return load_fleet_to_plan(caller_of(context), fleet, arguments.plan.profile_seconds);
 }
 
-// Applies the new address of a member to the site, if that runs.
+// Applies the new address or budget of a member to the site, if that runs.
 Status reload_moved(const Context& context, const std::string& folder, const std::string& fleet_file) {
   // A reload may have to profile a model.
   constexpr std::chrono::minutes kReloadTimeout{10};
@@ -50,7 +50,7 @@ Status reload_moved(const Context& context, const std::string& folder, const std
   const auto line = ask_local(fleet_file + ".sock", fleet::write_control(request), limits::kControlAnswerBytesMax,
                               deadline_in(kReloadTimeout), context.interrupted);
   const auto reply = line ? fleet::parse_answer(*line) : line;
-  return reply ? Status() : with_context(reply.error(), "the cluster file has the new address, but the site has not reloaded it");
+  return reply ? Status() : with_context(reply.error(), "the cluster file has been changed, but the site has not reloaded it");
 }
 
 Status invite_machine(const Context& context, const FleetArguments& arguments) {
@@ -60,12 +60,14 @@ Status invite_machine(const Context& context, const FleetArguments& arguments) {
                  fmt::format("{} is no site of `tideline watch --site`; for other fleets see docs/operate/certificates.md",
                              printable(arguments.file, 400))};
   TIDELINE_TRY(const site::Invited invited, site::invite(*folder, arguments.invitation, context.interrupted));
-  if (invited.has_moved) TIDELINE_CHECK_OK(reload_moved(context, *folder, arguments.file));
+  if (invited.has_moved || invited.has_new_budget) TIDELINE_CHECK_OK(reload_moved(context, *folder, arguments.file));
   if (context.output == Output::kJson)
     fmt::print("{}\n", nlohmann::json{{"name", invited.name},
                                       {"command", invited.command},
                                       {"token", invited.token.empty() ? nlohmann::json() : nlohmann::json(invited.token)}}
                            .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  else if (invited.has_new_budget)
+    fmt::print("The link to '{}' now has a monthly budget of {}.\n", invited.name, printable(arguments.invitation.monthly));
   else if (invited.has_moved)
     fmt::print("Node '{}' has proven its identity at the new address, and the cluster file now has that.\n", invited.name);
   else if (invited.token.empty())
@@ -167,6 +169,9 @@ void add_fleet_command(CLI::App& app, Context& context) {
       ->add_option("--out", invitation.out, "For a machine that cannot reach this one: write its trust folder instead of a token")
       ->type_name("FOLDER")
       ->excludes("--listen");
+  invite_command
+      ->add_option("--monthly", invitation.monthly, "Data budget of the link to the node, such as 5GB; also changes a member's")
+      ->type_name("SIZE");
   invite_command->footer(
       "Examples:\n"
       "  tideline fleet invite home --listen 192.0.2.10\n"

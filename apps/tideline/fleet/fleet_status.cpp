@@ -14,6 +14,7 @@
 #include "control/launch/fleet_reload.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
+#include "core/platform/wall_time.h"
 #include "core/report/svg.h"
 #include "fleet_print.h"
 #include "net/trust/credentials.h"
@@ -72,6 +73,20 @@ void print_delivery_summary(const StatusJson& status) {
   if (failing > 0) fmt::print("sinks       {} with an error\n", failing);
   if (const auto errors = status.value("internal_errors", std::uint64_t{0}); errors > 0)
     fmt::print("errors      {} internal; see the log of `fleet up`\n", errors);
+}
+
+void print_monthly_use(const StatusJson& status) {
+  if (!status.contains("monthly") || !status["monthly"].is_object()) return;
+  const StatusJson& month = status["monthly"];
+  const auto size = [&](const char* key) { return format_bytes(month.value(key, Bytes{0})); };
+  constexpr std::size_t kDateLength = 10;
+  if (const auto ends = month.value("ends_unix_s", std::int64_t{0}); ends > 0)
+    fmt::print("monthly     {}: {} of {} used; forecast {} by {}\n", printable(month.value("link", ""), 200), size("used_bytes"),
+               size("budget_bytes"), size("forecast_bytes"), time_text(1000 * ends).substr(0, kDateLength));
+  if (month["error"].is_string())
+    fmt::print("monthly     error: {}\n", printable(month["error"].get_ref<const std::string&>(), 400));
+  if (month["state"] != "open")
+    fmt::print("monthly     frames stay local {}; events are still sent\n", month["state"] == "spent" ? "until then" : "for now");
 }
 
 void print_sinks(const StatusJson& status) {
@@ -289,6 +304,7 @@ void print_status(const StatusJson& status) {
     fmt::print("edited      {}; `tideline fleet reload` applies the changes\n",
                printable(fmt::format("{}", fmt::join(edited, ", ")), 400));
   print_planned_power(status.value("power", StatusJson::array()));
+  print_monthly_use(status);
   print_certificates(status);
   print_delivery_summary(status);
   fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9} {:>8} {:>10} {:>8}\n", "tasks", "state",

@@ -16,6 +16,7 @@
 #include "core/platform/wall_time.h"
 #include "options/trust_option.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/cluster/monthly_budget.h"
 #include "planning/plan/plan.h"
 #include "run/run_answers.h"
 #include "runtime/deploy/task_host.h"
@@ -205,6 +206,7 @@ Result<Nanos> parse_nanos(const std::string& text) {
 
 Status run_group(Context& context, const TogetherArguments& arguments) {
   TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
+  TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
   TIDELINE_CHECK_OK(check_group_outputs(cluster, arguments.task.events));
   TIDELINE_TRY(const Nanos timeout, parse_nanos(arguments.timeout));
   GroupChoice choice{.devices = arguments.devices.empty() ? devices_of(cluster) : arguments.devices};

@@ -18,6 +18,7 @@
 #include "options/task_options.h"
 #include "options/trust_option.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/cluster/monthly_budget.h"
 
 namespace tideline::app {
 namespace {
@@ -70,8 +71,10 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
   if (options.detector.timeout <= Millis(0) || options.detector.timeout > std::chrono::hours(1))
     return detector_usage("--timeout must be above 0 and at most 1h");
   // The cluster is deployed in the background, where a mistake in its file would look like an outage.
-  if (!arguments.task.cluster.empty())
-    if (const auto cluster = read_cluster(arguments.task.cluster); !cluster) return cluster.error();
+  if (!arguments.task.cluster.empty()) {
+    TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.task.cluster));
+    TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
+  }
   TIDELINE_TRY(options.folder, detector_folder(arguments));
   if (arguments.model.empty()) return options;
   options.model = frigate::ModelPaths{arguments.model, arguments.config};

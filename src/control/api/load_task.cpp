@@ -13,6 +13,7 @@
 #include "models/load/real_inputs.h"
 #include "models/model/weight_file.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/cluster/monthly_budget.h"
 #include "planning/task/options.h"
 #include "runtime/adapt/controller.h"
 #include "runtime/readings/reading_feeds.h"
@@ -111,6 +112,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_CHECK_OK(check_task(spec, known));
   if (spec.switch_interval) TIDELINE_CHECK_OK(adapt::check_switch_interval(*spec.switch_interval));
   TIDELINE_TRY(Cluster cluster, spec.cluster.empty() ? Result<Cluster>(Cluster()) : read_cluster(spec.cluster));
+  TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
   for (std::string* name : {&spec.inputs.model.model, &spec.then.model})
     TIDELINE_CHECK_OK(hub::resolve_in_place(*name, caller.control));
   TIDELINE_CHECK_OK(spec.is_private ? check_private_task(spec, cluster, known, caller)

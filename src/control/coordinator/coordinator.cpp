@@ -101,6 +101,7 @@ bool Coordinator::run_round() {
 
 Status Coordinator::run_parts() {
   FleetParts& parts = *parts_;
+  parts.data_budget.update();
   if (!parts.planner.has_plan()) TIDELINE_CHECK_OK(director_->start(parts));
   if (!parts.planner.has_plan()) return {};
   const bool has_deployed = parts.take_deployments();

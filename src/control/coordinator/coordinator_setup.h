@@ -29,6 +29,7 @@ struct KeptBudget;
 namespace tideline::fleet {
 
 class Director;
+class LinkMeter;
 
 // How tasks run their plans. `fleet up` uses the defaults.
 struct ExecutionOptions {
@@ -77,6 +78,7 @@ struct CoordinatorSetup {
   // Loads the same fleet with the lossy options that are stored by then. It does not read the fleet file again.
   std::function<Result<CoordinatorSetup>(const CancelToken& cancel)> load_again = nullptr;
   std::shared_ptr<const Fleet> revises = nullptr;  // If it is set, a reload fails unless this is still FleetView::site.
+  std::shared_ptr<LinkMeter> meter = nullptr;      // A cluster with a monthly budget needs it.
 };
 
 }  // namespace tideline::fleet

@@ -6,6 +6,7 @@
 #include "control/coordinator/route_terms.h"
 #include "core/codec/video.h"
 #include "core/platform/memory_ceiling.h"
+#include "planning/cluster/monthly_budget.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/task_variants.h"
 
@@ -60,6 +61,9 @@ std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTa
   const double rate_hz = task.rate_hz * (source != task.sources.end() ? source->share : 1);
   task = with_variant(site, std::move(task), plan.variant);
   const std::optional<Estimate> first = estimate_on(plan, cluster, profiles.of_task(task), node);
+  // While a monthly budget holds the link, late results are better than none.
+  const Link* const budgeted = budgeted_link(cluster);
+  const bool may_be_late = budgeted != nullptr && static_cast<std::size_t>(budgeted->from) == node;
   std::optional<Standby> fastest;
   Millis least = Millis::max();
   for (const std::size_t model : models_of(site, profiles, task)) {
@@ -72,7 +76,7 @@ std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTa
         {.at = at, .node = plan.route[at], .last_block = static_cast<std::uint32_t>(profile->blocks.size() - 1)}};
     fallback.variant = site.models[model].variant;
     const std::optional<Estimate> alone = estimate_on(fallback, cluster, profiles.of_task(task), node);
-    if (!alone || !alone->infeasible.empty() || alone->latency > task.deadline) continue;
+    if (!alone || !alone->infeasible.empty() || (alone->latency > task.deadline && !may_be_late)) continue;
     Standby standby{.plan = fallback,
                     .terms = terms_of(site, profiles, *alone, node),
                     .first_latency = first ? first->latency : Millis(0),
@@ -80,7 +84,8 @@ std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTa
     standby.terms.share = 0;
     // All options of a budget are within it.
     standby.terms.is_last_resort = fallback.variant != plan.variant && !task.max_loss;
-    if (rate_hz * alone->compute.count() / 1e3 <= workers_of(site, profiles, node)) return standby;
+    if (alone->latency <= task.deadline && rate_hz * alone->compute.count() / 1e3 <= workers_of(site, profiles, node))
+      return standby;
     if (alone->compute < least) fastest = std::move(standby);
     least = std::min(least, alone->compute);
   }

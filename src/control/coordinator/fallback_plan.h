@@ -20,7 +20,8 @@ struct Standby {
 
 // `plan` without its last node: the node before it runs all blocks. `cluster` has the plan's source as its own. Nothing if the
 // plan has one node, if the task is pinned, or if the model does not fit the remaining node's memory or misses the task's
-// deadline there. Nor if the remaining node has a power budget, because such a plan does not pass admission.
+// deadline there. Nor if the remaining node has a power budget, because such a plan does not pass admission. In front of a
+// link with a monthly budget, it may miss the deadline.
 //
 // Of the models that the task may run (planning/fleet/task_variants.h) it has the most accurate one that also keeps up with the
 // task's rate there, or else the fastest one.

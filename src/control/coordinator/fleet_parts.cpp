@@ -5,6 +5,7 @@
 #include "control/coordinator/director.h"
 #include "control/coordinator/status/make_view.h"
 #include "control/coordinator/stored_routes.h"
+#include "planning/cluster/monthly_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -72,7 +73,8 @@ FleetParts::FleetParts(CoordinatorSetup setup, Transport& node_transport, Budget
       budgets(std::move(reload), news),
       costs(wanted, transport, news),
       health(wanted, costs, transport),
-      speed(wanted, costs, health, transport),
+      data_budget(wanted, health, transport, news),
+      speed(wanted, costs, health, data_budget, transport),
       io(wanted, costs, health, transport),
       state(wanted, costs, io),
       deployer(wanted, health, speed, io, budgets.keeper(), transport, wakeup),
@@ -80,6 +82,7 @@ FleetParts::FleetParts(CoordinatorSetup setup, Transport& node_transport, Budget
 
 Status FleetParts::open(Director& director, const Control& control) {
   const CoordinatorSetup& setup = wanted.setup();
+  if (!setup.meter || setup.leadership) TIDELINE_CHECK_OK(check_no_monthly_budget(setup.fleet.cluster));
   // The state's lock comes first: a second coordinator must fail before it touches a broker or a spool of the first.
   TIDELINE_TRY(StoredFleet stored, state.open());
   TIDELINE_CHECK_OK(wanted.open(control));
@@ -97,6 +100,7 @@ Status FleetParts::open(Director& director, const Control& control) {
   TIDELINE_CHECK_OK(adapt::check_switch_interval(setup.switch_interval));
   speed.start();
   TIDELINE_CHECK_OK(start_probes(*this));
+  data_budget.update();
   budgets.follow(setup, costs.snapshot().site);
   state.take_snapshot();
   publish();
@@ -110,6 +114,7 @@ std::vector<std::string> FleetParts::close(bool is_taken_down) {
   deployer.shut_down(is_taken_down);
   speed.stop();
   std::vector<std::string> summary = io.close(is_taken_down);
+  data_budget.close();
   // A state that was not read completely, or a fleet that has never run, must not be written back.
   if (!planner.has_plan()) return summary;
   (void)state.save();

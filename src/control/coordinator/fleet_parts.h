@@ -36,6 +36,7 @@ struct FleetParts {
 
   FleetCosts costs;
   SiteHealth health;
+  DataBudget data_budget;
   SiteSpeed speed;
 
   TaskIo io;

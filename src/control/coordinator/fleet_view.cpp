@@ -96,6 +96,19 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
 }
 
 // As the node says it.
+Json monthly_json(const std::optional<MonthlyUse>& use) {
+  if (!use) return nullptr;
+  return {{"link", use->link},
+          {"state", use->state()},
+          {"budget_bytes", use->budget_bytes},
+          {"used_bytes", use->used_bytes},
+          {"allowed_bytes", use->allowed_bytes},
+          {"forecast_bytes", use->forecast_bytes},
+          {"since_unix_s", use->since_ms / 1000},
+          {"ends_unix_s", use->ends_ms / 1000},
+          {"error", text_or_null(use->error)}};
+}
+
 Json segments_json(const std::optional<wire::NodeStatus>& status) {
   if (!status) return nullptr;
   return {{"stored", status->segments_stored},
@@ -256,6 +269,7 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
               {"tasks", std::move(tasks)},
               {"sinks", std::move(sinks)},
               {"power", power_json(view.power)},
+              {"monthly", monthly_json(view.monthly)},
               {"links", std::move(links)},
               {"nodes", std::move(nodes)}}
       .dump(-1, ' ', true, Json::error_handler_t::replace);

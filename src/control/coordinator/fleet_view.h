@@ -109,6 +109,25 @@ struct CertificateView {
   bool expires_soon = false;
 };
 
+// The month of a link with a data budget. Times are milliseconds since 1970, and 0 while the stored count cannot be read.
+struct MonthlyUse {
+  std::string link = {};
+  Bytes budget_bytes = 0;
+  Bytes used_bytes = 0;
+  Bytes allowed_bytes = 0;  // so far
+  Bytes forecast_bytes = 0;
+  std::int64_t since_ms = 0;
+  std::int64_t ends_ms = 0;
+  bool is_held = false;
+  std::string error = {};  // of counting or storing
+
+  bool is_spent() const { return budget_bytes > 0 && used_bytes >= budget_bytes; }
+  std::string_view state() const {
+    if (is_spent()) return "spent";
+    return is_held ? "held" : "open";
+  }
+};
+
 struct FleetView {
   std::shared_ptr<const StoredFleet> stored;  // counters, as a crash would leave them
   std::vector<TaskView> tasks;                // without those that were removed
@@ -134,6 +153,7 @@ struct FleetView {
   std::optional<trust::Standing> standing;      // the coordinator's; nothing without TLS
   std::vector<CertificateView> certificates;    // by expiry; of a silent node as it last reported
   std::vector<PlannedPower> power = {};
+  std::optional<MonthlyUse> monthly = {};
   std::size_t running() const;
   std::map<std::string, SourceAccount> accounts() const;
 };

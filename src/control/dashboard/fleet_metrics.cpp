@@ -95,6 +95,15 @@ void add_cluster_metrics(const Cluster& cluster, const fleet::FleetView& view, m
               {{"node", view.resources[n].name}}, view.node_status[n]->requests_running);
 }
 
+void add_monthly_metrics(const fleet::MonthlyUse& use, metrics::Exposition& out) {
+  const auto add = [&](const GaugeName& name, auto value) { out.add(name, {{"link", use.link}}, static_cast<double>(value)); };
+  add({"tideline_link_monthly_budget_bytes", "The monthly data budget of a link."}, use.budget_bytes);
+  add({"tideline_link_monthly_used_bytes", "IP bytes both ways in this billing month, across restarts."}, use.used_bytes);
+  add({"tideline_link_monthly_forecast_bytes", "The expected use at the end of this billing month."}, use.forecast_bytes);
+  add({"tideline_link_monthly_held", "1 while frames stay off a link to keep its budget."}, use.is_held ? 1 : 0);
+  add({"tideline_link_monthly_failing", "1 while a link's bytes cannot be counted or stored."}, use.error.empty() ? 0 : 1);
+}
+
 }  // namespace
 
 void add_fleet_metrics(const fleet::FleetView& view, metrics::Exposition& out) {
@@ -106,6 +115,7 @@ void add_fleet_metrics(const fleet::FleetView& view, metrics::Exposition& out) {
     if (!each.node.empty())
       out.add(GaugeName{"tideline_fleet_node_certificate_expiry_timestamp_seconds", "When a node's certificate expires."},
               {{"node", each.node}}, static_cast<double>(each.expiry.time_since_epoch().count()));
+  if (view.monthly) add_monthly_metrics(*view.monthly, out);
   if (!view.stored || !view.at_start) return;
   for (const fleet::TaskView& task : view.tasks) add_task_metrics(task, *view.stored, out);
   if (view.site) add_cluster_metrics(view.site->cluster, view, out);

@@ -50,6 +50,15 @@ class SiteWriter {
       set_text(entry, "error", sink.error);
       set_text(entry, "last_error", sink.last_error);
     }
+    if (const auto& month = view_.monthly) {
+      json["monthly"] = {{"link", month->link},
+                         {"state", month->state()},
+                         {"budget_bytes", month->budget_bytes},
+                         {"used_bytes", rounded(static_cast<double>(month->used_bytes))},
+                         {"forecast_bytes", rounded(static_cast<double>(month->forecast_bytes))},
+                         {"ends_ms", month->ends_ms}};
+      set_text(json["monthly"], "error", month->error);
+    }
     for (const fleet::CertificateView& each : view_.certificates)
       (each.node.empty() ? json : json["nodes"][each.node])["certificate"] = {
           {"expiry_ms", 1000 * each.expiry.time_since_epoch().count()}, {"expires_soon", each.expires_soon}};

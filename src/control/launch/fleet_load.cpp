@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/observed/link_meter.h"
 #include "control/launch/fleet_budgets.h"
 #include "control/launch/fleet_devices.h"
 #include "control/launch/fleet_private.h"
@@ -149,6 +150,8 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
 
 Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet fleet, const FleetPlanOptions& plan,
                                                 double profile_seconds, const std::string& weights_folder) {
+  // It comes first, because profiling uploads the models.
+  TIDELINE_TRY(std::shared_ptr<LinkMeter> meter, LinkMeter::start(fleet.cluster));
   configure_spare_models(caller, fleet);
   TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, fleet, Profiling::kToStart, profile_seconds));
   const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
@@ -164,7 +167,8 @@ Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet 
                          .plan = plan,
                          .pending_profiles = loaded->pending,
                          .owner = loaded,
-                         .credentials = caller.credentials};
+                         .credentials = caller.credentials,
+                         .meter = std::move(meter)};
   if (budgets.empty()) return setup;
   setup.budgets = std::make_shared<const std::vector<KeptBudget>>(std::move(budgets));
   setup.load_again = [credentials = caller.credentials, fleet = std::move(fleet), plan, profile_seconds,

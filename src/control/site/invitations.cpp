@@ -8,15 +8,19 @@
 #include "control/site/host.h"
 #include "control/site/invitation_ledger.h"
 #include "control/site/members.h"
+#include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
 #include "core/platform/private_file.h"
+#include "core/yaml_edit/yaml_edit.h"
 #include "net/authority/authority.h"
 #include "net/transport/transport.h"
 #include "net/trust/credentials.h"
+#include "planning/cluster/monthly_budget.h"
+#include "planning/fleet/task_check.h"
 
 namespace tideline::site {
 namespace {
@@ -25,7 +29,9 @@ constexpr const char* kTrustFolder = "trust";
 constexpr const char* kInvitedFolder = "trust/invited";
 constexpr std::uint16_t kIssuerPort = 7410;
 constexpr std::uint16_t kNodePort = 7411;
-constexpr std::size_t kInvitationBytesMax = 300;
+constexpr std::size_t kInvitationBytesMax = 400;
+// It may follow the address in the file of an invitation.
+constexpr std::string_view kBudgetLine = "\nmonthly ";
 
 // The host stays empty if the text has none.
 Result<Address> with_default_port(const std::string& text, std::uint16_t port) {
@@ -110,6 +116,52 @@ Status move_invited(const std::string& folder, const std::string& cluster_file, 
                            member.name, to_string(Address{member.host, member.port}), to_string(address), moved.error().message)};
 }
 
+// Returns the budget of `--monthly`, or 0. A site that could not keep it is refused now, and not when the node has joined.
+Result<Bytes> invited_budget(const std::string& folder, fleet::Fleet fleet, const std::string& own_node, const std::string& name,
+                             const std::string& monthly) {
+  if (monthly.empty()) return Bytes{0};
+  const auto bytes = parse_monthly_bytes(monthly);
+  if (!bytes) return with_context(bytes.error(), "--monthly");
+  Cluster& cluster = fleet.cluster;
+  const Link* const other = budgeted_link(cluster);
+  const auto has_other_budget = [&](const Invitation& open) { return open.monthly_bytes > 0 && open.name != name; };
+  if ((other != nullptr && cluster.nodes[static_cast<std::size_t>(other->to)].name != name) ||
+      std::ranges::any_of(pending_invitations(folder), has_other_budget))
+    return Error{ErrorCode::kInvalidArgument,
+                 "--monthly: only one link can have a budget, and another link or invitation has one"};
+  const std::size_t index = node_index(cluster, name);
+  if (index == cluster.nodes.size()) cluster.nodes.emplace_back().name = name;
+  cluster.links.push_back({.from = static_cast<NodeId>(node_index(cluster, own_node)),
+                           .to = static_cast<NodeId>(index),
+                           .host = {},
+                           .monthly_bytes = *bytes});
+  if (const Status fits = fleet::check_monthly_budget(fleet); !fits) return with_context(fits.error(), "--monthly");
+  return *bytes;
+}
+
+// The parsed cluster has its links in another order than the file.
+Result<std::size_t> position_of_link(const std::string& text, const std::string& file, const std::string& from,
+                                     const std::string& to) {
+  TIDELINE_TRY(const YamlNode root, parse_yaml(text, file));
+  TIDELINE_TRY(YamlMap cluster, root.map());
+  TIDELINE_TRY(const std::vector<YamlNode> links, cluster.required("links").list());
+  for (std::size_t i = 0; i < links.size(); ++i) {
+    TIDELINE_TRY(YamlMap link, links[i].map());
+    TIDELINE_TRY(const std::string near, link.required("from").text());
+    TIDELINE_TRY(const std::string far, link.required("to").text());
+    if (near == from && far == to) return i;
+  }
+  return Error{ErrorCode::kInvalidArgument, fmt::format("--monthly: the cluster file has no link from '{}' to '{}'", from, to)};
+}
+
+Status set_member_budget(const std::string& file, const std::string& own_node, const std::string& name, Bytes bytes) {
+  TIDELINE_TRY(std::string text, read_file(file, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const std::size_t position, position_of_link(text, file, own_node, name));
+  TIDELINE_TRY(text, edit_yaml(text, file, {"links", std::to_string(position), "monthly"}, monthly_text(bytes)));
+  TIDELINE_CHECK_OK(parse_cluster(text, file));
+  return write_private_file(file, text);
+}
+
 void remove_invitation(const std::string& folder, const std::string& name) {
   std::error_code ignored;
   std::filesystem::remove(path_in(path_in(folder, kInvitedFolder), name + ".txt"), ignored);
@@ -129,6 +181,13 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
                              kNameRule, settings.own_node)};
   const std::size_t index = node_index(cluster, name);
   const bool is_member = index < cluster.nodes.size();
+  TIDELINE_TRY(const Bytes monthly_bytes, invited_budget(folder, fleet, settings.own_node, name, request.monthly));
+  if (is_member && monthly_bytes > 0) {
+    if (!request.listen.empty() || !request.out.empty() || !request.address.empty())
+      return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is a member: change its budget with --monthly alone", name)};
+    TIDELINE_CHECK_OK(set_member_budget(fleet.cluster_file, settings.own_node, name, monthly_bytes));
+    return Invited{.name = name, .command = {}, .token = {}, .is_member = true, .has_new_budget = true};
+  }
   if (is_member) {
     const Node& member = cluster.nodes[index];
     TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, false));
@@ -168,7 +227,7 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
   if (issuer) TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
   if (is_member) return invited;
   TIDELINE_CHECK_OK(bind_to_invitation(folder, name, credential));
-  TIDELINE_CHECK_OK(store_invitation(folder, {name, address}));
+  TIDELINE_CHECK_OK(store_invitation(folder, {name, address, monthly_bytes}));
   return invited;
 }
 
@@ -182,10 +241,14 @@ std::vector<Invitation> pending_invitations(const std::string& folder) {
     const auto text = read_file(path.string(), kInvitationBytesMax);
     if (!text || path.extension() != ".txt" || !is_name(path.stem().string())) continue;
     const auto address = with_default_port(text->substr(0, text->find('\n')), kNodePort);
+    const std::size_t budget = text->find(kBudgetLine);
+    const std::string size = budget == std::string::npos ? "" : text->substr(budget + kBudgetLine.size());
+    const auto monthly = budget == std::string::npos ? Result<Bytes>(0) : parse_monthly_bytes(size.substr(0, size.find('\n')));
+    if (!monthly) continue;
     std::error_code gone;
     const auto written = std::filesystem::last_write_time(path, gone);
     if (address && !gone && (!address->host.empty() || std::chrono::file_clock::now() - written <= authority::kTokenLifetime))
-      pending.push_back({path.stem().string(), *address});
+      pending.push_back({path.stem().string(), *address, *monthly});
   }
   return pending;
 }
@@ -193,7 +256,9 @@ std::vector<Invitation> pending_invitations(const std::string& folder) {
 Status store_invitation(const std::string& folder, const Invitation& invitation) {
   const std::string invited = path_in(folder, kInvitedFolder);
   TIDELINE_CHECK_OK(authority::make_private_folder(invited));
-  return write_private_file(path_in(invited, invitation.name + ".txt"), to_string(invitation.address) + "\n");
+  std::string text = to_string(invitation.address);
+  if (invitation.monthly_bytes > 0) text += std::string(kBudgetLine) + monthly_text(invitation.monthly_bytes);
+  return write_private_file(path_in(invited, invitation.name + ".txt"), text + "\n");
 }
 
 Status complete_invitation(const std::string& folder, const std::string& name) {

@@ -15,7 +15,8 @@ namespace tideline::site {
 
 struct Invitation {
   std::string name;
-  Address address;  // of the node; without a host until it has joined, unless the user has named one
+  Address address;          // of the node; without a host until it has joined, unless the user has named one
+  Bytes monthly_bytes = 0;  // the budget of its link; 0: none
 };
 
 struct InviteRequest {
@@ -23,6 +24,7 @@ struct InviteRequest {
   std::string listen = {};   // HOST[:PORT] of the issuer; empty: as for the previous invitation
   std::string address = {};  // [HOST][:PORT] of the node
   std::string out = {};      // a trust folder to write, in place of a token
+  std::string monthly = {};  // the data budget of the node's link, as a size
 };
 
 struct Invited {
@@ -30,7 +32,8 @@ struct Invited {
   std::string command;  // to run on the new machine; empty after a move
   std::string token;    // empty with InviteRequest::out, and after a move
   bool is_member = false;
-  bool has_moved = false;  // the cluster file has the member's new address; a running site needs a reload
+  bool has_moved = false;       // the cluster file has the member's new address; a running site needs a reload
+  bool has_new_budget = false;  // the same for the budget of a member's link
 };
 
 // Another address for a member moves it (members.h); kInvalidArgument if it does not respond there.

@@ -17,6 +17,7 @@
 #include "net/client/link_speed.h"
 #include "net/transport/tls.h"
 #include "net/transport/transport.h"
+#include "planning/cluster/monthly_budget.h"
 
 namespace tideline::site {
 namespace {
@@ -161,9 +162,10 @@ Status Reception::admit(const Invitation& invitation) {
   const std::string node = fmt::format("  - {{name: {}, tier: cloud, address: {}}}\n", yaml_string(invitation.name),
                                        yaml_string(to_string(invitation.address)));
   const auto link = [&](const LinkSpeed& speed) {
-    return fmt::format("  - {{from: {}, to: {}, bandwidth: {}, bandwidth_back: {}, rtt: {:.1f}ms}}\n", yaml_string(own.name),
+    return fmt::format("  - {{from: {}, to: {}, bandwidth: {}, bandwidth_back: {}, rtt: {:.1f}ms{}}}\n", yaml_string(own.name),
                        yaml_string(invitation.name), stated_bandwidth(speed.bytes_per_s),
-                       stated_bandwidth(speed.back_bytes_per_s), std::max(0.0, speed.rtt.count()));
+                       stated_bandwidth(speed.back_bytes_per_s), std::max(0.0, speed.rtt.count()),
+                       invitation.monthly_bytes > 0 ? ", monthly: " + monthly_text(invitation.monthly_bytes) : "");
   };
   const auto edited = [&](const LinkSpeed& speed) -> Result<std::string> {
     TIDELINE_TRY(std::string text, read_file(cluster_file_, limits::kYamlFileBytesMax));

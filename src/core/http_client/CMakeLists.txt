@@ -2,4 +2,4 @@
 tideline_library(http_client
   SOURCES client.cpp downloader.cpp retry.cpp url.cpp
   DEPENDS tideline_base
-  PRIVATE curl fmt::fmt)
+  PRIVATE tideline_platform curl fmt::fmt)

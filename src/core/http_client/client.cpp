@@ -1,5 +1,7 @@
 #include "core/http_client/client.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdlib>
@@ -14,6 +16,7 @@
 #include "core/base/guard.h"
 #include "core/http_client/retry.h"
 #include "core/http_client/url.h"
+#include "core/platform/tcp_traffic.h"
 
 namespace tideline::http_client {
 namespace {
@@ -29,6 +32,11 @@ CURLM* new_multi() {
   // Never undone: other users of libcurl in this process count their own calls.
   static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
   return initialised == CURLE_OK ? curl_multi_init() : nullptr;
+}
+
+int close_counted(void* /*context*/, curl_socket_t socket) {
+  note_closing_socket(socket);
+  return ::close(socket);
 }
 
 // Empty unless it has a certificate: libcurl would refuse every server, also those that the system trusts.
@@ -167,6 +175,7 @@ void Client::start(const Request& request) {
   // Streams need a connection that ends with them. The others offer HTTP/2 too, because some servers accept nothing else.
   if (settings_.is_camera || settings_.probes_connection) transfer.set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
   transfer.set(CURLOPT_NOSIGNAL, 1L);
+  transfer.set(CURLOPT_CLOSESOCKETFUNCTION, close_counted);
   transfer.set(CURLOPT_BUFFERSIZE, kReceiveBytes);
   transfer.set(CURLOPT_ERRORBUFFER, transfer.detail.data());
   transfer.set(CURLOPT_WRITEFUNCTION, Transfer::on_body);

@@ -18,6 +18,7 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "planning/cluster/monthly_budget.h"
 
 namespace tideline {
 namespace {
@@ -160,6 +161,19 @@ Result<std::size_t> read_node_reference(const YamlNode& yaml, const std::vector<
   return yaml.error(fmt::format("no node is named '{}'{}", printable(text), instead_of(text, names)));
 }
 
+Status read_monthly_budget(const YamlNode& monthly, const YamlNode& billing_day, Link& link) {
+  if (!monthly.present()) return billing_day.present() ? Status(billing_day.error("this key needs `monthly`")) : Status();
+  TIDELINE_TRY(const std::string text, monthly.text());
+  const auto bytes = parse_monthly_bytes(text);
+  if (!bytes) return monthly.error(bytes.error().message);
+  TIDELINE_TRY(const std::int64_t day, billing_day.integer_or(1));
+  if (day < 1 || day > kBillingDayMax)
+    return billing_day.error(fmt::format("expected a day from 1 to {}, found {}", kBillingDayMax, day));
+  link.monthly_bytes = *bytes;
+  link.billing_day = static_cast<int>(day);
+  return {};
+}
+
 Link read_link_values(YamlMap& map, bool is_version_1, ErrorList& errors) {
   Link link;
   const YamlNode bandwidth = map.required("bandwidth");
@@ -180,6 +194,7 @@ Link read_link_values(YamlMap& map, bool is_version_1, ErrorList& errors) {
   take(link.metered, map.optional("metered").boolean_or(true), errors);
   take(link.availability, read_availability(map.optional("availability")), errors);
   take(link.price, read_price(map.optional("price")), errors);
+  errors.add(read_monthly_budget(map.optional("monthly"), map.optional("billing_day"), link));
   errors.add(map.finish());
   return link;
 }
@@ -198,6 +213,8 @@ Result<Link> read_link(const YamlNode& yaml, const std::vector<Node>& nodes, boo
   link.to = static_cast<NodeId>(to_index);
   if (from_index == to_index)
     return to.error(fmt::format("a link from '{}' to itself: a link joins two nodes", nodes[from_index].name));
+  if (link.monthly_bytes > 0 && (nodes[from_index].tier != Tier::kEdge || nodes[to_index].tier != Tier::kCloud))
+    return yaml.error("`monthly` is for a gateway's uplink: a link from a node of tier edge to one of tier cloud");
   if (!is_version_1) return link;
   if (to_index + 1 == from_index)
     return from.error(
@@ -227,6 +244,8 @@ Status read_links(const YamlNode& yaml, const YamlNode& root, bool is_version_1,
       if (!seen.emplace(link.from, link.to).second)
         errors.add(entry.error(fmt::format("a second link from '{}' to '{}'", cluster.nodes[std::size_t(link.from)].name,
                                            cluster.nodes[std::size_t(link.to)].name)));
+      if (link.monthly_bytes > 0 && budgeted_link(cluster) != nullptr)
+        errors.add(entry.error("only one link can have a `monthly` budget, which also counts the site's remote sinks"));
       cluster.links.push_back(std::move(link));
     }
     if (seen.size() < list.size()) return {};

@@ -74,6 +74,8 @@ struct Link {
   bool metered = true;      // its bytes count as upload
   double availability = 1;  // this and `price` are for research/placement
   double price = 0;         // of a gigabyte
+  Bytes monthly_bytes = 0;  // its data budget (monthly_budget.h); 0: none
+  int billing_day = 1;      // on which the budget's month begins
   bool operator==(const Link&) const = default;
 };
 

@@ -64,6 +64,7 @@ std::string write_cluster(const Cluster& cluster) {
     if (!link.metered) yaml += ", metered: false";
     if (link.availability < 1) yaml += fmt::format(", availability: {}", link.availability);
     if (link.price > 0) yaml += fmt::format(", price: {}", link.price);
+    if (link.monthly_bytes > 0) yaml += fmt::format(", monthly: {}B, billing_day: {}", link.monthly_bytes, link.billing_day);
     yaml += "}\n";
   }
   if (names_source) yaml += fmt::format("source: {}\n", name(cluster.source));

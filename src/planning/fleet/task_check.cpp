@@ -9,6 +9,7 @@
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/camera_limits.h"
 #include "planning/choose/leakage_limit.h"
+#include "planning/cluster/monthly_budget.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/task_routes.h"
@@ -64,6 +65,28 @@ Status follow_noise(const Fleet& fleet, FleetTask& task) {
   return {};
 }
 
+// Only the coordinator's dispatcher can hold a link, so it must decide about every frame that may cross one with a budget.
+Status follow_monthly_budget(const Fleet& fleet, FleetTask& task) {
+  const Link* const link = budgeted_link(fleet.cluster);
+  if (link == nullptr) return {};
+  const auto gateway = static_cast<std::size_t>(link->from), server = static_cast<std::size_t>(link->to);
+  const auto refusal = [&](std::string_view what, std::string_view remedy) {
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the link to '{}' has a `monthly` budget, which cannot hold back {}: {}, or remove the budget",
+                             fleet.cluster.nodes[server].name, what, remedy)};
+  };
+  if (fleet.cluster.result_to != "source") return refusal("results that stay on another node", "remove `result_to`");
+  if (task.forced_tiling) return refusal("tiles", "remove `tiles`");
+  if (runs_two_party(task)) return refusal("private inference", "remove `private`");
+  if (!task.devices.empty()) return refusal("a multi-view group", "remove the task");
+  if (task.node == server) return refusal("a task that is pinned there", "remove `node`");
+  if (task.frames.is_on_node() && !task.node)
+    return refusal("a source that a node reads", fmt::format("give its address under `frames`, pin the task with `node: {}`",
+                                                             fleet.cluster.nodes[gateway].name));
+  task.allows_tiles = false;
+  return {};
+}
+
 Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second, bool may_add_sinks) {
   const FleetModel& model = fleet.models[task.model];
   Features features = features_of(fleet, task);
@@ -90,6 +113,7 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     // Tiles would reserve the nodes that its lossy options need.
     task.allows_tiles = false;
   }
+  TIDELINE_CHECK_OK(follow_monthly_budget(fleet, task));
   if (task.max_leakage) {
     // check_leakage_file() compares the file with the loaded model.
     TIDELINE_TRY(const CutLeakages measured,
@@ -136,6 +160,13 @@ std::string conflict_with(const Fleet& fleet, const FleetTask& task, Feature fea
   for (const Conflict& conflict : conflicts_of(features_of(fleet, task).set(feature)))
     if (conflict.rule->subject == feature) return respelled(conflict.error().message, kAtFleet);
   return "";
+}
+
+Status check_monthly_budget(const Fleet& fleet) {
+  for (FleetTask task : fleet.tasks)
+    if (const Status fits = follow_monthly_budget(fleet, task); !fits)
+      return with_context(fits.error(), fmt::format("task '{}'", task.name));
+  return {};
 }
 
 Status settle_tasks(const Fleet& fleet, std::span<FleetTask> tasks, bool may_add_sinks) {

@@ -18,4 +18,7 @@ std::string conflict_with(const Fleet& fleet, const FleetTask& task, Feature fea
 // `may_add_sinks`: a task without images gets the fleet's MQTT sinks without their `picture`.
 Status settle_tasks(const Fleet& fleet, std::span<FleetTask> tasks, bool may_add_sinks);
 
+// The part of that which a link's `monthly` budget adds, for a fleet whose cluster is about to get one.
+Status check_monthly_budget(const Fleet& fleet);
+
 }  // namespace tideline::fleet

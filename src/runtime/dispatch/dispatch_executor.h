@@ -63,6 +63,10 @@ class DispatchExecutor;
 
 // The dispatcher that the tasks of one caller share, with its lock and the threads of their attempts. It must outlive them.
 class DispatchHub {
+ public:
+  // As Dispatcher::hold(). `link` is a link_lane().
+  void hold(const std::string& link, bool is_held) TIDELINE_EXCLUDES(mutex_);
+
  private:
   friend class DispatchExecutor;
   class Request;

@@ -18,6 +18,12 @@ Ending ending_of(const Route& route, const Result<InferResponse>& outcome) {
 
 }  // namespace
 
+void DispatchHub::hold(const std::string& link, bool is_held) {
+  const MutexLock lock(mutex_);
+  dispatcher_.hold(link, is_held);
+  (void)step();
+}
+
 std::shared_ptr<DispatchHub::Attempt> DispatchHub::step(const Request* caller) {
   std::shared_ptr<Attempt> own;
   for (const Action& action : dispatcher_.step(dispatch_now()))

@@ -240,7 +240,9 @@ void Dispatcher::remove_task(TaskId task) {
 void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes) {
   Task& known = tasks_.at(task);
   std::vector<RouteState> next;
+  known.offered = routes;
   for (const RouteOffer& offered : routes) {
+    if (held_links_.contains(offered.terms.link)) continue;
     const auto before = std::ranges::find(known.routes, offered.id, &RouteState::id);
     RouteState& route = next.emplace_back(before != known.routes.end() ? *before : RouteState{.id = offered.id});
     route.set_terms(offered.terms, contract.deadline);
@@ -262,8 +264,13 @@ void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<
   // An attempt without a frame would keep a removed route, and its reservations.
   for (const auto& [id, attempt] : attempts_)
     if (attempt.task == task && !known.frames.contains(attempt.frame) &&
-        std::ranges::count(known.routes, attempt.route, &RouteState::id) == 0)
+        std::ranges::count(routes, attempt.route, &RouteOffer::id) == 0)
       actions_.push_back({.kind = Action::Kind::kCancel, .task = task, .attempt = id});
+}
+
+void Dispatcher::hold(const std::string& link, bool is_held) {
+  if (is_held ? !held_links_.insert(link).second : held_links_.erase(link) == 0) return;
+  for (const auto& [id, task] : tasks_) offer(id, Contract(task.contract), std::vector(task.offered));
 }
 
 FrameId Dispatcher::submit(Millis now, TaskId task, const Submission& submission) {
@@ -328,7 +335,7 @@ void Dispatcher::remove(TaskId id, Task& task, FrameId frame, bool keeps_links) 
   if (task.frames.empty()) active_.erase(id);
   for (const AttemptId attempt : removed.mapped().attempts) {
     const Attempt& running = attempts_.at(attempt);
-    if (!keeps_links || running.link == nullptr || std::ranges::count(task.routes, running.route, &RouteState::id) == 0)
+    if (!keeps_links || running.link == nullptr || std::ranges::count(task.offered, running.route, &RouteOffer::id) == 0)
       actions_.push_back({.kind = Action::Kind::kCancel, .task = id, .frame = frame, .attempt = attempt});
   }
 }

@@ -72,6 +72,8 @@ class Dispatcher {
   void remove_task(TaskId task);
   // Replaces the task's contract and routes, in the order of preference. What is known of a route stays with its id.
   void offer(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes);
+  // While a link is held, the routes over it count as not offered. Attempts that have started go on.
+  void hold(const std::string& link, bool is_held);
 
   FrameId submit(Millis now, TaskId task, const Submission& submission);
   // Without a result, a frame that has no other attempt waits for a route that it has not tried, unless it is withdrawn.
@@ -97,7 +99,8 @@ class Dispatcher {
   };
   struct Task {
     Contract contract = {};
-    std::vector<RouteState> routes = {};
+    std::vector<RouteOffer> offered = {};
+    std::vector<RouteState> routes = {};  // those of them that are not held
     std::map<FrameId, Frame> frames = {};
     std::size_t waiting = 0;
     FrameId newest = 0;
@@ -135,6 +138,7 @@ class Dispatcher {
 
   std::map<std::string, EngineLane> engines_;
   std::map<std::string, LinkLane> links_;
+  std::set<std::string> held_links_;
   std::map<const void*, Millis> shortfalls_;  // by lane: until when its guarantees count as unmet
   std::map<TaskId, Task> tasks_;
   std::set<TaskId> active_;  // those with frames

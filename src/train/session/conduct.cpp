@@ -23,6 +23,7 @@
 #include "net/transport/tls.h"
 #include "net/trust/credentials.h"
 #include "planning/cluster/cluster.h"
+#include "planning/cluster/monthly_budget.h"
 #include "train/engine/net_graph.h"
 #include "train/hire/hire.h"
 #include "train/hire/paced.h"
@@ -252,6 +253,7 @@ Result<Workers> find_workers(const Job& job, const RunRequest& request, Transpor
     return workers;
   }
   TIDELINE_TRY(const Cluster cluster, load_cluster(request.cluster));
+  TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
   TIDELINE_TRY(workers.elsewhere, hire_workers(transport, cluster, job, control.cancel));
   workers.addresses = workers.elsewhere->addresses();
   workers.nodes = workers.elsewhere->nodes();

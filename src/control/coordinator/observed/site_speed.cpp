@@ -60,8 +60,14 @@ std::string resource_text(const Cluster& cluster, const SiteResource& resource) 
   return resource.is_link() ? fmt::format("link {} -> {}", cluster.nodes[resource.from].name, to) : "node " + to;
 }
 
-SiteSpeed::SiteSpeed(const WantedFleet& wanted, const FleetCosts& costs, const SiteHealth& health, Transport& transport)
-    : wanted_(wanted), costs_(costs), health_(health), transport_(transport), started_at_(wanted.setup().clock->now()) {}
+SiteSpeed::SiteSpeed(const WantedFleet& wanted, const FleetCosts& costs, const SiteHealth& health, const DataBudget& data_budget,
+                     Transport& transport)
+    : wanted_(wanted),
+      costs_(costs),
+      health_(health),
+      data_budget_(data_budget),
+      transport_(transport),
+      started_at_(wanted.setup().clock->now()) {}
 
 void SiteSpeed::start() {
   const Millis interval = wanted_.setup().switch_interval;
@@ -133,6 +139,10 @@ bool SiteSpeed::observe_task(ManagedTask& task, FleetObservation& seen) {
   const Millis interval = wanted_.setup().switch_interval;
   const TaskTraffic& traffic = *task.io.traffic;
   const TaskPlacement& routes = task.assigned.plan.routes;
+  if (std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); })) {
+    task.shortfall.update(seen.now, {.is_short = false, .switch_interval = interval});
+    return false;
+  }
   const bool has_stalled = is_stalled(task);
   // A deployment takes time, and its segments fill the link.
   const bool is_late = task.run.runner && task.assigned.place && !task.run.is_moving() && (has_stalled || traffic.is_late());
@@ -225,7 +235,8 @@ void SiteSpeed::probe_links(FleetObservation& seen) {
     }
     if (was_late && is_down) suspect.late_at = seen.now;
     if (!was_late) suspect.late_at = adapt::kNever;
-    if (!is_down) probes_->probe_link(suspect.source, link, estimates().links[link].bandwidth);
+    if (!is_down && !data_budget_.holds(resource.from, resource.to))
+      probes_->probe_link(suspect.source, link, estimates().links[link].bandwidth);
     ++entry;
   }
 }
@@ -250,7 +261,8 @@ void SiteSpeed::choose_node_trials() {
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
     for (const TaskRoute& route : usual_routes(*task)) {
-      if (std::ranges::any_of(resources_on(task->task, route), is_down)) continue;
+      if (std::ranges::any_of(resources_on(task->task, route), is_down) || data_budget_.holds(route.gateway, route.server))
+        continue;
       for (const std::size_t node : {route.gateway, route.server}) {
         if (!known.basis.slow.contains(SiteResource::engine(node))) continue;
         // The trial sends the model's sample, and no frame of the camera.

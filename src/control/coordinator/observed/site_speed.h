@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "control/coordinator/fleet_controller.h"
+#include "control/coordinator/observed/data_budget.h"
 #include "control/coordinator/observed/site_facts.h"
 #include "control/coordinator/observed/site_health.h"
 #include "control/coordinator/site_probes.h"
@@ -17,7 +18,8 @@ namespace tideline::fleet {
 
 class SiteSpeed {
  public:
-  SiteSpeed(const WantedFleet& wanted, const FleetCosts& costs, const SiteHealth& health, Transport& transport);
+  SiteSpeed(const WantedFleet& wanted, const FleetCosts& costs, const SiteHealth& health, const DataBudget& data_budget,
+            Transport& transport);
 
   // Starts with the speeds of the profiles and the cluster file, also after an edit that has made the estimates invalid.
   void start();
@@ -33,6 +35,7 @@ class SiteSpeed {
   // These are valid until the next update of this part, the health or the costs.
   SiteFacts facts() const;
   const adapt::Conditions& estimates() const { return controller_->conditions(); }
+  const DataBudget& data_budget() const { return data_budget_; }
 
  private:
   struct SuspectLink {
@@ -53,6 +56,7 @@ class SiteSpeed {
   const WantedFleet& wanted_;
   const FleetCosts& costs_;
   const SiteHealth& health_;
+  const DataBudget& data_budget_;
   Transport& transport_;
   const SteadyTime started_at_;
   std::unique_ptr<FleetController> controller_;

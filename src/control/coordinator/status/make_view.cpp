@@ -26,6 +26,21 @@ void add_upload_notes(const FleetParts& parts, const ManagedTask& task, TaskView
     std::ranges::move(parts.transport.shared<Uploads>().progress(parts.wanted.node_name(node)), std::back_inserter(view.notes));
 }
 
+void add_monthly_note(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  if (!task.assigned.place) return;
+  for (const TaskRoute& route : task.assigned.plan.routes) {
+    if (!parts.data_budget.holds(route.gateway, route.server)) continue;
+    const auto avoids_link = [&](const TaskRunner::SourcePlan& way) {
+      return way.source == route.source && !parts.data_budget.holds(way.path.gateway, way.path.server);
+    };
+    view.notes.emplace_back(
+        std::ranges::any_of(task.assigned.place->ways, avoids_link)
+            ? "its frames stay off the uplink for now, to keep the monthly budget"
+            : "it has no results for now: the monthly budget holds the uplink, and its gateway cannot run it");
+    return;
+  }
+}
+
 void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
   const BudgetKeeper& keeper = parts.budgets.keeper();
   const LossyOptions& lossy = task.task.lossy;
@@ -219,6 +234,7 @@ TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
   if (view.frames && !view.frames->spool_error.empty())
     view.notes.push_back("its input cannot be stored: " + view.frames->spool_error);
   add_upload_notes(parts, task, view);
+  add_monthly_note(parts, task, view);
   add_budget(parts, task, view);
   if (view.state != TaskState::kRunning) return view;
   add_plan(parts, task, view);
@@ -244,6 +260,7 @@ std::shared_ptr<const FleetView> make_view(const FleetParts& parts) {
         view->short_profiles.push_back({setup.fleet.models[model].name, parts.wanted.node_name(node)});
   view->policy = plan.policy.empty() ? setup.plan.policy : plan.policy;
   view->power = plan.power;
+  view->monthly = parts.data_budget.use();
   view->resources = plan.resources;
   for (const FleetResource& resource : plan.resources)
     view->node_status.push_back(resource.is_link ? std::nullopt : parts.health.probes().status(resource.index));

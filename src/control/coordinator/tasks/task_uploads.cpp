@@ -49,8 +49,8 @@ bool TaskUploads::is_slow(const ManagedTask& task) const {
   return std::ranges::any_of(task.assigned.plan.routes, [&](const TaskRoute& route) {
     const std::size_t link = link_between(cluster, route.gateway, route.server);
     // A budget is meant for narrow links, which a tunnel or a relay on this host would hide.
-    return link != SitePath::kNoLink &&
-           (task.task.max_loss || is_slow_upload(cluster, cluster.links[link], weight_bytes_of(model)));
+    return link != SitePath::kNoLink && (task.task.max_loss || cluster.links[link].monthly_bytes > 0 ||
+                                         is_slow_upload(cluster, cluster.links[link], weight_bytes_of(model)));
   });
 }
 
@@ -94,7 +94,9 @@ void TaskUploads::follow(ManagedTask& task) {
   }
   if (upload.is_done) return;
   if (!upload.needs_local && !run.attempt && now >= upload.local_at) upload.needs_local = !can_keep_routes(task);
-  if (!upload.attempt.valid() && now >= upload.retry_at) start_attempt(task);
+  const auto is_held = [&](const TaskRoute& route) { return speed_.data_budget().holds(route.gateway, route.server); };
+  if (!upload.attempt.valid() && now >= upload.retry_at && std::ranges::none_of(task.assigned.plan.routes, is_held))
+    start_attempt(task);
 }
 
 void TaskUploads::start_attempt(ManagedTask& task) {

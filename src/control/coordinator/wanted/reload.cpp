@@ -146,6 +146,7 @@ void replace_site(FleetParts& parts, FleetEdit edit, bool has_new_cluster) {
     // After a failure the deployment tries again, and reports the cause.
     if (!task->is_removed && !task->io.cameras && task->task.frames.is_on_node()) warn_if_failed(parts.io.open_input(*task));
   }
+  parts.data_budget.update();
   parts.io.begin_streams();
   (void)parts.costs.awaits_profiles(parts.health.seen().dead);
 }

@@ -3,6 +3,7 @@ import { byId, many, say } from './dom.js';
 import { showAnswers } from './answers.js';
 import { showEvents, showNotes } from './events.js';
 import { showMap, showNumbers } from './map.js';
+import { showMonthly } from './monthly.js';
 import { showSensors } from './sensors.js';
 import { showSinks } from './sinks.js';
 import { certificates, follow, isInTime } from './state.js';
@@ -40,6 +41,7 @@ const show = () => {
   });
   showNumbers(site);
   showTasks(site);
+  showMonthly(site);
   showSinks(site);
   showSensors(site);
   showAnswers(site);

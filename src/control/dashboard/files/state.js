@@ -61,6 +61,8 @@
  * @typedef {{task: string, source: string, sensor?: string, state: 'alert' | 'silent' | 'normal' | 'ended', silent?: boolean,
  *   time_ms: number, label?: string, values: SensorValue[], reading?: SensorValue,
  *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number, reason?: {text: string}}[]}} Sensor
+ * @typedef {{link: string, state: 'open' | 'held' | 'spent', budget_bytes: number, used_bytes: number, forecast_bytes: number,
+ *   ends_ms: number, error?: string}} Monthly
  * @typedef {object} Site
  * @property {1} version
  * @property {string} site
@@ -70,6 +72,7 @@
  * @property {string} [state_error]
  * @property {number} [internal_errors]
  * @property {Certificate} [certificate] of the coordinator
+ * @property {Monthly} [monthly] absent if no link has a data budget
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]

@@ -16,6 +16,7 @@
 
 #include "core/base/error_reason.h"
 #include "core/platform/open_files.h"
+#include "core/platform/tcp_traffic.h"
 #include "net/transport/tcp/socket.h"
 
 namespace tideline::tcp {
@@ -83,6 +84,9 @@ class TcpConnection final : public Connection {
  public:
   TcpConnection(Descriptor socket, std::string peer, std::chrono::milliseconds peer_timeout, OpenCount count)
       : socket_(std::move(socket)), peer_(std::move(peer)), peer_timeout_(peer_timeout), count_(std::move(count)) {}
+  ~TcpConnection() override { note_closing_socket(socket_.get()); }
+  TcpConnection(const TcpConnection&) = delete;
+  TcpConnection& operator=(const TcpConnection&) = delete;
 
   Status send(ConstPieces pieces, SteadyTime deadline) override {
     Remaining<const std::byte> rest(pieces);
