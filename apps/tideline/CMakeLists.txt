@@ -56,7 +56,7 @@ add_executable(tideline
   plan/plan_private.cpp
   privacy/cmd_privacy.cpp privacy/privacy_command.cpp cli/trainer_child.cpp
   place/cmd_place.cpp place/place_network.cpp
-  options/site_options.cpp
+  options/site_options.cpp fleet/site_change.cpp
   plan/plan_overview.cpp)
 target_link_libraries(tideline PRIVATE
   tideline_cli_run tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo

@@ -121,9 +121,6 @@ class Sites(Commands):
         self.environment["HF_HUB_OFFLINE"] = "1"
         self.edit("home/fleet.yaml", "tasks:", "tasks:  # mine")
         yard = self.camera() + "/mjpeg"
-        self.refused("another source", "watch", "door=" + yard, "--site", "home")
-        self.refused("another model", "watch", "yolov8n.onnx", "--site", "home")
-        self.refused("options of tasks", "watch", "--site", "home", *ZONE)
         self.assertLessEqual(first, self.visits(*command, "yard=" + yard, "--rate", "0.5"))
         text = (self.folder / "home/fleet.yaml").read_text()
         self.assertEqual([text.count(part) for part in ("# mine", "events.jsonl", str(self.folder), "s3cr")], [1, 1, 0, 0])
@@ -182,11 +179,89 @@ class Sites(Commands):
                     "--events", "events.jsonl", "--dashboard", "127.0.0.1:0")
         self.edit("home/fleet.yaml", "rate: 0.5", "rate: 1000")
         self.edit("home/cluster.yaml", "tier: edge", "tier: edge, slowdown: 10")
-        self.refused("lower its rate", "watch", "--site", "home", *OFF, exit_code=4)
-        # Now the rate counts as chosen by `watch`, and not by the user.
-        self.edit("home/tideline-site.yaml", "\nrate: 0.5", "\nrate: 1000")
         (self.folder / "events.jsonl").unlink()
-        self.wait_for_person(self.start(BINARY, "watch", "--site", "home", *OFF), {"camera1"})
+        self.wait_for_person(self.start(BINARY, "fleet", "up", "home", *OFF), {"camera1"})
+        self.assertIn("rate: 1000", (self.folder / "home/fleet.yaml").read_text())
+
+    def files(self, site):
+        """Those that an edit may change."""
+        return {path: path.read_bytes() for path in (self.folder / site).rglob("*")
+                if path.is_file() and not re.search(r"state|profiles|/node/|/trust/|lock", str(path.relative_to(self.folder)))}
+
+    def test_a_running_site_takes_every_change(self):
+        door = self.camera("--user", "viewer", "--password", PASSWORD) + "/mjpeg"
+        site = ("--site", "home", *QUICK)
+        watch, ask = self.open_dashboard("watch", "yolov8n.onnx", "door=" + door.replace("://", f"://viewer:{PASSWORD}@"), "--site",
+                                         "home", "--rate", "1", "--events", "events.jsonl", "--dashboard", "127.0.0.1:0")
+        (visit, *_) = self.wait_for(watch, lambda: ask("visits")["visits"])
+        self.assertEqual((visit["label"], bool(visit["snapshot_ms"])), ("person", True))
+        self.assertTrue((self.folder / "home/node/gateway.log").exists())
+
+        def tasks():
+            return {task["name"]: task for task in json.loads(self.tideline("fleet", "status", "home", "-o", "json"))["tasks"]}
+
+        def wait_for_results(*names):
+            before = len(self.events("events.jsonl"))
+            self.wait_for(watch, lambda: set(names) <= {event["task"] for event in self.events("events.jsonl")[before:]})
+
+        self.write_model("1, 1, 1", "input: {window: {length: 1, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
+        self.tideline("watch", "pump", """well={command: 'while echo {\\"v\\":7}; do sleep 1; done', fields: [v]}""", *site)
+        self.tideline("watch", "yard=" + self.camera() + "/mjpeg", *site)
+        shutil.copy(self.folder / "yolov8n.onnx", self.folder / "better.onnx")
+        self.tideline("watch", "better.onnx", "--keep-on-source", "input", *site)
+        self.assertEqual({name: task["model"] for name, task in tasks().items()},
+                         {"door": "better", "well": "pump", "yard": "better"})
+        wait_for_results("door", "well", "yard")
+
+        before = self.files("home")
+        self.refused("stays as it was", "watch", "--events", "missing/events.jsonl", "--changes", *site)
+        self.refused("longer deadline", "watch", "yolov8n.onnx", "door", "--deadline", "0.001ms", *site, exit_code=4)
+        self.refused("at least 1 MB", "watch", "--history-bytes", "3", *site)
+        self.assertEqual(self.files("home"), before)
+
+        self.tideline("watch", door.replace("://", "://viewer:wrong@"), *site)
+        self.wait_for(watch, lambda: tasks()["door"]["state"] == "away")
+        self.edit("home/secrets.env", "=wrong", "=" + PASSWORD)
+        self.assertIn("restarted tasks: door\n", self.tideline("fleet", "reload", "home"))
+        wait_for_results("door")
+
+        self.assertEqual(self.tideline("fleet", "remove", "home", "yard"), "yard removed\n")
+        port = self.reserve_port()
+        self.tideline("watch", "--dashboard", f"127.0.0.1:{port}", *site)
+        self.logged(watch, f"(dashboard page at http://127.0.0.1:{port})")
+        wait_for_results("door", "well")
+        self.assertEqual(set(tasks()), {"door", "well"})
+
+    def test_changes_cost_few_messages(self):
+        port = self.reserve_port()
+        (self.folder / "broker.conf").write_text(f"listener {port} 127.0.0.1\nallow_anonymous true\nuser root\n")
+        broker = self.start(shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-c", "broker.conf")
+        self.logged(broker, "(mosquitto version .* running)")
+        (self.folder / "seen").touch()
+        self.start("sh", "-c", f'exec mosquitto_sub -h 127.0.0.1 -p {port} -t "tideline/#" -F "%t %l" > seen')
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", "door=" + self.camera() + "/mjpeg", "--site", "home", "--changes",
+                           "--home-assistant", f"127.0.0.1:{port}", "--events", "events.jsonl", *OFF)
+        self.wait_for(watch, lambda: "/picture" in (self.folder / "seen").read_text() and len(self.events("events.jsonl")) >= 30)
+        self.assertGreater(sum("gate" in event or "repeated" in event for event in self.events("events.jsonl")), 15)
+        messages = [line.split() for line in (self.folder / "seen").read_text().split("\n")[:-1]]
+        # One change and one enter; the states are on the site's own topics alone.
+        self.assertEqual(sorted(topic for topic, _ in messages if "/sites/" not in topic and topic != "tideline/status"),
+                         ["tideline/door"] * 2)
+        (picture,) = [int(size) for topic, size in messages if topic.endswith("/picture")]
+        self.assertLessEqual(picture, 32_000)
+        self.assertLess(len(messages), 12)
+
+    def test_root_becomes_the_owner_of_a_site(self):
+        if os.geteuid() != 0:
+            print("NOT TESTED: becoming a site's owner needs root")
+            self.skipTest("not root")
+        shutil.copytree(TESTS / "stored/site-folder-1-whole", self.folder / "home")
+        self.folder.chmod(0o755)
+        subprocess.run(["chown", "-R", "64001:64001", "home"], cwd=self.folder, check=True)
+        self.tideline("fleet", "invite", "home", "--listen", f"127.0.0.1:{self.reserve_port()}")
+        self.tideline("trust", "revoke", "home/trust/authority", "server")
+        self.tideline("fleet", "remove", "home", "door")
+        self.assertEqual({path.lstat().st_uid for path in (self.folder / "home").rglob("*")}, {64001})
 
     def test_history_days_keep_visits_without_a_site(self):
         self.environment["XDG_STATE_HOME"] = str(self.folder / "state")
@@ -339,7 +414,7 @@ class Sites(Commands):
         shutil.copy(TESTS / "stored/site-id-1.txt", self.folder / "house/home/site-id.txt")
         # Their folders and their tasks have the same names.
         (house, house_alert), (barn, barn_alert) = start("house/home", 7), start("barn/home", 3)
-        site_id = (self.folder / "barn/home/site-id.txt").read_text().strip()
+        site_id = (self.folder / "barn/home/site-id.txt").read_text().split()[-1]
         self.assertEqual(barn_alert["state_topic"], f"tideline/sites/{site_id}/pump/state")
         self.assertEqual(house_alert["unique_id"], "tideline_tideline_sites_home-3f2a9c_pump_alert_level")
         self.assertNotEqual(house_alert["unique_id"], barn_alert["unique_id"])

@@ -187,7 +187,7 @@ class Watch(Commands):
         self.finish(self.start(BINARY, "watch", "yolov8n.onnx", "clip.avi", "--dashboard", "off", *QUICK), 3)
         self.assertRegex(self.log.read_text(), r"yolov8n\.yaml.*misspelt")
 
-    def test_an_impossible_rate_is_lowered_and_a_dead_node_ends_it(self):
+    def test_an_impossible_rate_is_lowered_and_a_dead_node_returns(self):
         camera = self.camera() + "/mjpeg"
         sources = [camera] * 4 * os.cpu_count()
         watch = self.start(BINARY, "watch", "yolov8n.onnx", *sources, "--rate", "1000", "--events", "events.jsonl", *QUICK,
@@ -196,8 +196,11 @@ class Watch(Commands):
         self.wait_for_person(watch, {f"camera{number + 1}" for number in range(len(sources))})
         (node,) = [child for child in self.children(watch) if b"\0node\0" in (child / "cmdline").read_bytes()]
         os.kill(int(node.name), signal.SIGKILL)
-        self.finish(watch, 5)
-        self.assertIn("node 'gateway' exited", self.log.read_text())
+        self.logged(watch, "(node 'gateway' exited).*restarted")
+        before = len(self.events("events.jsonl"))
+        self.wait_for(watch, lambda: len({event["task"] for event in self.events("events.jsonl")[before + 50:]}) == len(sources))
+        watch.send_signal(signal.SIGINT)
+        self.finish(watch)
         self.assertEqual(list(self.temporary.iterdir()), [])
 
     def test_wrong_arguments_are_named_without_their_secrets(self):

@@ -59,6 +59,7 @@ Status invite_machine(const Context& context, const FleetArguments& arguments) {
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("{} is no site of `tideline watch --site`; for other fleets see docs/operate/certificates.md",
                              printable(arguments.file, 400))};
+  TIDELINE_CHECK_OK(enter_site(context, *folder));
   TIDELINE_TRY(const site::Invited invited, site::invite(*folder, arguments.invitation, context.interrupted));
   if (invited.has_moved || invited.has_new_budget) TIDELINE_CHECK_OK(reload_moved(context, *folder, arguments.file));
   if (context.output == Output::kJson)

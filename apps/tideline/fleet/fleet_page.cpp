@@ -25,7 +25,7 @@ Result<std::optional<page::HistorySettings>> history_settings(const PageArgument
                                                   ? "[page] the visit history is part of the dashboard: remove --dashboard off"
                                                   : "[page] --history-bytes has no effect with --history-days 0"};
   if (is_off) return std::optional<page::HistorySettings>();
-  page::HistorySettings settings{.file = file};
+  page::HistorySettings settings{.file = file, .records_all = arguments.records_all_visits};
   if (arguments.history_days) settings.retention.age = std::chrono::days(*arguments.history_days);
   if (!arguments.history_bytes) return std::optional(settings);
   const auto bytes = parse_bytes(*arguments.history_bytes);

@@ -23,7 +23,7 @@ struct PageArguments {
   std::optional<int> history_days = {};  // 0: visits are not recorded
   std::optional<std::string> history_bytes = {};
   bool edits_by_default = false;
-  std::function<Status()> on_accepted = {};  // called by a coordinator once its dashboard works with these arguments
+  bool records_all_visits = false;  // as in site::Settings
 };
 
 void add_page_option(CLI::App& command, PageArguments& arguments);

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cstdio>
 #include <filesystem>
+#include <future>
 #include <map>
 #include <utility>
 
@@ -38,6 +39,7 @@
 #include "options/trust_option.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
+#include "site_change.h"
 
 namespace tideline::app {
 namespace {
@@ -99,6 +101,8 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   setup.spool_prefix = state + ".answers";
   setup.switch_interval = switch_interval;
   setup.files = std::move(files);
+  setup.is_site = host.folder().has_value();
+  setup.variables = host.secrets();
   return setup;
 }
 
@@ -122,7 +126,22 @@ std::uint64_t print_final_counters(const Context& context, const fleet::FleetVie
   return lost;
 }
 
-Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner = {}) {
+// A reload after which the coordinator has to start again. Its caller gets the reply first.
+struct RestartingReload {
+  std::future<std::string> reloaded;
+  std::promise<std::string> reply = {};
+
+  // Returns whether the reload was accepted; nothing while it runs.
+  std::optional<bool> pass_on() {
+    if (reloaded.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
+    const std::string line = reloaded.get();
+    reply.set_value(line);
+    return fleet::parse_answer(line).has_value();
+  }
+};
+
+// Sets `restarts` if it has ended for a change that a reload cannot apply.
+Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner, bool& restarts) {
   TIDELINE_CHECK_OK(apply_stored_options(host, arguments.page));
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
@@ -139,7 +158,6 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   TIDELINE_TRY(const auto page,
                open_page(context, arguments.page, arguments.file, setup.fleet, security, 1,
                          arguments.history_file.empty() ? setup.state_file + ".visits" : arguments.history_file));
-  if (arguments.page.on_accepted) TIDELINE_CHECK_OK(arguments.page.on_accepted());
   if (page) setup.watcher = page->watcher();
   site::Reception reception(host, setup.fleet.cluster_file);
   const auto transport = make_node_transport(context.credentials);
@@ -156,10 +174,15 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       [&](const std::string& line) { report_news({line}, page.get()); });
   const auto zones =
       open_zone_editor(page.get(), arguments.page, arguments.file, [&] { return reloader->reload(arguments.file); });
+  std::optional<RestartingReload> restart;
+  const auto reload_file = [&](const std::string& file) {
+    if (restart || arguments.is_temporary || !host.needs_restart()) return reloader->reload(file);
+    restart = RestartingReload{reloader->reload(file)};
+    return restart->reply.get_future();
+  };
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
-    return request && request->command == fleet::ControlCommand::kReload ? reloader->reload(request->file)
-                                                                         : coordinator->answer(line);
+    return request && request->command == fleet::ControlCommand::kReload ? reload_file(request->file) : coordinator->answer(line);
   };
   // Commands are answered from here on. Tasks may need much longer, for example to upload a model.
   report_ready();
@@ -173,14 +196,24 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     follower.update();
     listener->serve(kServePeriod, answer);
     if (zones) zones->poll();
-    if (take_hang_up()) (void)reloader->reload(arguments.file);
+    if (take_hang_up()) (void)reload_file(arguments.file);
+    if (const std::optional<bool> is_accepted = restart ? restart->pass_on() : std::nullopt) {
+      restart.reset();
+      restarts = *is_accepted;
+    }
+    if (restarts) {
+      log(LogLevel::kInfo, "the site starts again, for new options of its dashboard or its node");
+      // One round takes the reply, and the next sends it.
+      for (int round = 0; round < 2; ++round) listener->serve(kServePeriod, answer);
+      return {};
+    }
     if (const auto failure = coordinator->failure()) {
       if (owner || !coordinator->is_superseded()) return *failure;
       (void)report(context, *failure);
       context.exit_code = arguments.takeover_exit_code;
       return {};
     }
-    TIDELINE_CHECK_OK(host.check());
+    report_news(host.supervise(context.interrupted), page.get());
     if (reception.take_change()) (void)reloader->reload(arguments.file);
     if (!is_said && coordinator->has_started()) {
       is_said = true;
@@ -197,10 +230,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       log(LogLevel::kWarning, "out of file descriptors: new connections wait until some are free (see ulimit -n)");
     was_short = listener->is_short();
     if (!owner || !is_said) continue;
-    TIDELINE_TRY(const FleetStep step, owner(*coordinator->view()));
-    is_complete = step == FleetStep::kStop;
+    TIDELINE_TRY(is_complete, owner(*coordinator->view()));
     if (is_complete) break;
-    if (step == FleetStep::kReload) (void)reloader->reload(arguments.file);
   }
   if (is_ended_by_hand()) coordinator->take_down();
   if (!owner) return {};
@@ -211,6 +242,20 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   // The counters of a lasting site include its earlier runs.
   if (arguments.is_temporary && is_complete && lost > 0)
     return Error{ErrorCode::kDisconnected, fmt::format("{} of the events were not delivered", lost)};
+  return {};
+}
+
+Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner = {}) {
+  const auto own_credentials = context.credentials;
+  for (bool restarts = true; std::exchange(restarts, false);) {
+    context.credentials = own_credentials;
+    TIDELINE_TRY(const auto host, open_host(context, arguments.file));
+    host->keep_node_in_folder();
+    if (arguments.is_temporary) host->ignore_running_node();
+    TIDELINE_CHECK_OK(up(context, arguments, *host, owner, restarts));
+    // `watch` has stored its options, so the later ones replace them.
+    if (owner) arguments.page = {.address = arguments.page.address == "off" ? "off" : "", .edits_by_default = true};
+  }
   return {};
 }
 
@@ -357,16 +402,28 @@ Status simple(Context& context, const UpArguments& arguments, const fleet::Contr
   return {};
 }
 
+Status remove_task(Context& context, const UpArguments& arguments) {
+  const std::string said = arguments.name + " removed";
+  if (const auto folder = site::folder_of(arguments.file)) {
+    TIDELINE_TRY(const bool is_removed, remove_site_task(context, *folder, arguments.name, socket_of(arguments)));
+    if (is_removed) {
+      fmt::print("{}\n", context.output == Output::kJson ? UpJson{{"removed", arguments.name}}.dump() : said);
+      return {};
+    }
+  }
+  return simple(context, arguments, {.command = fleet::ControlCommand::kRemove, .name = arguments.name}, said);
+}
+
 }  // namespace
 
-Status run_owned_fleet(Context& context, site::Host& host, const OwnedFleet& fleet, const FleetOwner& owner) {
+Status run_owned_fleet(Context& context, const OwnedFleet& fleet, const FleetOwner& owner) {
   UpArguments arguments;
-  arguments.file = host.fleet_file();
+  arguments.file = fleet.file;
   arguments.page = fleet.page;
   arguments.plan = fleet.plan;
   arguments.is_temporary = fleet.is_temporary;
   arguments.history_file = fleet.history_file;
-  return up(context, arguments, host, owner);
+  return keep_up(context, arguments, owner);
 }
 
 void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
@@ -408,10 +465,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       "  ffmpeg -loglevel error -f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
   add_trust_option(*up_command, context);
   add_log_level_option(*up_command);
-  on_run(*up_command, context, [arguments, &context]() -> Status {
-    TIDELINE_TRY(const auto host, open_host(context, arguments->file));
-    return up(context, *arguments, *host);
-  });
+  on_run(*up_command, context, [arguments, &context] { return keep_up(context, *arguments); });
 
   CLI::App* status_command = add("status", "Show which tasks run, and why the others do not");
   status_command->footer("Example:\n  tideline fleet status site/fleet.yaml");
@@ -500,13 +554,11 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       "2");
   on_run(*submit_command, context, [arguments, &context] { return submit(context, *arguments); });
 
-  CLI::App* remove_command = add("remove", "Stop a task and release its capacity");
+  CLI::App* remove_command =
+      add("remove", "Stop a task and release its capacity; of a site folder, also delete it from the file");
   remove_command->add_option("NAME", arguments->name, "Task name")->required();
   remove_command->footer("Example:\n  tideline fleet remove site/fleet.yaml gate");
-  on_run(*remove_command, context, [arguments, &context] {
-    return simple(context, *arguments, {.command = fleet::ControlCommand::kRemove, .name = arguments->name},
-                  fmt::format("{} removed", arguments->name));
-  });
+  on_run(*remove_command, context, [arguments, &context] { return remove_task(context, *arguments); });
 
   CLI::App* down_command = add("down", "Stop the coordinator; the next `fleet up` resumes from its state file");
   down_command->footer("Example:\n  tideline fleet down site/fleet.yaml");

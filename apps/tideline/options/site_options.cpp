@@ -6,7 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "control/site/owner.h"
 #include "core/base/text.h"
+#include "options/model_options.h"
 
 namespace tideline::app {
 namespace {
@@ -55,7 +57,14 @@ void add_fleet_argument(CLI::App& command, std::string& file) {
       ->type_name("FLEET");
 }
 
+Status enter_site(const Context& context, const std::string& folder) {
+  TIDELINE_TRY(const bool has_changed, site::become_owner(folder));
+  if (has_changed) print_note(context, fmt::format("running as the owner of {}, and not as root", printable(folder, 400)));
+  return {};
+}
+
 Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::string& fleet_file) {
+  if (const auto folder = site::folder_of(fleet_file)) TIDELINE_CHECK_OK(enter_site(context, *folder));
   TIDELINE_TRY(auto host, site::Host::open(fleet_file, context.credentials));
   context.credentials = host->credentials();
   return host;
@@ -84,6 +93,7 @@ Status apply_stored_options(const site::Host& host, PageArguments& page) {
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("{}: `{}: {}` is no valid option of the dashboard",
                                printable(site::path_in(folder, site::kSettingsFile), 400), printable(flag), printable(value))};
+  page.records_all_visits = host.settings().records_all_visits;
   if (page.history_days == 0 && !has_given_bytes) page.history_bytes.reset();
   return {};
 }

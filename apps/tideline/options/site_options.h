@@ -12,7 +12,9 @@ namespace tideline::app {
 
 // The argument FILE of the `fleet` commands. `file` gets a folder's fleet file.
 void add_fleet_argument(CLI::App& command, std::string& file);
-// Also gives the context the site's credentials.
+// Call it before anything is read from a site's folder: root becomes its owner (control/site/owner.h).
+Status enter_site(const Context& context, const std::string& folder);
+// Also enters a site, and gives the context its credentials.
 Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::string& fleet_file);
 
 // The given options as a site stores them, with absolute paths.

@@ -17,6 +17,7 @@
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
 #include "options/log_option.h"
+#include "options/site_options.h"
 #include "trust_show.h"
 
 namespace tideline::app {
@@ -179,7 +180,12 @@ void add_trust_command(CLI::App& app, Context& context) {
                        Status (*body)(const TrustArguments&, const Context&)) {
     auto* command = group->add_subcommand(name, description);
     command->footer(footer);
-    on_run(*command, context, [options, &context, body] { return body(*options, context); });
+    on_run(*command, context, [options, &context, body]() -> Status {
+      // A site has its authority in trust/authority.
+      if (const std::string folder = site::path_in(options->folder, "../.."); !options->folder.empty() && site::is_site(folder))
+        TIDELINE_CHECK_OK(enter_site(context, folder));
+      return body(*options, context);
+    });
     return command;
   };
   const auto add_authority = [&](CLI::App& command) {

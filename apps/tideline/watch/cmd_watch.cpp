@@ -15,14 +15,19 @@
 #include "control/api/site_profiles.h"
 #include "control/launch/fleet_load.h"
 #include "control/tasks/fleet_models.h"
+#include "control/watch/ending.h"
+#include "control/watch/fleet_text.h"
 #include "control/watch/model_choice.h"
+#include "control/watch/site_editor.h"
 #include "control/watch/site_store.h"
 #include "core/base/backoff.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/sink_options.h"
+#include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "fleet/fleet_up.h"
+#include "fleet/site_change.h"
 #include "models/autoconfig/reading.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
@@ -53,6 +58,8 @@ struct WatchArguments {
   std::string save;
   std::string site;
   std::string home_assistant;
+  bool reports_changes = false;
+  std::vector<std::string> unset;
   std::string device;
   PageArguments page;
   FleetPlanArguments plan;
@@ -138,9 +145,12 @@ Status count_kept_blocks(const Context& context, const ModelArguments& model, Ta
 }
 
 // The pace depends on the nodes' speeds, so this waits for those that have never been measured.
-Result<fleet::LoadedFleet> load_when_measured(const Context& context, site::Host& host, double profile_seconds) {
+Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string& folder, bool is_temporary,
+                                              double profile_seconds) {
+  TIDELINE_TRY(const auto host, open_host(context, site::path_in(folder, site::kFleetFile)));
+  if (is_temporary) host->ignore_running_node();
   const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
-  TIDELINE_TRY(const fleet::Fleet parsed, host.load_fleet(context.interrupted));
+  TIDELINE_TRY(const fleet::Fleet parsed, host->load_fleet(context.interrupted));
   Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));
   for (std::string awaited;;) {
     TIDELINE_TRY(fleet::LoadedFleet loaded, load_fleet_to_run(silent, parsed, fleet::Profiling::kToStart, profile_seconds));
@@ -155,15 +165,13 @@ Result<fleet::LoadedFleet> load_when_measured(const Context& context, site::Host
 
 // The profile stays beside the cluster file, where the coordinator finds it.
 Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
-                                 site::Host& host) {
+                                 const std::string& draft) {
   print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
-  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, host, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, true, arguments.plan.profile_seconds));
   const double rate_hz = site.fixed_rate_hz > 0 ? site.fixed_rate_hz : arguments.max_rate_hz;
   TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, rate_hz, site.fixed_deadline));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
-  return Error{ErrorCode::kInfeasible,
-               fmt::format("the model takes {:g} windows of sound a second, and this machine sustains {:g} for each source",
-                           site.fixed_rate_hz, pace.rate_hz)};
+  return watch::too_much_sound(site.fixed_rate_hz, pace);
 }
 
 // As after `| head -1`.
@@ -173,27 +181,22 @@ bool has_lost_its_only_reader(const fleet::FleetView& view) {
   return ::poll(&output, 1, 0) > 0;
 }
 
-Status supervise(Context& context, site::Host& host, const OwnedFleet& fleet, watch::Site site) {
-  const std::string folder = host.folder().value_or("");
-  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(host.fleet_file(), 400));
-  watch::Supervisor supervisor(std::move(site), std::chrono::steady_clock::now());
-  return run_owned_fleet(context, host, fleet, [&](const fleet::FleetView& view) -> Result<FleetStep> {
-    const double rate_hz = supervisor.site().pace.rate_hz;
-    TIDELINE_TRY(const FleetStep step, supervisor.step(view, std::chrono::steady_clock::now()));
-    if (fleet.page.address == "off" && has_lost_its_only_reader(view)) return FleetStep::kStop;
-    if (step != FleetStep::kReload) return step;
-    const watch::Pace& pace = supervisor.site().pace;
-    // A full disk must not end the site.
-    if (const auto stored = watch::store_pace(folder, pace); !stored || !*stored) {
-      print_note(context, "the rates stay as they are: " + (stored ? "they have been edited" : stored.error().message));
-      supervisor.keep_pace();
-      return FleetStep::kContinue;
-    }
-    print_note(context,
-               fmt::format("{}: changing to {}",
-                           pace.rate_hz > rate_hz ? "there is spare capacity" : "not all sources fit any more", pace_text(pace)));
-    return step;
+// `edit` may be null. It lasts only if the fleet starts with it: a refused one would stop every later start.
+Status run_until_ended(Context& context, const OwnedFleet& fleet, site::FolderEdit* edit) {
+  // Other edits need not wait for the start.
+  if (edit != nullptr && !edit->has_changes()) edit->commit();
+  watch::Ending ending(!fleet.is_temporary, std::chrono::steady_clock::now());
+  Status ended = run_owned_fleet(context, fleet, [&](const fleet::FleetView& view) -> Result<bool> {
+    if (edit != nullptr) std::exchange(edit, nullptr)->commit();
+    TIDELINE_TRY(const bool has_ended, ending.has_ended(view, std::chrono::steady_clock::now()));
+    return has_ended || (fleet.page.address == "off" && has_lost_its_only_reader(view));
   });
+  if (edit != nullptr && (ended || ended.error().code == ErrorCode::kCancelled)) edit->commit();
+  return ended;
+}
+
+void print_run_note(const Context& context, const OwnedFleet& fleet) {
+  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(fleet.file, 400));
 }
 
 Status print_site_notes(const Context& context, const Result<std::vector<std::string>>& notes) {
@@ -203,25 +206,25 @@ Status print_site_notes(const Context& context, const Result<std::vector<std::st
 }
 
 // Everything of the command line but the models. Wrong flags should not wait for a download and a measurement.
-Result<watch::Site> read_watch_arguments(const WatchArguments& arguments) {
+Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const site::Texts& stored_secrets = {}) {
   if (arguments.model == "-" || arguments.config == "-")
     return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
   for (const std::string& source : arguments.sources)
     if (arguments.model.empty() && watch::names_model(source, true))
       return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
-  // The dashboard shows its events.
-  TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents, Feature::kFleetTask}));
-  for (const auto& [option, text] : arguments.task.texts) {
+  // A site is a cluster, also while it has one machine. The dashboard shows its events.
+  TaskSpec checked = arguments.task;
+  if (checked.cluster.empty() && !arguments.lasting_folder().empty()) checked.cluster = site::kClusterFile;
+  TIDELINE_CHECK_OK(check_task(checked, {Feature::kEvents, Feature::kFleetTask}));
+  for (const auto& [option, text] : arguments.task.texts)
     if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
       return Error{ErrorCode::kInvalidArgument,
                    "--limit takes only leakage here: admission sets the others for all sources together"};
-    if (arguments.sources.empty() && option->feature != Feature::kEvents && option->feature != Feature::kLatency)
-      return Error{ErrorCode::kInvalidArgument,
-                   "options of tasks apply to the sources on the command line, which has none; edit the site's fleet.yaml"};
-  }
-  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant));
+  TIDELINE_TRY(watch::Site site,
+               watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant, stored_secrets));
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
-  TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
+  watch::store_secrets(site.secrets);
+  site.reports_changes = arguments.reports_changes;
   site.config = absolute_path_of(arguments.config);
   site.task = arguments.task;
   if (const auto deadline = site.task.choice.question.limits.of(Objective::kLatency)) site.fixed_deadline = Millis(*deadline);
@@ -267,12 +270,14 @@ Status set_first_model(const Context& context, const std::string& word, watch::S
   return {};
 }
 
-Status set_second_model(const Context& context, TaskSpec::Second& then) {
+Status set_second_model(const Context& context, watch::Site& site) {
+  TaskSpec::Second& then = site.task.then;
   if (then.model.empty()) return {};
   TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(then.model, caller_of(context).control));
   then.config = then.config.empty() ? model.config : absolute_path_of(then.config);
   // Its configuration is inferred from the other files of its repository.
   then.model = then.config.empty() && !model.pinned.empty() ? model.pinned : model.file;
+  site.second_name = model.name;
   return {};
 }
 
@@ -285,12 +290,14 @@ Status complete_draft(const Context& context, const WatchArguments& arguments, w
     }
     return watch::write_draft(folder, site);
   };
-  const bool is_sound = camera::is_sound_only(site.sources.front().address);
+  const bool is_sound = !site.sources.empty() && camera::is_sound_only(site.sources.front().address);
   if (is_sound) TIDELINE_CHECK_OK(supply_config(""));
   TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, is_sound ? config : site.config));
   const std::string sample = site.has_images ? site::path_in(folder, watch::kSampleFile) : "";
   if (site.has_images) {
-    TIDELINE_TRY(site.files[watch::kSampleFile], sample_frame(context, site));
+    if (!site.files.contains(watch::kSampleFile)) {
+      TIDELINE_TRY(site.files[watch::kSampleFile], sample_frame(context, site));
+    }
     TIDELINE_CHECK_OK(watch::write_draft(folder, site));
     TIDELINE_CHECK_OK(supply_config(sample));
   }
@@ -316,10 +323,25 @@ Result<std::string> lasting_history(const Context& context, const WatchArguments
   return file;
 }
 
-Status save_site(const Context& context, const WatchArguments& arguments, watch::Site site, const std::string& draft) {
+// For what a new folder gets in the same way as an existing one. The edit is still to be committed.
+Result<std::unique_ptr<site::FolderEdit>> amend_site(const Context& context, const std::string& folder, watch::Site change) {
+  TIDELINE_TRY(auto edit, site::FolderEdit::begin(folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(change)));
+  TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
+  return edit;
+}
+
+Status report_changes(const Context& context, const std::string& folder) {
+  TIDELINE_TRY(const auto edit, amend_site(context, folder, {.reports_changes = true}));
+  edit->commit();
+  return {};
+}
+
+Status save_site(const Context& context, const WatchArguments& arguments, const watch::Site& site, const std::string& draft) {
   const std::string& folder = arguments.lasting_folder();
-  site.max_rate_hz = site.fixed_rate_hz > 0 ? 0 : arguments.max_rate_hz;
   TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site)));
+  if (site.reports_changes) TIDELINE_CHECK_OK(report_changes(context, folder));
   print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
                                   printable(folder, 400)));
   // With --save this run stays in the draft, and must announce the same entities as later ones.
@@ -334,117 +356,171 @@ Status save_site(const Context& context, const WatchArguments& arguments, watch:
   return {};
 }
 
+// Lengthens the deadline of these tasks, or refuses them, by the profiles of the site's machines.
+Status fit_to_machines(const Context& context, const WatchArguments& arguments, site::FolderEdit& edit,
+                       const std::vector<std::string>& tasks) {
+  if (tasks.empty()) return {};
+  TIDELINE_TRY(const fleet::LoadedFleet loaded,
+               load_when_measured(context, edit.folder(), false, arguments.plan.profile_seconds));
+  return print_site_notes(context, watch::fit_tasks(edit, loaded.fleet, loaded.profiles, tasks));
+}
+
+Status run_site(Context& context, const WatchArguments& arguments, site::FolderEdit& edit) {
+  OwnedFleet owned{.file = site::path_in(arguments.site, site::kFleetFile),
+                   .page = arguments.page,
+                   .plan = arguments.plan,
+                   .is_temporary = false};
+  owned.page.edits_by_default = true;
+  TIDELINE_TRY(const site::Settings settings, site::read_settings(arguments.site));
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(owned.file, true));
+  const auto own_credentials = context.credentials;
+  // From the start, so that a machine can be added without a restart.
+  if (!own_credentials && fleet.cluster.nodes.size() == 1 && site::own_node_in(fleet.cluster, settings) != nullptr)
+    TIDELINE_CHECK_OK(site::create_trust(arguments.site, settings.own_node));
+  print_run_note(context, owned);
+  Status ended = run_until_ended(context, owned, &edit);
+  if (ended || ended.error().code != ErrorCode::kInfeasible || edit.has_changes()) return ended;
+  // No task can run, as after a move to a slower machine.
+  context.credentials = own_credentials;
+  std::vector<std::string> tasks;
+  for (const fleet::FleetTask& task : fleet.tasks) tasks.push_back(task.name);
+  if (!fit_to_machines(context, arguments, edit, tasks) || !edit.has_changes()) return ended;
+  return run_until_ended(context, owned, &edit);
+}
+
 // Measures a new site in a temporary folder, and runs it there unless it is for --site.
-Status start_new_site(Context& context, const WatchArguments& arguments, watch::Site site) {
+Status start_new_site(Context& context, const WatchArguments& arguments) {
+  if (!arguments.unset.empty()) CLI::refuse("--unset", "it needs the --site of an existing site");
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
   if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
   TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
-  TIDELINE_CHECK_OK(set_second_model(context, site.task.then));
-  if (!arguments.lasting_folder().empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.lasting_folder(), site));
-  TIDELINE_TRY(const TempFolder temporary, TempFolder::make("tideline-watch"));
+  TIDELINE_CHECK_OK(set_second_model(context, site));
+  const std::string& lasting = arguments.lasting_folder();
+  if (!lasting.empty()) TIDELINE_CHECK_OK(watch::check_unused(lasting, site));
+  std::optional<TempFolder> temporary;
+  TIDELINE_TRY(temporary, TempFolder::make("tideline-watch"));
   // The dashboard takes its title from this name.
-  const std::string draft = site::path_in(temporary.path(), "watch");
+  const std::string draft = site::path_in(temporary->path(), "watch");
   TIDELINE_CHECK_OK(complete_draft(context, arguments, site, draft));
-  TIDELINE_TRY(const auto host, open_host(context, site::path_in(draft, site::kFleetFile)));
-  host->ignore_running_node();
-  TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, *host));
+  TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, draft));
 
   for (const watch::Source& source : site.sources)
     print_note(context, fmt::format("task {} reads {}", source.task, source.shown));
-  print_note(context,
-             pace_text(site.pace) +
-                 (site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
-  if (!arguments.lasting_folder().empty()) TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
-  if (!arguments.site.empty()) return {};
+  const bool is_slower = site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz;
+  print_note(context, pace_text(site.pace) + (is_slower ? ": this machine sustains no more" : ""));
+  if (is_slower && site.pace.is_elastic) site.pace.rate_hz = arguments.max_rate_hz;
+  std::unique_ptr<site::FolderEdit> options;
+  if (!lasting.empty()) {
+    TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
+    site::Texts dashboard = options_to_store(arguments.page);
+    // With --save, the dashboard's address and login concern this run only.
+    if (arguments.site.empty()) std::erase_if(dashboard, [](const auto& option) { return !option.first.starts_with("history"); });
+    TIDELINE_TRY(options, amend_site(context, lasting, {.dashboard = dashboard}));
+  }
+  if (!arguments.site.empty()) {
+    temporary.reset();
+    return run_site(context, arguments, *options);
+  }
   TIDELINE_CHECK_OK(watch::write_draft(draft, site));
-  TIDELINE_TRY(const std::string history, lasting_history(context, arguments, site));
-  return supervise(context, *host, {.page = arguments.page, .plan = arguments.plan, .history_file = history}, std::move(site));
+  if (site.reports_changes) TIDELINE_CHECK_OK(report_changes(context, draft));
+  OwnedFleet owned{.file = site::path_in(draft, site::kFleetFile), .page = arguments.page, .plan = arguments.plan};
+  TIDELINE_TRY(owned.history_file, lasting_history(context, arguments, site));
+  print_run_note(context, owned);
+  return run_until_ended(context, owned, options.get());
 }
 
-// Applies the command line to the existing site of --site.
-Status update_site(const Context& context, const WatchArguments& arguments, watch::Site site) {
+// Finds the model that the command line means. For a new one it supplies the sample and a missing model.yaml.
+Status complete_change(const Context& context, const WatchArguments& arguments, const watch::StoredSite& stored,
+                       watch::Site& site) {
+  if (!arguments.model.empty() || !stored.model_for(site)) TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(set_second_model(context, site));
+  if (const std::optional<std::size_t> known = stored.model_for(site)) {
+    ModelArguments model = fleet::arguments_of(stored.fleet.models[*known]);
+    if (!site.model.empty()) model.model = site.model;
+    if (!site.config.empty()) model.config = site.config;
+    TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, model.config));
+    return count_kept_blocks(context, model, site.task);
+  }
+  constexpr std::uint64_t kSampleBytesMax = 64'000'000;
+  if (auto sample = read_file(site::path_in(stored.folder, watch::kSampleFile), kSampleBytesMax))
+    site.files[watch::kSampleFile] = std::move(*sample);
+  TIDELINE_TRY(const TempFolder draft, TempFolder::make("tideline-watch"));
+  return complete_draft(context, arguments, site, draft.path());
+}
+
+// A running site starts its dashboard again with the stored options, so they have to work.
+Status try_dashboard(const Context& context, const watch::StoredSite& stored) {
+  Context silent{.quiet = true, .interrupted = context.interrupted, .credentials = context.credentials};
+  TIDELINE_TRY(const auto host, open_host(silent, site::path_in(stored.folder, site::kFleetFile)));
+  if (host->settings().dashboard == stored.settings.dashboard) return {};
+  PageArguments options;
+  TIDELINE_CHECK_OK(apply_stored_options(*host, options));
+  const auto before = parse_address(watch::value_of(stored.settings.dashboard, "dashboard"));
+  // The site has that port itself.
+  if (auto address = parse_address(options.address); address && address->port == (before ? before->port : page::kDefaultPort)) {
+    address->port = 0;
+    options.address = to_string(*address);
+  }
+  TIDELINE_TRY(const http::Security security, http::open_security(options.http));
+  TIDELINE_CHECK_OK(open_page(silent, options, host->fleet_file(), stored.fleet, security));
+  return {};
+}
+
+// Applies the command line to the existing site of --site, and runs that unless it runs already.
+Status change_site(Context& context, WatchArguments arguments) {
   const std::string& folder = arguments.site;
-  if (site::is_running(folder))
+  TIDELINE_TRY(const auto edit, site::FolderEdit::begin(folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  if (std::error_code ignored; stored.task(arguments.model) != nullptr && !std::filesystem::exists(arguments.model, ignored))
+    arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
+  std::vector<std::string> named_tasks;
+  TIDELINE_TRY(arguments.sources, stored.name_sources(arguments.sources, named_tasks));
+  // Their variables are about to get new values.
+  std::set<std::string> places;
+  for (const fleet::FleetTask& task : stored.fleet.tasks) places.insert(task.name + " " + watch::place_of(task.frames.text));
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments, stored.secrets));
+  site.named_tasks = std::move(named_tasks);
+  site.unset = arguments.unset;
+  site.device = arguments.device;
+  site.dashboard = options_to_store(arguments.page);
+  if (arguments.has_rate) site.rate_hz = arguments.max_rate_hz;
+  TIDELINE_CHECK_OK(complete_change(context, arguments, stored, site));
+  // A mistyped address must not become a task.
+  for (const watch::Source& source : site.sources)
+    if (site.has_images && !places.contains(source.task + " " + source.place))
+      TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
+
+  TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(site)));
+  TIDELINE_CHECK_OK(fit_to_machines(context, arguments, *edit, edited.tasks));
+  if (!site::is_running(folder)) {
+    TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
+    return run_site(context, arguments, *edit);
+  }
+  if (!edit->has_changes())
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("the site is already running; `tideline fleet down {}` stops it", printable(folder, 400))};
-  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(site::path_in(folder, site::kFleetFile)));
-  if (!arguments.model.empty()) TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
-  TIDELINE_CHECK_OK(set_second_model(context, site.task.then));
-  ModelArguments model = fleet::arguments_of(fleet.models.front());
-  if (!site.model.empty()) model.model = site.model;
-  if (!site.config.empty()) model.config = site.config;
-  TIDELINE_CHECK_OK(settle_kind_of_input(arguments, site, model.config));
-  TIDELINE_CHECK_OK(count_kept_blocks(context, model, site.task));
-  if (arguments.has_rate) site.max_rate_hz = arguments.max_rate_hz;
-  // A broken file must not replace the site's copy, nor a mistyped address become a task.
-  const auto verify = [&]() -> Status {
-    fleet::Fleet next = fleet;
-    next.models.front().file = model.model;
-    next.models.front().config = model.config;
-    if (!site.model.empty() || !site.config.empty()) TIDELINE_CHECK_OK(fleet::load_model_of(next, 0, caller_of(context).control));
-    for (const watch::Source& source : site.sources)
-      if (site.has_images && std::ranges::count(fleet.tasks, source.task, &fleet::FleetTask::name) == 0)
-        TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
-    return {};
-  };
-  return print_site_notes(context, watch::extend_site(folder, site, verify));
-}
-
-Status run_site(Context& context, const WatchArguments& arguments) {
-  const std::string file = site::path_in(arguments.site, site::kFleetFile);
-  TIDELINE_TRY(const site::Settings settings, site::read_settings(arguments.site));
-  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
-  // From the start, so that a machine can be added without a restart.
-  if (!context.credentials && fleet.cluster.nodes.size() == 1 && site::own_node_in(fleet.cluster, settings) != nullptr)
-    TIDELINE_CHECK_OK(site::create_trust(arguments.site, settings.own_node));
-  TIDELINE_TRY(const auto host, open_host(context, file));
-  OwnedFleet owned{.page = arguments.page, .plan = arguments.plan, .is_temporary = false};
-  owned.page.edits_by_default = true;
-  const fleet::FleetTask& first = fleet.tasks.front();
-  watch::Site site{.pace = {.rate_hz = first.rate_hz, .deadline = first.deadline},
-                   .has_images = !fleet.models.front().input.empty(),
-                   .node = fleet.cluster.nodes[static_cast<std::size_t>(fleet.cluster.source)].name,
-                   .fixed_rate_hz = settings.max_rate_hz > 0 ? 0 : first.rate_hz,
-                   .max_rate_hz = settings.max_rate_hz};
-  if (settings.is_deadline_fixed) site.fixed_deadline = first.deadline;
-  Status ended = supervise(context, *host, owned, site);
-  if (ended || ended.error().code != ErrorCode::kInfeasible || site.fixed_rate_hz > 0) return ended;
-  // A coordinator does not start with a rate that is out of reach, as after a move to a slower machine.
-  WatchArguments stored = arguments;
-  stored.max_rate_hz = settings.max_rate_hz;
-  TIDELINE_TRY(site.pace, measure_pace(context, stored, site, *host));
-  TIDELINE_TRY(const bool is_stored, watch::store_pace(arguments.site, site.pace));
-  if (!is_stored) return ended;
-  print_note(context, "the stored rate does not fit: changing to " + pace_text(site.pace));
-  return supervise(context, *host, owned, std::move(site));
-}
-
-// Only options that have worked are stored: a refused one would stop every later start.
-void store_accepted_options(const Context& context, WatchArguments& arguments) {
-  site::Texts options = options_to_store(arguments.page);
-  // With --save, the dashboard's address and login concern this run only.
-  if (arguments.site.empty()) std::erase_if(options, [](const auto& option) { return !option.first.starts_with("history"); });
-  arguments.page.on_accepted = [&context, options, folder = arguments.lasting_folder()] {
-    return print_site_notes(context, watch::store_dashboard(folder, options));
-  };
+                 fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
+                             printable(folder, 400))};
+  TIDELINE_CHECK_OK(try_dashboard(context, stored));
+  TIDELINE_CHECK_OK(commit_site_edit(context, *edit, site::path_in(folder, site::kFleetFile) + ".sock"));
+  TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
+  print_note(context, "the running site has taken the change");
+  return {};
 }
 
 Status run_watch(Context& context, WatchArguments arguments) {
+  if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
   if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
-  const bool resumes = !arguments.site.empty() && site::is_site(arguments.site);
-  if (!resumes && !arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
+  if (!arguments.site.empty() && site::is_site(arguments.site)) return change_site(context, std::move(arguments));
+  if (!arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
     return Error{ErrorCode::kInvalidArgument, fmt::format("{0} has a fleet, but is no site: run it with `tideline fleet up {0}`",
                                                           printable(arguments.site, 400))};
-  if (!resumes && arguments.sources.empty())
+  if (arguments.sources.empty())
     CLI::refuse("SOURCE", arguments.site.empty() ? "name a camera, a file or a broker, or resume a site with --site DIR"
                                                  : fmt::format("there is no site in {} yet; name a source to create it",
                                                                printable(arguments.site, 400)));
-  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
-  if (!arguments.lasting_folder().empty()) store_accepted_options(context, arguments);
-  TIDELINE_CHECK_OK(resumes ? update_site(context, arguments, std::move(site))
-                            : start_new_site(context, arguments, std::move(site)));
-  return arguments.site.empty() ? Status() : run_site(context, arguments);
+  return start_new_site(context, arguments);
 }
 
 }  // namespace
@@ -458,15 +534,24 @@ void add_watch_command(CLI::App& app, Context& context) {
       .add_option(
           "sources", arguments->sources,
           "Cameras (rtsp://.., http://.., /dev/video0), video files, sound, or readings (a .csv file, mqtt://HOST/TOPIC). "
-          "NAME=SOURCE names one")
+          "NAME=SOURCE names one, and NAME alone selects a task of the site")
       ->type_name("SOURCE");
   command
-      .add_option("--site", arguments->site, "Keep configuration, models and history in this folder, or resume the site in it")
+      .add_option("--site", arguments->site,
+                  "Keep configuration, models and history in this folder; or change the site in it, and resume it unless it runs")
       ->type_name("DIR");
   command
       .add_option("--home-assistant", arguments->home_assistant,
                   "Publish to Home Assistant through this MQTT broker: [USER:PASSWORD@]HOST[:PORT]")
       ->type_name("BROKER");
+  command.add_flag("--changes", arguments->reports_changes,
+                   "Run the model only on frames with motion, and send Home Assistant changes, visits and a picture instead of "
+                   "every result");
+  command
+      .add_option("--unset", arguments->unset,
+                  "Remove an option from the site (repeatable), such as max-loss, home-assistant, zone=NAME or events=SINK")
+      ->type_name("OPTION")
+      ->take_all();
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
@@ -476,6 +561,7 @@ void add_watch_command(CLI::App& app, Context& context) {
   add_task_options(command, arguments->task);
   // The model and the source may follow an option that takes several values.
   command.get_option("--events")->further([](const std::string&) { return false; });
+  command.get_option("--unset")->further([](const std::string&) { return false; });
   for (const char* list : {"--zone", "--limit"})
     command.get_option(list)->further([](const std::string& word) { return CLI::has_equals(word) && !watch::is_source(word); });
   command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
@@ -497,7 +583,8 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.footer(
       "Runs until Ctrl-C, or until all videos have ended (docs/start/first-camera.md).\n"
       "Examples:\n"
-      "  tideline watch door=rtsp://192.0.2.31/stream --site home --home-assistant 192.0.2.40\n"
+      "  tideline watch door=rtsp://192.0.2.31/stream --site home --changes --home-assistant 192.0.2.40\n"
+      "  tideline watch door --site home --max-loss 3%\n"
       "  tideline watch --site home\n"
       "  tideline watch yolov8n.onnx clip.mp4 --events -\n"
       "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -72,7 +73,10 @@ struct CoordinatorSetup {
   std::function<std::shared_ptr<TaskCameras>(const FleetTask& task)> host_of = nullptr;
   NodeWatch::Probe probe = nullptr;
   std::string input_folder = {};  // of the input spools; if it is empty, input is not stored
+  bool is_site = false;           // The tasks of a site folder's file get a lower rate rather than a refusal.
   bool is_stepped = false;        // In a simulation, the coordinator decides, probes and deploys only in step().
+  // The values of the site's secrets. A reload restarts the tasks whose addresses have one that has changed.
+  std::map<std::string, std::string> variables = {};
   // The budgets of the tasks with `max_loss`, or null.
   std::shared_ptr<const std::vector<KeptBudget>> budgets = nullptr;
   // Loads the same fleet with the lossy options that are stored by then. It does not read the fleet file again.

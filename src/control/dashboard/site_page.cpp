@@ -59,6 +59,7 @@ class PageWatcher final : public EventWatcher {
     sensors_->see(event, values, std::chrono::steady_clock::now());
   }
   bool wants_visits() const override { return history_ != nullptr; }
+  bool wants_all_visits() const override { return history_ != nullptr && history_->records_all(); }
   void see_visit(const answers::Event& event) override { history_->record(event); }
 
  private:

@@ -19,6 +19,7 @@ namespace tideline::page {
 struct HistorySettings {
   std::string file = {};  // empty: in memory
   VisitRetention retention = {};
+  bool records_all = false;  // also of cameras without a zone or a sink that wants visits
 };
 
 class VisitHistory {
@@ -29,6 +30,7 @@ class VisitHistory {
   VisitHistory(const VisitHistory&) = delete;
   VisitHistory& operator=(const VisitHistory&) = delete;
 
+  bool records_all() const { return settings_.records_all; }
   // Does not block. REQUIRES: event.visit.
   void record(answers::Event event);
 

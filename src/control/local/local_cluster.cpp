@@ -82,6 +82,13 @@ Status LocalCluster::apply(const TraceEvent& event, const CancelToken& cancel) {
   return {};
 }
 
+Status LocalCluster::restart(std::size_t node, const CancelToken& cancel) {
+  Status started = start_daemon(node, cancel);
+  if (!started) processes_[node].end(std::chrono::milliseconds(0));
+  reported_[node] = !started;
+  return started;
+}
+
 Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   const LocalOptions& options = options_;
   const bool is_restart = i < processes_.size();

@@ -69,6 +69,8 @@ class LocalCluster {
   std::vector<std::string> news();
   // Changes a link or a node. A node that returns has its address and its stored segments. REQUIRES: LocalOptions::is_traced.
   Status apply(const TraceEvent& event, const CancelToken& cancel);
+  // Starts a daemon that has ended again, with its address and its stored segments.
+  Status restart(std::size_t node, const CancelToken& cancel);
   // For fault tests: the daemon of node i.
   pid_t process(std::size_t node) const { return processes_[node].id(); }
 

@@ -87,8 +87,12 @@ Result<Settings> read_settings(const std::string& folder) {
   TIDELINE_TRY(YamlMap map, root.map());
   const YamlNode version = map.required("version");
   TIDELINE_TRY(const std::int64_t number, version.integer());
-  if (number != 1) return version.error(fmt::format("this build reads version 1, found {}", number));
-  Settings settings;
+  if (number != 1 && number != 2) return version.error(fmt::format("this build reads versions 1 and 2, found {}", number));
+  Settings settings{.version = number};
+  if (number >= 2) {
+    TIDELINE_TRY(settings.records_all_visits, map.optional("all_visits").boolean_or(false));
+    TIDELINE_TRY(settings.reports_changes, map.optional("changes").boolean_or(false));
+  }
   TIDELINE_TRY(settings.own_node, map.optional("own_node").text_or(""));
   TIDELINE_TRY(settings.is_deadline_fixed, map.optional("fixed_deadline").boolean_or(false));
   TIDELINE_TRY(settings.dashboard, read_texts(map.optional("dashboard")));
@@ -104,12 +108,18 @@ Result<Settings> read_settings(const std::string& folder) {
 }
 
 std::string settings_yaml(const Settings& settings) {
-  return fmt::format(
-      "# Marks this folder as a site (docs/guides/sites.md). `tideline watch` rewrites this file.\n"
-      "version: 1\n{}max_rate: {}\nrate: {}\ndeadline: {}\n{}{}{}",
-      settings.own_node.empty() ? "" : fmt::format("own_node: {}\n", yaml_string(settings.own_node)), settings.max_rate_hz,
-      settings.rate_hz, settings.deadline_s, settings.is_deadline_fixed ? "fixed_deadline: true\n" : "",
-      texts_yaml("dashboard", settings.dashboard), texts_yaml("origins", settings.origins));
+  std::string yaml =
+      fmt::format("# Marks this folder as a site (docs/guides/sites.md). `tideline watch` rewrites this file.\nversion: {}\n",
+                  settings.version);
+  if (!settings.own_node.empty()) yaml += fmt::format("own_node: {}\n", yaml_string(settings.own_node));
+  for (const auto& [key, value] :
+       {std::pair{"max_rate", settings.max_rate_hz}, {"rate", settings.rate_hz}, {"deadline", settings.deadline_s}})
+    if (value > 0) yaml += fmt::format("{}: {}\n", key, value);
+  for (const auto& [key, is_set] : {std::pair{"fixed_deadline", settings.is_deadline_fixed},
+                                    {"all_visits", settings.records_all_visits},
+                                    {"changes", settings.reports_changes}})
+    if (is_set) yaml += fmt::format("{}: true\n", key);
+  return yaml + texts_yaml("dashboard", settings.dashboard) + texts_yaml("origins", settings.origins);
 }
 
 Result<Texts> read_secrets(const std::string& folder) {
@@ -136,7 +146,8 @@ std::string with_secrets(std::string_view text, const Texts& secrets) {
   std::string result;
   for (const std::string& line : split(text, '\n'))
     if (!secrets.contains(line.substr(0, line.find('=')))) result += line + '\n';
-  for (const auto& [name, value] : secrets) result += fmt::format("{}={}\n", name, value);
+  for (const auto& [name, value] : secrets)
+    if (!value.empty()) result += fmt::format("{}={}\n", name, value);
   return result;
 }
 

@@ -1,6 +1,7 @@
 // A site folder: fleet.yaml with everything that it needs (docs/guides/sites.md). It is a stored format. Stateless.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -17,6 +18,8 @@ inline constexpr const char* kSecretsFile = "secrets.env";
 inline constexpr const char* kAuthorityFolder = "trust/authority";
 inline constexpr const char* kCoordinatorTrust = "trust/coordinator";
 inline constexpr const char* kNodeTrust = "trust/node";
+// The store and the log of the node that the coordinator starts.
+inline constexpr const char* kNodeFolder = "node";
 // Stands in the cluster file for the node that the coordinator starts, which takes any free port.
 inline constexpr const char* kOwnNodeAddress = "127.0.0.1:7411";
 
@@ -24,14 +27,20 @@ using Texts = std::map<std::string, std::string>;
 
 // The content of kSettingsFile.
 struct Settings {
-  std::string own_node = {};  // empty: the user starts all nodes
-  Texts dashboard = {};       // defaults of its options, by flag without dashes
-  double max_rate_hz = 0;     // 0: `watch` does not adapt the rate
-  // As `watch` last wrote them. Tasks with other values have been edited.
-  double rate_hz = 0;
-  double deadline_s = 0;
+  std::int64_t version = 2;        // A folder of version 1 stays so until it needs a later key, because 1.0.0 refuses those.
+  std::string own_node = {};       // empty: the user starts all nodes
+  Texts dashboard = {};            // defaults of its options, by flag without dashes
+  double deadline_s = 0;           // as `watch` last wrote it. Tasks with another one have been edited
   bool is_deadline_fixed = false;  // by --deadline
-  Texts origins = {};              // hashes of what earlier command lines added, so that repeating one keeps the user's edits
+  // The names that models were given by, and the hashes of the originals of their files, so that repeating a command keeps the
+  // user's edits of the copies.
+  Texts origins = {};
+  // Since version 2:
+  bool records_all_visits = false;  // also of cameras without a zone
+  bool reports_changes = false;     // by --changes
+  // Only 1.0.0 wrote these: the rate that was asked for, and the one that it had lowered the tasks to.
+  double max_rate_hz = 0;
+  double rate_hz = 0;
   bool operator==(const Settings&) const = default;
 };
 
@@ -50,7 +59,7 @@ std::string settings_yaml(const Settings& settings);
 
 // NAME=VALUE lines, taken literally. A missing file has none. Errors quote nothing.
 Result<Texts> read_secrets(const std::string& folder);
-// `text` of such a file, with these variables set. Other lines stay.
+// `text` of such a file, with these variables set; those with an empty value are removed. Other lines stay.
 std::string with_secrets(std::string_view text, const Texts& secrets);
 
 // Creates the authority, and the certificates of the coordinator and of `node`, where they are missing.

@@ -1,12 +1,18 @@
 #include "control/site/host.h"
 
-#include <cstdlib>
+#include <filesystem>
 #include <utility>
+
+#include <unistd.h>
 
 #include "control/local/local_cluster.h"
 #include "core/base/address.h"
+#include "core/base/backoff.h"
 #include "core/base/log.h"
+#include "core/base/name.h"
+#include "core/platform/files.h"
 #include "core/platform/host.h"
+#include "core/platform/stored_variables.h"
 #include "core/platform/temp_folder.h"
 #include "net/authority/renewer.h"
 #include "net/health/survey.h"
@@ -14,6 +20,20 @@
 
 namespace tideline::site {
 namespace {
+
+// The previous log has this size too.
+constexpr std::uintmax_t kNodeLogBytesMax = 500'000;
+constexpr std::chrono::seconds kNodeLogCheckPeriod{10};
+// A node that has run this long is restarted at once.
+constexpr std::chrono::minutes kNodeStableTime{1};
+
+// The node appends to the file, and so continues at its new end.
+void limit_node_log(const std::string& file) {
+  std::error_code error;
+  if (std::filesystem::file_size(file, error) <= kNodeLogBytesMax || error) return;
+  std::filesystem::copy_file(file, file + ".previous", std::filesystem::copy_options::overwrite_existing, error);
+  std::filesystem::resize_file(file, 0, error);
+}
 
 bool is_listening(const Node& node, const CancelToken& cancel) {
   const auto transport = make_tcp_transport({});
@@ -25,8 +45,13 @@ bool is_listening(const Node& node, const CancelToken& cancel) {
 }  // namespace
 
 struct Host::Child {
-  TempFolder folder;
+  std::optional<TempFolder> temporary;
+  std::string log_file;
   std::unique_ptr<LocalCluster> process;
+  Backoff backoff{std::chrono::milliseconds(200), std::chrono::seconds(30)};
+  SteadyTime started = std::chrono::steady_clock::now();
+  std::optional<SteadyTime> restart_at;  // set while it is dead
+  SteadyTime log_check_at;
 };
 
 const Node* own_node_in(const Cluster& cluster, const Settings& settings) {
@@ -45,9 +70,8 @@ Result<std::unique_ptr<Host>> Host::open(const std::string& fleet_file, std::sha
   const std::optional<std::string> folder = host->folder_ = folder_of(fleet_file);
   if (!folder) return host;
   TIDELINE_TRY(host->settings_, read_settings(*folder));
-  TIDELINE_TRY(const Texts secrets, read_secrets(*folder));
-  for (const auto& [name, value] : secrets)
-    if (::setenv(name.c_str(), value.c_str(), 0) != 0) return Error{ErrorCode::kOverloaded, "out of memory"};
+  TIDELINE_CHECK_OK(host->read_variables());
+  TIDELINE_CHECK_OK(export_stored_variables());
   if (host->credentials_) {
     host->settings_.own_node.clear();
   } else if (has(*folder, kCoordinatorTrust)) {
@@ -57,24 +81,37 @@ Result<std::unique_ptr<Host>> Host::open(const std::string& fleet_file, std::sha
   return host;
 }
 
+Status Host::read_variables() {
+  if (!folder_) return {};
+  TIDELINE_TRY(secrets_, read_secrets(*folder_));
+  store_variables(secrets_);
+  return {};
+}
+
 Status Host::start(Node node, const CancelToken& cancel) {
   // As `tideline node` does by default.
   if (!node.workers) node.workers = node.device.empty() && node.threads == 1 && node.slowdown <= 1 ? allowed_cores() : 1;
-  TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-node"));
-  const LocalOptions options{.store_folder = folder.path() + "/segments",
-                             .emulation = LinkEmulation::kNone,
-                             .log_folder = folder.path() + "/logs",
-                             .cameras = {},
-                             .trust = node_trust_};
-  TIDELINE_TRY(auto process, LocalCluster::start({.nodes = {std::move(node)}, .links = {}}, options, cancel));
-  child_ = std::make_unique<Child>(Child{std::move(folder), std::move(process)});
+  auto child = std::make_unique<Child>();
+  // A second coordinator is refused later, and must leave the store of the first alone.
+  std::string folder = keeps_node_in_folder_ && folder_ && !is_running(*folder_) ? path_in(*folder_, kNodeFolder) : "";
+  if (folder.empty() || !make_folders(folder) || ::access(folder.c_str(), W_OK) != 0) {
+    TIDELINE_TRY(child->temporary, TempFolder::make("tideline-node"));
+    folder = child->temporary->path();
+  }
+  child->log_file = path_in(folder, file_name_of_node(node.name) + ".log");
+  const LocalOptions options{
+      .store_folder = folder, .emulation = LinkEmulation::kNone, .log_folder = folder, .cameras = {}, .trust = node_trust_};
+  TIDELINE_TRY(child->process, LocalCluster::start({.nodes = {std::move(node)}, .links = {}}, options, cancel));
+  child_ = std::move(child);
   return {};
 }
 
 const Node* Host::own_node() const { return child_ ? &child_->process->cluster().nodes.front() : nullptr; }
 
 Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel) {
-  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(fleet_file_));
+  TIDELINE_CHECK_OK(read_variables());
+  // A site outlasts the removal of its last source.
+  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(fleet_file_, folder_.has_value()));
   if (fleet.is_local && credentials_) return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
   const Node* const wanted = fleet.is_local ? &fleet.cluster.nodes.front() : own_node_in(fleet.cluster, settings_);
   if (!std::exchange(has_loaded_, true) && wanted != nullptr) {
@@ -96,10 +133,36 @@ Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel) {
   return fleet;
 }
 
-Status Host::check() {
-  if (const auto ended = child_ ? child_->process->news() : std::vector<std::string>(); !ended.empty())
-    return Error{ErrorCode::kDisconnected, ended.front()};
-  return {};
+std::vector<std::string> Host::supervise(const CancelToken& cancel) {
+  if (!child_) return {};
+  Child& child = *child_;
+  const SteadyTime now = std::chrono::steady_clock::now();
+  if (now >= child.log_check_at) {
+    limit_node_log(child.log_file);
+    child.log_check_at = now + kNodeLogCheckPeriod;
+  }
+  std::vector<std::string> news = child.process->news();
+  if (!news.empty()) {
+    news.front() += "; it is restarted, and its log is " + child.log_file;
+    if (now - child.started > kNodeStableTime) child.backoff.reset();
+    child.restart_at = deadline_in(child.backoff.next());
+  }
+  if (!child.restart_at || now < *child.restart_at) return news;
+  const Status restarted = child.process->restart(0, cancel);
+  child.started = std::chrono::steady_clock::now();
+  child.restart_at = restarted ? std::nullopt : std::optional(deadline_in(child.backoff.next()));
+  if (!restarted && !cancel.cancelled()) news.push_back(restarted.error().message);
+  return news;
+}
+
+bool Host::needs_restart() const {
+  if (!folder_) return false;
+  const auto settings = read_settings(*folder_);
+  if (settings && (settings->dashboard != settings_.dashboard || settings->records_all_visits != settings_.records_all_visits))
+    return true;
+  const auto cluster = load_cluster(path_in(*folder_, kClusterFile));
+  const Node* const wanted = cluster ? own_node_in(*cluster, settings_) : nullptr;
+  return wanted != nullptr && own_node() != nullptr && wanted->device != own_node()->device;
 }
 
 }  // namespace tideline::site

@@ -1,6 +1,7 @@
 // Host: what this machine supplies to a fleet file. For a site folder that is its secrets, its certificates and its own node; for
-// a fleet without `cluster`, a node; otherwise nothing. The node is a child process, which ends with the Host. A site without
-// certificates uses a node of the right name that already listens at kOwnNodeAddress instead.
+// a fleet without `cluster`, a node; otherwise nothing. The node is a child process, which ends with the Host and is
+// restarted if it dies. A site without certificates uses a node of the right name that already listens at kOwnNodeAddress
+// instead.
 //
 //   TIDELINE_TRY(const auto host, site::Host::open(file, credentials));
 //   TIDELINE_TRY(const fleet::Fleet fleet, host->load_fleet(cancel));
@@ -9,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "control/site/folder.h"
 #include "core/base/cancel.h"
@@ -34,14 +36,23 @@ class Host {
 
   // For a temporary site, which must leave the user's node alone. Call it before load_fleet().
   void ignore_running_node() { may_use_running_node_ = false; }
-  // The fleet, with the real address of the own node. The first call starts that; later ones may come from another thread.
+  // For the site's coordinator: the node keeps its store and its log in the folder, and not in a temporary one. Call it before
+  // load_fleet().
+  void keep_node_in_folder() { keeps_node_in_folder_ = true; }
+  // The fleet, with the real address of the own node. The first call starts that; later ones may come from another thread. Each
+  // call reads the site's secrets again.
   Result<fleet::Fleet> load_fleet(const CancelToken& cancel);
-  // kDisconnected once the own node has exited.
-  Status check();
+  // Starts the own node again if it has exited, with a back-off. Call it regularly, on the thread of the first load_fleet().
+  // Returns lines for the log.
+  std::vector<std::string> supervise(const CancelToken& cancel);
+  // Whether the site's files now differ in what a reload cannot change: the dashboard, or the device of the own node.
+  bool needs_restart() const;
 
   const std::string& fleet_file() const { return fleet_file_; }
   const std::optional<std::string>& folder() const { return folder_; }
   const Settings& settings() const { return settings_; }
+  // As load_fleet() has last read them. Only for the thread that called it.
+  const Texts& secrets() const { return secrets_; }
   const std::shared_ptr<trust::Credentials>& credentials() const { return credentials_; }
   // Null if there is none, or before load_fleet().
   const Node* own_node() const;
@@ -49,14 +60,17 @@ class Host {
  private:
   struct Child;
   Host();
+  Status read_variables();
   Status start(Node node, const CancelToken& cancel);
 
   std::string fleet_file_;
   std::optional<std::string> folder_;
   Settings settings_;
+  Texts secrets_;
   std::shared_ptr<trust::Credentials> credentials_;
   std::string node_trust_;
   bool may_use_running_node_ = true;
+  bool keeps_node_in_folder_ = false;
   bool uses_running_node_ = false;
   bool has_loaded_ = false;
   std::unique_ptr<Child> child_;

@@ -171,7 +171,7 @@ void remove_invitation(const std::string& folder, const std::string& name) {
 
 Result<Invited> invite(const std::string& folder, const InviteRequest& request, const CancelToken& cancel) {
   TIDELINE_TRY(const Settings settings, read_settings(folder));
-  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(path_in(folder, kFleetFile)));
+  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(path_in(folder, kFleetFile), true));
   const Cluster& cluster = fleet.cluster;
   TIDELINE_CHECK_OK(check_can_invite(folder, cluster, settings));
   const std::string name = request.name.empty() ? unused_name(cluster, pending_invitations(folder)) : request.name;

@@ -6,7 +6,10 @@
 
 #include "control/tasks/array_feed.h"
 #include "core/platform/command_folder.h"
+#include "core/platform/environment.h"
+#include "models/model/trackable.h"
 #include "planning/fleet/second_task.h"
+#include "runtime/events/model_signature.h"
 #include "runtime/pipeline/camera_feed.h"
 #include "runtime/pipeline/live_input.h"
 #include "runtime/pipeline/recording_feed.h"
@@ -17,6 +20,13 @@ namespace {
 
 bool is_shared(const FrameOrigin& origin) {
   return origin.kind == FrameOrigin::Kind::kAddress || origin.kind == FrameOrigin::Kind::kCommand;
+}
+
+// An address whose password has changed needs a new connection.
+std::string connection_key(const FrameOrigin& origin) {
+  if (origin.kind != FrameOrigin::Kind::kAddress || !has_variables(origin.text)) return origin.text;
+  const auto expanded = with_environment(origin.text);
+  return expanded ? *expanded : origin.text;
 }
 
 }  // namespace
@@ -37,7 +47,7 @@ void TaskFeeds::set_tasks(const std::vector<FleetTask>& tasks) {
 }
 
 const TaskFeeds::Demand& TaskFeeds::add_demand(const FleetTask& task) {
-  Demand& demand = demands_[{task.frames.kind, task.frames.text}];
+  Demand& demand = demands_[{task.frames.kind, connection_key(task.frames)}];
   demand.rate_hz = std::max(demand.rate_hz, task.rate_hz);
   demand.timeout = std::max(demand.timeout, task.frames.timeout);
   if (demand.hwaccel.empty()) demand.hwaccel = task.frames.hwaccel;
@@ -96,10 +106,13 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                  fmt::format("{}: a camera sends images, and its model takes arrays: give the model a `config` with an input "
                              "section (docs/formats/model.md)",
                              context())};
+  const ModelSignature signature = signature_of(*inputs.loaded);
   const auto wanted = [scale = frame_scale(*inputs.loaded), publisher = inputs.publisher, crops = task.then.has_value(),
-                       sinks = task.answers, name = task.name, has_zones = !task.zones.empty()] {
-    return camera::demand_for(scale, crops || (publisher && (publisher->wants_pictures(sinks.items()) ||
-                                                             publisher->wants_snapshots(name, sinks.items(), has_zones))));
+                       sinks = task.answers, name = task.name, has_zones = !task.zones.empty(),
+                       has_visits = why_untrackable(signature.input, signature.steps).empty()] {
+    return camera::demand_for(
+        scale, crops || (publisher && (publisher->wants_pictures(sinks.items()) ||
+                                       (has_visits && publisher->wants_snapshots(name, sinks.items(), has_zones)))));
   };
   const auto decode = [loaded = inputs.loaded](std::string_view bytes) { return read_frame(*loaded, bytes); };
   const std::size_t image = picture_tensor(inputs.loaded->chain).value_or(0);
@@ -114,7 +127,7 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     return std::shared_ptr<FrameFeed>(std::make_shared<RecordingFeed>(std::make_shared<CameraFeed>(
         std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image)));
   }
-  const Key key{task.frames.kind, task.frames.text};
+  const Key key{task.frames.kind, connection_key(task.frames)};
   const Demand& demand = add_demand(task);
   if (!task.frames.hwaccel.empty() && task.frames.hwaccel != demand.hwaccel)
     return Error{ErrorCode::kInvalidArgument,

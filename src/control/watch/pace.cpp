@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/planning/task_places.h"
 #include "core/base/limits.h"
 #include "planning/fleet/plan_fleet.h"
 
@@ -38,8 +39,15 @@ double crop_rate_hz(const CropRule& crops, double frame_rate_hz) {
   return std::min(limits::kFleetRateMax, frame_rate_hz * (crops.max_boxes > 0 ? crops.max_boxes : 4));
 }
 
-double equal_rate_hz(double total_hz, std::size_t tasks) {
-  return std::max(Pace{}.rate_hz, floor_to_two_digits(total_hz / kRateReserve / static_cast<double>(tasks)));
+Error too_much_sound(double rate_hz, const Pace& pace) {
+  return {ErrorCode::kInfeasible,
+          fmt::format("the model takes {:g} windows of sound a second, and this machine sustains {:g} for each source", rate_hz,
+                      pace.rate_hz)};
+}
+
+bool is_elastic(const fleet::Fleet& site, const fleet::FleetTask& task) {
+  // A lowered task would leave nothing for its second model.
+  return task.may_cut() && !task.then && fleet::can_lower_rate(site, task);
 }
 
 Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz,
@@ -74,13 +82,15 @@ Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles
     deadline *= 2;
     if (deadline >= slowest.deadline) return slowest;
   }
-  if (fits(max_rate_hz, deadline)) return Pace{.rate_hz = max_rate_hz, .deadline = deadline};
+  const bool is_each_elastic =
+      has_only_cuts && std::ranges::all_of(site.tasks, [&](const fleet::FleetTask& task) { return is_elastic(site, task); });
+  if (fits(max_rate_hz, deadline)) return Pace{.rate_hz = max_rate_hz, .deadline = deadline, .is_elastic = is_each_elastic};
   double low = slowest.rate_hz, high = max_rate_hz;
   for (int step = 0; step < kBisections; ++step) {
     const double middle = std::sqrt(low * high);
     (fits(middle, deadline) ? low : high) = middle;
   }
-  return Pace{.rate_hz = floor_to_two_digits(low), .deadline = deadline};
+  return Pace{.rate_hz = floor_to_two_digits(low), .deadline = deadline, .is_elastic = is_each_elastic};
 }
 
 }  // namespace tideline::watch

@@ -11,8 +11,13 @@ namespace tideline::watch {
 struct Pace {
   double rate_hz = 0.001;
   Millis deadline{3'600'000};
+  // Whether a coordinator lowers the rates of these tasks by itself, so that a file may ask for more.
+  bool is_elastic = false;
   bool operator==(const Pace&) const = default;
 };
+
+// The same for one task, unless it has to run in tiles.
+bool is_elastic(const fleet::Fleet& site, const fleet::FleetTask& task);
 
 // The highest rate up to `max_rate_hz` at which half as many frames again would still be admitted; the reserve is for decoding
 // and for the error of a short profile. Unless it is fixed, the deadline is a whole number of seconds. kInfeasible says why no
@@ -20,10 +25,10 @@ struct Pace {
 Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz,
                          std::optional<Millis> fixed_deadline = {});
 
+// Sound has a fixed rate, which is above that of `pace`.
+Error too_much_sound(double rate_hz, const Pace& pace);
+
 // The crops that a second model is admitted for: `max_boxes` of each frame, or else four.
 double crop_rate_hz(const CropRule& crops, double frame_rate_hz);
-
-// The rate at which `tasks` share `total_hz` equally, with the same reserve. REQUIRES: both are above 0.
-double equal_rate_hz(double total_hz, std::size_t tasks);
 
 }  // namespace tideline::watch

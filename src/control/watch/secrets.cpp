@@ -1,7 +1,6 @@
 #include "control/watch/secrets.h"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include <fmt/format.h>
 
@@ -9,6 +8,7 @@
 #include "core/base/percent_decoding.h"
 #include "core/base/text.h"
 #include "core/platform/environment.h"
+#include "core/platform/stored_variables.h"
 
 namespace tideline::watch {
 namespace {
@@ -33,9 +33,8 @@ bool may_hold_secret(std::string_view rest) {
 
 std::string add_secret(Secret secret, std::vector<Secret>& secrets) {
   const auto is_taken = [&] {
-    const char* const present = std::getenv(secret.variable.c_str());
-    return (present != nullptr && *present != '\0' && present != secret.value) ||
-           std::ranges::count(secrets, secret.variable, &Secret::variable) > 0;
+    const std::string present = user_variable(secret.variable);
+    return (!present.empty() && present != secret.value) || std::ranges::count(secrets, secret.variable, &Secret::variable) > 0;
   };
   while (is_taken()) secret.variable += '_';
   secrets.push_back(std::move(secret));
@@ -62,10 +61,8 @@ Result<std::string> conceal(const std::string& address, const std::string& prefi
                      add_secret({prefix + "_PASSWORD", decoded, "the password of " + shown_host(address)}, secrets), parts.rest);
 }
 
-Status export_secrets(const std::vector<Secret>& secrets) {
-  for (const Secret& secret : secrets)
-    if (::setenv(secret.variable.c_str(), secret.value.c_str(), 1) != 0) return Error{ErrorCode::kOverloaded, "out of memory"};
-  return {};
+void store_secrets(const std::vector<Secret>& secrets) {
+  for (const Secret& secret : secrets) store_variables({{secret.variable, secret.value}});
 }
 
 }  // namespace tideline::watch

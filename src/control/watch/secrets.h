@@ -20,7 +20,7 @@ struct Secret {
 Result<std::string> conceal(const std::string& address, const std::string& prefix, std::vector<Secret>& secrets,
                             std::string_view also_reserved = "");
 
-// Sets the variables for this process. Not while another thread reads the environment.
-Status export_secrets(const std::vector<Secret>& secrets);
+// Makes the variables known to this process (core/platform/stored_variables.h).
+void store_secrets(const std::vector<Secret>& secrets);
 
 }  // namespace tideline::watch

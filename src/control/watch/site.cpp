@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <filesystem>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "control/watch/fleet_text.h"
 #include "core/base/address_parts.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
@@ -57,21 +57,6 @@ std::string variable_prefix(const std::string& name) {
   return is_plain ? prefix : fmt::format("{}_{}", prefix, fingerprint(name).substr(0, 4));
 }
 
-std::string flow_yaml(const YamlNode& node) {
-  std::vector<std::string> parts;
-  if (const auto list = node.list()) {
-    for (const YamlNode& item : *list) parts.push_back(flow_yaml(item));
-    return fmt::format("[{}]", fmt::join(parts, ", "));
-  }
-  if (const auto map = node.map()) {
-    for (const auto& [key, value] : map->entries()) parts.push_back(fmt::format("{}: {}", yaml_text(key), flow_yaml(value)));
-    return fmt::format("{{{}}}", fmt::join(parts, ", "));
-  }
-  const auto text = node.text();
-  if (!text) return "null";
-  return node.number() || node.boolean_or(false) ? *text : yaml_text(*text);
-}
-
 std::string command_in(const fs::path& here, const std::string& command) {
   return fmt::format("cd {} || exit; {}", shell_word(here.string()), command);
 }
@@ -100,6 +85,10 @@ Status set_readings_map(const std::string& given, const fs::path& here, Source& 
   TIDELINE_TRY(const YamlNode root, parse_yaml(given, "the source"));
   TIDELINE_TRY(const series::ReadingSource readings, series::read_reading_source(root));
   TIDELINE_TRY(const YamlMap map, root.map());
+  series::ReadingSource resolved = readings;
+  series::resolve_paths(resolved, here.string());
+  if (resolved.kind == series::ReadingSource::Kind::kCommand) resolved.target = command_in(here, readings.target);
+  source.place = place_of(resolved);
   source.shown = readings.kind == series::ReadingSource::Kind::kCommand ? "a command" : shown_value(readings.target);
   for (const auto& [key, value] : map.entries()) {
     if (key == "file" || key == "password_file" || key == "ca" || key == "certificate" || key == "key") {
@@ -116,6 +105,7 @@ Status set_readings_map(const std::string& given, const fs::path& here, Source& 
 Status set_broker(const std::string& given, Source& source, Site& site) {
   TIDELINE_TRY(const BrokerLogin login, take_login(given, site));
   TIDELINE_TRY(const series::ReadingSource readings, series::parse_reading_source(login.address));
+  source.place = place_of(readings);
   source.keys = {"mqtt: " + yaml_text(readings.target), "topic: " + yaml_text(readings.topic)};
   if (!login.user.empty()) source.keys.push_back("user: " + yaml_text(login.user));
   if (!login.password_file.empty()) source.paths["password_file"] = login.password_file;
@@ -144,6 +134,7 @@ Status set_origin(const std::string& name, const std::string& given, const fs::p
                              "table; for images use `tideline init --input` or `tideline run`",
                              source.shown)};
   source.address = given;
+  source.place = place_of(given);
   if (kind == camera::AddressKind::kFile) {
     source.task = video_task_name(expanded);
     source.address = (here / expanded).string();
@@ -185,57 +176,32 @@ Status add_home_assistant(const std::string& broker, Site& site) {
   sink->password_file = login.password_file;
   sink->home_assistant = true;
   site.sinks.push_back(std::move(*sink));
+  site.has_home_assistant = true;
   return {};
 }
 
-Status add_sink(AnswerSink sink, const fs::path& here, Site& site) {
+Status add_sink(AnswerSink sink, const fs::path& here, const site::Texts& stored, Site& site) {
   answers::resolve_paths(sink, here.string());
   if (sink.kind == AnswerSink::Kind::kCommand) sink.target = command_in(here, sink.target);
   if (sink.kind == AnswerSink::Kind::kPost) {
-    TIDELINE_TRY(sink.target, conceal(sink.target, fmt::format("SINK{}", site.sinks.size() + 1), site.secrets, "{}"));
+    std::string prefix;
+    const auto is_taken = [&](const auto& variable) { return variable.first.starts_with(prefix + "_"); };
+    for (std::size_t number = site.sinks.size() + 1; prefix.empty() || std::ranges::any_of(stored, is_taken); ++number)
+      prefix = fmt::format("SINK{}", number);
+    TIDELINE_TRY(sink.target, conceal(sink.target, prefix, site.secrets, "{}"));
   }
   site.sinks.push_back(std::move(sink));
   return {};
 }
 
-std::vector<std::string> pace_lines(const Pace& pace) {
-  return {fmt::format("    rate: {}/s", pace.rate_hz), fmt::format("    deadline: {}s", pace.deadline.count() / 1e3)};
-}
-
-std::string frames_yaml(const TaskSpec& task, const Source& source) {
-  if (source.address.empty()) {
-    std::vector<std::string> entries = source.keys;
-    for (const auto& [key, path] : source.paths) entries.push_back(fmt::format("{}: {}", key, yaml_text(path)));
-    return fmt::format("{{{}}}", fmt::join(entries, ", "));
-  }
-  std::string keys;
-  if (task.camera_timeout) keys += fmt::format(", timeout: {}ms", task.camera_timeout->count());
-  if (!task.hwaccel.empty()) keys += ", hwaccel: " + yaml_text(task.hwaccel);
-  return keys.empty() ? yaml_text(source.address) : fmt::format("{{address: {}{}}}", yaml_text(source.address), keys);
-}
-
-// The options that a fleet takes as they were written.
-std::string options_yaml(const TaskSpec& task) {
-  std::map<std::string, std::string> values;
-  for (const auto& [option, text] : task.texts)
-    if ((option->where & kAtFleet) != 0 && option->form != OptionForm::kRepeated && option->feature != Feature::kThen &&
-        option->feature != Feature::kLatency)
-      values[option->key()] += (values[option->key()].empty() ? "" : ",") + text;
-  if (values.contains("leakage_file")) values["leakage_file"] = task.choice.question.limits.leakage_file;
-  std::string keys;
-  for (const auto& [key, text] : values)
-    keys += fmt::format("    {}: {}\n", key,
-                        key == "private" || text.find_first_not_of("0123456789.") == std::string::npos ? text : yaml_text(text));
-  return keys;
-}
-
 std::string then_yaml(const Site& site) {
   const CropRule& crops = site.task.then.crops;
-  std::string keys = fmt::format("model: second, rate: {}/s, score: {}, pad: {}", crop_rate_hz(crops, site.pace.rate_hz),
-                                 crops.score, crops.pad);
+  std::string keys = fmt::format("model: {}, rate: {}/s, score: {}, pad: {}", site.second_entry,
+                                 crop_rate_hz(crops, site.pace.rate_hz), crops.score, crops.pad);
   // Crops are raw pixels.
-  if (site.task.cluster.empty() || site.task.keeps_blocks() || site.task.choice.question.limits.leakage)
-    keys += fmt::format(", node: {}{}", yaml_text(site.node), site.task.cluster.empty() ? "" : ", keep_on_source: 1");
+  const bool keeps_input = site.task.keeps_blocks() || site.task.choice.question.limits.leakage;
+  if (site.task.cluster.empty() || keeps_input)
+    keys += fmt::format(", node: {}{}", yaml_text(site.node), keeps_input ? ", keep_on_source: 1" : "");
   if (crops.max_boxes > 0) keys += fmt::format(", max_boxes: {}", crops.max_boxes);
   if (!crops.classes.empty()) keys += ", classes: " + yaml_text(crops.classes);
   return "{" + keys + "}";
@@ -256,8 +222,23 @@ std::pair<std::string, std::string> split_name(const std::string& word) {
   return {word.substr(0, end), word.substr(end + 1)};
 }
 
+std::string place_of(const std::string& address) {
+  std::error_code ignored;
+  if (fs::exists(address, ignored)) return fs::weakly_canonical(address, ignored).string();
+  const auto expanded = with_environment(address);
+  const std::string whole = expanded ? *expanded : address;
+  const AddressParts parts = address_parts(whole);
+  return fmt::format("{}{}", parts.scheme, parts.rest);
+}
+
+std::string place_of(const series::ReadingSource& readings) {
+  return readings.kind == series::ReadingSource::Kind::kFile
+             ? place_of(readings.target)
+             : fmt::format("{} {} {}", readings.key(), readings.target, readings.topic);
+}
+
 Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks,
-                     const std::string& home_assistant) {
+                     const std::string& home_assistant, const site::Texts& stored) {
   if (sources.size() > limits::kCoordinatedTasksMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("expected 1 to {} sources", limits::kCoordinatedTasksMax)};
   std::error_code error;
@@ -266,7 +247,7 @@ Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<
   Site site;
   for (const std::string& source : sources) TIDELINE_CHECK_OK(add_source(source, here, site));
   TIDELINE_TRY(const std::vector<AnswerSink> parsed, answers::parse_sink_options(sinks));
-  for (const AnswerSink& sink : parsed) TIDELINE_CHECK_OK(add_sink(sink, here, site));
+  for (const AnswerSink& sink : parsed) TIDELINE_CHECK_OK(add_sink(sink, here, stored, site));
   if (!home_assistant.empty()) TIDELINE_CHECK_OK(add_home_assistant(home_assistant, site));
   return site;
 }
@@ -281,18 +262,20 @@ std::string cluster_yaml(const Site& site, const std::string& address) {
       kNodeName, yaml_text(address), site.device.empty() ? "" : ", device: " + yaml_text(site.device));
 }
 
+std::string secret_comment(const Secret& secret) {
+  return fmt::format("# {} in {} is {}.\n", secret.variable, site::kSecretsFile, secret.meaning);
+}
+
 std::string fleet_yaml(const Site& site) {
   std::string text = "# Written by `tideline watch`; docs/formats/fleet.md describes the keys.\n";
-  for (const Secret& secret : site.secrets)
-    text += fmt::format("# {} in {} is {}.\n", secret.variable, site::kSecretsFile, secret.meaning);
+  for (const Secret& secret : site.secrets) text += secret_comment(secret);
   if (!site.pinned.empty()) text += fmt::format("# The model is a copy of {}\n", site.pinned);
-  text += fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n",
-                      site.task.cluster.empty() ? site::kClusterFile : yaml_text(site.task.cluster), yaml_text(site.model),
-                      site.config.empty() ? kConfigFile : yaml_text(site.config));
-  if (site.has_images) text += fmt::format("    input: {}\n", kSampleFile);
-  const TaskSpec::Second& then = site.task.then;
-  if (!then.model.empty()) text += fmt::format("  - name: second\n    file: {}\n", yaml_text(then.model));
-  if (!then.config.empty()) text += fmt::format("    config: {}\n", yaml_text(then.config));
+  text += fmt::format("version: 1\ncluster: {}\nmodels:\n",
+                      site.task.cluster.empty() ? site::kClusterFile : yaml_text(site.task.cluster));
+  text += model_yaml(site.model_entry, site.model, site.config.empty() ? kConfigFile : site.config,
+                     site.has_images ? kSampleFile : "");
+  if (const TaskSpec::Second& then = site.task.then; !then.model.empty())
+    text += model_yaml(site.second_entry, then.model, then.config);
   if (!site.sinks.empty()) text += "events:\n";
   for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
   text += "tasks:\n";
@@ -300,14 +283,46 @@ std::string fleet_yaml(const Site& site) {
   return text;
 }
 
+std::string model_yaml(const std::string& name, const std::string& file, const std::string& config, const std::string& input) {
+  std::string text = fmt::format("  - name: {}\n    file: {}\n", name, yaml_text(file));
+  if (!config.empty()) text += fmt::format("    config: {}\n", config == kConfigFile ? config : yaml_text(config));
+  if (!input.empty()) text += fmt::format("    input: {}\n", input);
+  return text;
+}
+
+std::string frames_yaml(const TaskSpec& task, const Source& source) {
+  if (source.address.empty()) {
+    std::vector<std::string> entries = source.keys;
+    for (const auto& [key, path] : source.paths) entries.push_back(fmt::format("{}: {}", key, yaml_text(path)));
+    return fmt::format("{{{}}}", fmt::join(entries, ", "));
+  }
+  std::string keys;
+  if (task.camera_timeout) keys += fmt::format(", timeout: {}ms", task.camera_timeout->count());
+  if (!task.hwaccel.empty()) keys += ", hwaccel: " + yaml_text(task.hwaccel);
+  return keys.empty() ? yaml_text(source.address) : fmt::format("{{address: {}{}}}", yaml_text(source.address), keys);
+}
+
+site::Texts option_keys(const Site& site) {
+  site::Texts keys;
+  for (const auto& [option, text] : site.task.texts)
+    if ((option->where & kAtFleet) != 0 && option->form != OptionForm::kRepeated && option->feature != Feature::kThen &&
+        option->feature != Feature::kLatency)
+      keys[option->key()] += (keys[option->key()].empty() ? "" : ",") + text;
+  if (keys.contains("leakage_file")) keys["leakage_file"] = site.task.choice.question.limits.leakage_file;
+  for (auto& [key, text] : keys)
+    if (key != "private" && text.find_first_not_of("0123456789.") != std::string::npos) text = yaml_text(text);
+  if (!site.task.then.model.empty()) keys["then"] = then_yaml(site);
+  if (site.tolerance > 0) keys["tolerance"] = fmt::format("{}", site.tolerance);
+  return keys;
+}
+
 std::string task_yaml(const Site& site, const Source& source, bool shares_node) {
-  std::string text = fmt::format("  - name: {}\n    model: model\n    source: {}\n{}\n    frames: {}\n", yaml_text(source.task),
-                                 site.node, fmt::join(pace_lines(site.pace), "\n"), frames_yaml(site.task, source));
-  if (!site.task.then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
-  text += options_yaml(site.task);
+  std::string text = fmt::format(
+      "  - name: {}\n    model: {}\n    source: {}\n    rate: {}/s\n    deadline: {}s\n    frames: {}\n", yaml_text(source.task),
+      site.model_entry, site.node, site.pace.rate_hz, site.pace.deadline.count() / 1e3, frames_yaml(site.task, source));
+  for (const auto& [key, value] : option_keys(site)) text += fmt::format("    {}: {}\n", key, value);
   // Without it, the first task would reserve the node at which all sources enter.
-  if (shares_node && parse_tile_grid(site.task.choice.tiles)) text += kStealingLine;
-  if (site.tolerance > 0) text += fmt::format("    tolerance: {}\n", site.tolerance);
+  if (shares_node && parse_tile_grid(site.task.choice.tiles)) text += "    work_stealing: {}\n";
   if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
   return text;
 }
@@ -333,27 +348,6 @@ std::string sink_yaml(const AnswerSink& sink) {
   if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
   for (std::string& key : answers::filter_keys(sink.filter)) keys.push_back(std::move(key));
   return fmt::format("{{{}}}", fmt::join(keys, ", "));
-}
-
-std::optional<std::string> with_pace(const std::string& yaml, const Pace& from, const Pace& to) {
-  constexpr std::string_view kSecondRate = "    then: {model: second, rate: ";
-  const auto before = pace_lines(from), after = pace_lines(to);
-  std::vector<std::string> lines = split(yaml, '\n');
-  bool is_found = false;
-  for (std::string& line : lines) {
-    for (std::size_t i = 0; i < before.size(); ++i) {
-      if (!line.starts_with(before[i].substr(0, before[i].find(':') + 1))) continue;
-      if (!line.starts_with(before[i])) return std::nullopt;
-      line.replace(0, before[i].size(), after[i]);
-      is_found = true;
-    }
-    if (!line.starts_with(kSecondRate)) continue;
-    double crops_hz = 0;
-    const auto [rest, error] = std::from_chars(line.data() + kSecondRate.size(), line.data() + line.size(), crops_hz);
-    if (error == std::errc())
-      line = fmt::format("{}{:g}{}", kSecondRate, std::min(limits::kFleetRateMax, crops_hz * to.rate_hz / from.rate_hz), rest);
-  }
-  return is_found ? std::optional(fmt::format("{}", fmt::join(lines, "\n"))) : std::nullopt;
 }
 
 std::string fingerprint(std::string_view text) { return sha256(text).hex().substr(0, kFingerprintDigits); }

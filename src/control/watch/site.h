@@ -11,6 +11,7 @@
 #include "control/watch/pace.h"
 #include "control/watch/secrets.h"
 #include "core/endpoints/answer_sink.h"
+#include "core/endpoints/reading_source.h"
 #include "core/endpoints/zone.h"
 #include "planning/task/task_spec.h"
 
@@ -30,6 +31,7 @@ struct Source {
   std::string address = {};  // without secrets; a file's path is absolute
   std::string shown = {};    // for messages
   bool has_readings = false;
+  std::string place = {};  // as place_of(); never shown or stored
   // Of readings that are written as a map, and have no `address`:
   site::Texts paths = {};              // by key
   std::vector<std::string> keys = {};  // the others, as "key: value"
@@ -48,13 +50,22 @@ struct Site {
   bool has_images = true;        // and so kSampleFile
   std::string node = kNodeName;  // where the frames enter
   double fixed_rate_hz = 0;      // of sound
-  double max_rate_hz = 0;        // that the pace may rise to; 0: its first rate
   std::string model_name = {};   // as in ChosenModel
   std::string pinned = {};       // the same
   bool has_default_detector = false;
   Files files = {};                           // kSampleFile, kConfigFile, and the passwords of brokers
   std::optional<Millis> fixed_deadline = {};  // the user's, which every pace keeps
   double tolerance = 0;                       // of a lossy codec
+  std::string model_entry = "model";          // the names under `models`
+  std::string second_entry = "second";
+  std::string second_name = {};     // as `model_name`
+  bool has_home_assistant = false;  // as the last of `sinks`
+  bool reports_changes = false;
+  // Only for a site that exists:
+  std::optional<double> rate_hz = {};         // the user's
+  std::vector<std::string> named_tasks = {};  // by their name alone
+  std::vector<std::string> unset = {};        // OPTION or OPTION=VALUE
+  site::Texts dashboard = {};                 // as in site::Settings, with absolute paths
 };
 
 // Whether the word is meant as a source, which need not exist or be valid.
@@ -63,20 +74,27 @@ bool is_source(const std::string& word);
 std::pair<std::string, std::string> split_name(const std::string& word);
 
 // A site with the sources and sinks of a command line. `home_assistant`: [USER:PASSWORD@]HOST[:PORT] of its broker, or empty. No
-// error shows a secret.
+// error shows a secret. `stored`: the site's variables, which sinks do not take.
 Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks,
-                     const std::string& home_assistant = "");
+                     const std::string& home_assistant = "", const site::Texts& stored = {});
+// What is read, without a login: equal for two sources that are the same camera, file or topic.
+std::string place_of(const std::string& address);
+std::string place_of(const series::ReadingSource& readings);
 
 // `address`: the node's.
 std::string cluster_yaml(const Site& site, const std::string& address);
 // For a folder with site::kClusterFile, kSampleFile and, unless the site names its own, kConfigFile.
 std::string fleet_yaml(const Site& site);
-// Its entry of `tasks`, and that of `events` without the dash.
+// Entries of `models` and of `tasks`, and that of `events` without the dash. Empty texts are left out.
+std::string model_yaml(const std::string& name, const std::string& file, const std::string& config,
+                       const std::string& input = "");
 std::string task_yaml(const Site& site, const Source& source, bool shares_node);
-inline constexpr std::string_view kStealingLine = "    work_stealing: {}\n";
 std::string sink_yaml(const answers::AnswerSink& sink);
-// Such a fleet file with another pace. Nothing unless its tasks still have the pace `from`.
-std::optional<std::string> with_pace(const std::string& yaml, const Pace& from, const Pace& to);
+// Parts of a task: its `frames`, and the keys of its options other than rate, deadline and zones.
+std::string frames_yaml(const TaskSpec& task, const Source& source);
+site::Texts option_keys(const Site& site);
+// The comment that explains a variable.
+std::string secret_comment(const Secret& secret);
 
 // The beginning of its SHA-256.
 std::string fingerprint(std::string_view text);

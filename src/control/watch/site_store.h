@@ -1,7 +1,6 @@
-// Writes a Site into a site folder (control/site/folder.h). Stateless.
+// Writes a Site into a new site folder (control/site/folder.h); site_editor.h changes one. Stateless.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -18,14 +17,5 @@ Status write_new_files(const std::string& folder, const Files& files, const site
 Status write_draft(const std::string& folder, const Site& site);
 // A folder that can be moved, with copies of models and password files. Returns notes for the user.
 Result<std::vector<std::string>> create_site(const std::string& folder, Site site);
-// Adds the sources and sinks that the site lacks, and takes over changed passwords and model files. What the user has edited
-// stays. `site.model` may be empty. kInvalidArgument, without a change, for another model or another source of the same name.
-// `verify` runs after these checks, before anything is written.
-Result<std::vector<std::string>> extend_site(const std::string& folder, Site site, const std::function<Status()>& verify);
-// Adds these options of the dashboard, or replaces their values. Returns notes too.
-Result<std::vector<std::string>> store_dashboard(const std::string& folder, site::Texts options);
-
-// Sets the rate and deadline of the tasks. False, without a change, if the user has edited one of them.
-Result<bool> store_pace(const std::string& folder, const Pace& pace);
 
 }  // namespace tideline::watch

@@ -13,6 +13,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "planning/task/options.h"
+#include "runtime/sinks/site_id.h"
 
 namespace tideline::watch {
 namespace {
@@ -41,12 +42,9 @@ TEST(WatchSite, SecretsMoveIntoVariablesThatExpandToTheSameAddress) {
     const auto written = conceal(each.given, "T", secrets);
     ASSERT_TRUE(written);
     EXPECT_EQ(*written, each.written != nullptr ? each.written : each.given);
-    ASSERT_TRUE(export_secrets(secrets));
+    store_secrets(secrets);
     EXPECT_EQ(with_environment(*written).value(), each.expanded);
-    for (const Secret& secret : secrets) {
-      EXPECT_THAT(secret.meaning, Not(HasSubstr("s3cret")));
-      ::unsetenv(secret.variable.c_str());
-    }
+    for (const Secret& secret : secrets) EXPECT_THAT(secret.meaning, Not(HasSubstr("s3cret")));
   }
 }
 
@@ -101,15 +99,34 @@ TEST(WatchSite, EntriesAreAddedInTheLayoutOfTheFile) {
   EXPECT_FALSE(site::append_entry("a: [1]\n", "a", "  - 2\n"));
 }
 
+TEST(WatchSite, EntriesAreRemovedWithoutTheirNeighbours) {
+  const std::string two = "a:  # mine\n- x:\n  - 1\n# second\n- x: 2\nb: 1\n";
+  EXPECT_EQ(site::remove_entry(two, "a", 1).value(), "a:  # mine\n- x:\n  - 1\n# second\nb: 1\n");
+  const std::string none = site::remove_entry(site::remove_entry(two, "a", 0).value(), "a", 0).value();
+  EXPECT_EQ(none, "a: []  # mine\n# second\nb: 1\n");
+  EXPECT_EQ(site::append_entry(none, "a", "  - 3\n").value(), "a:  # mine\n  - 3\n# second\nb: 1\n");
+  EXPECT_FALSE(site::remove_entry(two, "a", 2));
+  EXPECT_FALSE(site::remove_entry("a: [1]\n", "a", 0));
+}
+
 TEST(WatchSite, SettingsOfVersion1StillOpen) {
   const auto settings = site::read_settings(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-1");
   ASSERT_TRUE(settings) << settings.error().message;
   EXPECT_EQ(settings->own_node, "gateway");
   EXPECT_EQ(settings->max_rate_hz, 5);
   EXPECT_EQ(settings->dashboard.at("history-days"), "30");
-  // With another text for the same task, a repeated command would be refused after an upgrade.
-  const Site site = site_of({"door=rtsp://192.0.2.31/stream"}, {}).value();
-  EXPECT_EQ(settings->origins.at("task door"), fingerprint(task_yaml(site, site.sources[0], site.sources.size() > 1)));
+  EXPECT_FALSE(settings->records_all_visits);
+  EXPECT_THAT(site::settings_yaml(*settings), HasSubstr("version: 1\n"));
+}
+
+TEST(WatchSite, SettingsOfVersion2AndTheIdStillOpen) {
+  const std::string folder = std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-2";
+  const site::Settings settings = site::read_settings(folder).value();
+  EXPECT_TRUE(settings.records_all_visits && settings.reports_changes);
+  EXPECT_EQ(settings.origins.at("model pump"), "pump");
+  const answers::SiteId id = answers::read_site_id(folder).value();
+  EXPECT_THAT(id.name, testing::MatchesRegex("home-[0-9a-f]{6}"));
+  EXPECT_TRUE(id.is_sparse);
 }
 
 TEST(WatchSite, AStoredDeadlineStaysFixed) {
@@ -134,51 +151,6 @@ TEST(WatchSite, AFilterMovesWithItsOwnConfig) {
   EXPECT_EQ(read_file(folder.path() + "/home/models/small.yaml", 100).value(), own);
 }
 
-class StoredSite : public testing::Test {
- protected:
-  void SetUp() override {
-    ASSERT_TRUE(make_folders(path("main")));
-    for (const char* model : {"main/net.onnx", "f.onnx"}) write(model, {0x08, 0x08, 0x3a, 0x00});
-    for (const char* config : {"main/net.yaml", "f.yaml", "f.onnx.yaml"}) write(config, kInput);
-  }
-  std::string path(const std::string& name) const { return folder_.path() + "/" + name; }
-  void write(const std::string& name, const std::string& text) const { ASSERT_TRUE(write_file_atomic(path(name), text)); }
-  // Returns the error.
-  std::string watch(const std::string& task, const std::string& tiles = "off") const {
-    Site site = site_of({task + "=rtsp://192.0.2.31/stream"}, {}).value();
-    site.model = path("main/net.onnx");
-    site.config = path("main/net.yaml");
-    EXPECT_TRUE(set_option(site.task, *find_option("--tiles", kAtWatch), tiles));
-    const std::string home = path("home");
-    const auto notes = std::filesystem::exists(home) ? extend_site(home, site, [] { return Status(); }) : create_site(home, site);
-    return notes ? "" : notes.error().message;
-  }
-
-  static constexpr const char* kInput = "input: {size: [8, 8]}\n";
-  const TempFolder folder_ = TempFolder::make("tideline-test").value();
-};
-
-TEST_F(StoredSite, RewritesWholePathsAndRetiresADeletedConfig) {
-  write("main/net.yaml", kInput + std::string("gates: [{filter: ../f.onnx, config: '../f.onnx.yaml', no: 0.1}]"));
-  ASSERT_EQ(watch("door"), "");
-  EXPECT_THAT(read_file(path("home/models/net.yaml"), 1000).value(),
-              HasSubstr(fingerprint("../f.onnx") + "/f.onnx, config: '" + fingerprint("../f.onnx.yaml") + "/f.onnx.yaml'"));
-  const std::string copy = path("home/models/" + fingerprint("../f.onnx") + "/f.yaml");
-  ASSERT_EQ(watch("door"), "");
-  EXPECT_TRUE(std::filesystem::exists(copy));
-  std::filesystem::remove(path("f.yaml"));
-  ASSERT_EQ(watch("door"), "");
-  EXPECT_FALSE(std::filesystem::exists(copy));
-}
-
-TEST_F(StoredSite, SourcesAddedToTilesStealWorkOrAreRefused) {
-  for (const char* task : {"door", "yard", "gate", "door", "yard"}) ASSERT_EQ(watch(task, "2x2"), "");
-  for (const char* tiles : {"off", "strips"}) EXPECT_THAT(watch("other", tiles), HasSubstr("give every source a grid"));
-  const fleet::Fleet stored = fleet::load_fleet(path("home/fleet.yaml")).value();
-  EXPECT_EQ(stored.tasks.size(), 3U);
-  for (const fleet::FleetTask& task : stored.tasks) EXPECT_TRUE(task.stealing) << task.name;
-}
-
 TEST(WatchSite, ALeakageFileMovesWithTheSite) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string original = folder.path() + "/mine.json", home = folder.path() + "/home";
@@ -188,19 +160,6 @@ TEST(WatchSite, ALeakageFileMovesWithTheSite) {
   ASSERT_TRUE(create_site(home, site));
   EXPECT_THAT(read_file(home + "/fleet.yaml", 10'000).value(), HasSubstr("leakage_file: \"models/leakage/mine.json\""));
   EXPECT_EQ(read_file(home + "/models/leakage/mine.json", 100).value(), "measured");
-}
-
-TEST(WatchPace, ANewPaceKeepsCommentsAndYieldsToEdits) {
-  const std::string yaml = "    rate: 4/s  # mine\n    deadline: 1s\n    then: {model: second, rate: 16/s, pad: 0}\n";
-  EXPECT_EQ(with_pace(yaml, {4, Millis(1000)}, {0.5, Millis(2000)}),
-            "    rate: 0.5/s  # mine\n    deadline: 2s\n    then: {model: second, rate: 2/s, pad: 0}\n");
-  EXPECT_EQ(with_pace(yaml + "    rate: 3/s\n", {4, Millis(1000)}, {0.5, Millis(2000)}), std::nullopt);
-}
-
-TEST(WatchPace, EqualRatesKeepAReserveAndHaveTwoDigits) {
-  EXPECT_EQ(equal_rate_hz(41.2, 2), 13);
-  EXPECT_EQ(equal_rate_hz(1, 3), 0.22);
-  EXPECT_EQ(equal_rate_hz(0.001, 100), 0.001);
 }
 
 TEST(WatchSite, SavingReplacesNothingAndLeavesNoPart) {

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <mutex>
+#include <set>
 
 #include <fmt/format.h>
 
 #include "core/base/address_parts.h"
 #include "core/base/text.h"
+#include "core/platform/stored_variables.h"
 
 namespace tideline {
 namespace {
@@ -19,9 +22,28 @@ bool is_variable_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
 }
 
-Result<std::string_view> value_of_variable(const std::string& name) {
-  const char* const found = std::getenv(name.c_str());
-  const std::string_view value = found == nullptr ? "" : found;
+struct StoredVariables {
+  std::mutex mutex;
+  // Guarded by mutex:
+  std::map<std::string, std::string> values;
+  std::set<std::string> exported;  // Their values in the environment are not the user's.
+};
+
+StoredVariables& stored_variables() {
+  static StoredVariables variables;
+  return variables;
+}
+
+std::string stored_variable(const std::string& name) {
+  StoredVariables& stored = stored_variables();
+  const std::lock_guard lock(stored.mutex);
+  const auto found = stored.values.find(name);
+  return found == stored.values.end() ? "" : found->second;
+}
+
+Result<std::string> value_of_variable(const std::string& name) {
+  std::string value = user_variable(name);
+  if (value.empty()) value = stored_variable(name);
   if (value.empty())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("an address uses the environment variable {0}, which is not set (export {0}=..)", printable(name))};
@@ -33,6 +55,30 @@ Result<std::string_view> value_of_variable(const std::string& name) {
 }
 
 }  // namespace
+
+void store_variables(const std::map<std::string, std::string>& values) {
+  StoredVariables& stored = stored_variables();
+  const std::lock_guard lock(stored.mutex);
+  for (const auto& [name, value] : values) stored.values[name] = value;
+}
+
+Status export_stored_variables() {
+  StoredVariables& stored = stored_variables();
+  const std::lock_guard lock(stored.mutex);
+  for (const auto& [name, value] : stored.values) {
+    if (!stored.exported.contains(name) && std::getenv(name.c_str()) != nullptr) continue;
+    if (::setenv(name.c_str(), value.c_str(), 1) != 0) return Error{ErrorCode::kOverloaded, "out of memory"};
+    stored.exported.insert(name);
+  }
+  return {};
+}
+
+std::string user_variable(const std::string& name) {
+  StoredVariables& stored = stored_variables();
+  const std::lock_guard lock(stored.mutex);
+  const char* const found = stored.exported.contains(name) ? nullptr : std::getenv(name.c_str());
+  return found == nullptr ? "" : found;
+}
 
 Result<std::vector<std::string>> variables_in(std::string_view address) {
   std::vector<std::string> names;
@@ -57,7 +103,7 @@ Result<std::string> with_environment(std::string_view address, std::string_view 
   std::size_t done = 0;
   for (const std::string& name : names) {
     const std::size_t begin = address.find("${", done);
-    TIDELINE_TRY(const std::string_view value, value_of_variable(name));
+    TIDELINE_TRY(const std::string value, value_of_variable(name));
     filled += address.substr(done, begin - done);
     const std::string scheme = scheme_of(filled);
     // "${LOGIN}@host": the variable holds both user and password.

@@ -225,13 +225,21 @@ class Replanning {
       const std::vector<std::size_t> group = std::exchange(equals[key_of(j)], {});
       if (group.size() > 1 && group.size() <= kEqualTasksMax && admit_at_common_rate(group))
         raise_separate_rates(group);
-      else if (!admit_at_common_rate({j}) && !admit_beside_lowered(j))
+      else if (!admit_at_common_rate({j}) && !admit_beside_lowered(j) && !admit_below_first_step(j))
         refused.insert(demand);
     }
   }
 
+  // The last resort: the steps divide the first step, and then the first of those.
+  bool admit_below_first_step(std::size_t task) {
+    if (!history_[task].takes_any_rate) return false;
+    for (double top = 1.0 / kRateSteps; top > kRateShareMin; top /= kRateSteps)
+      if (admit_beside_lowered(task, top) || admit_at_common_rate({task}, top)) return true;
+    return false;
+  }
+
   // Tasks of its priority that were lowered before it have taken all that its gateways had left. They share that with it.
-  bool admit_beside_lowered(std::size_t task) {
+  bool admit_beside_lowered(std::size_t task, double top = 1) {
     std::set<std::size_t> gateways;
     for (std::size_t source = 0; source < site_.tasks[task].sources.size(); ++source)
       for (const SitePath& path : paths_of(site_, site_.tasks[task], source)) gateways.insert(path.gateway);
@@ -242,7 +250,7 @@ class Replanning {
       if (std::ranges::any_of(*placement_[j], [&](const TaskRoute& route) { return gateways.contains(route.gateway); }))
         group.push_back(j);
     }
-    if (group.size() == 1 || group.size() > kEqualTasksMax || !admit_at_common_rate(group)) return false;
+    if (group.size() == 1 || group.size() > kEqualTasksMax || !admit_at_common_rate(group, top)) return false;
     raise_separate_rates(group);
     return true;
   }
@@ -258,8 +266,8 @@ class Replanning {
   }
 
   // All get the same share of their full rates. Those that are not equal to the first one keep their models. False if not even
-  // the lowest rate fits; nothing has changed then.
-  bool admit_at_common_rate(const std::vector<std::size_t>& group) {
+  // the lowest rate fits; nothing has changed then. `top`: the share of the highest step.
+  bool admit_at_common_rate(const std::vector<std::size_t>& group, double top = 1) {
     struct Lowered {
       std::vector<std::pair<std::size_t, double>> models_and_rates;  // by task of the group
       Placement placement = {};
@@ -275,7 +283,7 @@ class Replanning {
     std::erase_if(equals, [&, first = key_of(group.front())](std::size_t j) { return key_of(j) != first; });
     const auto try_rate = [&](std::size_t model, std::uint32_t steps) -> std::optional<Lowered> {
       for (const std::size_t j : equals) site_.tasks[j].model = model;
-      for (const std::size_t j : group) site_.tasks[j].rate_hz = history_[j].full_rate_hz * steps / kRateSteps;
+      for (const std::size_t j : group) site_.tasks[j].rate_hz = top * history_[j].full_rate_hz * steps / kRateSteps;
       Lowered tried = present();
       tried.placement = placement_;
       for (const std::size_t j : group) tried.placement[j].reset();

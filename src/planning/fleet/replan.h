@@ -25,10 +25,12 @@ struct TaskHistory {
   // Of a task that runs at a lower rate rather than not at all: the rate that it asks for. FleetTask::rate_hz is the present one.
   double full_rate_hz = 0;
   bool may_lower_rate = false;
+  bool takes_any_rate = false;  // With may_lower_rate: its rate may also fall below the first step, down to kRateShareMin.
 };
 
 // Rates are lowered in steps of one part in so many.
 inline constexpr std::uint32_t kRateSteps = 16;
+inline constexpr double kRateShareMin = 1.0 / (kRateSteps * kRateSteps * kRateSteps);
 
 // The same for tasks that a user would call equal: in sources, model, rate, deadline and priority. Such tasks lose equally.
 std::string equality_key(const Fleet& site, const FleetTask& task, double full_rate_hz);

@@ -8,7 +8,14 @@ namespace tideline::fleet {
 namespace {
 
 bool uses_fleet_sinks(const Fleet& fleet, const FleetTask& task) {
-  return task.answers == fleet.answers && task.node_sinks == fleet.node_sinks;
+  if (task.node_sinks != fleet.node_sinks) return false;
+  if (task.answers == fleet.answers) return true;
+  // A task without images inherits them without their pictures.
+  std::vector<answers::AnswerSink> inherited = fleet.answers.items();
+  std::erase_if(inherited, [](const answers::AnswerSink& sink) { return sink.kind == answers::AnswerSink::Kind::kPictures; });
+  for (answers::AnswerSink& sink : inherited) sink.picture = false;
+  const bool has_images = !task.frames.has_readings() && !fleet.models[task.model].features.has(Feature::kSound);
+  return !has_images && task.answers.items() == inherited;
 }
 
 template <class Owner>

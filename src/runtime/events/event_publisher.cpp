@@ -45,7 +45,8 @@ Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers
       .publish = [self](const answers::Event& event, const auto& wanted) { self->route(event, wanted, nullptr); },
       .published = [self] { return self->published(); },
       .secured = [self] { return self->secured(); },
-      .watch = [self](const answers::Event& event, bool has_sinks) { self->watch_visit(event, has_sinks); }};
+      .watch = [self](const answers::Event& event, bool has_sinks) { self->watch_visit(event, has_sinks); },
+      .watches_all = self->watches_all_visits()};
   publisher->tracking_ = std::make_unique<tracking::TrackingStep>(std::move(host), options.is_site ? store : "");
   publisher->tracking_->recover(publisher->sinks_);
   return publisher;
@@ -58,6 +59,7 @@ bool EventPublisher::wants_pictures(const std::vector<answers::AnswerSink>& sink
 bool EventPublisher::wants_snapshots(const std::string& task, const std::vector<answers::AnswerSink>& sinks,
                                      bool has_zones) const {
   if (!watches_visits()) return false;
+  if (watches_all_visits()) return true;
   const std::shared_lock reading(outlet_mutex_);
   const auto edited = task_zones_.find(task);
   return (edited == task_zones_.end() ? has_zones : !edited->second.empty()) ||
@@ -129,7 +131,7 @@ EventPublisher::Tracking EventPublisher::tracking_of(const EventSource& from) co
   tracking.zones = edited == task_zones_.end() ? from.zones : edited->second;
   std::ranges::copy_if(sinks_of(from.task, from.sinks), std::back_inserter(tracking.sinks),
                        [](const answers::AnswerSink& sink) { return sink.filter.visits; });
-  const bool has_visits = !tracking.zones.empty() || !tracking.sinks.empty();
+  const bool has_visits = !tracking.zones.empty() || !tracking.sinks.empty() || (from.is_camera && watches_all_visits());
   tracking.is_watched = has_visits && watches_visits();
   tracking.is_needed = has_visits || (from.is_camera && !from.sinks.empty());
   return tracking;
@@ -138,9 +140,10 @@ EventPublisher::Tracking EventPublisher::tracking_of(const EventSource& from) co
 void EventPublisher::watch_visit(const answers::Event& event, bool has_sinks) {
   if (!watches_visits()) return;
   const answers::Visit& visit = *event.visit;
+  const bool is_wanted = visit.zone != kWholeFrameZone || has_sinks || watches_all_visits();
   std::unique_lock lock(mutex_);
   const bool is_watched = visit.type == answers::Visit::Type::kEnter
-                              ? (visit.zone != kWholeFrameZone || has_sinks) && watched_visits_.insert(visit.id).second
+                              ? is_wanted && watched_visits_.insert(visit.id).second
                               : watched_visits_.erase(visit.id) > 0 || visit.reason == "crash";
   lock.unlock();
   if (is_watched) watcher_->see_visit(event);

@@ -46,6 +46,8 @@ class EventWatcher {
   // Whether to call see_visit(). It is called only for tasks with zones, or with a sink that wants visits; the
   // cameras of these that this process reads then supply full-size images all the time.
   virtual bool wants_visits() const { return false; }
+  // Whether that holds for every camera: the visits of one without zones are those of its whole frame. It must not change.
+  virtual bool wants_all_visits() const { return false; }
   // The enter and the leave of every visit (event.visit), in order for each source, whatever the sinks' filters.
   // event.picture is the best frame so far, and null where no image reaches this process. Must not block or call the publisher.
   virtual void see_visit(const answers::Event& /*event*/) {}
@@ -105,6 +107,7 @@ class EventPublisher {
   EventPublisher() = default;
   void check_classes(std::size_t sink, const EventSource& from);
   bool watches_visits() const { return watcher_ && watcher_->wants_visits(); }
+  bool watches_all_visits() const { return watches_visits() && watcher_->wants_all_visits(); }
   // What the tracking step needs for the next event of a source.
   struct Tracking {
     bool is_needed = false;

@@ -29,6 +29,9 @@ constexpr std::chrono::hours kInferredLimitTime{1};
 constexpr std::chrono::seconds kFarewellTime{2};
 // Home Assistant records every change.
 constexpr std::chrono::seconds kBetweenAccounts{10};
+constexpr std::chrono::seconds kBetweenSparseAccounts{300};
+// With 30 visits a day, a camera's pictures take at most 60 MB a month.
+constexpr std::size_t kSparsePictureBytesMax = 32'000;
 
 Error status_topic_clash(const std::string& task, const std::string& topic) {
   return {ErrorCode::kInvalidArgument,
@@ -59,6 +62,7 @@ class MqttSink : public Sink {
       : entries_(std::move(settings.entries)),
         topic_(entries_.front().topic),
         is_site_(settings.is_site),
+        is_sparse_(settings.site_id.is_sparse),
         status_topic_(status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)),
         accounts_(std::move(settings.accounts)),
         health_(health),
@@ -87,6 +91,8 @@ class MqttSink : public Sink {
     }
     if (!entry.picture || passed == nullptr || !passed->picture) return;
     const std::string topic = with_names(topic_, event.task, event.source) + "/picture";
+    // A leave often has the picture of its enter.
+    if (const auto& last = retained_[topic].picture; is_sparse_ && last && last->picture == passed->picture) return;
     retained_[topic].picture = std::make_shared<const Event>(*passed);
     mark_pending(topic);
   }
@@ -216,7 +222,7 @@ class MqttSink : public Sink {
   std::map<std::string, SourceAccount> due_accounts() {
     const SteadyTime now = std::chrono::steady_clock::now();
     if (!accounts_ || now < accounts_due_) return {};
-    accounts_due_ = now + kBetweenAccounts;
+    accounts_due_ = now + (is_sparse_ ? kBetweenSparseAccounts : kBetweenAccounts);
     return accounts_();
   }
 
@@ -303,7 +309,8 @@ class MqttSink : public Sink {
     std::vector<MqttMessage> messages;
     for (auto& [topic, message] : taken) {
       if (message.picture) {
-        auto jpeg = marked_picture(*message.picture, std::min(picture_limit_.bytes_max(), connection_->payload_bytes_max(topic)));
+        const std::size_t bytes_max = std::min(picture_limit_.bytes_max(), connection_->payload_bytes_max(topic));
+        auto jpeg = marked_picture(*message.picture, is_sparse_ ? std::min(bytes_max, kSparsePictureBytesMax) : bytes_max);
         if (!jpeg) return warn_unpublished(topic, jpeg.error().message);  // a picture is taken alone
         message.payload = std::move(*jpeg);
       }
@@ -346,6 +353,7 @@ class MqttSink : public Sink {
   const std::vector<AnswerSink> entries_;
   const std::string topic_;
   const bool is_site_;
+  const bool is_sparse_;
   const std::string status_topic_;
   const std::function<std::map<std::string, SourceAccount>()> accounts_;
   SinkHealth& health_;
@@ -384,8 +392,8 @@ class SiteMqttSink : public Sink {
   Status check() const { return shared_.check(); }
 
   void observe(const AnswerSink& entry, const Event& event, const Event* passed) override {
-    shared_.observe(entry, event, passed);
-    if (entry.home_assistant) own_.observe(own_entry(entry, site_id_), event, passed);
+    shared_.observe(shared_entry(entry, site_id_), event, passed);
+    if (entry.home_assistant) own_.observe(own_entry(entry, site_id_.name), event, passed);
   }
 
   bool has_pending_work() const override { return shared_.has_pending_work() || (!own_retry_at_ && own_.has_pending_work()); }
@@ -420,16 +428,23 @@ class SiteMqttSink : public Sink {
     entry.picture = entry.picture && entry.home_assistant;
     return entry;
   }
+  static AnswerSink shared_entry(AnswerSink entry, const SiteId& site_id) {
+    if (site_id.is_sparse && entry.home_assistant) entry.home_assistant = entry.picture = false;
+    return entry;
+  }
   static MqttSinkSettings shared_part(MqttSinkSettings settings) {
+    for (AnswerSink& entry : settings.entries) entry = shared_entry(entry, settings.site_id);
     settings.discovery_ids = nullptr;
+    // The pictures that remain are not for Home Assistant, and keep their size.
+    settings.site_id.is_sparse = false;
     return settings;
   }
   static MqttSinkSettings own_part(MqttSinkSettings settings) {
-    for (AnswerSink& entry : settings.entries) entry = own_entry(entry, settings.site_id);
+    for (AnswerSink& entry : settings.entries) entry = own_entry(entry, settings.site_id.name);
     return settings;
   }
 
-  const std::string site_id_;
+  const SiteId site_id_;
   SinkHealth& health_;
   MqttSink shared_;
   MqttSink own_;
@@ -465,8 +480,9 @@ Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHeal
   for (const Route& route : settings.routes)
     if (settings.is_site && with_names(topic, route.task, route.source) == status_topic_of(topic))
       return status_topic_clash(route.task, status_topic_of(topic));
-  if (!settings.site_id.empty() && std::ranges::any_of(settings.entries, &AnswerSink::home_assistant))
+  if (!settings.site_id.name.empty() && std::ranges::any_of(settings.entries, &AnswerSink::home_assistant))
     return open_checked<SiteMqttSink>(std::move(settings), health);
+  settings.site_id = {};
   return open_checked<MqttSink>(std::move(settings), health);
 }
 

@@ -9,6 +9,7 @@
 
 #include "runtime/sinks/route.h"
 #include "runtime/sinks/sink.h"
+#include "runtime/sinks/site_id.h"
 #include "runtime/sinks/task_states.h"
 
 namespace tideline::answers {
@@ -21,8 +22,8 @@ struct MqttSinkSettings {
   std::shared_ptr<DiscoveryIds> discovery_ids;
   std::string node = {};                                                     // as in OutletOptions
   std::function<std::map<std::string, SourceAccount>()> accounts = nullptr;  // the same
-  // If set (site_id.h), entries with `home_assistant` also publish under site_topic_of(), and discovery refers only to that.
-  std::string site_id = {};
+  // With a name, entries with `home_assistant` also publish under site_topic_of(), and discovery refers only to that.
+  SiteId site_id = {};
 };
 
 // The topic template with "PREFIX/sites/ID" in place of PREFIX; `topic` itself if the id is empty.

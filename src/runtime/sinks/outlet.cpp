@@ -35,7 +35,7 @@ DeliverySettings delivery_settings(bool is_site, bool has_spool) {
 
 // How Home Assistant tells this outlet's tasks from each other, and from those of other sites.
 struct Discovery {
-  std::string site_id;
+  SiteId site_id;
   std::shared_ptr<DiscoveryIds> ids;
 };
 
@@ -314,14 +314,14 @@ class DeliveryOutlet final : public Outlet {
   }
 
   Result<Discovery> prepare_discovery(const OutletOptions& options) const {
-    std::string site_id;
+    SiteId site_id;
     if (options.is_site && options.node.empty()) {
       TIDELINE_TRY(site_id, read_site_id(options.folder));
     }
     std::vector<std::string> topics;
     for (const Route& route : options.routes)
       if (const AnswerSink& sink = entries_.at(route.sink)->config; sink.home_assistant && !route.task.empty())
-        topics.push_back(with_names(site_topic_of(sink.topic, site_id), route.task, route.source));
+        topics.push_back(with_names(site_topic_of(sink.topic, site_id.name), route.task, route.source));
     return Discovery{std::move(site_id), std::make_shared<DiscoveryIds>(std::move(topics))};
   }
 

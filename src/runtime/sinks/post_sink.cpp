@@ -57,7 +57,6 @@ class PostSink : public Sink {
         client_({.authority = {.file = config_.ca_file}, .uses_proxy = true}) {}
 
   Status open() {
-    TIDELINE_TRY(url_, connection_address(config_));
     const UrlParts url = url_parts(config_);
     if (const std::string variable = proxy_variable(url.scheme); !variable.empty() && !url.is_loopback())
       name_ += fmt::format(" (through the proxy in {}, unless no_proxy lists it)", variable);
@@ -74,6 +73,7 @@ class PostSink : public Sink {
 
  private:
   Status read_credentials() {
+    TIDELINE_TRY(url_, connection_address(config_));
     TIDELINE_TRY(password_, read_secret(config_.password_file));
     TIDELINE_TRY(const std::string token, read_secret(config_.token_file));
     // Unlike a password, a token has no spaces at its ends; `echo TOKEN > file` on Windows adds one.

@@ -7,32 +7,47 @@
 
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "core/base/yaml.h"
 #include "core/platform/files.h"
 
 namespace tideline::answers {
 namespace {
 
-constexpr std::size_t kSiteIdFileBytesMax = 256;
+constexpr std::size_t kSiteIdFileBytesMax = 4096;
 // With the suffix, this is within the length of a name.
 constexpr std::size_t kSiteIdStemBytesMax = 32;
 
 }  // namespace
 
-std::string new_site_id_file(const std::string& folder) {
+SiteId new_site_id(const std::string& folder) {
   std::error_code ignored;
   const std::filesystem::path path = (std::filesystem::absolute(folder, ignored) / "").lexically_normal().parent_path();
   const std::string stem = path.filename().string().substr(0, kSiteIdStemBytesMax);
-  return fmt::format("{}-{:06x}\n", is_name(stem) ? stem : "site", std::random_device()() & 0xffffffU);
+  return {.name = fmt::format("{}-{:06x}", is_name(stem) ? stem : "site", std::random_device()() & 0xffffffU)};
 }
 
-Result<std::string> read_site_id(const std::string& folder) {
+std::string site_id_file(const SiteId& id) {
+  return fmt::format("version: 1\nid: {}\n{}", id.name, id.is_sparse ? "sparse: true\n" : "");
+}
+
+Result<SiteId> read_site_id(const std::string& folder) {
   const std::string file = (std::filesystem::path(folder) / kSiteIdFile).string();
-  if (std::error_code ignored; !std::filesystem::exists(file, ignored)) return std::string();
-  TIDELINE_TRY(std::string id, read_file(file, kSiteIdFileBytesMax));
-  id.erase(id.find_last_not_of(" \t\r\n") + 1);
-  if (is_name(id)) return id;
+  if (std::error_code ignored; !std::filesystem::exists(file, ignored)) return SiteId();
+  TIDELINE_TRY(const std::string text, read_file(file, kSiteIdFileBytesMax));
+  SiteId id{.name = text.substr(0, text.find_last_not_of(" \t\r\n") + 1)};
+  if (text.find(':') != std::string::npos) {
+    TIDELINE_TRY(const YamlNode root, parse_yaml(text, file));
+    TIDELINE_TRY(YamlMap map, root.map());
+    const YamlNode version = map.required("version");
+    TIDELINE_TRY(const std::int64_t number, version.integer());
+    if (number != 1) return version.error(fmt::format("this build reads version 1, found {}", number));
+    TIDELINE_TRY(id.name, map.required("id").text());
+    TIDELINE_TRY(id.is_sparse, map.optional("sparse").boolean_or(false));
+    TIDELINE_CHECK_OK(map.finish());
+  }
+  if (is_name(id.name)) return id;
   return Error{ErrorCode::kInvalidArgument, fmt::format("[events] {}: expected the site's id, which is {}, found '{}'",
-                                                        printable(file, 400), kNameRule, printable(id))};
+                                                        printable(file, 400), kNameRule, printable(id.name))};
 }
 
 }  // namespace tideline::answers

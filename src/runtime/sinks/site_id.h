@@ -1,5 +1,5 @@
 // The id of a site, which keeps its topics and Home Assistant entities apart from those of other sites on the same broker. It is
-// a file beside the fleet file, so that earlier releases still open the folder. It is a stored format. Stateless.
+// a file beside the fleet file, which any fleet may have. It is a stored format. Stateless.
 #pragma once
 
 #include <string>
@@ -10,9 +10,17 @@ namespace tideline::answers {
 
 inline constexpr const char* kSiteIdFile = "site-id.txt";
 
-// The content of a new kSiteIdFile: the folder's name and a random suffix, because many folders are called "home".
-std::string new_site_id_file(const std::string& folder);
-// Empty if the folder has no such file. An empty `folder` is the current one.
-Result<std::string> read_site_id(const std::string& folder);
+struct SiteId {
+  std::string name = {};  // empty: the site has no id
+  // For metered links: states and pictures are only on the site's own topics, pictures are small, and values are rare.
+  bool is_sparse = false;
+};
+
+// The folder's name and a random suffix, because many folders are called "home".
+SiteId new_site_id(const std::string& folder);
+// The content of kSiteIdFile.
+std::string site_id_file(const SiteId& id);
+// The file may also hold a name alone. Without the file, the name is empty. An empty `folder` is the current one.
+Result<SiteId> read_site_id(const std::string& folder);
 
 }  // namespace tideline::answers

@@ -20,6 +20,7 @@ namespace {
 constexpr std::size_t kStateBytesMax = 250;
 // Home Assistant records every state, and a sound model has dozens of results a second.
 constexpr std::chrono::seconds kBetweenValues{1};
+constexpr std::chrono::seconds kBetweenSparseValues{60};
 
 // Of a topic, as Home Assistant has its ids.
 std::string plain_id(const std::string& topic) {
@@ -56,7 +57,7 @@ std::string DiscoveryIds::id_of(const std::string& topic) {
   return ids_[topic] = id;
 }
 
-TaskStates::TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids, std::string site_id)
+TaskStates::TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids, SiteId site_id)
     : sink_(std::move(sink)),
       status_topic_(std::move(status_topic)),
       ids_(std::move(ids)),
@@ -206,7 +207,8 @@ void TaskStates::set_state(const std::string& topic, const Task& task) {
 }
 
 void TaskStates::send_values(const std::string& topic, Task& task, Time now, bool is_urgent) {
-  if (!task.has_new_values || (!is_urgent && task.values_sent && now - *task.values_sent < kBetweenValues)) return;
+  const std::chrono::seconds pause = site_id_.is_sparse ? kBetweenSparseValues : kBetweenValues;
+  if (!task.has_new_values || (!is_urgent && task.values_sent && now - *task.values_sent < pause)) return;
   Counts alerts;
   for (const auto& [name, source] : task.sources) alerts.insert(source.seen.begin(), source.seen.end());
   new_[topic + "/state"] = value_state(task.values, alerts);
@@ -224,7 +226,7 @@ std::string TaskStates::announce(const std::string& topic, const Task& task, con
   if (!config.contains("entity_category")) config["availability"].push_back(Json{{"topic", topic + "/status"}});
   config["availability_mode"] = "all";
   config["device"] = {{"identifiers", Json::array({id})}, {"name", task.name}, {"manufacturer", "Tideline"}};
-  if (!site_id_.empty()) config["device"]["model"] = "Site " + site_id_;
+  if (!site_id_.name.empty()) config["device"]["model"] = "Site " + site_id_.name;
   config["origin"] = {{"name", "Tideline"}};
   std::string config_topic = fmt::format("homeassistant/{}/{}/{}/config", component, id, object_id);
   new_[config_topic] = write_json(config);

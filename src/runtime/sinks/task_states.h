@@ -20,6 +20,7 @@
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/liveness.h"
+#include "runtime/sinks/site_id.h"
 #include "runtime/sinks/zone_states.h"
 
 namespace tideline::answers {
@@ -43,9 +44,9 @@ class TaskStates {
  public:
   using Time = std::chrono::steady_clock::time_point;
   // `status_topic`: where "online" says that the site runs; empty: nowhere. Without `ids` there are no discovery messages.
-  // `site_id` is shown with each device, unless it is empty.
+  // The name of `site_id` is shown with each device.
   TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids = std::make_shared<DiscoveryIds>(),
-             std::string site_id = "");
+             SiteId site_id = {});
 
   // Announces a task before its first event. It is offline until then. Numeric sensors are announced with their first value.
   void expect(const std::string& task, const std::string& source, std::int64_t period_ms, bool is_numeric = false);
@@ -97,7 +98,7 @@ class TaskStates {
   const AnswerSink sink_;
   const std::string status_topic_;
   const std::shared_ptr<DiscoveryIds> ids_;
-  const std::string site_id_;
+  const SiteId site_id_;
   EventFilter filter_;
   std::map<std::string, Task> tasks_;  // by their topic
   std::map<std::string, std::string> new_;

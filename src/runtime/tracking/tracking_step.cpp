@@ -141,7 +141,7 @@ void TrackingStep::add_to_journal(const answers::Event& enter, const Sinks& sink
   for (const answers::AnswerSink& sink : sinks)
     if (answers::wants_visit(sink.filter, *enter.visit)) destinations.push_back(answers::destination_of(sink, store_).key);
   // The watcher follows the visits of named zones also without a sink, and others whatever the sinks' filters.
-  if (!sinks.empty() || enter.visit->zone != kWholeFrameZone) journal_->add(enter, destinations);
+  if (!sinks.empty() || enter.visit->zone != kWholeFrameZone || host_.watches_all) journal_->add(enter, destinations);
 }
 
 TrackingStep::Sinks TrackingStep::sinks_only_in(const Sinks& sinks, const Sinks& others, const answers::Visit& visit) const {

@@ -42,6 +42,7 @@ class TrackingStep {
     std::function<std::uint64_t()> secured;
     // The same events once for each visit, whatever sinks come and go. `has_sinks`: its source has some that want visits.
     std::function<void(const answers::Event&, bool has_sinks)> watch = {};
+    bool watches_all = false;  // also the visits of the whole frame that no sink wants
   };
   // `store`: as for Outlet::open(); open visits are kept in STORE.visits. Empty: they are not kept.
   TrackingStep(Host host, const std::string& store);

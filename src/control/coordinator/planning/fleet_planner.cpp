@@ -91,8 +91,10 @@ PlanningInput FleetPlanner::make_input() {
       asked.tiled = assigned.plan.tiled;
     }
     const bool has_run = assigned.home || assigned.has_settled_variant;
-    const bool may_lower_rate = (has_run || assigned.was_admitted || task.task.max_loss) && can_lower_rate(whole, least);
-    if (may_lower_rate) least.rate_hz /= kRateSteps;
+    const bool takes_any_rate = wanted_.setup().is_site && task.spec.empty() && least.may_cut();
+    const bool may_lower_rate =
+        (has_run || assigned.was_admitted || task.task.max_loss || takes_any_rate) && can_lower_rate(whole, least);
+    if (may_lower_rate) least.rate_hz *= takes_any_rate ? kRateShareMin : 1.0 / kRateSteps;
     // A reason names its task, so only the absence of one holds for all tasks of a kind.
     bool& is_known = is_possible[{kind_of(least), least.min_accuracy}];
     if (auto stop = is_known ? std::nullopt : what_stops(whole, input.fleet, profiles, outage, least)) {
@@ -113,7 +115,8 @@ PlanningInput FleetPlanner::make_input() {
                              .was_down = task.state() == TaskState::kDown && !assigned.place,
                              .tile_nodes = assigned.tile_nodes,
                              .full_rate_hz = task.task.rate_hz,
-                             .may_lower_rate = may_lower_rate});
+                             .may_lower_rate = may_lower_rate,
+                             .takes_any_rate = takes_any_rate});
   }
   return input;
 }

@@ -17,10 +17,11 @@ void BudgetRevisions::follow(const CoordinatorSetup& setup, const std::shared_pt
   load_ = nullptr;
   if (!setup.load_again) return;
   load_ = [load = setup.load_again, file_sha256 = setup.file_sha256, files = setup.files, withheld = setup.withheld_tasks,
-           site](const CancelToken& cancel) -> Result<CoordinatorSetup> {
+           variables = setup.variables, site](const CancelToken& cancel) -> Result<CoordinatorSetup> {
     TIDELINE_TRY(CoordinatorSetup next, load(cancel));
     next.file_sha256 = file_sha256;
     next.files = files;
+    next.variables = variables;
     next.withheld_tasks = withheld;
     // The operator loads a fleet without the addresses of offline nodes.
     next.fleet.cluster = site->cluster;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "control/coordinator/observed/fleet_costs.h"
+#include "core/platform/environment.h"
 #include "planning/fleet/power_budget.h"
 
 namespace tideline::fleet {
@@ -27,12 +28,21 @@ std::uint32_t in_flight_of(const FleetTask& task, std::uint32_t limit) {
   return sum;
 }
 
+bool has_new_secret(const FleetTask& task, const CoordinatorSetup& before, const CoordinatorSetup& after) {
+  const auto names = variables_in(task.frames.text);
+  return task.frames.kind == FrameOrigin::Kind::kAddress && names && std::ranges::any_of(*names, [&](const std::string& name) {
+           const auto was = before.variables.find(name), is = after.variables.find(name);
+           return is != after.variables.end() && (was == before.variables.end() || was->second != is->second);
+         });
+}
+
 }  // namespace
 
 bool can_continue(const WantedFleet& wanted, const FleetProfiles& profiles, const ManagedTask& task, const FleetTask& next,
                   const FleetEdit& edit) {
   const Fleet &before = wanted.fleet(), &after = edit.setup.fleet;
   if (wanted.model_of(task.task) != edit.models[next.model] || before.periodic != after.periodic) return false;
+  if (has_new_secret(next, wanted.setup(), edit.setup)) return false;
   // Sinks decide what nodes send back. Beyond that they concern only the publisher, as priorities concern only the planner.
   if (task.task.answers.empty() != next.answers.empty() || needs_images(task.task) != needs_images(next)) return false;
   // The nodes' workers limit its requests in flight.

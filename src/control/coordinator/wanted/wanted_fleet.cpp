@@ -117,6 +117,7 @@ void WantedFleet::replace_files(CoordinatorSetup next, HeldModels models) {
   setup_.pending_profiles = std::move(next.pending_profiles);
   setup_.owner = std::move(next.owner);
   setup_.files = std::move(next.files);
+  setup_.variables = std::move(next.variables);
   setup_.withheld_tasks = std::move(next.withheld_tasks);
   setup_.budgets = std::move(next.budgets);
   setup_.load_again = std::move(next.load_again);

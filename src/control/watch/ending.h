@@ -1,0 +1,21 @@
+// Ending: tells when the fleet of `watch` has ended with its files. Not thread-safe.
+#pragma once
+
+#include "control/coordinator/fleet_view.h"
+
+namespace tideline::watch {
+
+class Ending {
+ public:
+  // `is_lasting`: a file that cannot be read does not end the other sources.
+  Ending(bool is_lasting, SteadyTime now) : is_lasting_(is_lasting), last_active_(now) {}
+
+  // kDisconnected for a file that has given no frame.
+  Result<bool> has_ended(const fleet::FleetView& view, SteadyTime now);
+
+ private:
+  bool is_lasting_;
+  SteadyTime last_active_;
+};
+
+}  // namespace tideline::watch

@@ -1,0 +1,32 @@
+// Changes of the default sinks in a site's fleet file. Stateless.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "control/watch/fleet_text.h"
+#include "control/watch/site.h"
+
+namespace tideline::watch {
+
+// Adds the site's sinks, whose paths are relative to `folder`. One with the destination, classes, zones and `visits` of an entry
+// sets its keys in that entry instead. The broker of Home Assistant replaces the previous one.
+Status put_sinks(FleetText& text, const std::string& folder, const Site& site, std::vector<std::string>& notes);
+// Removes the entries with the destination of `word`, which is written as for --events or as `fleet status` shows it; all if it
+// is empty. Returns whether there was one.
+Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word);
+// `has_changes`: with the entries that --changes has added for it.
+Result<bool> remove_home_assistant(FleetText& text, bool has_changes);
+
+// What an entry with `home_assistant` publishes beside the states. Without any of it, that is every result.
+struct HomeAssistantEvents {
+  bool changes = false;
+  bool visits = false;  // only with `changes`, which then need an entry of their own
+  bool picture = false;
+  bool operator==(const HomeAssistantEvents&) const = default;
+};
+// Changes only what differs between the two, so the user's other settings stay.
+Status set_home_assistant_events(FleetText& text, const HomeAssistantEvents& before, const HomeAssistantEvents& after);
+bool has_home_assistant(const FleetText& text);
+
+}  // namespace tideline::watch

@@ -1,0 +1,232 @@
+#include "control/watch/site_editor.h"
+
+#include <cstdlib>
+#include <filesystem>
+#include <functional>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "control/watch/fleet_text.h"
+#include "control/watch/site_store.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "planning/task/options.h"
+#include "runtime/sinks/site_id.h"
+
+namespace tideline::watch {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+class SiteEdits : public testing::Test {
+ protected:
+  struct Command {
+    std::string model = {};
+    std::vector<std::string> sources = {};
+    site::Texts options = {};
+    std::vector<std::string> sinks = {};
+    std::string home_assistant = {};
+    bool changes = false;
+    std::vector<std::string> unset = {};
+  };
+
+  void SetUp() override {
+    ASSERT_TRUE(make_folders(path("main")));
+    for (const char* model : {"main/net.onnx", "main/other.onnx", "main/pump.onnx", "f.onnx"})
+      write(model, {0x08, 0x08, 0x3a, 0x00});
+    for (const char* config : {"f.yaml", "f.onnx.yaml"}) write(config, kInput);
+    for (const char* config : {"main/net.yaml", "main/other.yaml"})
+      write(config, kInput + std::string("output: {steps: [{boxes: {format: detections, score: 0.5}}]}\n"));
+    write("main/pump.yaml", "input: {window: {length: 2}, fields: [v]}\n");
+  }
+  std::string path(const std::string& name) const { return folder_.path() + "/" + name; }
+  void write(const std::string& name, const std::string& text) const { ASSERT_TRUE(write_file_atomic(path(name), text)); }
+  std::string read(const std::string& name) const { return read_file(path("home/" + name), 100'000).value(); }
+  fleet::Fleet fleet() const { return fleet::load_fleet(path("home/fleet.yaml"), true).value(); }
+
+  Files snapshot() const {
+    Files files;
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(path("home")))
+      files[entry.path().string()] = entry.is_directory() ? "" : read_file(entry.path().string(), 100'000).value();
+    return files;
+  }
+
+  Result<Site> parse(const Command& command, const std::vector<std::string>& sources, const site::Texts& secrets) const {
+    TIDELINE_TRY(Site site, site_of(sources, command.sinks, command.home_assistant, secrets));
+    store_secrets(site.secrets);
+    if (!command.model.empty()) {
+      site.model = path("main/" + command.model + ".onnx");
+      site.config = path("main/" + command.model + ".yaml");
+      site.model_name = command.model + ".onnx";
+    }
+    site.has_images = command.model != "pump";
+    site.pace = {.rate_hz = 5, .deadline = Millis(1000)};
+    for (const auto& [flag, value] : command.options)
+      TIDELINE_CHECK_OK(set_option(site.task, *find_option(flag, kAtWatch), value));
+    TIDELINE_TRY(site.zones, parse_zone_options(site.task.zones));
+    site.reports_changes = command.changes;
+    site.unset = command.unset;
+    return site;
+  }
+
+  Status change(const std::function<Status(site::FolderEdit&, const StoredSite&)>& body) const {
+    TIDELINE_TRY(const auto edit, site::FolderEdit::begin(path("home")));
+    TIDELINE_TRY(const StoredSite stored, StoredSite::open(path("home")));
+    TIDELINE_CHECK_OK(body(*edit, stored));
+    edit->commit();
+    return {};
+  }
+
+  Status run(const Command& command) const {
+    if (!std::filesystem::exists(path("home"))) {
+      TIDELINE_TRY(const Site site, parse(command, command.sources, {}));
+      TIDELINE_CHECK_OK(create_site(path("home"), site));
+    }
+    return change([&](site::FolderEdit& edit, const StoredSite& stored) -> Status {
+      std::vector<std::string> names;
+      TIDELINE_TRY(const auto sources, stored.name_sources(command.sources, names));
+      TIDELINE_TRY(Site site, parse(command, sources, stored.secrets));
+      site.named_tasks = names;
+      TIDELINE_CHECK_OK(edit_site(edit, stored, site));
+      return {};
+    });
+  }
+
+  // Both return the error.
+  std::string watch(const Command& command) const {
+    const Status done = run(command);
+    return done ? "" : done.error().message;
+  }
+  std::string remove(const std::string& task) const {
+    const Status done = change([&](site::FolderEdit& edit, const StoredSite& stored) -> Status {
+      TIDELINE_TRY(const bool is_removed, remove_task(edit, stored, task));
+      return is_removed ? Status() : Error{ErrorCode::kNotFound, "no entry"};
+    });
+    return done ? "" : done.error().message;
+  }
+
+  static constexpr const char* kInput = "input: {size: [8, 8]}\n";
+  static constexpr const char* kDoor = "door=rtsp://me:first@192.0.2.31/stream";
+  static constexpr const char* kPump = "well=mqtt://192.0.2.40/plant/pump";
+  const TempFolder folder_ = TempFolder::make("tideline-test").value();
+};
+
+TEST_F(SiteEdits, RewritesWholePathsAndRetiresADeletedConfig) {
+  write("main/net.yaml", kInput + std::string("gates: [{filter: ../f.onnx, config: '../f.onnx.yaml', no: 0.1}]"));
+  ASSERT_EQ(watch({"net", {kDoor}}), "");
+  EXPECT_THAT(read("models/net.yaml"),
+              HasSubstr(fingerprint("../f.onnx") + "/f.onnx, config: '" + fingerprint("../f.onnx.yaml") + "/f.onnx.yaml'"));
+  const std::string copy = path("home/models/" + fingerprint("../f.onnx") + "/f.yaml");
+  EXPECT_TRUE(std::filesystem::exists(copy));
+  std::filesystem::remove(path("f.yaml"));
+  ASSERT_EQ(watch({"net", {kDoor}}), "");
+  EXPECT_FALSE(std::filesystem::exists(copy));
+}
+
+TEST_F(SiteEdits, SourcesAddedToTilesStealWorkOrAreRefusedWithoutAChange) {
+  for (const std::string task : {"door", "yard", "gate", "door"})
+    ASSERT_EQ(watch({"net", {task + "=rtsp://192.0.2.31/stream"}, {{"--tiles", "2x2"}}}), "");
+  const Files before = snapshot();
+  for (const char* tiles : {"off", "strips"})
+    EXPECT_THAT(watch({"other", {"shed=rtsp://me:new@192.0.2.33/"}, {{"--tiles", tiles}}}),
+                HasSubstr("give every source a grid"));
+  EXPECT_EQ(snapshot(), before);
+  EXPECT_EQ(fleet().tasks.size(), 3U);
+  const fleet::Fleet stored = fleet();
+  for (const fleet::FleetTask& task : stored.tasks) EXPECT_TRUE(task.stealing) << task.name;
+}
+
+TEST_F(SiteEdits, ARepeatedCommandKeepsTheUsersEdits) {
+  const Command command{"net", {kDoor, "rtsp://192.0.2.32/"}, {}, {"http://192.0.2.41/hook?token=abc"}, "me:pw@192.0.2.40", true};
+  ASSERT_EQ(watch(command), "");
+  FleetText text(read("fleet.yaml") + "# mine\n", "");
+  ASSERT_TRUE(text.set("events", 0, {"classes"}, "[person]"));
+  ASSERT_TRUE(text.set("tasks", 0, {"priority"}, "2"));
+  write("home/fleet.yaml", text.text());
+  const Files before = snapshot();
+  ASSERT_EQ(watch(command), "");
+  EXPECT_EQ(snapshot(), before);
+}
+
+TEST_F(SiteEdits, SourcesModelsAndPasswordsComeAndGo) {
+  ASSERT_EQ(watch({"net", {kDoor}, {{"--keep-on-source", "1"}}}), "");
+  ASSERT_EQ(watch({"", {"rtsp://192.0.2.32/", "rtsp://me:second@192.0.2.31/stream"}}), "");
+  ASSERT_EQ(watch({"pump", {kPump}}), "");
+  ASSERT_EQ(watch({"other", {}, {{"--max-loss", "3%"}}}), "");
+  const fleet::Fleet changed = fleet();
+  ASSERT_EQ(changed.tasks.size(), 3U);
+  EXPECT_EQ(changed.models.size(), 2U);
+  for (const fleet::FleetTask& task : changed.tasks) {
+    const bool is_camera = task.name != "well";
+    EXPECT_EQ(changed.models[task.model].name, is_camera ? "other" : "pump");
+    EXPECT_EQ(task.keeps_raw_input(), is_camera);
+    EXPECT_EQ(task.max_loss.has_value(), is_camera);
+  }
+  EXPECT_THAT(read("secrets.env"), HasSubstr("DOOR_PASSWORD=second\n"));
+
+  ASSERT_EQ(watch({.sources = {"door"}, .options = {{"--zone", "drive=0,0,1,0,1,1"}}, .unset = {"max-loss"}}), "");
+  EXPECT_TRUE(!fleet().tasks[0].max_loss && fleet().tasks[1].max_loss);
+  EXPECT_TRUE(fleet().tasks[0].zones.size() == 1 && fleet().tasks[1].zones.empty());
+  EXPECT_THAT(watch({.unset = {"zone=lawn"}}), HasSubstr("no such --zone"));
+
+  for (const char* task : {"door", "camera1", "well"}) ASSERT_EQ(remove(task), "");
+  EXPECT_THAT(read("secrets.env") + read("fleet.yaml"), Not(HasSubstr("DOOR")));
+  ASSERT_EQ(watch({"net", {"shed=rtsp://192.0.2.33/"}}), "");
+  EXPECT_EQ(fleet().tasks.size(), 1U);
+}
+
+TEST_F(SiteEdits, SinksAreAddedChangedAndRemoved) {
+  ASSERT_EQ(watch({"net", {kDoor}, {}, {"{post: 'http://192.0.2.41/?key=abc', classes: [person]}"}, "192.0.2.40"}), "");
+  ASSERT_EQ(watch({.sinks = {"{post: 'http://192.0.2.41/?key=abc', classes: [person], cooldown: 5min}",
+                             "{post: 'http://192.0.2.41/?key=abc', classes: [car]}"},
+                   .home_assistant = "me:pw@192.0.2.40:1884"}),
+            "");
+  const std::vector<answers::AnswerSink> sinks = fleet().answers.items();
+  ASSERT_EQ(sinks.size(), 3U);
+  EXPECT_EQ(sinks[0].filter.cooldown_ms, 300'000);
+  EXPECT_EQ(sinks[1].target + " " + answers::read_secret(sinks[1].password_file).value(), "192.0.2.40:1884 pw");
+  ASSERT_EQ(watch({.unset = {"events=http://192.0.2.41/?key=abc", "home-assistant"}}), "");
+  EXPECT_TRUE(fleet().answers.empty());
+  EXPECT_THAT(read("secrets.env"), Not(HasSubstr("abc")));
+  EXPECT_FALSE(std::filesystem::exists(sinks[1].password_file));
+}
+
+TEST_F(SiteEdits, ChangesFollowTheSourcesAndTheirPrivacy) {
+  const auto published = [&] {
+    std::string words;
+    const fleet::Fleet stored = fleet();
+    for (const answers::AnswerSink& sink : stored.answers)
+      words += std::string(sink.filter.visits ? "visits " : "") + (sink.picture ? "picture " : "") +
+               (sink.filter.changes ? "changes " : "");
+    return words;
+  };
+  ASSERT_EQ(watch({.model = "pump", .sources = {kPump}, .home_assistant = "192.0.2.40", .changes = true}), "");
+  EXPECT_EQ(published(), "changes ");
+  ASSERT_EQ(watch({"net", {kDoor}}), "");
+  EXPECT_EQ(published(), "visits picture changes ");
+  EXPECT_TRUE(fleet().models.at(1).features.has(Feature::kMotionGate));
+  EXPECT_TRUE(answers::read_site_id(path("home")).value().is_sparse);
+  ASSERT_EQ(watch({.options = {{"--keep-on-source", "1"}}}), "");
+  EXPECT_EQ(published(), "visits changes ");
+  ASSERT_EQ(watch({.unset = {"changes"}}), "");
+  EXPECT_EQ(published(), "");
+  EXPECT_EQ(read("models/net/net.yaml"), read("../main/net.yaml"));
+  EXPECT_FALSE(answers::read_site_id(path("home")).value().is_sparse);
+}
+
+TEST_F(SiteEdits, ARateThatTheFirstReleaseHasLoweredReturns) {
+  const std::string stored = std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-1-whole";
+  std::filesystem::copy(stored, path("home"), std::filesystem::copy_options::recursive);
+  const Files before = snapshot();
+  ASSERT_EQ(watch({}), "");
+  EXPECT_EQ(snapshot(), before);
+  write("home/tideline-site.yaml", "version: 1\nmax_rate: 5\nrate: 2\ndeadline: 1\n");
+  ASSERT_EQ(watch({}), "");
+  EXPECT_EQ(fleet().tasks.at(0).rate_hz, 5);
+  EXPECT_THAT(read("tideline-site.yaml"), HasSubstr("version: 1\n"));
+}
+
+}  // namespace
+}  // namespace tideline::watch
