@@ -316,6 +316,8 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   if (!has_result) return;
   if (const VideoLevels* levels = route == task.routes.end() ? nullptr : levels_of(task.contract, *route))
     task.account.earn(*levels);
+  else if (route != task.routes.end() && route->terms.option.empty())
+    task.account.earn_exact();
   if (now > ended.due && task.may_drop()) {
     if (frame->second.is_guaranteed) note_shortfall(now, task);
     // A task that cannot be on time at all must not take every turn.

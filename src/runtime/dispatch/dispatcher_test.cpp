@@ -78,6 +78,14 @@ TEST_F(Decisions, OnlyAWaitForTheLinkLowersVideoAndOnlyFromSavings) {
   EXPECT_EQ(quantiser_after_a_wait(slow_link), 36);
 }
 
+TEST(LossAccount, OneExactResultPaysInForEachResultOfVideo) {
+  const VideoLevels levels{.lower = {{34, 1}}, .income = 1};
+  LossAccount account;
+  for (int i = 0; i < 2; ++i) account.earn(levels);
+  for (int i = 0; i < 100; ++i) account.earn_exact();
+  for (const int quantiser : {34, 34, 34, 0}) EXPECT_EQ(account.spend(levels, 1), quantiser);
+}
+
 TEST(LossAccount, SavingsAreBounded) {
   const VideoLevels levels{.lower = {{34, 30}, {38, 160}}, .income = 1};
   LossAccount account;

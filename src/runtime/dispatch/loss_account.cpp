@@ -4,9 +4,21 @@
 
 namespace tideline::dispatch {
 
-void LossAccount::earn(const VideoLevels& levels) {
+void LossAccount::add(double amount) {
   // An option with a small income must not take away what another one has saved.
-  balance_ = std::max(balance_, std::min(balance_ + levels.income, kSavedResultsMax * levels.income));
+  balance_ = std::max(balance_, std::min(balance_ + amount, kSavedResultsMax * income_));
+}
+
+void LossAccount::earn(const VideoLevels& levels) {
+  income_ = levels.income;
+  unmatched_ = std::min(unmatched_ + 1, kSavedResultsMax);
+  add(income_);
+}
+
+void LossAccount::earn_exact() {
+  if (unmatched_ < 1) return;
+  unmatched_ -= 1;
+  add(income_ / 2);
 }
 
 std::uint8_t LossAccount::spend(const VideoLevels& levels, std::size_t wanted) {

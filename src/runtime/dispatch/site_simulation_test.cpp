@@ -75,7 +75,8 @@ TEST(SiteSimulation, LoweredVideoSavesFramesAndStaysWithinItsAccount) {
     for (Camera& camera : outcome.cameras) {
       double spent = 0;
       for (const VideoLevels::Level& level : kTwoLevels.lower) spent += level.extra_loss * camera.lowered[level.quantiser];
-      EXPECT_LE(spent, kTwoLevels.income * (camera.on_time + camera.late - camera.local));
+      const int sent = camera.on_time + camera.late - camera.local;
+      EXPECT_LE(spent, kTwoLevels.income * (sent + 0.5 * std::min(sent, camera.local)));
     }
   }
   EXPECT_LT(lowered, 0.95 * plain);
