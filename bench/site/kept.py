@@ -15,10 +15,12 @@ from setting import Json
 from uplink import ClipRun, enter_own_network, program_path
 
 KEPT = ("--keep-on-source", "input")
+# As planned, the gateway keeps up with the first layers and their coding, but not with the model.
+SLOWDOWN = 16
 
 
 def measure(program: Path, server: Path, clip: Clip) -> Json:
-    with ClipRun(program, clip, clip.folder / "kept") as run:
+    with ClipRun(program, clip, clip.folder / "kept", SLOWDOWN) as run:
         run.start_nodes(server)
         run.run(1, *KEPT)
         run.options_file().write_text(json.dumps(json.loads(run.options_file().read_text()) | {"following": []}))

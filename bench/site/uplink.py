@@ -29,26 +29,31 @@ from report import table
 from setting import CAMERA_HZ, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, Json, Options, wait_for
 from tuned_scripts import expert_script, plain_script, stream_mean, with_video
 
-# As planned, the gateway cannot run the model, and the link has too much room for a bottleneck to be fitted.
-CLUSTER = {"version": 2, "source": "gateway",
-           "nodes": [{"name": "gateway", "tier": "edge", "address": f"127.0.0.1:{PORT}", "slowdown": 100},
-                     {"name": "server", "tier": "cloud", "address": f"{SERVER_IP}:{PORT}"}],
-           "links": [{"from": "gateway", "to": "server", "bandwidth": "500kbit/s", "rtt": f"{RTT_S}s"}]}
+# As planned, the gateway cannot run the model.
+SLOWDOWN = 100
 PADDING = 114
 RUN_S_MAX = 1800
+
+
+def cluster_of(slowdown: int) -> Json:
+    """Its link has too much room for a bottleneck to be fitted beside video."""
+    return {"version": 2, "source": "gateway",
+            "nodes": [{"name": "gateway", "tier": "edge", "address": f"127.0.0.1:{PORT}", "slowdown": slowdown},
+                      {"name": "server", "tier": "cloud", "address": f"{SERVER_IP}:{PORT}"}],
+            "links": [{"from": "gateway", "to": "server", "bandwidth": "500kbit/s", "rtt": f"{RTT_S}s"}]}
 
 
 class ClipRun(Processes):
     """`tideline run` on a clip, with two nodes and a link that has room for everything."""
 
-    def __init__(self, program: Path, clip: Clip, folder: Path) -> None:
+    def __init__(self, program: Path, clip: Clip, folder: Path, slowdown: int = SLOWDOWN) -> None:
         super().__init__(folder, Capacity("constant", DOWNLINK_KBIT), time.time())
         folder.mkdir(exist_ok=True)
         self.program, self.clip, self.events = program, clip, list[Json]()
         config = yaml.safe_load(clip.model.with_suffix(".yaml").read_text())
         config["output"]["steps"][0]["boxes"]["score_margin"] = MARGIN
         (self.folder / "model.yaml").write_text(yaml.safe_dump(config))
-        (self.folder / "site.yaml").write_text(yaml.safe_dump(CLUSTER))
+        (self.folder / "site.yaml").write_text(yaml.safe_dump(cluster_of(slowdown)))
 
     def add_event(self, event: Json) -> None:
         self.events.append(event | {"read_at": self.now()})
@@ -132,12 +137,14 @@ def tideline(program: Path, clip: Clip, follows: bool) -> Json:
         run.options_file().write_text(json.dumps(fit | chosen))
         run.start_nodes(program)
         run.run(FRAMES)
-    if [event.get("variant") for event in run.events] != [codec] * FRAMES:
+    # The camera's own JPEG may be smaller than a fitted one.
+    variants = {event.get("variant", "file") for event in run.events}
+    if variants != {codec} and not (codec.startswith("jpeg") and variants == {"file"}):
         sys.exit(f"{clip.folder}: expected {FRAMES} results of {codec}; see log.txt")
     key_frame, results = replay(clip, run.events, codec)
     mean = stream_mean(key_frame + run.carried(0, FITTED - 1), run.carried(FITTED - 1, FRAMES - 1))
     followed = statistics.mean(bool(run.events[number].get("followed")) for number in JUDGED)
-    return {"quality": codec.removeprefix("h264:"), "bytes": mean, "followed": followed} | clip.scores(results)
+    return {"quality": variants.pop().removeprefix("h264:"), "bytes": mean, "followed": followed} | clip.scores(results)
 
 
 SIDES: dict[str, tuple[str, Callable[[Path, Clip], Json]]] = {
