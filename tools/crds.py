@@ -117,6 +117,7 @@ def fleet_spec() -> Schema:
         **without(fleet, "version", "cluster", "models", "tasks", "model", "events", "answers"),
         # The API server would drop an undeclared key, and the fleet would run without its budget.
         "power_budget": {**fleet["power_budget"], "description": "Not supported: the operator refuses it."},
+        "history": {**fleet["history"], "description": "Not supported: the operator refuses it."},
     }, "models")
     return with_sinks(spec, fleet["events"])
 

@@ -418,6 +418,21 @@ TEST(StoredFleet, State) {
   EXPECT_EQ(state.tasks[2].spec, R"({"deadline":"1500ms","model":"digits","name":"gate","rate":"3/s","source":"cam"})");
 }
 
+TEST(StoredFleet, VerdictsAndArrivalsOfAnOnlinePolicy) {
+  const auto folder = TempFolder::make("stored-test");
+  ASSERT_TRUE(folder);
+  std::filesystem::copy(stored("fleet-state-1-online.state"), folder->path() + "/fleet.state");
+  const auto store = fleet::FleetStore::open(folder->path() + "/fleet.state");
+  ASSERT_TRUE(store) << store.error().message;
+  const fleet::StoredFleet state = good((*store)->load());
+  ASSERT_EQ(state.tasks.size(), 3U);
+  EXPECT_EQ(state.tasks[0].verdict, (fleet::PolicyVerdict{.arrival = 1}));
+  EXPECT_EQ(state.tasks[1].verdict.refusal, "policy 'li2018-theta' refuses it, although it fits");
+  EXPECT_EQ(state.tasks[2].verdict, (fleet::PolicyVerdict{.arrival = 3}));
+  EXPECT_EQ(good(schedule::parse_instance(state.arrivals, "arrivals")).task_names,
+            (std::vector<std::string>{"door", "yard", "gate", "road"}));
+}
+
 TEST(StoredFleet, SinksCamerasAndDevices) {
   using Sink = answers::AnswerSink::Kind;
   const fleet::Fleet fleet = good(fleet::load_fleet(stored("site-9ef209c/fleet.yaml")));

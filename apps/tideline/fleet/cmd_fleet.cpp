@@ -18,6 +18,7 @@
 #include "options/model_options.h"
 #include "options/site_options.h"
 #include "options/trust_option.h"
+#include "planning/fleet/online_arrivals.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/schedule/online/run.h"
 #include "planning/schedule/policy.h"
@@ -28,6 +29,7 @@ namespace {
 struct FleetArguments {
   std::string file;
   std::string out;
+  bool has_mean_loads = false;
   FleetPlanArguments plan;
   site::InviteRequest invitation;
 };
@@ -94,7 +96,10 @@ Status invite_machine(const Context& context, const FleetArguments& arguments) {
 Status write_fleet_instance(Context& context, const FleetArguments& arguments) {
   fleet::Fleet fleet;
   TIDELINE_TRY(const fleet::FleetProfiles profiles, load_with_profiles(context, arguments, fleet));
-  TIDELINE_TRY(const fleet::SiteInstance site, fleet::site_instance(fleet, profiles));
+  TIDELINE_TRY(fleet::SiteInstance site, fleet::site_instance(fleet, profiles));
+  if (arguments.has_mean_loads) {
+    TIDELINE_TRY(site.instance, fleet::online_instance(fleet, profiles));
+  }
   const std::string text = schedule::write_instance(site.instance);
   if (arguments.out.empty()) {
     fmt::print("{}", text);
@@ -148,6 +153,8 @@ void add_fleet_command(CLI::App& app, Context& context) {
   on_run(*plan_command, context, [arguments, &context] { return plan(context, *arguments); });
   CLI::App* instance_command = add("instance", "Export the fleet as an instance file for `tideline schedule`");
   instance_command->add_option("--out", arguments->out, "Output file")->type_name("FILE");
+  instance_command->add_flag("--mean-loads", arguments->has_mean_loads,
+                             "Export the costs that the fleet's online policy sees, for example as its `history`");
   instance_command->footer(
       "Example:\n  tideline fleet instance fleet.yaml --out city.json\n  tideline schedule city.json --model queueing --arrivals "
       "periodic --cloud-gflops 1000");

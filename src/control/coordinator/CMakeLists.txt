@@ -5,7 +5,8 @@ tideline_library(coordinator
           wanted/wanted_fleet.cpp
           observed/data_budget.cpp observed/link_meter.cpp observed/month_file.cpp
           observed/fleet_costs.cpp observed/rate_monitor.cpp observed/site_facts.cpp observed/site_health.cpp observed/site_speed.cpp
-          planning/fleet_planner.cpp planning/plan_log.cpp planning/plan_review.cpp planning/task_places.cpp
+          planning/fleet_planner.cpp planning/online_admission.cpp planning/plan_log.cpp planning/plan_review.cpp
+          planning/task_places.cpp
           tasks/task_deployer.cpp tasks/task_io.cpp tasks/task_lifecycle.cpp tasks/task_uploads.cpp
           status/make_view.cpp status/state_keeper.cpp status/status_board.cpp
           camera_gates.cpp control.cpp fallback_plan.cpp fleet_controller.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
@@ -24,4 +25,5 @@ tideline_test(recovery_test
 tideline_test(coordinator_parts_test
   SOURCES observed/link_meter_test.cpp observed/observed_test.cpp planning/fleet_planner_test.cpp status/status_test.cpp
           tasks/task_deployer_test.cpp tasks/task_lifecycle_test.cpp wanted/budget_revisions_test.cpp wanted/requests_test.cpp
+          planning/online_admission_test.cpp
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

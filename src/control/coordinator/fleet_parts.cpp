@@ -18,6 +18,7 @@ void discard_placements(StoredFleet& stored) {
     task.blocks.reset();
     task.routes.clear();
     task.tile_nodes.clear();
+    task.verdict = {};
   }
 }
 
@@ -30,6 +31,7 @@ Status restore_task(FleetParts& parts, const ListedTask& listed) {
       task->io.tally->forget_latencies();
     task->assigned.home = stored_placement(parts.wanted.fleet(), parts.costs.profiles(), listed.task, *stored);
     task->assigned.tile_nodes = stored->tile_nodes;
+    task->assigned.verdict = stored->verdict;
     task->is_removed = listed.is_removed;
   }
   // The input is opened now, so that a wrong address fails the start and not only its task. The deployment retries a busy port.
@@ -75,10 +77,11 @@ FleetParts::FleetParts(CoordinatorSetup setup, Transport& node_transport, Budget
       health(wanted, costs, transport),
       data_budget(wanted, health, transport, news),
       speed(wanted, costs, health, data_budget, transport),
+      online(wanted, costs),
       io(wanted, costs, health, transport),
-      state(wanted, costs, io),
+      state(wanted, costs, online, io),
       deployer(wanted, health, speed, io, budgets.keeper(), transport, wakeup),
-      planner(wanted, costs, health, speed, deployer, news) {}
+      planner(wanted, costs, health, speed, online, deployer, news) {}
 
 Status FleetParts::open(Director& director, const Control& control) {
   const CoordinatorSetup& setup = wanted.setup();
@@ -89,6 +92,7 @@ Status FleetParts::open(Director& director, const Control& control) {
   // After an edit of the fleet, its cluster or a model, the plan is that of `fleet plan`.
   if (stored.plan_inputs_sha256 != wanted.plan_inputs()) discard_placements(stored);
   costs.start(setup.profiles);
+  online.open(stored.arrivals);
   TIDELINE_CHECK_OK(io.open(stored, [this] { return status.view()->accounts(); }));
   for (const auto& model : wanted.models())
     if (!model->inputs.left_out.empty()) news.add(model->inputs.left_out);

@@ -38,6 +38,7 @@ struct FleetParts {
   SiteHealth health;
   DataBudget data_budget;
   SiteSpeed speed;
+  OnlineAdmission online;
 
   TaskIo io;
   StateKeeper state;

@@ -10,6 +10,7 @@
 
 #include "control/coordinator/fleet_view.h"
 #include "control/coordinator/shortfall_timer.h"
+#include "control/coordinator/store.h"
 #include "control/coordinator/task_runner.h"
 #include "control/coordinator/task_traffic.h"
 #include "control/coordinator/tasks/task_lifecycle.h"
@@ -37,6 +38,7 @@ struct TaskAssignment {
   bool has_settled_variant = false;     // It has no home, because it last ran a variant while all of its nodes worked.
   bool was_admitted = false;            // A task that has been admitted once gets a lower rate rather than none.
   bool lacks_capacity = false;          // as in TaskView
+  PolicyVerdict verdict;                // OnlineAdmission sets it, together with the first `home`.
 };
 
 // One attempt to install a place, which runs on a thread of the deployer.

@@ -175,6 +175,7 @@ void SiteChanges::add_site(const Fleet& before, const Fleet& after) {
   compare(Kind::kNodes, nodes_by_name(before.cluster), nodes_by_name(after.cluster));
   compare(Kind::kLinks, links_by_name(before.cluster), links_by_name(after.cluster));
   if (before.policy != after.policy) add(Kind::kSettings, Fate::kChanged, "policy");
+  if (before.history != after.history) add(Kind::kSettings, Fate::kChanged, "history");
   if (before.profile_margin != after.profile_margin) add(Kind::kSettings, Fate::kChanged, "profile_margin");
   if (before.power_budget_w != after.power_budget_w) add(Kind::kSettings, Fate::kChanged, "power_budget");
   if (before.periodic != after.periodic) add(Kind::kSettings, Fate::kChanged, "arrivals");

@@ -45,6 +45,8 @@ constexpr const char* kLaterTables =
     "CREATE TABLE IF NOT EXISTS tile_nodes (task TEXT, node TEXT, PRIMARY KEY (task, node)) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS task_routes (task TEXT, place INTEGER, source INTEGER NOT NULL, gateway TEXT NOT NULL,"
     " server TEXT NOT NULL, blocks INTEGER NOT NULL, PRIMARY KEY (task, place)) WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS verdicts (task TEXT PRIMARY KEY, arrival INTEGER NOT NULL, refusal TEXT NOT NULL) WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS arrivals (id INTEGER PRIMARY KEY CHECK (id = 1), instance TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS sinks (name TEXT PRIMARY KEY, delivered INTEGER NOT NULL, lost INTEGER NOT NULL,"
     " last_error TEXT NOT NULL) WITHOUT ROWID;";
 
@@ -134,6 +136,12 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
     fleet.sinks[row.getColumn(0).getString()] = {
         .delivered = count_in(row.getColumn(1)), .lost = count_in(row.getColumn(2)), .last_error = row.getColumn(3).getString()};
   });
+  read("arrivals", "SELECT instance FROM arrivals",
+       [&](SQLite::Statement& row) { fleet.arrivals = row.getColumn(0).getString(); });
+  std::map<std::string, PolicyVerdict> verdicts;
+  read("verdicts", "SELECT task, arrival, refusal FROM verdicts", [&](SQLite::Statement& row) {
+    verdicts[row.getColumn(0).getString()] = {.arrival = count_in(row.getColumn(1)), .refusal = row.getColumn(2).getString()};
+  });
   std::map<std::string, std::string> models;
   read("task_models", "SELECT name, sha256 FROM task_models",
        [&](SQLite::Statement& row) { models[row.getColumn(0).getString()] = row.getColumn(1).getString(); });
@@ -168,6 +176,7 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
          task.model_sha256 = models[task.name];
          task.tile_nodes = tile_nodes[task.name];
          task.routes = routes[task.name];
+         task.verdict = verdicts[task.name];
          fleet.tasks.push_back(std::move(task));
        });
   return first;
@@ -199,6 +208,13 @@ void write_routes(SQLite::Database& db, const std::string& task, const std::vect
             routes[n].gateway, routes[n].server, as_column(routes[n].blocks));
 }
 
+void write_verdict(SQLite::Database& db, const std::string& task, const PolicyVerdict& verdict) {
+  if (verdict.arrival == 0)
+    execute(db, "DELETE FROM verdicts WHERE task = ?", task);
+  else
+    execute(db, "INSERT OR REPLACE INTO verdicts VALUES (?, ?, ?)", task, as_column(verdict.arrival), verdict.refusal);
+}
+
 // Rows are updated in place: replacing them would write their index pages too.
 void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, const std::vector<StoredTask>& written) {
   std::map<std::string_view, std::size_t> before;
@@ -222,6 +238,7 @@ void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, con
     if (old == nullptr || old->model_sha256 != task.model_sha256)
       execute(db, "INSERT OR REPLACE INTO task_models VALUES (?, ?)", task.name, task.model_sha256);
     if (old == nullptr || old->routes != task.routes) write_routes(db, task.name, task.routes);
+    if (old == nullptr || old->verdict != task.verdict) write_verdict(db, task.name, task.verdict);
     if (old != nullptr && old->tile_nodes == task.tile_nodes) continue;
     execute(db, "DELETE FROM tile_nodes WHERE task = ?", task.name);
     for (const std::string& node : task.tile_nodes)
@@ -232,6 +249,7 @@ void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, con
     execute(db, "DELETE FROM task_models WHERE name = ?", written[n].name);
     execute(db, "DELETE FROM tile_nodes WHERE task = ?", written[n].name);
     write_routes(db, written[n].name, {});
+    write_verdict(db, written[n].name, {});
   }
 }
 
@@ -261,6 +279,7 @@ void write_state(SQLite::Database& db, const StoredFleet& fleet, const StoredFle
   if (fleet.owner != written.owner) execute(db, "INSERT OR REPLACE INTO owner VALUES (1, ?)", fleet.owner);
   if (fleet.plan_inputs_sha256 != written.plan_inputs_sha256)
     execute(db, "INSERT OR REPLACE INTO plan VALUES (1, ?)", fleet.plan_inputs_sha256);
+  if (fleet.arrivals != written.arrivals) execute(db, "INSERT OR REPLACE INTO arrivals VALUES (1, ?)", fleet.arrivals);
   write_streams(db, fleet, written);
   for (const auto& [name, amount] : fleet.used)
     execute(db, "INSERT INTO used VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET amount = ?2", name, amount);

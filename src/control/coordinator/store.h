@@ -42,6 +42,13 @@ struct StoredRoute {
   bool operator==(const StoredRoute&) const = default;
 };
 
+// What an online policy has decided about a task (planning/online_admission.h).
+struct PolicyVerdict {
+  std::uint64_t arrival = 0;  // It rises with the order of arrival, and is 0 if no policy has decided.
+  std::string refusal = {};   // why the task was refused or evicted; empty if it may run
+  bool operator==(const PolicyVerdict&) const = default;
+};
+
 struct StoredTask {
   std::string name;
   std::string spec;                     // as submitted; empty: it stands in the fleet's file
@@ -51,6 +58,7 @@ struct StoredTask {
   std::string model_sha256 = {};             // model_key() of the model that the latencies were measured with; empty: unknown
   std::vector<std::string> tile_nodes = {};  // that computed its tiles when it last ran
   std::vector<StoredRoute> routes = {};      // where it last ran otherwise. `blocks` wins: earlier releases write only that
+  PolicyVerdict verdict = {};
   bool operator==(const StoredTask&) const = default;
 };
 
@@ -85,6 +93,7 @@ struct StoredFleet {
   std::map<std::string, SinkCounters> sinks = {};          // by SinkStatus::id
   std::map<std::string, std::string> result_formats = {};  // write_result_format(), by its SHA-256
   std::map<std::string, std::uint64_t> lost = {};  // results of nodes' cameras, by task; "": of tasks that no longer exist
+  std::string arrivals = {};                       // the history of the fleet's own arrivals, as an instance file; empty: none
   bool operator==(const StoredFleet&) const = default;
 };
 

@@ -2,6 +2,7 @@
 
 #include "control/coordinator/fleet_parts.h"
 #include "net/client/uploads.h"
+#include "planning/fleet/online_arrivals.h"
 
 namespace tideline::fleet {
 namespace {
@@ -21,7 +22,8 @@ bool update_costs(FleetParts& parts) {
 }  // namespace
 
 Status Supervisor::check_setup(const CoordinatorSetup& setup) const {
-  if (setup.plan.model == FleetModelKind::kQueueing && setup.plan.policy != kAllEdge && setup.plan.policy != kAllCloud) return {};
+  if (setup.plan.model == FleetModelKind::kQueueing && setup.plan.policy != kAllEdge && setup.plan.policy != kAllCloud)
+    return check_online_policy(setup.plan.policy, setup.fleet.cluster, setup.fleet.tasks);
   return Error{ErrorCode::kInvalidArgument,
                "[fleet] `fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
                "comparisons only"};

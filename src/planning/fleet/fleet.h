@@ -38,6 +38,10 @@
 #include "planning/plan/plan.h"
 #include "planning/task/features.h"
 
+namespace tideline::schedule {
+struct Instance;
+}  // namespace tideline::schedule
+
 namespace tideline::fleet {
 
 struct PrivateParts;  // private_admission.h
@@ -185,6 +189,9 @@ std::string_view to_string(FleetModelKind kind);
 // By default, admission takes engines to be so many times as slow as their profiles.
 inline constexpr double kProfileMargin = 1.05;
 
+// The value of `history` that names no file.
+inline constexpr std::string_view kOwnArrivals = "arrivals";
+
 struct Fleet {
   std::string folder;  // of the fleet file; empty: the current one
   std::string cluster_file;
@@ -201,6 +208,8 @@ struct Fleet {
   bool is_local = false;  // it names no cluster: its node is this machine, and `cluster_file` the fleet file
   // Limits on mean watts (power_budget.h), by the name of the node as in WorkStealing.
   std::map<std::string, double, std::less<>> power_budget_w = {};
+  std::string history = {};  // from which an online policy learns: a file, kOwnArrivals, or empty for the policy's default
+  std::shared_ptr<const schedule::Instance> past_tasks = nullptr;  // of that file; set by load_fleet()
   bool operator==(const Fleet&) const = default;
 };
 

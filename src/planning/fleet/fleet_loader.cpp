@@ -20,6 +20,7 @@
 #include "models/load/inputs.h"
 #include "models/model/model_config.h"
 #include "models/model/trackable.h"
+#include "planning/fleet/arrival_history.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
@@ -90,6 +91,11 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
   const auto beside = [&](const std::string& file) { return beside_fleet(path, file); };
   fleet.folder = std::filesystem::path(path).parent_path().string();
   fleet.cluster_file = fleet.is_local ? path : beside(fleet.cluster_file);
+  if (!fleet.history.empty() && fleet.history != kOwnArrivals) {
+    auto past = load_history(beside(fleet.history), fleet.cluster);
+    if (!past) return with_context(past.error(), path + ": history");
+    fleet.past_tasks = std::make_shared<const schedule::Instance>(std::move(*past));
+  }
   for (FleetModel& model : fleet.models) {
     if (!hub::is_reference(model.file)) model.file = beside(model.file);
     for (std::string* file : {&model.config, &model.input, &model.profile}) *file = beside(*file);

@@ -19,6 +19,7 @@
 #include "models/hub/reference.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/cluster/this_machine.h"
+#include "planning/fleet/arrival_history.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/fleet/power_budget.h"
@@ -629,6 +630,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   const YamlNode models = map.required("models");
   const YamlNode tasks = map.required("tasks");
   const YamlNode policy = map.optional("policy");
+  const YamlNode history = map.optional("history");
   const YamlNode kind = map.optional("model");
   const YamlNode arrivals = map.optional("arrivals");
   const YamlNode margin = map.optional("profile_margin");
@@ -650,6 +652,10 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
     TIDELINE_TRY(const std::size_t index, one_of(kind, kKindNames));
     fleet.model = static_cast<FleetModelKind>(index);
   }
+  TIDELINE_TRY(fleet.history, history.text_or(""));
+  if (history.present() && fleet.history.empty()) return history.error("expected `arrivals` or the name of an instance file");
+  if (history.present() && !uses_history(fleet.policy))
+    return history.error(fmt::format("policy '{}' does not learn from a history: remove it", fleet.policy));
   if (arrivals.present()) {
     constexpr std::array<std::string_view, 2> kArrivals{"periodic", "poisson"};
     TIDELINE_TRY(const std::size_t index, one_of(arrivals, kArrivals));

@@ -53,76 +53,6 @@ std::size_t without_room(const Fleet& fleet, const Demands& demands, bool of_clo
   return out;
 }
 
-// With the cuts on the default paths.
-struct MeanSite {
-  schedule::Instance instance;                   // servers as the site's
-  std::vector<std::size_t> tasks;                // of the fleet: those that have such a cut
-  std::vector<std::vector<std::uint32_t>> cuts;  // [model][layers - 1]: of Demands::cuts()
-};
-
-MeanSite mean_site(const Fleet& fleet, const Demands& demands, const SiteInstance& site) {
-  MeanSite mean;
-  mean.instance.bandwidth_share = site.instance.bandwidth_share;
-  mean.instance.servers = site.instance.servers;
-  for (std::size_t i = 0; i < site.gateways.size(); ++i)
-    mean.instance.servers[i].capacity_gflop_s *= demands.capacity(static_cast<std::uint32_t>(site.gateways[i]));
-  std::vector<std::uint32_t> model_of(demands.kinds(), kNoModel);
-  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
-    const std::vector<Cut>& cuts = demands.cuts(j);
-    if (std::ranges::none_of(cuts, [&](const Cut& cut) { return demands.is_default(j, cut); })) continue;
-    schedule::Task task = site.instance.tasks[j];
-    const auto touches = site.instance.touches_of(task);
-    const double input_mb = touches.front().data_mb_s / fleet.tasks[j].rate_hz;
-    std::uint32_t& model = model_of[demands.kind(j)];
-    if (model == kNoModel) {
-      model = static_cast<std::uint32_t>(mean.instance.models.size());
-      struct CutLayer {
-        schedule::Layer layer;
-        std::uint32_t cut;
-      };
-      std::vector<CutLayer> ways;
-      for (std::uint32_t c = 0; c < cuts.size(); ++c) {
-        if (!demands.is_default(j, cuts[c])) continue;
-        // A task has one number for all its gateways: the least of them promises no task too few.
-        double compute_ms = std::numeric_limits<double>::infinity(), sent_mb = compute_ms;
-        for (const StreamDemand& stream : cuts[c].streams) {
-          double own_ms = 0, own_mb = 0;
-          for (const Visit& visit : stream.visits) {
-            if (demands.is_engine(visit.place)) {
-              if (fleet.cluster.nodes[visit.place].tier == Tier::kEdge) own_ms += kMsPerSecond * visit.busy_s;
-              continue;
-            }
-            const Link& link = fleet.cluster.links[demands.link_of(visit.place)];
-            if (visit.place == demands.up(demands.link_of(visit.place)) &&
-                fleet.cluster.nodes[static_cast<std::size_t>(link.from)].tier == Tier::kEdge)
-              own_mb += visit.busy_s * link.bytes_per_s / 1e6;
-          }
-          compute_ms = std::min(compute_ms, own_ms);
-          sent_mb = std::min(sent_mb, own_mb);
-        }
-        ways.push_back({{.ratio = sent_mb / input_mb, .gflop_per_mb = compute_ms / input_mb}, c});
-      }
-      std::stable_sort(ways.begin(), ways.end(), [](const CutLayer& a, const CutLayer& b) {
-        return std::tie(a.layer.gflop_per_mb, a.layer.ratio) < std::tie(b.layer.gflop_per_mb, b.layer.ratio);
-      });
-      schedule::TaskModel& layers = mean.instance.models.emplace_back();
-      std::vector<std::uint32_t>& chosen = mean.cuts.emplace_back();
-      for (const CutLayer& way : ways) {
-        if (!layers.layers.empty() && way.layer.ratio >= layers.layers.back().ratio) continue;
-        layers.layers.push_back(way.layer);
-        chosen.push_back(way.cut);
-      }
-    }
-    task.model = model;
-    task.latency_s = 1;  // what is sent in a second takes a second of its part of the link
-    task.first_touch = mean.instance.touches.size();
-    mean.instance.touches.insert(mean.instance.touches.end(), touches.begin(), touches.end());
-    mean.instance.tasks.push_back(task);
-    mean.tasks.push_back(j);
-  }
-  return mean;
-}
-
 // The bound of any site. For prices p >= 0 of the places, no plan has more tasks than
 //   sum of p + sum over tasks of max(0, 1 - the price of its cheapest cut),
 // which is minimised by subgradient steps of Polyak's length.
@@ -205,6 +135,69 @@ bool has_only_default_cuts(const Fleet& fleet, const Demands& demands) {
 }
 
 }  // namespace
+
+MeanSite mean_site(const Fleet& fleet, const Demands& demands, const SiteInstance& site) {
+  MeanSite mean;
+  mean.instance.bandwidth_share = site.instance.bandwidth_share;
+  mean.instance.servers = site.instance.servers;
+  for (std::size_t i = 0; i < site.gateways.size(); ++i)
+    mean.instance.servers[i].capacity_gflop_s *= demands.capacity(static_cast<std::uint32_t>(site.gateways[i]));
+  std::vector<std::uint32_t> model_of(demands.kinds(), kNoModel);
+  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
+    const std::vector<Cut>& cuts = demands.cuts(j);
+    if (std::ranges::none_of(cuts, [&](const Cut& cut) { return demands.is_default(j, cut); })) continue;
+    schedule::Task task = site.instance.tasks[j];
+    const auto touches = site.instance.touches_of(task);
+    const double input_mb = touches.front().data_mb_s / fleet.tasks[j].rate_hz;
+    std::uint32_t& model = model_of[demands.kind(j)];
+    if (model == kNoModel) {
+      model = static_cast<std::uint32_t>(mean.instance.models.size());
+      struct CutLayer {
+        schedule::Layer layer;
+        std::uint32_t cut;
+      };
+      std::vector<CutLayer> ways;
+      for (std::uint32_t c = 0; c < cuts.size(); ++c) {
+        if (!demands.is_default(j, cuts[c])) continue;
+        // A task has one number for all its gateways: the least of them promises no task too few.
+        double compute_ms = std::numeric_limits<double>::infinity(), sent_mb = compute_ms;
+        for (const StreamDemand& stream : cuts[c].streams) {
+          double own_ms = 0, own_mb = 0;
+          for (const Visit& visit : stream.visits) {
+            if (demands.is_engine(visit.place)) {
+              if (fleet.cluster.nodes[visit.place].tier == Tier::kEdge) own_ms += kMsPerSecond * visit.busy_s;
+              continue;
+            }
+            const Link& link = fleet.cluster.links[demands.link_of(visit.place)];
+            if (visit.place == demands.up(demands.link_of(visit.place)) &&
+                fleet.cluster.nodes[static_cast<std::size_t>(link.from)].tier == Tier::kEdge)
+              own_mb += visit.busy_s * link.bytes_per_s / 1e6;
+          }
+          compute_ms = std::min(compute_ms, own_ms);
+          sent_mb = std::min(sent_mb, own_mb);
+        }
+        ways.push_back({{.ratio = sent_mb / input_mb, .gflop_per_mb = compute_ms / input_mb}, c});
+      }
+      std::stable_sort(ways.begin(), ways.end(), [](const CutLayer& a, const CutLayer& b) {
+        return std::tie(a.layer.gflop_per_mb, a.layer.ratio) < std::tie(b.layer.gflop_per_mb, b.layer.ratio);
+      });
+      schedule::TaskModel& layers = mean.instance.models.emplace_back();
+      std::vector<std::uint32_t>& chosen = mean.cuts.emplace_back();
+      for (const CutLayer& way : ways) {
+        if (!layers.layers.empty() && way.layer.ratio >= layers.layers.back().ratio) continue;
+        layers.layers.push_back(way.layer);
+        chosen.push_back(way.cut);
+      }
+    }
+    task.model = model;
+    task.latency_s = 1;  // what is sent in a second takes a second of its part of the link
+    task.first_touch = mean.instance.touches.size();
+    mean.instance.touches.insert(mean.instance.touches.end(), touches.begin(), touches.end());
+    mean.instance.tasks.push_back(task);
+    mean.tasks.push_back(j);
+  }
+  return mean;
+}
 
 Status add_bound(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, const FleetPlanOptions& options,
                  FleetPlan& plan) {

@@ -1,6 +1,7 @@
 #include "planning/fleet/plan_fleet.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <numeric>
 #include <set>
@@ -12,7 +13,9 @@
 #include "planning/fleet/admission_search.h"
 #include "planning/fleet/advice_trials.h"
 #include "planning/fleet/alone.h"
+#include "planning/fleet/arrival_history.h"
 #include "planning/fleet/mean_site.h"
+#include "planning/fleet/online_arrivals.h"
 #include "planning/fleet/plan_report.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/refusal.h"
@@ -23,6 +26,9 @@
 
 namespace tideline::fleet {
 namespace {
+
+// The tasks that an online policy has refused or evicted, with the reason, which is empty for a lack of capacity.
+using TurnedAway = std::map<std::size_t, std::string>;
 
 // Plans of the queueing model.
 class Planning {
@@ -37,6 +43,8 @@ class Planning {
       search.admit_all();
       search.lower_latencies();
       trials.emplace(fleet_, profiles_, test_, options_.cancel);
+    } else if (is_online(options_.policy)) {
+      TIDELINE_CHECK_OK(admit_as_arrivals(search));
     } else {
       // The tasks that the policy takes, with its cuts or others, as far as they are in time.
       TIDELINE_TRY(const std::vector<PolicyChoice> choices, policy_choices(fleet_, profiles_, demands_, options_));
@@ -61,7 +69,25 @@ class Planning {
     return std::optional(std::move(plan));
   }
 
+  const TurnedAway& turned_away() const { return turned_away_; }
+
  private:
+  Status admit_as_arrivals(AdmissionSearch& search) {
+    const Placement none(fleet_.tasks.size());
+    FleetPlanOptions unexplained = options_;
+    unexplained.explains_refusals = false;
+    TIDELINE_TRY(const Arrivals decided, decide_arrivals(fleet_, profiles_, none, {}, unexplained));
+    for (const Arrival& arrival : decided.arrivals) {
+      const std::size_t j = arrival.task;
+      if (!decided.placement[j])
+        turned_away_[j] = decided.reasons.at(j);
+      else if (const auto cut = demands_.with_routes(j, *decided.placement[j]))
+        test_.add(j, *cut);
+    }
+    for (const std::size_t j : decided.undecided) search.admit(j);
+    return {};
+  }
+
   Result<FleetPlan> report(AdviceTrials* trials) {
     Refusals refusals(fleet_, profiles_, demands_, test_, trials);
     std::vector<TaskVerdict> verdicts(fleet_.tasks.size());
@@ -91,10 +117,12 @@ class Planning {
   const FleetPlanOptions& options_;
   Demands demands_;
   Schedulability test_;
+  TurnedAway turned_away_;
 };
 
 // By falling priority. Returns whether the placement has changed.
-bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanOptions options, Placement& placement) {
+bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanOptions options, const TurnedAway& turned_away,
+                         Placement& placement) {
   // As a coordinator's defaults. Evictions let a variant take the place that a less important task got in the meantime.
   constexpr ReadmitLimits kLimits{.moves = 4, .evictions = limits::kFleetMovesMax, .may_tile = false};
   if (std::ranges::none_of(fleet.tasks, [](const FleetTask& task) { return task.min_accuracy.has_value(); })) return false;
@@ -107,6 +135,7 @@ bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanO
   for (const std::size_t j : order) {
     const FleetTask& task = fleet.tasks[j];
     auto key = std::tuple(kind_of(task), task.priority, task.min_accuracy);
+    if (turned_away.contains(j)) continue;
     if (placement[j] || !task.may_cut() || refused.contains(key) || options.cancel.cancelled()) continue;
     if (auto in = readmit_with_variants(fleet, profiles, placement, j, kLimits, options); in && in->admitted) {
       placement = std::move(in->placement);
@@ -121,9 +150,10 @@ bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanO
 
 // The plan of the cuts, and variants or tiles for the tasks that it refuses.
 Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& profiles, const FleetPlanOptions& options,
-                                          FleetPlan cuts) {
+                                          const TurnedAway& turned_away, FleetPlan cuts) {
+  for (const auto& [j, why] : turned_away) fleet.tasks[j].allows_tiles = false;
   Placement placement = placement_of(cuts);
-  const bool has_variants = admit_with_variants(fleet, profiles, options, placement);
+  const bool has_variants = admit_with_variants(fleet, profiles, options, turned_away, placement);
   if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
   tile_others(fleet, profiles, placement);
   if (!has_variants && !has_tiled_tasks(fleet)) return cuts;
@@ -186,9 +216,15 @@ Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, 
   const SitePolicies policies(fleet, options);
   if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere()) {
     TIDELINE_CHECK_OK(check_alone(fleet, profiles));
-    TIDELINE_TRY(FleetPlan cuts, Planning(fleet, profiles, options).plan());
-    return with_variants_and_tiles(fleet, profiles, options, std::move(cuts));
+    Planning planning(fleet, profiles, options);
+    TIDELINE_TRY(FleetPlan cuts, planning.plan());
+    TIDELINE_TRY(FleetPlan plan, with_variants_and_tiles(fleet, profiles, options, planning.turned_away(), std::move(cuts)));
+    for (const auto& [j, why] : planning.turned_away())
+      if (!why.empty()) plan.tasks[j].why = why;
+    return plan;
   }
+  if (uses_history(options.policy) && !fleet.history.empty())
+    return Error{ErrorCode::kInvalidArgument, "[fleet] `history` requires `model: queueing`"};
   TIDELINE_TRY(const SiteInstance site, site_without_tiles(fleet, profiles));
   TIDELINE_TRY(const SiteSchedule schedule, policies.decide(site, Demands(fleet, profiles)));
   return plan_report(fleet, profiles, options, site, schedule);

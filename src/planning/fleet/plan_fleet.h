@@ -2,6 +2,7 @@
 //
 // In the queueing model admission_search.h looks for the most tasks that pass the test of schedulability.h
 // (docs/internals/admission.md); a policy other than `price` and `exhaustive` first selects the tasks, and only those can run.
+// An online policy decides as in online_arrivals.h.
 // The others then get tiles where possible (tile_admission.h). In the paper's and the extended model the policies of schedule/
 // decide alone, on the instance of site.h.
 //

@@ -12,9 +12,6 @@ namespace {
 
 // What admission allows. The rest of kLateLimit is for the error of the model.
 constexpr double kAdmissionLimit = 0.0075;
-// Engines have their margin in their load. On links, headers take the rest.
-constexpr double kMaxEngineLoad = 0.999;
-constexpr double kMaxLinkLoad = 0.98;
 // With more groups than this, a resource is checked only for its suspects under Check::kDeferred.
 constexpr std::size_t kEagerGroups = 12;
 constexpr std::size_t kMaxSuspects = 3;

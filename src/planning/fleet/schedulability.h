@@ -23,6 +23,9 @@ namespace tideline::fleet {
 
 // The part of a task's requests that may be late.
 inline constexpr double kLateLimit = 0.01;
+// Engines have their margin in their load. On links, headers take the rest.
+inline constexpr double kMaxEngineLoad = 0.999;
+inline constexpr double kMaxLinkLoad = 0.98;
 
 class Schedulability {
  public:

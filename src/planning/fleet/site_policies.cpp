@@ -29,10 +29,10 @@ constexpr double kNever = 1e9;
 
 // Layers by task, 0 for those that are refused.
 Result<std::vector<std::uint32_t>> run_one(const Instance& instance, const FleetPlanOptions& options) {
-  if (schedule::find_online_policy(options.policy) != nullptr) {
-    TIDELINE_TRY(
-        const schedule::OnlineRun run,
-        schedule::run_online(options.policy, {.instance = instance, .cancel = options.cancel}, schedule::all_arrive(instance)));
+  if (const schedule::OnlinePolicyEntry* online = schedule::find_online_policy(options.policy)) {
+    const schedule::OnlineRequest request{
+        .instance = instance, .history = online->needs_history ? &instance : nullptr, .cancel = options.cancel};
+    TIDELINE_TRY(const schedule::OnlineRun run, schedule::run_online(options.policy, request, schedule::all_arrive(instance)));
     return run.schedule.layers;
   }
   TIDELINE_TRY(const schedule::CheckedSchedule answer, schedule::run_policy(options.policy, instance,
@@ -54,8 +54,7 @@ Status check_policy(std::string_view policy) {
     if (each.name == name) return {};
     names.push_back(each.name);
   }
-  for (const schedule::OnlinePolicyEntry& each : schedule::online_policies())
-    if (!each.needs_history) names.push_back(each.name);
+  for (const schedule::OnlinePolicyEntry& each : schedule::online_policies()) names.push_back(each.name);
   if (std::find(names.begin(), names.end(), policy) != names.end() || schedule::find_online_policy(policy) != nullptr) return {};
   const std::string_view near = nearest(policy, names);
   return Error{ErrorCode::kInvalidArgument,

@@ -181,6 +181,14 @@ spec:
                       description: host:port or [ipv6]:port
                       pattern: ^([A-Za-z0-9._-]+|\[[A-Za-z0-9:.%_-]+\]):[0-9]{1,5}$
                       type: string
+                    monthly:
+                      description: Data budget for a month, at least 500MB.
+                      x-kubernetes-int-or-string: true
+                    billing_day:
+                      description: The budget's month begins on it.
+                      minimum: 1
+                      maximum: 28
+                      type: integer
                     metered:
                       description: Counts toward the upload metric.
                       type: boolean
@@ -260,6 +268,9 @@ spec:
                       type: string
               policy:
                 description: Scheduling policy, as in tideline schedule.
+                type: string
+              history:
+                description: 'Not supported: the operator refuses it.'
                 type: string
               profile_margin:
                 minimum: 1

@@ -50,11 +50,12 @@ bool is_h264(const std::string& codec_name) {
 }  // namespace
 
 FleetPlanner::FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed,
-                           TaskDeployer& deployer, NewsQueue& news)
+                           OnlineAdmission& online, TaskDeployer& deployer, NewsQueue& news)
     : wanted_(wanted),
       costs_(costs),
       health_(health),
       speed_(speed),
+      online_(online),
       deployer_(deployer),
       retry_backoff_(lifecycle::kRedeployDelay, kReplanDelayMax),
       log_(wanted, news),
@@ -63,7 +64,8 @@ FleetPlanner::FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, S
 SearchOptions FleetPlanner::search_options() const {
   const CoordinatorSetup& setup = wanted_.setup();
   SearchOptions options{.limits = setup.readmit, .quick = setup.plan, .full = setup.plan};
-  options.quick.policy = "price";
+  // An online policy has decided before any search begins.
+  if (online_.decides()) options.full.policy = "price";
   options.quick.model = FleetModelKind::kQueueing;
   options.quick.time_limit = kReadmitSearch;
   options.quick.search_steps = 0;
@@ -80,6 +82,11 @@ PlanningInput FleetPlanner::make_input() {
     ManagedTask& task = *wanted_.tasks()[position];
     TaskAssignment& assigned = task.assigned;
     if (task.is_removed) continue;
+    if (!assigned.verdict.refusal.empty()) {
+      assigned.plan = {};
+      deployer_.stop(task, {.is_refused = true, .cause = {ErrorCode::kInfeasible, assigned.verdict.refusal}});
+      continue;
+    }
     FleetTask least = task.task;
     if (task.io.cameras && !task.io.cameras->can_run_variants()) {
       least.min_accuracy.reset();
@@ -125,10 +132,12 @@ Status FleetPlanner::make_first_plan(const std::function<void()>& before_deployi
   const CoordinatorSetup& setup = wanted_.setup();
   const ManagedTasks& tasks = wanted_.tasks();
   (void)speed_.update();
+  online_.decide_waiting_tasks();
   PlanningInput input = make_input();
   // If all tasks are impossible, there is nothing to supervise.
   const auto is_impossible = [](const auto& task) {
-    return !task->is_removed && task->state() == TaskState::kRefused && !task->task.max_loss;
+    return !task->is_removed && task->state() == TaskState::kRefused && !task->task.max_loss &&
+           task->assigned.verdict.refusal.empty();
   };
   const bool awaits_server = std::ranges::any_of(setup.pending_profiles, &PendingProfiles::has_deferred_upload);
   if (!setup.leadership && !awaits_server && !tasks.empty() && std::ranges::all_of(tasks, is_impossible))
@@ -153,6 +162,7 @@ void FleetPlanner::impose(Fleet fleet, const FleetPlan& plan) {
 }
 
 void FleetPlanner::replan() {
+  online_.decide_waiting_tasks();
   PlanningInput input = make_input();
   const SearchOptions search = search_options();
   auto next = fleet::replan(input.fleet, costs_.profiles(), input.history, search.limits, search.quick);
@@ -192,6 +202,7 @@ void FleetPlanner::discard_invalid_places(bool has_new_cluster, bool has_new_pol
   };
   for (const auto& task : wanted_.tasks()) {
     TaskAssignment& assigned = task->assigned;
+    if (has_new_policy) assigned.verdict = {};
     if (assigned.home && !is_possible(task->task, *assigned.home)) assigned.home.reset();
     if (assigned.plan.tiled ? !has_new_cluster && !has_new_policy : is_possible(as_planned(fleet, *task), assigned.plan.routes))
       continue;
@@ -205,6 +216,7 @@ void FleetPlanner::replan_after_edit(bool has_new_policy) {
   (void)health_.update();
   (void)speed_.update();
   if (has_new_policy) {
+    online_.decide_waiting_tasks();
     PlanningInput input = make_input();
     const SearchOptions search = search_options();
     if (auto first = first_plan_of(input.fleet, costs_.profiles(), input.history, search.limits, search.quick, search.full))
@@ -217,6 +229,7 @@ void FleetPlanner::replan_after_edit(bool has_new_policy) {
 
 void FleetPlanner::adopt(PlanningInput input, Replanned next) {
   input.fleet = std::move(next.fleet);
+  next.plan.policy = wanted_.setup().plan.policy;
   apply(input, next.plan);
   is_plan_due_ = false;
 }
@@ -338,6 +351,8 @@ bool FleetPlanner::retry_failed_tasks() {
 
 bool FleetPlanner::adopt_fresh_plan() {
   const CoordinatorSetup& setup = wanted_.setup();
+  // A fresh plan would overrule the policy.
+  if (online_.decides()) return false;
   if (is_plan_due_ || !review_.is_due(now()) || log_.has_switched_within(setup.switch_interval)) return false;
   const PlanningInput input = make_input();
   const Replanned* const fresh = review_.fresh_plan(now(), input, costs_.snapshot(), search_options());

@@ -2,13 +2,15 @@
 // itself is in planning/fleet/replan.h. Only the coordinator's thread uses it.
 //
 // A task gets a place where a plan of the queueing model holds. Otherwise it is refused with what it lacks, or it is down because
-// a node that it needs does not respond. Tasks that run stay where they are if they can.
+// a node that it needs does not respond. Tasks that run stay where they are if they can. An online policy first decides
+// which tasks may run at all (online_admission.h).
 #pragma once
 
 #include <functional>
 #include <map>
 #include <string>
 
+#include "control/coordinator/planning/online_admission.h"
 #include "control/coordinator/planning/plan_log.h"
 #include "control/coordinator/planning/plan_review.h"
 #include "control/coordinator/planning/task_places.h"
@@ -21,8 +23,8 @@ class FleetPlanner {
   // By position in a PlanningInput, the reasons to show instead of the plan's own for tasks that it leaves out.
   using Reasons = std::map<std::size_t, std::string>;
 
-  FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed, TaskDeployer& deployer,
-               NewsQueue& news);
+  FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed, OnlineAdmission& online,
+               TaskDeployer& deployer, NewsQueue& news);
 
   // `before_deploying` is called when a plan has been found. It fails if no task could run even on a working site.
   Status make_first_plan(const std::function<void()>& before_deploying);
@@ -74,6 +76,7 @@ class FleetPlanner {
   const FleetCosts& costs_;
   SiteHealth& health_;
   SiteSpeed& speed_;
+  OnlineAdmission& online_;
   TaskDeployer& deployer_;
   FleetPlan plan_;
   bool has_plan_ = false;

@@ -35,7 +35,8 @@ void StateKeeper::take_snapshot() {
                      .seconds = at_start_->seconds + std::chrono::duration<double>(snapshot_at_ - started_at_).count(),
                      .used = io_.use().used(),
                      .tasks = {},
-                     .plan_inputs_sha256 = wanted_.plan_inputs()};
+                     .plan_inputs_sha256 = wanted_.plan_inputs(),
+                     .arrivals = online_.history()};
   io_.streams().save_to(stored);
   for (const auto& task : wanted_.tasks()) {
     stored.tasks.push_back({.name = task->name(),
@@ -44,7 +45,8 @@ void StateKeeper::take_snapshot() {
                             .removed = task->is_removed,
                             .counters = task->io.tally->counters(),
                             .model_sha256 = wanted_.model_of(task->task)->key,
-                            .tile_nodes = task->assigned.tile_nodes});
+                            .tile_nodes = task->assigned.tile_nodes,
+                            .verdict = task->assigned.verdict});
     if (const auto& home = task->assigned.home)
       store_placement(wanted_.fleet(), costs_.profiles(), task->task, *home, stored.tasks.back());
   }

@@ -6,14 +6,15 @@
 #include <string>
 #include <vector>
 
+#include "control/coordinator/planning/online_admission.h"
 #include "control/coordinator/tasks/task_io.h"
 
 namespace tideline::fleet {
 
 class StateKeeper {
  public:
-  StateKeeper(const WantedFleet& wanted, const FleetCosts& costs, TaskIo& io)
-      : wanted_(wanted), costs_(costs), io_(io), started_at_(wanted.setup().clock->now()) {}
+  StateKeeper(const WantedFleet& wanted, const FleetCosts& costs, const OnlineAdmission& online, TaskIo& io)
+      : wanted_(wanted), costs_(costs), online_(online), io_(io), started_at_(wanted.setup().clock->now()) {}
 
   // Locks the store, and returns its content.
   Result<StoredFleet> open();
@@ -39,6 +40,7 @@ class StateKeeper {
 
   const WantedFleet& wanted_;
   const FleetCosts& costs_;
+  const OnlineAdmission& online_;
   TaskIo& io_;
   const SteadyTime started_at_;
   std::shared_ptr<StateStore> store_;

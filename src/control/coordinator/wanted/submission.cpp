@@ -12,6 +12,7 @@
 #include "control/coordinator/wanted/fleet_request.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/limits.h"
+#include "planning/fleet/online_arrivals.h"
 #include "planning/fleet/variant_admission.h"
 
 namespace tideline::fleet {
@@ -28,6 +29,15 @@ struct GrowingPlan {
   FleetPlanner::Reasons reasons = {};
   ManagedTasks added = {};
 };
+
+nlohmann::json refused_verdict(const FleetTask& task, nlohmann::json why) {
+  return {{"name", task.name},
+          {"admitted", false},
+          {"why", std::move(why)},
+          {"cut", nullptr},
+          {"moved", nlohmann::json::array()},
+          {"evicted", nlohmann::json::array()}};
+}
 
 class Submission final : public FleetRequest {
  public:
@@ -59,6 +69,8 @@ class Submission final : public FleetRequest {
   Status parse(FleetParts& parts);
   Result<bool> prepare(FleetParts& parts);
   Result<nlohmann::json> admit_all(FleetParts& parts) const;
+  std::optional<PolicyDecision> ask_policy(const FleetParts& parts) const;
+  Result<nlohmann::json> follow_policy(FleetParts& parts, PolicyDecision decision) const;
   Status admit(FleetParts& parts, const FleetTask& task, GrowingPlan& growing, nlohmann::json& verdict) const;
   std::string spec_of(const FleetTask& task) const;
 
@@ -81,6 +93,7 @@ Status Submission::parse(FleetParts& parts) {
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] at most {} tasks per request and {} in total: split the site between several coordinators",
                              limits::kControlTasksMax, limits::kCoordinatedTasksMax)};
+  TIDELINE_CHECK_OK(check_online_policy(wanted.setup().plan.policy, all.cluster, tasks));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_leakage_file(all, task, *wanted.model_of(task)->inputs.loaded));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_task_inputs(all, task, *wanted.model_of(task)->inputs.loaded));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(parts.health.watch_task(task));
@@ -143,6 +156,7 @@ Status Submission::admit(FleetParts& parts, const FleetTask& task, GrowingPlan& 
   }
   const FleetTaskPlan& plan = outcome->plan->tasks.back();
   TaskAssignment& assigned = growing.added.emplace_back(parts.wanted.make_task(task, spec_of(task), {}))->assigned;
+  assigned.verdict.arrival = parts.online.next_arrival() + growing.added.size();
   verdict["admitted"] = true;
   verdict["cut"] = plan.cut;
   if (!plan.variant.empty()) verdict["variant"] = plan.variant;
@@ -160,11 +174,61 @@ Status Submission::admit(FleetParts& parts, const FleetTask& task, GrowingPlan& 
   return {};
 }
 
+// Returns nothing if the default search decides instead. That search also explains why a task could not run even alone.
+std::optional<PolicyDecision> Submission::ask_policy(const FleetParts& parts) const {
+  if (request_.moves > 0 || request_.evictions > 0) return std::nullopt;
+  // A policy might admit a second task without its first.
+  if (tasks_.front().then) return std::nullopt;
+  std::optional<PolicyDecision> decision = parts.online.decide(tasks_);
+  if (!decision) return std::nullopt;
+  const Fleet& whole = parts.wanted.fleet();
+  const Outage& outage = parts.speed.facts().basis;
+  const Fleet site = without(whole, outage);
+  const auto is_stopped = [&](const FleetTask& task) {
+    return what_stops(whole, site, parts.costs.profiles(), outage, task).has_value();
+  };
+  // The other tasks of a group are like the first one.
+  if (is_stopped(tasks_.front())) return std::nullopt;
+  return decision;
+}
+
+Result<nlohmann::json> Submission::follow_policy(FleetParts& parts, PolicyDecision decision) const {
+  nlohmann::json verdicts = nlohmann::json::array();
+  ManagedTasks added;
+  std::vector<std::string> names;
+  for (const FleetTask& task : tasks_) {
+    const PolicyDecision::Newcomer& newcomer = decision.newcomers.at(task.name);
+    const PolicyDecision::Outcome& outcome = newcomer.outcome;
+    nlohmann::json& verdict = verdicts.emplace_back(refused_verdict(task, outcome.verdict.refusal));
+    verdict["moved"] = newcomer.moved;
+    verdict["evicted"] = newcomer.evicted;
+    if (outcome.home) {
+      verdict.update({{"admitted", true}, {"why", nullptr}, {"cut", newcomer.cut}});
+      TaskAssignment& assigned = added.emplace_back(parts.wanted.make_task(task, spec_of(task), {}))->assigned;
+      assigned.verdict = outcome.verdict;
+      assigned.home = outcome.home;
+      names.push_back(task.name);
+    }
+    log_decision("request: submitted to policy {}: {}", parts.wanted.setup().plan.policy,
+                 verdict.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace));
+  }
+  parts.online.exchange(decision);
+  if (const auto stored = parts.wanted.submit(std::move(added), [&] { return parts.state.save(); }); !stored) {
+    parts.online.exchange(decision);
+    parts.state.take_snapshot();
+    return stored.error();
+  }
+  for (const std::string& name : names) parts.io.publisher().forget_task(name);
+  if (!names.empty() || !decision.others.empty()) parts.planner.replan();
+  return verdicts;
+}
+
 Result<nlohmann::json> Submission::admit_all(FleetParts& parts) const {
   // Another request may have taken a name while this one waited.
   for (const FleetTask& task : tasks_)
     if (parts.wanted.find(task.name) != nullptr)
       return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' already exists", task.name)};
+  if (std::optional<PolicyDecision> decision = ask_policy(parts)) return follow_policy(parts, std::move(*decision));
   GrowingPlan growing{.input = parts.planner.make_input(), .placement = {}};
   growing.placement = current_placement(growing.input.fleet, parts.costs.profiles(), growing.input.history);
   // This search does not try the tasks that are already stopped, so they keep their reasons.
@@ -174,12 +238,7 @@ Result<nlohmann::json> Submission::admit_all(FleetParts& parts) const {
       growing.reasons[i] = task.run.life.cause.message;
   nlohmann::json verdicts = nlohmann::json::array();
   for (const FleetTask& task : tasks_) {
-    nlohmann::json verdict{{"name", task.name},
-                           {"admitted", false},
-                           {"why", verdicts.empty() ? nlohmann::json() : verdicts.back()["why"]},
-                           {"cut", nullptr},
-                           {"moved", nlohmann::json::array()},
-                           {"evicted", nlohmann::json::array()}};
+    nlohmann::json verdict = refused_verdict(task, verdicts.empty() ? nlohmann::json() : verdicts.back()["why"]);
     // The tasks of a group are alike, so a refusal holds for all later ones.
     if (verdict["why"].is_null())
       if (const Status valid = admit(parts, task, growing, verdict); !valid && tasks_.size() == 1) return valid.error();

@@ -20,6 +20,7 @@ class Auto final : public OnlinePolicy {
   Auto(std::unique_ptr<OnlinePolicy> chosen, std::string_view name) : chosen_(std::move(chosen)), name_(name) {}
 
   Decision arrive(std::uint32_t task) override { return chosen_->arrive(task); }
+  void adopt(std::uint32_t task, std::uint32_t layers) override { chosen_->adopt(task, layers); }
   void depart(std::uint32_t task) override { chosen_->depart(task); }
   std::vector<Recut> replan() override { return chosen_->replan(); }
   std::string_view chosen() const override { return name_; }

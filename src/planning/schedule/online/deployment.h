@@ -72,7 +72,7 @@ class Deployment {
   // The largest utilisation over the task's servers and both resources, were it placed so.
   double utilisation_after(std::uint32_t task, std::uint32_t layers) const;
 
-  // REQUIRES: not deployed; fits().
+  // REQUIRES: not deployed. A task that does not fit leaves its servers without room for any other.
   void place(std::uint32_t task, std::uint32_t layers);
   // REQUIRES: deployed.
   void remove(std::uint32_t task);

@@ -31,7 +31,6 @@ class Evicting final : public OnlinePolicy {
 
   Decision arrive(std::uint32_t task) override {
     const std::vector<std::uint32_t>& cuts = cuts_.order(deployment_.instance().tasks[task]);
-    ++clock_;
     std::uint32_t k = first_that_fits(deployment_, task, deployment_.room_for(task), cuts);
     std::vector<Victim> victims;
     if (k == 0 && first_that_fits(deployment_, task, deployment_.room_when_empty(task), cuts) > 0) {
@@ -52,12 +51,16 @@ class Evicting final : public OnlinePolicy {
       }
       return {};
     }
-    deployment_.place(task, k);
-    key_[task] = order_ == Order::kOldest ? static_cast<double>(clock_) : -demand(task, k);
-    queue_.insert({key_[task], task});
+    adopt(task, k);
     Decision decision{.layers = k};
     for (const Victim& victim : victims) decision.evicted.push_back(victim.task);
     return decision;
+  }
+
+  void adopt(std::uint32_t task, std::uint32_t layers) override {
+    deployment_.place(task, layers);
+    key_[task] = order_ == Order::kOldest ? static_cast<double>(++clock_) : -demand(task, layers);
+    queue_.insert({key_[task], task});
   }
 
   void depart(std::uint32_t task) override {

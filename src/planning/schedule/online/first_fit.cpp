@@ -19,6 +19,8 @@ class FirstFit final : public OnlinePolicy {
     return {.layers = k};
   }
 
+  void adopt(std::uint32_t task, std::uint32_t layers) override { deployment_.place(task, layers); }
+
   void depart(std::uint32_t task) override {
     if (deployment_.layers_of(task) > 0) deployment_.remove(task);
   }
@@ -37,6 +39,8 @@ class Balanced final : public OnlinePolicy {
     if (k > 0) deployment_.place(task, k);
     return {.layers = k};
   }
+
+  void adopt(std::uint32_t task, std::uint32_t layers) override { deployment_.place(task, layers); }
 
   void depart(std::uint32_t task) override {
     if (deployment_.layers_of(task) > 0) deployment_.remove(task);

@@ -43,6 +43,9 @@ class OnlinePolicy {
 
   // REQUIRES: this task has not arrived yet.
   virtual Decision arrive(std::uint32_t task) = 0;
+  // Takes over a task that is already deployed with this k, without a decision. Call it for the oldest task first.
+  // REQUIRES: the policy does not hold this task.
+  virtual void adopt(std::uint32_t task, std::uint32_t layers) = 0;
   // The task ended by itself. One that is not deployed (any more) is ignored.
   virtual void depart(std::uint32_t task) = 0;
   // The slow part (learning prices again), called between arrivals so that no arrival waits for it. Most policies have none.
@@ -71,6 +74,8 @@ struct OnlinePolicyEntry {
   bool needs_history = false;
   bool evicts = false;
   Result<std::unique_ptr<OnlinePolicy>> (*make)(const OnlineRequest&);
+
+  bool uses_history() const { return needs_history || name.starts_with("price") || name == "auto"; }
 };
 
 // The whole list, in the order of the documentation (online_policies.cpp).

@@ -33,6 +33,8 @@ class PriceOnline final : public OnlinePolicy {
     return {.layers = cut.layers};
   }
 
+  void adopt(std::uint32_t task, std::uint32_t layers) override { deployment_.place(task, layers); }
+
   void depart(std::uint32_t task) override {
     if (deployment_.layers_of(task) > 0) deployment_.remove(task);
   }

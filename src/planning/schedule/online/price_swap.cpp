@@ -83,6 +83,8 @@ class PriceSwap final : public OnlinePolicy {
     return swap(task, price);
   }
 
+  void adopt(std::uint32_t task, std::uint32_t layers) override { place(task, layers, price_of(deployment_, prices_, task)); }
+
   void depart(std::uint32_t task) override {
     if (deployment_.layers_of(task) > 0) deployment_.remove(task);
   }

@@ -57,6 +57,8 @@ class ThresholdPolicy : public OnlinePolicy {
     return {.layers = k};
   }
 
+  void adopt(std::uint32_t task, std::uint32_t layers) final { deployment_.place(task, layers); }
+
   void depart(std::uint32_t task) final {
     if (deployment_.layers_of(task) > 0) deployment_.remove(task);
   }
