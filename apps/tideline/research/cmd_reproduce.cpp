@@ -4,12 +4,16 @@
 #include <cstdio>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
 #include "commands.h"
 #include "core/base/energy.h"
+#include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/files.h"
 #include "core/report/table.h"
+#include "research/reproduce/layer_figures.h"
 #include "research/reproduce/li2018_figures.h"
 #include "research/reproduce/neurosurgeon.h"
 
@@ -22,9 +26,55 @@ struct ReproduceOptions {
   std::uint32_t seeds = sim::kHeldOutSeedsMax;
   std::uint64_t profile_seed = sim::kCalibratedProfileSeed;
   std::vector<std::string> models;  // of neurosurgeon
+  std::string table;                // of aaiot-fig2
 };
 
 constexpr std::string_view kNeurosurgeon = "neurosurgeon";
+constexpr std::string_view kLiFigure3 = "li2018-fig3";
+constexpr std::string_view kAaiotFigure2 = "aaiot-fig2";
+
+// All names with their summaries.
+std::vector<std::pair<std::string_view, std::string_view>> reproducible_figures() {
+  std::vector<std::pair<std::string_view, std::string_view>> all{{kLiFigure3, "Data and operations by layer"}};
+  for (const sim::FigureEntry& figure : sim::figures()) all.emplace_back(figure.name, figure.summary);
+  all.emplace_back(kAaiotFigure2, "Time and data by layer, from --table; `tideline sweep` draws the paper's Figure 3");
+  all.emplace_back(kNeurosurgeon, "Best cut by server load and bandwidth");
+  return all;
+}
+
+Status check_figure_name(const std::string& name) {
+  std::vector<std::string_view> names;
+  for (const auto& [known, summary] : reproducible_figures()) names.push_back(known);
+  if (std::ranges::count(names, name) > 0) return {};
+  const std::string_view meant = nearest(name, names);
+  return Error{ErrorCode::kNotFound,
+               fmt::format("no figure is called '{}'; there are {}{}", printable(name), fmt::join(names, ", "),
+                           meant.empty() ? "" : fmt::format(" (did you mean {}?)", meant))};
+}
+
+Result<sim::LayerFigure> layer_figure(const ReproduceOptions& options) {
+  if (options.name == kLiFigure3) return sim::li2018_figure_3(options.profile_seed);
+  if (options.table.empty())
+    return Error{ErrorCode::kInvalidArgument, "aaiot-fig2 needs --table FILE, such as examples/tables/alexnet.json"};
+  TIDELINE_TRY(const Table table, load_table(options.table));
+  return sim::aaiot_figure_2(table);
+}
+
+Status run_layer_figure(const Context& context, const ReproduceOptions& options) {
+  TIDELINE_TRY(sim::LayerFigure figure, layer_figure(options));
+  TIDELINE_CHECK_OK(make_folders(options.out));
+  figure.charts.emplace_back(options.name + ".csv", figure.numbers.csv());
+  std::vector<std::string> files;
+  for (const auto& [name, text] : figure.charts)
+    TIDELINE_CHECK_OK(write_file_atomic(files.emplace_back(options.out + "/" + name), text));
+  if (context.output == Output::kJson) {
+    const nlohmann::json written{{"figure", options.name}, {"files", files}};
+    fmt::print("{}\n", written.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  } else {
+    fmt::print("{}wrote {}\n", figure.numbers.text(), fmt::join(files, ", "));
+  }
+  return {};
+}
 
 report::Table throughput_table(const sim::Neurosurgeon& result) {
   report::Table table({{"network", "network", report::Table::kLeft},
@@ -111,8 +161,12 @@ void print_table(const sim::Figure& figure, const std::string& folder) {
 }
 
 Status run(Context& context, const ReproduceOptions& options) {
+  TIDELINE_CHECK_OK(check_figure_name(options.name));
+  if (!options.table.empty() && options.name != kAaiotFigure2)
+    return Error{ErrorCode::kInvalidArgument, "--table applies only to aaiot-fig2"};
   if (options.name == kNeurosurgeon) return run_neurosurgeon(context, options);
   if (!options.models.empty()) return Error{ErrorCode::kInvalidArgument, "--models applies only to neurosurgeon"};
+  if (options.name == kLiFigure3 || options.name == kAaiotFigure2) return run_layer_figure(context, options);
   sim::Figure figure;
   {
     Progress progress(context, options.name, 1000);
@@ -139,14 +193,14 @@ Status run(Context& context, const ReproduceOptions& options) {
 
 std::string reproduce_footer() {
   std::string text = "Figures:\n";
-  for (const sim::FigureEntry& figure : sim::figures()) text += fmt::format("  {:<14} {}\n", figure.name, figure.summary);
-  text += fmt::format("  {:<14} {}\n", kNeurosurgeon, "Best cut by server load and bandwidth");
+  for (const auto& [name, summary] : reproducible_figures()) text += fmt::format("  {:<14} {}\n", name, summary);
   return text +
          "Seeds 1-10 were used for tuning, 101-120 were held out; the figure shows the latter.\n"
          "Examples:\n"
          "  tideline reproduce li2018-fig4a --out figures\n"
          "  tideline reproduce li2018-fig4b --out figures --seeds 5\n"
          "  tideline reproduce li2018-fig4a --out figures --profile-seed 7   (models that were not picked)\n"
+         "  tideline reproduce aaiot-fig2 --table examples/tables/alexnet.json --out figures\n"
          "  tideline reproduce neurosurgeon --out figures --models alexnet,squeezenet\n";
 }
 
@@ -168,6 +222,8 @@ void add_reproduce_command(CLI::App& app, Context& context) {
                   "kaldi-dnn, senna-pos, senna-ner, senna-chk)")
       ->delimiter(',')
       ->type_name("NAME,...");
+  command.add_option("--table", options->table, "For aaiot-fig2: a table of layer times, as for `tideline plan --table`")
+      ->type_name("FILE");
   add_output_option(command, context);
   command.footer(reproduce_footer());
   on_run(command, context, [&context, options] { return run(context, *options); });
