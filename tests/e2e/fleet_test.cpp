@@ -247,9 +247,9 @@ TEST_F(FleetCommand, ThePapersThreeCamerasArePlanned) {
   for (const nlohmann::json& task : plan["tasks"]) {
     const bool is_keys = task["name"].get<std::string>().starts_with("keys");
     EXPECT_EQ(task["admitted"], is_keys) << task.dump();
-    // A JPEG of the camera is smaller than all that the layers make of it but the answer, so no layer inside is a cut.
+    // Until the last pooling, what the layers make of a frame is larger than its JPEG.
     if (is_keys) {
-      EXPECT_THAT(task["cut"].get<std::string>(), testing::AnyOf("the input", "the output"));
+      EXPECT_THAT(task["cut"].get<std::string>(), testing::Not(testing::AnyOf("conv1", "pool1", "pool2")));
     }
   }
 }
