@@ -1,10 +1,5 @@
-# Forty tasks on site.yaml. In this folder, create the models and profiles once:
-#   for m in lenet5 squeezenet mobilenet-v2; do
-#     tideline zoo $m -o $m.onnx; tideline profile $m.onnx --codecs none --out $m.profile.json
-#   done
-# Then:
-#   tideline fleet plan gateways.yaml
-#   tideline local fleet gateways.yaml --duration 60s --verify
+# Forty tasks on site.yaml. Their inputs are raw tensors. This creates and profiles the models, plans the fleet and runs it:
+#   examples/run gateways
 version: 1
 cluster: site.yaml
 models:

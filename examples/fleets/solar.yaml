@@ -1,6 +1,6 @@
 # The gateway has the processor and the bandwidth for all four cameras, but not the power (docs/guides/power-budget.md).
 #   tideline fleet plan solar.yaml
-# three-cameras.yaml says how to get the files for a run.
+# To run it: examples/run solar
 version: 1
 cluster: solar-site.yaml
 power_budget: {gateway: 3W}

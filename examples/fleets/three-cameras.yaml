@@ -2,10 +2,8 @@
 # sends one key frame per second, and one also sends all 24 frames. docs/papers/li2018-live.md compares the traffic with the paper.
 # The profile is included, so planning needs no setup:
 #   tideline fleet plan three-cameras.yaml
-# To run it, put a 1280 x 720 frame.jpg in this folder:
-#   tideline zoo alexnet -o alexnet.onnx
-#   tideline profile alexnet.onnx --config ../models/imagenet.yaml --input frame.jpg --codecs none --out alexnet.profile.json
-#   tideline local fleet three-cameras.yaml --duration 60s
+# This creates the model and the frame, profiles them on this machine, and runs the fleet:
+#   examples/run three-cameras
 version: 1
 cluster: three-cameras-site.yaml
 models:

@@ -1,5 +1,4 @@
-# tideline zoo squeezenet -o examples/stealing/squeezenet.onnx
-# tideline local fleet examples/stealing/fleet.yaml --duration 20s --verify --simulate
+# Two cameras whose idle neighbours take over tiles. To run it: examples/run stealing
 version: 1
 cluster: cluster.yaml
 models:

@@ -1,8 +1,6 @@
 # Trains each camera's own output, the exits `local` and `edge`, and `cloud` jointly, all with weight 1. During training the model
 # drops each camera from a quarter of the samples (docs/guides/multi-view.md).
-#   examples/together/views build/third_party/fashion-mnist examples/together/data
-#   tideline zoo ddnn -o examples/together/ddnn.onnx
-#   tideline train examples/together/job.yaml --out trained
+#   examples/run together
 version: 1
 model: ddnn.onnx
 output: cloud

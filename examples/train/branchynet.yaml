@@ -1,6 +1,4 @@
-# BranchyNet's joint loss on Fashion-MNIST; docs/papers/branchynet.md has the results. Get the data and the model first:
-#   tools/setup train
-#   tideline zoo branchy-lenet -o examples/train/branchy-lenet.onnx
+# BranchyNet's joint loss on Fashion-MNIST; docs/papers/branchynet.md has the results. To run it: examples/run branchynet
 version: 1
 model: branchy-lenet.onnx
 output: prob

@@ -1,6 +1,4 @@
-# Federated averaging on Fashion-MNIST; docs/formats/job.md lists the keys. Get the data and the model first:
-#   tools/setup train
-#   tideline zoo lenet5 -o examples/train/lenet5.onnx
+# Federated averaging on Fashion-MNIST; docs/formats/job.md lists the keys. To run it: examples/run fedavg
 version: 1
 model: lenet5.onnx
 loss: cross-entropy
