@@ -5,6 +5,7 @@
 #   make test-full  test-all, and the tests that need large downloads: accelerators, packages, the wheel, arm64, Kubernetes,
 #                   Home Assistant, systemd
 #   make docs    the manual as searchable HTML, in build/docs
+#   make figures  the figures of docs/papers; FIGURES="profile live" records its measured times, on an idle machine
 #   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
@@ -18,7 +19,7 @@
 # Without training (and its libtorch): make test-all CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
 .PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
-.PHONY: test-all test-rest no-unity test-previous check-release docs
+.PHONY: test-all test-rest no-unity test-previous check-release docs figures
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
@@ -93,6 +94,9 @@ docs:
 	@tools/setup docs
 	@/usr/bin/python3 -B -m mkdocs build
 	@echo "Open build/docs/index.html in a browser."
+
+figures: build
+	@tools/figures $(FIGURES)
 
 package:
 	$(if $(filter-out $(NATIVE) arm64,$(ARCHITECTURES)),$(error this machine can build packages for $(sort $(NATIVE) arm64) only))

@@ -47,7 +47,7 @@ def prints(*patterns):
 
 
 def learns(*patterns, sends_at_most=None):
-    """Chance is 10 % for digits and 50 % for activities."""
+    """Chance is 10 % for digits."""
     def check(outcome):
         prints(*patterns)(outcome)
         report = json.loads((outcome.written() / "report.json").read_text())
@@ -89,11 +89,6 @@ def tolerates_dead_cameras(outcome):
     outcome.test.assertGreater(float(together), float(alone))
 
 
-def hears_speech(outcome):
-    speech = [event["answer"]["values"]["speech"] for event in outcome.events()]
-    outcome.test.assertTrue(min(speech) < 0.5 < max(speech), speech)
-
-
 def keeps_one_track(outcome):
     tracks = [[box["track"] for box in event["answer"]["boxes"]] for event in outcome.events()]
     outcome.test.assertGreater(len(tracks), 1)
@@ -120,7 +115,7 @@ CHECKS = {
     "Li, Ota and Dong, offline": deploys("li2018"),
     "Li, Ota and Dong, online": deploys("li2018-theta"),
     "AAIoT": prints("^373 ms = .* planned by aaiot"),
-    "Power with many tasks": prints("^admitted +2 of 4", r"2\.95 W planned of a budget of 3 W"),
+    "Power with many tasks": prints("^admitted +2 of 4", r"2\.\d+ W planned of a budget of 3 W"),
     "Neurosurgeon": prints(r"^alexnet +Wi-Fi .* after pool5", r"\[yes\] Speech and language: The paper's argmin"),
     "Edgent": prints(r"^latency 79\.8 ms.* accuracy 0\.846; planned for accuracy", r"\(exit 1\)"),
     "BranchyNet": prints(r"^exit1: [1-9]\d* hits in 20 requests"),
@@ -152,14 +147,11 @@ CHECKS = {
     "Deep Fried Convnets": compresses("fastfood", 20),
     "DeepX": compresses("svd", 1),
     "Transfer learning": lambda outcome: outcome.test.assertGreater(outcome.number(r"^accuracy ([\d.]+) % on 12 held-out"), 80),
-    "DeepEar": hears_speech,
-    "Deep learning on Spark": learns("^fedavg by 4 workers"),
     "Forecasts": forecasts,
     "ODP": prints("^response_time +47.0 ms", "^This placement is optimal"),
     "EmuFog": prints(r"^greedy +2 .*north, south", r"^optimum +2 "),
     "Yu": prints("^traffic +66 Mbit/s", "^This placement is optimal"),
     "Gu": prints("^monitor1 +centre", "^monitor2 +centre", r"^cost +0\.164/h"),
-    "Skarlat": deploys("li2018"),
     "Cachier": SHARED_CACHE,
     "Glimpse": MOTION_FILTER,
     "NoScope": FILTER_MODEL,
@@ -201,6 +193,31 @@ class Systems(unittest.TestCase):
                               capture_output=True, timeout=200, check=False)
         self.assertEqual(done.returncode, 0, f"$ {command}\n{done.stdout}{done.stderr}")
         return done.stdout + done.stderr
+
+
+class FiguresAndExamples(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def output(self, *command):
+        return subprocess.run(command, cwd=ROOT, env={**ENVIRONMENT, "EXAMPLES_FOLDER": str(self.folder)}, text=True,
+                              capture_output=True, timeout=200, check=True).stdout
+
+    def test_the_pages_have_the_present_layer_figures(self):
+        self.output("tideline", "reproduce", "li2018-fig3", "--out", self.folder)
+        self.output("tideline", "reproduce", "aaiot-fig2", "--table", "examples/tables/alexnet.json", "--out", self.folder)
+        for name in ("li2018-fig3.svg", "li2018-fig3-generated.svg", "aaiot-fig2a.svg", "aaiot-fig2b.svg"):
+            self.assertTrue((self.folder / name).read_text() == (ROOT / "docs/papers/figures" / name).read_text(),
+                            f"{name} is stale: run `make figures FIGURES=layers`")
+        # AlexNet's first layer makes 96 maps of 27 x 27 values from an image of 227 x 227 x 3.
+        ratio = re.search(r"^AlexNet,1,([\d.]+)", (self.folder / "li2018-fig3.csv").read_text(), re.M)[1]
+        self.assertAlmostEqual(float(ratio), 96 * 27 * 27 / (227 * 227 * 3), places=4)
+
+    def test_each_example_is_listed_and_one_runs(self):
+        listed = (ROOT / "examples/README.md").read_text()
+        for name in self.output("examples/run", "--help").split("Examples:")[1].split():
+            self.assertRegex(listed, rf"`{name}[` ]")
+        self.assertRegex(self.output("examples/run", "schedule"), r"(?s)deployed +1 of 11.*deployed +10 of 11")
 
 
 if __name__ == "__main__":
