@@ -27,7 +27,8 @@ std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answ
                           .task = task.name,
                           .source = fleet.cluster.nodes[source.node].name,
                           .period_ms = longest_period_ms(task, source),
-                          .is_numeric = fleet.models[task.model].features.has(Feature::kNumericResult)});
+                          .is_numeric = fleet.models[task.model].features.has(Feature::kNumericResult),
+                          .has_zones = !task.zones.empty()});
   return routes;
 }
 

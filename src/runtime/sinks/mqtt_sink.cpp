@@ -76,7 +76,10 @@ class MqttSink : public Sink {
       if (const auto& states = states_.back()) sensor_filter_ = states->sensor_status_filter();
     }
     for (const Route& route : settings.routes)
-      if (auto& states = states_[route.sink]) states->expect(route.task, route.source, route.period_ms, route.is_numeric);
+      if (auto& states = states_[route.sink]) {
+        states->expect(route.task, route.source, route.period_ms, route.is_numeric);
+        if (route.has_zones) states->reset_zones(route.task, route.source);
+      }
     collect_states();
   }
 

@@ -276,6 +276,13 @@ INSTANTIATE_TEST_SUITE_P(Version, MqttTest, testing::Values(false, true),
                          [](const auto& version) { return version.param ? "Mqtt5" : "Mqtt311"; });
 
 // A camera is away when none of its answers has come for long, and a task with another camera is not.
+TEST(TaskStates, ZonesAreEmptyBeforeTheFirstResult) {
+  TaskStates states({.kind = AnswerSink::Kind::kMqtt, .topic = "home/{task}"}, "home/status");
+  states.expect("door", "gateway", 500);
+  states.reset_zones("door", "gateway");
+  EXPECT_EQ(states.take_new()["home/door/zones"], "{}");
+}
+
 TEST(TaskStates, ATaskIsOnlineWhileOneOfItsCamerasIs) {
   TaskStates states({.kind = AnswerSink::Kind::kMqtt, .topic = "home/{task}"}, "home/status");
   const TaskStates::Time start{};

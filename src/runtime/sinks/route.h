@@ -13,6 +13,7 @@ struct Route {
   std::string source;
   std::int64_t period_ms = 0;  // between events; 0: unknown
   bool is_numeric = false;     // its results are known to be neither classes nor boxes
+  bool has_zones = false;
 };
 
 }  // namespace tideline::answers

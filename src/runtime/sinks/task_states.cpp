@@ -79,6 +79,11 @@ void TaskStates::expect(const std::string& task, const std::string& source, std:
   if (expected.status.empty()) set_status(topic, expected, "offline");
 }
 
+void TaskStates::reset_zones(const std::string& task, const std::string& source) {
+  const std::string topic = with_names(sink_.topic, task, source);
+  send_zones(topic, task_at(topic, task));
+}
+
 TaskStates::Source& TaskStates::hear(const std::string& topic, Task& task, const std::string& source, Time now) {
   Source& heard = task.sources[source];
   heard.hear(now, task.is_sensor);

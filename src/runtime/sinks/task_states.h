@@ -50,6 +50,8 @@ class TaskStates {
 
   // Announces a task before its first event. It is offline until then. Numeric sensors are announced with their first value.
   void expect(const std::string& task, const std::string& source, std::int64_t period_ms, bool is_numeric = false);
+  // Publishes empty zones for an expected task, because a process that crashed has left its last counts at the broker.
+  void reset_zones(const std::string& task, const std::string& source);
   void see(const Event& event, Time now);
   // By task.
   void see_accounts(const std::map<std::string, SourceAccount>& accounts);
