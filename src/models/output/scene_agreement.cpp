@@ -22,6 +22,14 @@ constexpr double kRisesMax = 8;
 // Labels come from results, so they need a bound.
 constexpr std::size_t kJudgedClassesMax = 4096;
 
+// Returns Wilson's lower bound at one standard error, given the interval at about two. That interval is far from symmetric when
+// losses are few, so half of it would be too wide.
+double less_one_error(const EstimatedShare& share) {
+  if (share.low >= share.value) return share.value;
+  const double trials = 4 * share.low * (1 - share.low) / std::pow(share.value - share.low, 2);
+  return estimate_share(share.value, 4 * trials).low;
+}
+
 }  // namespace
 
 SceneAgreement::SceneAgreement(const ResultParts& parts, std::optional<BoxThreshold> threshold, std::size_t window)
@@ -147,10 +155,13 @@ std::optional<SceneAgreement::OfClass> SceneAgreement::worst_class() const {
 }
 
 bool SceneAgreement::is_within(double max_loss) const {
-  // About one standard error of margin: of many options, the smallest that passes has usually been lucky.
+  // One standard error of margin: of many options, the smallest that passes has usually been lucky.
   const auto holds = [&](const Agreement& part) {
+    if (part.samples_.empty()) return true;
     const EstimatedShare share = part.estimate();
-    return part.samples_.empty() || (share.value + share.low) / 2 >= 1 - max_loss;
+    const ResultType type = part.part_.type;
+    const bool is_counted = type == ResultType::kClasses || type == ResultType::kBoxes || type == ResultType::kText;
+    return (is_counted ? less_one_error(share) : (share.value + share.low) / 2) >= 1 - max_loss;
   };
   const std::optional<OfClass> worst = worst_class();
   return frames_ > 0 && std::ranges::all_of(parts_, holds) && (!worst || worst->agreement >= 1 - max_loss);

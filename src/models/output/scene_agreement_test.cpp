@@ -93,6 +93,16 @@ TEST_F(SceneAgreementTest, FlickerAtTheThresholdCountsOnlyOverall) {
   EXPECT_TRUE(scene.is_within(0.03));
 }
 
+TEST_F(SceneAgreementTest, OneMissedBoxOfEightyIsWithinThreePercentButFiveAreNot) {
+  see(80, street(1), street(1));
+  see(1, street(1), street(0));
+  EXPECT_TRUE(scene.is_within(0.03));
+  EXPECT_FALSE(scene.is_within(0.01));
+  see(2, street(2), street(0));
+  EXPECT_GT(scene.overall(), 0.96);
+  EXPECT_FALSE(scene.is_within(0.03));
+}
+
 TEST_F(SceneAgreementTest, EmptyFramesNeitherProveNorClear) {
   see(500, street(0), street(0));
   EXPECT_FALSE(scene.is_within(0.5));
