@@ -160,6 +160,12 @@ CellDifferences::CellDifferences(const FlowFrame& a, const FlowFrame& b) : width
   std::ranges::transform(differences.pixels, other, differences.pixels.begin(),
                          [](std::uint8_t x, std::uint8_t y) { return static_cast<std::uint8_t>(x > y ? x - y : y - x); });
   differences_ = halved(differences).pixels;
+  // Less light makes the same object a smaller difference. The limit keeps the noise of black cells from counting.
+  constexpr int kLitGrey = 100, kDarkestGrey = 16;
+  for (std::size_t i = 0; i < differences_.size(); ++i) {
+    const int grey = std::clamp<int>(std::max(a.level(2).pixels[i], b.level(2).pixels[i]), kDarkestGrey, kLitGrey);
+    differences_[i] = static_cast<std::uint8_t>(std::min(differences_[i] * kLitGrey / grey, 255));
+  }
 }
 
 std::size_t CellDifferences::count(std::uint8_t levels) const {

@@ -41,7 +41,7 @@ class CellDifferences {
  public:
   // REQUIRES: frames of one size.
   CellDifferences(const FlowFrame& a, const FlowFrame& b);
-  // Those whose pixels differ by so many grey levels on average.
+  // Those whose pixels differ by so many grey levels on average. Dark cells count as if they were well lit.
   std::size_t count(std::uint8_t levels) const;
   // Removes those in and just around the boxes, which may be any numbers.
   void explain(std::span<const Box> boxes);

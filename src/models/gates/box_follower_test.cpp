@@ -19,7 +19,7 @@ constexpr int kSceneSide = 160;
 
 Box square_at(float x, float y, float side = 32) { return {x, y, x + side, y + side, 0.9F, 0}; }
 
-BoxFollower::Frame scene_with(const std::vector<Box>& objects, int side = kSceneSide) {
+BoxFollower::Frame scene_with(const std::vector<Box>& objects, int side = kSceneSide, float light = 1) {
   std::vector<std::uint8_t> pixels;
   for (int row = 0; row < side; ++row)
     for (int column = 0; column < side; ++column) {
@@ -28,7 +28,7 @@ BoxFollower::Frame scene_with(const std::vector<Box>& objects, int side = kScene
       for (const Box& box : objects)
         if (x >= box.x1 && x < box.x2 && y >= box.y1 && y < box.y2)
           grey = 170 + 30 * std::sin((x - box.x1) / 4) + 30 * std::sin((y - box.y1) / 5);
-      pixels.push_back(static_cast<std::uint8_t>(grey));
+      pixels.push_back(static_cast<std::uint8_t>(light * grey));
     }
   const auto length = static_cast<std::uint32_t>(side);
   return std::make_shared<const FlowFrame>(ImageView{length, length, 1, pixels.data()});
@@ -78,6 +78,18 @@ class BoxFollowerTest : public testing::Test {
   std::uint32_t limit = 4;
   BoxFollower follower{0.5, [this](const std::string& variant) { return variant.empty() ? limit : 0; }};
 };
+
+TEST(BoxFollowerAtNight, ANewObjectRunsTheModelInAnyLight) {
+  for (const float light : {1.0F, 0.3F, 0.1F}) {
+    BoxFollower follower(0.5, [](const std::string&) { return 4U; });
+    const auto decide = [&](const std::vector<Box>& objects, int ms) {
+      return follower.decide(scene_with(objects, kSceneSide, light), std::chrono::milliseconds(ms));
+    };
+    decide({}, 0).own->set(result_with({}));
+    EXPECT_FALSE(decide({}, 200).own) << light;
+    EXPECT_TRUE(decide({square_at(40, 40)}, 400).own) << light;
+  }
+}
 
 TEST(BoxFlow, FindsRandomShifts) {
   for (unsigned seed = 0; seed < 100; ++seed) {
