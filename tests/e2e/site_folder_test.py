@@ -242,6 +242,7 @@ class Sites(Commands):
         watch = self.start(BINARY, "watch", "yolov8n.onnx", "door=" + self.camera() + "/mjpeg", "--site", "home", "--changes",
                            "--home-assistant", f"127.0.0.1:{port}", "--events", "events.jsonl", *OFF)
         self.wait_for(watch, lambda: "/picture" in (self.folder / "seen").read_text() and len(self.events("events.jsonl")) >= 30)
+        self.assertRegex("".join(file.read_text() for file in (self.folder / "home").rglob("*.yaml")), "motion, max_age: 60s")
         self.assertGreater(sum("gate" in event or "repeated" in event for event in self.events("events.jsonl")), 15)
         messages = [line.split() for line in (self.folder / "seen").read_text().split("\n")[:-1]]
         # One change and one enter; the states are on the site's own topics alone.

@@ -19,8 +19,8 @@ Result<std::string> with_motion_filter(const std::string& config, const std::str
   const auto is_motion = [](const std::string& gate) { return text_of(keys_of(gate), "filter") == "motion"; };
   if (std::ranges::any_of(gates, is_motion) == has_filter) return config;
   std::erase_if(gates, is_motion);
-  // It is the cheapest gate.
-  if (has_filter) gates.insert(gates.begin(), "{filter: motion}");
+  // It is the cheapest gate. At the default max_age, the refreshes of a still scene would be most of a metered link's traffic.
+  if (has_filter) gates.insert(gates.begin(), "{filter: motion, max_age: 60s}");
   return edit_yaml(config, name, {"gates"},
                    gates.empty() ? std::nullopt : std::optional(fmt::format("[{}]", fmt::join(gates, ", "))));
 }
