@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import resource
+import select
 import shutil
 import signal
 import socket
@@ -590,6 +591,52 @@ class Renewal(Site):
             with contextlib.suppress(OSError):  # refused in the handshake
                 self.assertNotIn("certificate", self.ask(refresh, folder) or {})
         self.assertEqual(len(self.show("ca --all")["certificates"]), 5)
+
+    def test_only_a_node_that_is_not_due_may_ask_again(self):
+        self.serve()
+        for folder, is_kept in (self.issue("fresh"), True), (self.issue_due("due"), False), (self.issue("pc", "caller"), False):
+            with connect(ISSUER, self.folder / "ca/authority.pem", folder) as connection:
+                send(connection, {"request": "refresh"})
+                self.assertIn("revoked", receive(connection))
+                second = None
+                with contextlib.suppress(OSError):
+                    send(connection, {"request": "refresh"})
+                    second = receive(connection)
+                self.assertEqual(second is not None, is_kept, folder)
+
+    def test_a_node_keeps_its_connection_and_replaces_a_silent_one(self):
+        links, silent = [], set()
+
+        def relay(listener):
+            with contextlib.suppress(OSError, ValueError):
+                while True:
+                    others = {end: link[1 - i] for link in links if link not in silent for i, end in enumerate(link)}
+                    for end in select.select([listener, *others], [], [], 0.1)[0]:
+                        if end is listener:
+                            links.append((self.enterContext(listener.accept()[0]),
+                                          self.enterContext(socket.create_connection((HOST, 27420)))))
+                        elif data := end.recv(65536):
+                            others[end].sendall(data)
+                        else:
+                            silent.update(link for link in links if end in link)
+
+        def revoke(name):
+            before = revoked.read_text()
+            self.tideline(f"trust revoke ca {name}")
+            wait_for("the list has not arrived", lambda: revoked.read_text() != before)
+
+        # Its clock is past the time of renewal and the issuer's is not, so it asks often.
+        revoked = self.issue_due("gateway", seconds=600, issuer=MOCK) / "revoked.pem"
+        self.issue("laptop", "caller")
+        self.issue("tablet", "caller")
+        self.serve()
+        threading.Thread(target=relay, args=[self.enterContext(socket.create_server((HOST, 27422)))], daemon=True).start()
+        self.start(f"node --listen {NODE} --trust gateway", environment=shifted_clock(601))
+        revoke("laptop")
+        self.assertEqual(len(links), 1)
+        silent.add(links[0])
+        revoke("tablet")
+        self.assertEqual(len(links), 2)
 
     def test_revocations_reach_a_running_node(self):
         # Its clock is past the time of renewal and the issuer's is not, so it asks often.

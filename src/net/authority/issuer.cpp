@@ -14,6 +14,8 @@ namespace tideline::authority {
 namespace {
 
 constexpr Seconds kRequestTimeout{10};
+// Nodes ask at least once a minute.
+constexpr Seconds kNextRequestTimeout{90};
 constexpr Seconds kSendTimeout{45};
 constexpr Seconds kCloseTimeout{2};
 // Of the issuer's own certificate.
@@ -25,6 +27,12 @@ Result<bool> has_lost_entries(const std::string& pem, const std::string& earlier
   TIDELINE_TRY(const auto lists, trust::parse_revocation_lists(pem));
   TIDELINE_TRY(const auto earlier_lists, trust::parse_revocation_lists(earlier));
   return trust::Revocations(*lists.front()).count_missing(trust::Revocations(*earlier_lists.front())) > 0;
+}
+
+// Only a handshake checks a certificate's validity period, so each renewal needs a new connection.
+bool may_ask_again(const Connection& connection) {
+  const trust::Identity* peer = connection.identity();
+  return peer != nullptr && peer->role == trust::Role::kNode && trust::wall_now() < renewal_time(*peer);
 }
 
 }  // namespace
@@ -82,12 +90,18 @@ void Issuer::admit(std::unique_ptr<Connection> accepted) {
 }
 
 void Issuer::serve(Connection& connection) {
-  const auto body = receive_message(connection, kRequestBytesMax, deadline_in(kRequestTimeout));
-  if (!body && body.error().code != ErrorCode::kCorrupt) return;
-  const Result<Request> request = body ? decode_request(*body) : body.error();
-  const Reply reply = request ? respond(*request, connection) : Reply{.error = request.error()};
-  if (reply.error) refusals_.log(LogLevel::kWarning, fmt::format("refused {}: {}", connection.peer(), reply.error->message));
-  if (send_message(connection, encode(reply), deadline_in(kSendTimeout))) connection.finish(deadline_in(kCloseTimeout));
+  for (bool is_first = true;; is_first = false) {
+    const auto body =
+        receive_message(connection, kRequestBytesMax, deadline_in(is_first ? kRequestTimeout : kNextRequestTimeout));
+    if (!body && body.error().code != ErrorCode::kCorrupt) return;
+    if (!is_first && !may_ask_again(connection)) return;
+    const Result<Request> request = body ? decode_request(*body) : body.error();
+    const Reply reply = request ? respond(*request, connection) : Reply{.error = request.error()};
+    if (reply.error) refusals_.log(LogLevel::kWarning, fmt::format("refused {}: {}", connection.peer(), reply.error->message));
+    if (!send_message(connection, encode(reply), deadline_in(kSendTimeout))) return;
+    if (reply.error || !may_ask_again(connection)) return connection.finish(deadline_in(kCloseTimeout));
+    connection.rely_on_heartbeats();
+  }
 }
 
 Reply Issuer::respond(const Request& request, const Connection& connection) {

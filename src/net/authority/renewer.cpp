@@ -17,6 +17,7 @@
 #include "core/base/mutex.h"
 #include "core/base/text.h"
 #include "net/authority/renewal.h"
+#include "net/transport/tls.h"
 #include "net/trust/policy.h"
 
 namespace tideline::authority {
@@ -32,6 +33,8 @@ constexpr int kQuietFailures = 3;
 constexpr Seconds kLongStartWait{5}, kShortStartWait{1};
 // Each is tried as the issuer's host while that does not respond.
 constexpr std::size_t kCallerHostsMax = 4;
+// A router may have forgotten a kept connection without a word. A new one gets as long as in ask_issuer().
+constexpr milliseconds kKeptReplyWait{3'000}, kNewConnectWait{10'000}, kNewReplyWait{60'000};
 
 milliseconds poll_period(const trust::Identity& identity) {
   return std::clamp(milliseconds(identity.not_after - identity.not_before) / 10, kPollPeriodMin, kPollPeriodMax);
@@ -41,6 +44,47 @@ milliseconds poll_period(const trust::Identity& identity) {
 bool is_near_expiry(const trust::Identity& identity) {
   return identity.not_after - trust::wall_now() <= std::min(30 * kDay, (identity.not_after - identity.not_before) / 6);
 }
+
+// As ask_issuer(), but it keeps the connection: a handshake each minute would be most of an idle node's traffic. The issuer may
+// close it at any time, and one of 1.0.0 always does.
+class IssuerConnection {
+ public:
+  explicit IssuerConnection(std::shared_ptr<trust::Credentials> credentials) : credentials_(std::move(credentials)) {}
+
+  bool is_open() const { return connection_ != nullptr; }
+
+  Result<Reply> ask(const Address& issuer, const Request& request, const CancelToken& cancel) {
+    const std::pair ends{issuer, credentials_->identity().serial};
+    if (connection_ && ends == ends_ && !connection_->ended())
+      if (auto reply = exchange(request, kKeptReplyWait, cancel)) return reply;
+    connection_.reset();
+    ends_ = ends;
+    transport_ = make_tls_transport(credentials_, {});
+    TIDELINE_TRY(auto connection, transport_->connect(issuer, deadline_in(kNewConnectWait), &cancel));
+    // That function words the refusal.
+    if (const trust::Identity* peer = connection->identity(); peer == nullptr || peer->role != trust::Role::kIssuer)
+      return ask_issuer(credentials_, issuer, request, cancel);
+    connection_ = std::move(connection);
+    connection_->rely_on_heartbeats();
+    auto reply = exchange(request, kNewReplyWait, cancel);
+    if (!reply || reply->error) connection_.reset();
+    return reply;
+  }
+
+ private:
+  Result<Reply> exchange(const Request& request, milliseconds timeout, const CancelToken& cancel) {
+    const auto watch = cancel.watch([this] { connection_->shutdown(); });
+    const SteadyTime deadline = deadline_in(timeout);
+    TIDELINE_CHECK_OK(send_message(*connection_, encode(request), deadline));
+    TIDELINE_TRY(const std::string body, receive_message(*connection_, kReplyBytesMax, deadline));
+    return decode_reply(body);
+  }
+
+  const std::shared_ptr<trust::Credentials> credentials_;
+  std::unique_ptr<Transport> transport_;
+  std::unique_ptr<Connection> connection_;
+  std::pair<Address, std::string> ends_;  // the issuer, and the serial of our certificate
+};
 
 class Renewer {
  public:
@@ -83,6 +127,8 @@ class Renewer {
         const trust::Identity identity = credentials_->identity();
         const milliseconds until_due = renewal_time(identity) - trust::wall_now();
         pause = poll_period(identity);
+        // A lost connection must not delay a revocation.
+        if (connection_.is_open()) pause = std::min(pause, kPollPeriodMax - kKeptReplyWait);
         if (until_due > milliseconds(0)) pause = std::min(pause, until_due);
         if (refreshed && until_due > milliseconds(0))
           retry.reset();
@@ -103,7 +149,7 @@ class Renewer {
     TIDELINE_TRY(const trust::Certificate root, own_root(*credentials_));
     // For the same reasons this is the folder's number, and not that of the list in force.
     const Request request{.revocation_number = revocation_number(folder, *root)};
-    auto reply = ask_issuer(credentials_, *issuer, request, stop_);
+    auto reply = is_node() ? connection_.ask(*issuer, request, stop_) : ask_issuer(credentials_, *issuer, request, stop_);
     if (!reply && is_offline(reply.error()))
       if (auto moved = ask_moved_issuer(*issuer, request)) reply = std::move(*moved);
     Status asked = reply ? Status() : reply.error();
@@ -202,6 +248,7 @@ class Renewer {
   }
 
   const std::shared_ptr<trust::Credentials> credentials_;
+  IssuerConnection connection_{credentials_};
   const CancelToken stop_;
   const CancelToken first_round_;  // cancelled when it has ended
   std::string renewed_pem_;        // the last renewal
