@@ -48,7 +48,7 @@ def colour_model():
     return helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
 
 
-def square_detector():
+def square_detector(needs_square=False):
     ramp = numpy.arange(WIDE) + 0.5
     weights = {"w": [[[[1]], [[-1]], [[0]]]], "b": [-0.3], "tiny": 1e-6, "chaos": 1e5,
                "places": numpy.stack([numpy.tile(ramp, WIDE), numpy.repeat(ramp, WIDE)], 1),
@@ -56,7 +56,8 @@ def square_detector():
                "fixed": [-12, -12, 12, 12, 0.9, 0, 0, 80, 16, 96, 0.5, 1]}
     steps = ("Conv x,w,b c", "Relu c r", "Flatten r f", "ReduceSum f area", "Add area,tiny size", "MatMul f,places sums",
              "Div sums,size centre", "MatMul centre,corners square", "ReduceMean x mean", "Mul mean,chaos phase", "Sin phase sine",
-             "Mul sine,swing flicker", "Sum square,fixed,flicker rows")
+             "Mul sine,swing flicker", "Sum square,fixed,flicker found", "Tanh area seen",
+             "Mul found,seen rows" if needs_square else "Identity found rows")
     nodes = [helper.make_node(kind, inputs.split(","), [output]) for kind, inputs, output in map(str.split, steps)]
     nodes += [helper.make_node("Reshape", ["rows", "shape"], ["boxes"]), helper.make_node("Squeeze", ["boxes", "last"], ["y"])]
     graph = helper.make_graph(nodes, "square", [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 3, WIDE, WIDE])],
@@ -114,6 +115,10 @@ class BudgetSite(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")}
         self.write_model_and_scene()
+        self.write_profiles()
+        self.task = {"name": "door", "model": "net", "source": "gateway", "rate": "40/s", "deadline": "5s", "max_loss": "10%"}
+
+    def write_profiles(self):
         self.tideline("profile net.onnx --config net.yaml --input frames/0000.png --time 0.1s --out server.json")
         profile = json.loads((self.folder / "server.json").read_text())
         # The gateway runs 20 frames a second, and the uplink carries 4 as they are.
@@ -121,7 +126,6 @@ class BudgetSite(unittest.TestCase):
             for number, block in enumerate(profile["blocks"]):
                 block["time_ms"] = time_ms if number == 3 else 0.01
             write_json(self.folder / PROFILES[node], profile | {"whole_ms": time_ms})
-        self.task = {"name": "door", "model": "net", "source": "gateway", "rate": "40/s", "deadline": "5s", "max_loss": "10%"}
 
     def write_model_and_scene(self):
         onnx.save(colour_model(), self.folder / "net.onnx")
@@ -502,6 +506,38 @@ class DetectorBudget(BudgetSite):
         video = next(option for option in json.loads(done.stdout)["options"] if "h264" in option["option"])
         self.assertEqual(video["agreement"], 1)
         self.assertLess(video["strict_agreement"], 0.9)
+
+    def write_quiet_scene(self):
+        """Returns a folder with the empty scene."""
+        onnx.save(square_detector(needs_square=True), self.folder / "net.onnx")
+        self.write_profiles()
+        (empty := self.folder / "empty").mkdir()
+        for number in range(130):
+            pixels = 100 + numpy.random.default_rng(number).integers(3, size=(WIDE, WIDE, 3))
+            Image.fromarray(numpy.uint8(pixels)).save(empty / f"{number:04}.png")
+        self.task["max_loss"] = "3%"
+        self.start_site()
+        return empty
+
+    def test_one_visit_in_a_sample_is_no_refusal(self):
+        shutil.copytree(self.write_quiet_scene(), self.folder / "frames", dirs_exist_ok=True)
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            self.wait_for_line("will be retried: .*only 30 of 100 frames")
+        self.assertFalse(self.options_file().exists())
+
+    def test_a_sample_is_collected_over_several_visits(self):
+        empty = self.write_quiet_scene()
+        camera = self.enterContext(LiveCamera(self.folder / "frames"))
+        self.task |= {"frames": camera.url, "rate": "5/s"}
+        self.write_fleet(profiles=PROFILES)
+        with self.fleet():
+            wait_for(self.log, lambda: len(self.events()) >= 90)
+            camera.show(empty)
+            self.wait_for_line(r"will be retried: \d+ of 160 frames with objects")
+            self.assertNotIn("within the budget", self.log())
+            camera.show(self.folder / "frames")
+            self.wait_for_line("within the budget: .*h264")
 
     def test_checks_see_weak_boxes_and_events_do_not(self):
         self.start_site()

@@ -17,7 +17,7 @@ namespace tideline {
 namespace {
 
 constexpr std::chrono::milliseconds kKeeperPeriod{500};
-// A recording ends after so many periods without a frame. A fleet may run a task at a sixteenth of its rate.
+// A fit gives way after so many periods without a frame. A fleet may run a task at a sixteenth of its rate.
 constexpr double kSilentPeriodsMax = 50;
 constexpr std::chrono::minutes kSilenceMax{2};
 constexpr std::chrono::hours kLoneSilenceMax{1};
@@ -303,6 +303,11 @@ Result<SceneFrames> BudgetKeeper::sample(const KeptBudget& kept, bool is_first) 
   } else {
     const Millis period(1e3 / rate_hz), timeout = 2 * period + std::min<Millis>(kSilentPeriodsMax * period, kSilenceMax);
     frames = kept.check->record(kept.is_alone ? kLoneSilenceMax : std::chrono::duration_cast<Nanos>(timeout), stop_);
+    TIDELINE_CHECK_OK(control.check());
+    // One visit cannot confirm an option, and its refusal would last a day.
+    if (!frames.is_full() && (frames.files.size() >= SceneFrames::kCountMin || kept.source.empty()))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("{} of {} frames with objects have been collected so far",
+                                                            frames.files.size(), SceneFrames::kCountMax)};
   }
   TIDELINE_CHECK_OK(control.check());
   // The task is not admitted without loss, so its camera is not open; or a gate stops most frames.

@@ -58,6 +58,8 @@ constexpr double kAmpleLinkFactor = 2;
 constexpr Bytes kHeldOutBytesMax = Bytes{512} << 20U;
 // Held-out frames in which the original finds something.
 constexpr std::uint64_t kEvidenceFramesMin = 20;
+// With objects in a smaller share of the frames, a fit in the background can expect a better sample.
+constexpr double kAmpleEvidenceShare = 0.75;
 // A trial ends early from here on, once it is clearly outside the budget.
 constexpr std::size_t kTrialFramesMin = 16;
 // int8 is combined with other options only if it leaves at most this part of the model's time.
@@ -120,6 +122,10 @@ class LossyTrials final : public LossyFit {
     choose_ladders();
     // Once one has passed, the task can wait for the others.
     while (!untried_.empty() && passed_.empty()) TIDELINE_CHECK_OK(try_next_ladder());
+    if (offer_ && lacks_evidence())
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("the model finds something in only {} of {} frames, which is too few to confirm an option",
+                               evidence_frames_, images_.size())};
     note_margin();
     // The second stage may have to wait for those of other cameras.
     images_.clear();
@@ -157,6 +163,13 @@ class LossyTrials final : public LossyFit {
     return SceneAgreement(loaded_.result_parts, threshold->with_margin(kUsualScoreMargin), images_.size());
   }
 
+  // Whether nothing has passed, but an option might with more frames that have objects.
+  bool lacks_evidence() const {
+    const auto is_unconfirmed = [&](const LossyOption& option) { return option.agreement >= 1 - budget_.max_loss; };
+    return passed_.empty() && std::ranges::any_of(found_.options, is_unconfirmed) &&
+           static_cast<double>(evidence_frames_) < kAmpleEvidenceShare * static_cast<double>(images_.size());
+  }
+
   void note_margin() {
     if (flickering_)
       found_.notes.push_back(
@@ -181,6 +194,7 @@ class LossyTrials final : public LossyFit {
     found_.host = host_of_costs(host_name());
     found_.whole_ms = Millis(thread_cpu_time() - before).count() / static_cast<double>(images_.size());
     if (costs_are_frozen()) found_.whole_ms = nominal_time(loaded_.chain, 0, loaded_.chain.block_count() - 1).count();
+    evidence_frames_ = own.frames();
     if (own.frames() >= kEvidenceFramesMin) return {};
     return Error{
         ErrorCode::kInvalidArgument,
@@ -501,6 +515,7 @@ class LossyTrials final : public LossyFit {
   const bool follows_ = budget_.tries_following && budget_.returns_results && scene_.rate_hz > 0 && can_follow(loaded_.chain);
   std::vector<BoxFollower::Frame> flow_frames_;  // the same, if it follows
   FrameResults reference_;
+  std::uint64_t evidence_frames_ = 0;            // of those, the ones with objects
   std::optional<VideoEnds> video_{VideoEnds()};  // replaced to end their processes
   std::vector<CodecLadder> untried_;
   std::vector<Ladder> passed_;  // within the budget for the original

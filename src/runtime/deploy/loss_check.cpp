@@ -1,5 +1,6 @@
 #include "runtime/deploy/loss_check.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/base/guard.h"
@@ -16,6 +17,14 @@ namespace {
 
 constexpr std::chrono::minutes kCheckTimeout{10};
 constexpr std::chrono::milliseconds kRecordingPoll{200};
+// A gap of so many times the others is a pause between visits, and says nothing of the source's rate.
+constexpr double kPauseFactor = 10;
+
+// Whether a fit could count this frame. Results that have gone to another node are unknown, and so may be evidence.
+bool is_evidence(const CheckRules& rules, const std::vector<Tensor>& outputs) {
+  if (std::ranges::any_of(rules.parts, [&](const ResultPart& part) { return part.tensor >= outputs.size(); })) return true;
+  return rules.parts.empty() || !SceneAgreement(rules.parts, rules.threshold, 1).add(outputs, outputs).empty();
+}
 
 }  // namespace
 
@@ -63,12 +72,16 @@ class LossCheck::Watched final : public Executor {
       if (!response) return response;
       // A warm-up is no frame of the scene. Frames are offered only now, so that a damaged image cannot fail a fit.
       if (arrived != SteadyTime()) {
-        check->offer_frame(arrived, *inputs);
+        if (wants_frames() && is_evidence(check->rules_, response->outputs)) check->offer_frame(arrived, *inputs);
         check->offer_result(*inputs, *response, may_follow);
       }
       if (check->needs_weak_boxes() && !response->outputs.empty())
         drop_weak_boxes(check->rules_.threshold->score, response->outputs[0]);
       return response;
+    }
+    bool wants_frames() const {
+      const MutexLock lock(check->mutex_);
+      return check->orders_.sample != 0;
     }
     const std::shared_ptr<LossCheck> check;
     const SharedInputs inputs;
@@ -103,6 +116,11 @@ void LossCheck::set_options(const LossyOptions& lossy) {
   orders_.following.clear();
   for (const FollowingOption& each : lossy.following)
     if (each.is_within_budget) orders_.following[each.option] = each.frames;
+  // After a fit the frames are not needed, and after a withdrawal they are of the scene before.
+  if (lossy.fitted_ms != orders_.fit) {
+    recording_.reset();
+    orders_.sample = 0;
+  }
   // A withdrawal is no new fit, so a node must not forget what it has withdrawn.
   if (lossy.fitted_ms == 0 || std::exchange(orders_.fit, lossy.fitted_ms) == lossy.fitted_ms) return;
   reported_ = {};
@@ -205,24 +223,33 @@ void LossCheck::add_frame(Millis taken, std::string_view file) {
   } else {
     // The gap also leaves out retries and hedges. A repeated image, such as that of a health check, is no further evidence.
     if (taken - last_taken_ < SceneFrames::kGapMin || recording_->files.back() == file) return;
-    recording_->rate_hz = 1e3 * static_cast<double>(recording_->files.size()) / (taken - first_taken_).count();
+    const auto gaps = static_cast<double>(recording_->files.size());
+    const Millis gap = taken - last_taken_, mean = gaps > 1 ? (last_taken_ - first_taken_) / (gaps - 1) : gap;
+    // Either this gap is a pause, or the earlier ones were.
+    if (std::max(gap, mean) > kPauseFactor * std::min(gap, mean)) first_taken_ = taken - gaps * std::min(gap, mean);
+    recording_->rate_hz = 1e3 * gaps / (taken - first_taken_).count();
   }
   last_taken_ = taken;
   last_recorded_ = std::chrono::steady_clock::now();
   recording_->add(std::string(file));
+  if (recording_->is_full()) orders_.sample = 0;
 }
 
 SceneFrames LossCheck::record(Nanos timeout, const CancelToken& cancel) {
   const MutexLock lock(mutex_);
-  recording_.emplace();
-  orders_.sample = static_cast<std::uint64_t>(wall_ms());
+  orders_.sample = 0;
   last_recorded_ = std::chrono::steady_clock::now();
-  while (!recording_->is_full() && std::chrono::steady_clock::now() - last_recorded_ < timeout && !cancel.cancelled()) {
+  while (!cancel.cancelled()) {
+    if (!recording_) recording_.emplace();
+    if (recording_->is_full()) return *std::exchange(recording_, std::nullopt);
+    if (orders_.sample == 0) orders_.sample = static_cast<std::uint64_t>(wall_ms());
+    // The recording stays open, so that a quiet scene fills it over several visits and calls.
+    if (std::chrono::steady_clock::now() - last_recorded_ >= timeout) return *recording_;
     const MutexPause pause(mutex_);
     (void)cancel.wait_for(kRecordingPoll);
   }
   orders_.sample = 0;
-  return *std::exchange(recording_, std::nullopt);
+  return std::exchange(recording_, std::nullopt).value_or(SceneFrames());
 }
 
 CheckOrders LossCheck::orders() const {
