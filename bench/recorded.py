@@ -62,6 +62,7 @@ class Benchmark:
     commands: list[str]  # for bash, in the root of the repository
     caption: str = ""
     tables: Callable[[list[str]], str] = printed_tables
+    needs_idle: bool = True  # false: it counts bytes, and measures no time
 
 
 CAMERA = '"$PYTHON" bench/camera/cost.py --header --rounds 3 --seconds 6'
@@ -107,7 +108,8 @@ BENCHMARKS = {
     "planning": Benchmark(['"$BIN/bench_plan"'], "Medians of 301 calls.", planning_table),
     "idle": Benchmark(["bench/adapt/costs --only idle"], "One run of 200 s."),
     "month": Benchmark(['"$PYTHON" bench/month/quiet_site "$YOLOX_NANO" "$ROOM_SCENE" '
-                        '--visits 4-20,20-46,48-70,72-88,90-120,122-137'], "One run, with two visits for each camera."),
+                        '--visits 4-20,20-46,48-70,72-88,90-120,122-137'], "One run, with two visits for each camera.",
+                       needs_idle=False),
     "tasks": Benchmark(["bench/adapt/costs --only start --only memory --only windows"], "One run."),
     "startup": Benchmark([f"{STARTUP} {DETECTOR} --rate 2", f"{STARTUP} --node-reads"],
                          "Two rounds; YOLOX-nano at 2 frames a second, and the trivial model at 5. The baseline's first event "

@@ -1,4 +1,5 @@
 """A link under real TCP: IP packets pass between two network namespaces at a rate, with a delay, loss and a queue. Needs root."""
+import collections
 import contextlib
 import dataclasses
 import fcntl
@@ -44,6 +45,7 @@ class Relay(contextlib.ExitStack):
         super().__init__()
         number = next(NUMBERS)
         self.shape, self.host, self.sent_bytes = Shape(), f"10.77.{number}.2", [0, 0]
+        self.bytes_by_port: collections.Counter[int] = collections.Counter()  # both ways, by the lower of the two ports
         # It holds the far namespace until its input is closed.
         holder = self.enter_context(subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE))
         wait_for("a namespace", lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
@@ -76,6 +78,7 @@ class Relay(contextlib.ExitStack):
                 if not rate or chance.random() < shape.loss or (free_at[way] - now) * rate > QUEUE_BYTES:
                     continue
                 self.sent_bytes[way] += len(packet)
+                self.bytes_by_port[min(struct.unpack_from("!HH", packet, 20))] += len(packet)
                 free_at[way] = max(free_at[way], now) + len(packet) / rate
                 arrives_at[way] = max(arrives_at[way] + 1e-6, free_at[way] + shape.rtt_s / 2)
                 heapq.heappush(in_flight, (arrives_at[way], way, packet))

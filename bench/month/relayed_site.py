@@ -13,7 +13,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "adapt"))
 from relay import Relay, enter_network_namespace  # noqa: E402
 from testbed import BINARY, wait_for  # noqa: E402
 
-__all__ = ["Site", "enter_network_namespace", "tideline", "wait_for"]
+__all__ = ["BINARY", "Site", "enter_network_namespace", "tideline", "wait_for"]
+ISSUER_PORT = 7410
 
 
 def tideline(words: str) -> None:
@@ -26,7 +27,7 @@ class Site(contextlib.ExitStack):
         self.relay = self.enter_context(Relay())
 
     def start_nodes(self, slowdown: int, **link: str) -> None:
-        near, far, issuer = "127.0.0.1:7411", f"{self.relay.host}:7411", self.relay.host.removesuffix("2") + "1:7410"
+        near, far, issuer = "127.0.0.1:7411", f"{self.relay.host}:7411", self.relay.host.removesuffix("2") + f"1:{ISSUER_PORT}"
         for words in ("init ca", "token ca server --role node --out server.token", "issue ca gateway --role node --out gateway",
                       "issue ca coordinator --role caller --out coordinator"):
             tideline(f"-q trust {words}")
