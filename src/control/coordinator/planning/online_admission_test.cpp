@@ -157,6 +157,21 @@ TEST_F(OnlineTest, TheFleetsOwnArrivalsOutlastTheirTasksAndARestart) {
   EXPECT_EQ(submit(entry("yard", 1), 1).value()["admitted"], true);
 }
 
+TEST_F(OnlineTest, ARestartedTaskArrivesAgainOnlyWithAnotherDemand) {
+  start_afresh("first-fit", {entry("door", 1), entry("yard", 1)});
+  const auto arrival_after = [&](const nlohmann::json& door) {
+    CoordinatorSetup next = setup_with("first-fit", {door, entry("yard", 1)});
+    HeldModels models = hold_models(next.fleet, next.models, next.groups, next.owner, {}, {}).value();
+    EXPECT_EQ(reply_to(make_reload(std::move(next), std::move(models))).value()["restarted"], nlohmann::json({"door"}));
+    run(std::chrono::seconds(1));
+    return task("door").assigned.verdict.arrival;
+  };
+  nlohmann::json door = entry("door", 1);
+  door["frames"]["camera"] = "porch";
+  EXPECT_EQ(arrival_after(door), 1U);
+  EXPECT_EQ(arrival_after(entry("door", 2)), 3U);
+}
+
 TEST_F(OnlineTest, AnEvictionIsFinalAndSparesHigherPriorities) {
   nlohmann::json important = entry("important", 0.5);
   important["priority"] = 1;

@@ -85,6 +85,10 @@ void continue_task(ManagedTask& task, ListedTask next) {
   task.spec = std::move(next.spec);
 }
 
+bool has_same_demand(const FleetTask& a, const FleetTask& b) {
+  return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source;
+}
+
 std::unique_ptr<ManagedTask> start_task(FleetParts& parts, EditedTask next, const HeldModels& models) {
   const StoredTask* const stored = next.listed.stored;
   ManagedTask* const present = next.present;
@@ -96,6 +100,12 @@ std::unique_ptr<ManagedTask> start_task(FleetParts& parts, EditedTask next, cons
   if (stored != nullptr && stored->model_sha256 != models[task->task.model]->key) task->io.tally->forget_latencies();
   if (present == nullptr || task->is_removed) return task;
   FleetPlanner::inherit_admission(*present, *task);
+  // An online policy's refusal is final, so a task that it has admitted arrives again only with another demand.
+  if (parts.online.decides() && present->assigned.home && parts.wanted.model_of(present->task) == models[task->task.model] &&
+      has_same_demand(present->task, task->task)) {
+    task->assigned.verdict = present->assigned.verdict;
+    task->assigned.home = present->assigned.home;
+  }
   TaskDeployer::hand_over(*present, *task);
   // Its streams continue, or are drained before their successors.
   parts.io.streams().release(task->name());
