@@ -30,6 +30,8 @@ def fits_at_once(scenario: Scenario, costs: Costs) -> bool:
 
 def run(program: Program, scenario: Scenario, model_folder: Path) -> Report:
     with tempfile.TemporaryDirectory(prefix="tideline-demo-") as work:
+        if os.getloadavg()[0] > 2 * (os.cpu_count() or 1):
+            say("This host is busy. That distorts the measurements, and may change which tasks are admitted.")
         say("Measuring the models on this host.")
         costs = measure(program, scenario, model_folder, Path(work))
         say(f"\n{textwrap.fill(Report(scenario, costs, []).conditions(), WIDTH)}\n")
@@ -39,7 +41,8 @@ def run(program: Program, scenario: Scenario, model_folder: Path) -> Report:
 
         def on_arrival(task: Task, placement: Placement) -> None:
             what = f"{task.model} at {task.gateway}{', private' if task.is_private else ''}"
-            say(f"{task.arrives_s:4} s  {task.name:10} {what:31} {describe(costs, task, placement)} {placement.why_not}".rstrip())
+            why_not = f": {placement.why_not}" if placement.why_not else ""
+            say(f"{task.arrives_s:4} s  {task.name:10} {what:31} {describe(costs, task, placement)}{why_not}")
 
         def on_phase(phase: Phase) -> None:
             if phase.fading_mbit_s is not None:
