@@ -1,4 +1,4 @@
-// The issuer's protocol: one request and one reply on a TLS connection (docs/internals/authority.md). Stateless; thread-safe.
+// The issuer's protocol: requests and their replies on a TLS connection (docs/internals/authority.md). Stateless; thread-safe.
 #pragma once
 
 #include <cstdint>

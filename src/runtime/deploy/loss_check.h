@@ -76,7 +76,8 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   // After a new fit.
   void forget();
 
-  // Waits for the next frames, until they are full or none comes for `timeout`. One call at a time.
+  // Waits for the next frames with objects, until they are full or none comes for `timeout`. An unfilled recording stays open
+  // for the next call. One call at a time.
   SceneFrames record(Nanos timeout, const CancelToken& cancel);
 
   // For a camera that a node reads: what that node has to do now, and what it sends. `taken`: by the node's clock.
