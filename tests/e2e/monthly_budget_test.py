@@ -74,6 +74,11 @@ class MonthlyBudget(unittest.TestCase):
         self.wait_for_events_on("gateway")
         self.assertEqual((self.month()["state"], self.month()["since_unix_s"]), ("spent", count["since_ms"] // 1000))
         self.assertIn("frames stay local until then", self.site.run("fleet", "status", "fleet.yaml"))
+        before = self.month()["used_bytes"]
+        doctor = subprocess.run([BINARY, "doctor", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True, timeout=300,
+                                check=False)
+        self.assertIn("its monthly budget is spent", doctor.stdout)
+        self.assertLess(self.month()["used_bytes"] - before, 30_000_000)
 
         self.set_budget("100GB")
         self.site.run("fleet", "reload", "fleet.yaml")

@@ -1,4 +1,5 @@
 // Measured links against the cluster file.
+#include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -28,6 +29,7 @@ Result<LinkSpeed> measure_from_nearest(const Examination& examination, const Lin
 }
 
 void compare_bandwidth(Examination& examination, const Link& link, std::string_view key, double measured, double stated) {
+  if (link.monthly_bytes > 0 && std::min(measured, stated) > kBudgetedBytesPerSecondMax) return;
   const bool is_slow = measured < kBandwidthShareMin * stated;
   if (!is_slow && !(std::isfinite(measured) && measured > kBandwidthFactorMax * stated)) return;
   const std::string write = fmt::format("write `{}: {}` in the cluster file", key, format_bandwidth(measured));

@@ -167,7 +167,18 @@ std::string text_at(const nlohmann::json& object, const char* key) {
   return object.contains(key) && object[key].is_string() ? object[key].get<std::string>() : "";
 }
 
+void check_monthly_use(const nlohmann::json& month, Report& report) {
+  const std::string link = text_at(month, "link");
+  if (const std::string error = text_at(month, "error"); !error.empty())
+    report.findings.push_back(
+        {Severity::kWarning, Check::kLink, link, "its monthly budget: " + error, "see docs/reference/monthly-budget.md"});
+  if (text_at(month, "state") == "spent")
+    report.findings.push_back({Severity::kWarning, Check::kLink, link, "its monthly budget is spent, so frames stay local",
+                               "wait for the next month, or raise `monthly` in the cluster file and reload"});
+}
+
 void check_running(const nlohmann::json& status, Report& report) {
+  check_monthly_use(status.value("monthly", nlohmann::json()), report);
   for (const nlohmann::json& task : status.value("tasks", nlohmann::json::array())) {
     const std::string state = text_at(task, "state"), subject = "task " + text_at(task, "name");
     const std::string why = cause_of({ErrorCode::kDisconnected, text_at(task, "why")});

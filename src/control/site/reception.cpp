@@ -179,7 +179,8 @@ Status Reception::admit(const Invitation& invitation) {
     // A file that cannot take the node should not cost a measurement at each retry.
     TIDELINE_TRY(const std::string trial, edited({}));
     TIDELINE_TRY(const Cluster grown, parse_cluster(trial, cluster_file_));
-    const Cluster pair{.nodes = {own, grown.nodes.back()}, .links = {{.from = NodeId{0}, .to = NodeId{1}, .host = {}}}};
+    const Cluster pair{.nodes = {own, grown.nodes.back()},
+                       .links = {{.from = NodeId{0}, .to = NodeId{1}, .host = {}, .monthly_bytes = invitation.monthly_bytes}}};
     const auto transport = make_node_transport(host_.credentials());
     ClusterClient client(*transport, pair);
     TIDELINE_TRY(const LinkSpeed speed, measure_link(client, pair.links.front(), stop_));

@@ -14,6 +14,8 @@ constexpr int kEmptyTries = 10;
 // Long enough that a round trip more or less does not matter.
 constexpr Millis kTransferMin{100};
 constexpr std::uint64_t kBytesAtFirst = 65'536;
+// With the smaller transfers before it, all tries of both directions take 8 MB.
+constexpr std::uint64_t kBudgetedPayloadBytesMax = 16 * kBytesAtFirst;
 constexpr std::chrono::seconds kPatience{30};
 
 class Meter {
@@ -35,9 +37,10 @@ class Meter {
 
   // Of ever more bytes, until they take their time.
   Result<double> bytes_per_s(bool back, Millis rtt) {
+    const std::uint64_t bytes_max = link_.monthly_bytes > 0 ? kBudgetedPayloadBytesMax : limits::kPingPayloadBytesMax;
     for (std::uint64_t bytes = kBytesAtFirst;; bytes *= 4) {
       TIDELINE_TRY(const Millis time, longer(back ? 0 : bytes, back ? bytes : 0));
-      const bool is_last = bytes * 4 > limits::kPingPayloadBytesMax;
+      const bool is_last = bytes * 4 > bytes_max;
       if (time - rtt < kTransferMin && !is_last) continue;
       return time > rtt ? static_cast<double>(bytes) / ((time - rtt).count() / 1000) : std::numeric_limits<double>::infinity();
     }

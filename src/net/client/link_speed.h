@@ -14,8 +14,11 @@ struct LinkSpeed {
   double back_bytes_per_s = 0;  // to -> from
 };
 
-// Takes about a second, and up to 16 MB there and back for each of its tries. kDisconnected, kDeadlineExceeded when an end does
-// not answer.
+// On a link with a monthly budget, the transfers are too short for an accurate figure above this speed.
+inline constexpr double kBudgetedBytesPerSecondMax = 10e6;
+
+// Takes about a second, and up to 16 MB there and back for each of its tries; on a link with a monthly budget, 8 MB in all.
+// kDisconnected, kDeadlineExceeded when an end does not answer.
 Result<LinkSpeed> measure_link(ClusterClient& client, const Link& link, const CancelToken& cancel);
 
 }  // namespace tideline

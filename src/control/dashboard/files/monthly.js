@@ -17,7 +17,9 @@ export function showMonthly(site) {
   const month = site.monthly;
   byId('monthly-section').hidden = !month;
   if (!month) return;
-  set(byId('monthly-bar'), { max: String(month.budget_bytes), value: String(month.used_bytes) });
+  // With the optimum at zero, the browser colours the bar as a warning above `low`, and as an error above `high`.
+  const limits = { low: String(0.8 * month.budget_bytes), high: String(0.98 * month.budget_bytes), optimum: '0' };
+  set(byId('monthly-bar'), { max: String(month.budget_bytes), ...limits, value: String(month.used_bytes) });
   const used = `${month.link} has used ${size(month.used_bytes)} of ${size(month.budget_bytes)}.`;
   const forecast = ` Forecast: ${size(month.forecast_bytes)} by ${new Date(month.ends_ms).toLocaleDateString()}.`;
   say(byId('monthly-use'), month.ends_ms ? used + forecast : '');
