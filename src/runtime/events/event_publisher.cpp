@@ -152,6 +152,8 @@ void EventPublisher::watch_visit(const answers::Event& event, bool has_sinks) {
 void EventPublisher::check_classes(std::size_t sink, const EventSource& from) {
   const std::vector<std::string>& classes = sinks_[sink].filter.classes;
   if (classes.empty()) return;
+  // A fleet's sinks serve cameras and sensors alike. Its loader has compared their classes with the thresholds of all models.
+  if (options_.is_site && !publishes_for_node_ && from.signature.labels.empty()) return;
   const std::lock_guard lock(mutex_);
   if (!checked_.emplace(sink, from.task, from.signature.model).second) return;
   for (std::string& note : unknown_classes(answers::sink_name(sinks_[sink]), classes, class_names(from.signature)))

@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
+#include "runtime/sinks/backlog.h"
 #include "runtime/sinks/delivery_fixture.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/event_filter.h"
@@ -203,6 +204,29 @@ TEST_F(AlertsTest, AnOutageKeepsEveryEventAndALimitedNumberOfPictures) {
     return events == 20;
   }));
   EXPECT_EQ(pictures, 7);
+}
+
+TEST_F(AlertsTest, AnEditKeepsCooldownsAndQueuedPictures) {
+  const AnswerSink hook = parse_answer_sink("{post: 'http://127.0.0.1:9/', picture: true, cooldown: 1min}").value();
+  AnswerSink of_sensors = hook;
+  of_sensors.picture = false;
+  const OutletOptions held{.is_site = true, .may_send = [] { return false; }};
+  const auto person = [](std::int64_t ms, const std::string& task) {
+    Event event = frame({"person"}, ms, task);
+    event.picture = std::make_shared<const std::string>(task);
+    return event;
+  };
+  const auto before = open({hook}, held);
+  before->publish(0, person(1'000, "door"));
+  Backlog backlog = before->hand_over();
+  const auto after = Outlet::open({of_sensors, hook}, path("store"), held, &backlog).value();
+  after->publish(1, person(2'000, "door"));
+  after->publish(0, person(2'000, "yard"));
+  ASSERT_EQ(after->sink_statuses().size(), 1U);
+  EXPECT_EQ(status(*after).queued, 2U);
+  const std::vector<Event> with_pictures = after->hand_over().queues.at(0).with_pictures;
+  ASSERT_EQ(with_pictures.size(), 1U);
+  EXPECT_EQ(*with_pictures[0].picture, "door");
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <map>
 #include <set>
 #include <string>
@@ -13,6 +14,7 @@
 #include "core/base/result.h"
 #include "core/endpoints/answer_sink.h"
 #include "runtime/sinks/event.h"
+#include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/route.h"
 
 namespace tideline::answers {
@@ -29,13 +31,20 @@ struct Backlog {
     std::string name;
     std::set<std::string> tasks;
     std::uint64_t spooled = 0;
-    std::vector<Event> unspooled = {};  // newer than those in the spool
+    std::vector<Event> unspooled = {};      // newer than those in the spool
+    std::vector<Event> with_pictures = {};  // those in the spool whose pictures were still in memory
+  };
+  // An entry of the configuration that stays as it is keeps its running cooldowns.
+  struct Cooling {
+    AnswerSink entry;
+    EventFilter filter;
   };
   Routing routing = {};            // before the edit; set by the Outlet's owner
   std::vector<Queue> queues = {};  // that are not empty
   std::uint64_t lost = 0;          // with sinks that earlier edits have removed
   // Ids of the leaves that were sent only because a sink closes. Their visits go on at its replacement.
   std::set<std::string> closing_leaves = {};
+  std::list<Cooling> cooling = {};
 };
 
 // The destinations that an edit replaces, each named by its spool_path().

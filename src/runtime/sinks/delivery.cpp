@@ -38,11 +38,12 @@ void mark_overtaken(std::span<const std::shared_ptr<EventQueue::Entry>> entries,
 
 }  // namespace
 
-Delivery::Delivery(std::unique_ptr<Sink> sink, std::string spool_path, const DeliverySettings& settings, SinkHealth& health)
+Delivery::Delivery(std::unique_ptr<Sink> sink, std::string spool_path, const DeliverySettings& settings, SinkHealth& health,
+                   const std::vector<Event>& with_pictures)
     : settings_(settings),
       health_(health),
       sink_(std::move(sink)),
-      queue_(std::move(spool_path), settings.limits, health),
+      queue_(std::move(spool_path), settings.limits, health, with_pictures),
       backoff_(settings.first_retry, settings.longest_retry),
       thread_([this] { run(); }) {}
 

@@ -42,8 +42,9 @@ struct DeliverySettings {
 class Delivery {
  public:
   // `spool_path`: empty for a sink whose events are queued in memory only. `health` must outlive this. Throws std::system_error
-  // when the system has no thread.
-  Delivery(std::unique_ptr<Sink> sink, std::string spool_path, const DeliverySettings& settings, SinkHealth& health);
+  // when the system has no thread. `with_pictures`: see EventQueue.
+  Delivery(std::unique_ptr<Sink> sink, std::string spool_path, const DeliverySettings& settings, SinkHealth& health,
+           const std::vector<Event>& with_pictures = {});
   ~Delivery();
   Delivery(const Delivery&) = delete;
   Delivery& operator=(const Delivery&) = delete;

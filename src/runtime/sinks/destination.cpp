@@ -68,7 +68,7 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
       what = url.resource;
       if (user.empty()) user = url.user;
     }
-    // An entry without `picture` must never share the queue of one that has it.
+    // An entry without `picture` has a queue of its own, unless the outlet finds that nothing else differs.
     if (sink.picture || sink.is_ntfy) user = fmt::format("{}\n{}\n{}", user, sink.picture, sink.is_ntfy);
   }
   // Only where they are set, so that the spools of other sinks keep their names.

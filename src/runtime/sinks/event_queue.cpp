@@ -27,13 +27,36 @@ std::uint64_t picture_bytes(const Event& event) { return event.picture ? event.p
 
 }  // namespace
 
-EventQueue::EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health)
+EventQueue::EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health, const std::vector<Event>& with_pictures)
     : spool_path_(std::move(spool_path)), limits_(limits), health_(health) {
   if (spool_path_.empty()) return;
   std::error_code unknown;
   may_have_backlog_ = std::filesystem::exists(spool_path_, unknown);
   tend(false);  // so that the backlog is ahead of the first new event
+  restore_pictures(with_pictures);
   thread_ = std::thread([this] { run(); });
+}
+
+std::vector<Event> EventQueue::spooled_with_pictures() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<Event> events;
+  for (const auto& entry : loaded_)
+    if (entry->event.picture) events.push_back(entry->event);
+  return events;
+}
+
+// Only the oldest events of a spool have pictures, so the first read has loaded all of them.
+void EventQueue::restore_pictures(const std::vector<Event>& events) {
+  const std::lock_guard lock(mutex_);
+  for (auto& entry : loaded_) {
+    const auto found = std::ranges::find(events, entry->event.line, &Event::line);
+    if (found == events.end()) continue;
+    Event whole = *found;
+    whole.has_upstream_copy = false;
+    const std::int64_t row = entry->row_;
+    entry = std::make_shared<Entry>(std::move(whole));
+    entry->row_ = row;
+  }
 }
 
 EventQueue::~EventQueue() {

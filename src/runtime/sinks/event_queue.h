@@ -63,7 +63,8 @@ class EventQueue {
 
   // Takes over the events in the spool at `spool_path`; empty: there is no spool. Losses and spool errors go to `health`, which
   // must outlive the queue. Throws std::system_error when the system has no thread.
-  EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health);
+  // `with_pictures`: from spooled_with_pictures() of the previous queue of that spool.
+  EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health, const std::vector<Event>& with_pictures = {});
   ~EventQueue();
   EventQueue(const EventQueue&) = delete;
   EventQueue& operator=(const EventQueue&) = delete;
@@ -85,8 +86,11 @@ class EventQueue {
   // Spools what is left, or counts it as lost. Later events are lost as well. REQUIRES: the consumer has ended.
   // `unspooled`, if given, takes what would be lost.
   void close(std::vector<Event>* unspooled = nullptr);
+  // The spooled events whose pictures are in memory.
+  std::vector<Event> spooled_with_pictures() const;
 
  private:
+  void restore_pictures(const std::vector<Event>& events);
   void run();
   void tend(bool is_last);
   Status open_spool();

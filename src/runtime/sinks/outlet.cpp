@@ -47,6 +47,18 @@ bool needs_spool(const AnswerSink& sink, bool is_site) {
 // A broker gets only the newest picture, through Sink::observe().
 bool queues_pictures(const AnswerSink& sink) { return sink.wants_pictures() && sink.kind != AnswerSink::Kind::kMqtt; }
 
+// The entries as they select their destinations. A task without images inherits a webhook without its `picture`, and shares the
+// queue of the original. That is safe, because publish() removes the pictures that an entry does not ask for.
+std::vector<AnswerSink> as_destinations(std::vector<AnswerSink> sinks) {
+  for (AnswerSink& sink : sinks) {
+    if (sink.kind != AnswerSink::Kind::kPost || sink.picture) continue;
+    AnswerSink original = sink;
+    original.picture = true;
+    sink.picture = std::ranges::find(sinks, original) != sinks.end();
+  }
+  return sinks;
+}
+
 class DeliveryOutlet final : public Outlet {
  public:
   DeliveryOutlet() = default;
@@ -60,7 +72,7 @@ class DeliveryOutlet final : public Outlet {
   DeliveryOutlet& operator=(const DeliveryOutlet&) = delete;
 
   Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options, Backlog& backlog) {
-    add_entries(sinks, store);
+    add_entries(sinks, store, backlog);
     TIDELINE_TRY(const Discovery discovery, prepare_discovery(options));
     // All are checked before any of them touches a spool or a broker.
     std::vector<std::unique_ptr<Sink>> opened;
@@ -70,9 +82,11 @@ class DeliveryOutlet final : public Outlet {
       opened.push_back(std::move(*sink));
     }
     for (const Route& route : options.routes) entries_.at(route.sink)->lane->tasks.insert(route.task);
-    const Replacements replacements(backlog, {sinks, options.routes}, store);
+    const std::vector<AnswerSink> destinations = as_destinations(sinks);
+    backlog.routing.sinks = as_destinations(std::move(backlog.routing.sinks));
+    const Replacements replacements(backlog, {destinations, options.routes}, store);
     move_spools(backlog, replacements, options.owed_leaves.get());
-    SpoolMigration migration = migrate_spools(store, sinks, options.routes, options.is_same_config);
+    SpoolMigration migration = migrate_spools(store, destinations, options.routes, options.is_same_config);
     orphans_ = std::move(migration.orphans);
     news_.insert(news_.end(), migration.news.begin(), migration.news.end());
     try {
@@ -85,7 +99,10 @@ class DeliveryOutlet final : public Outlet {
         settings.may_send = options.may_send;
         if (has_spool && may_get_leaves(lane)) settings.owed_leaves = options.owed_leaves;
         settings.destination = lane.destination.key;
-        lane.delivery = std::make_unique<Delivery>(std::move(opened[i]), has_spool ? lane.path : "", settings, lane.health);
+        const auto earlier = std::ranges::find(backlog.queues, lane.path, &Backlog::Queue::path);
+        lane.delivery =
+            std::make_unique<Delivery>(std::move(opened[i]), has_spool ? lane.path : "", settings, lane.health,
+                                       earlier == backlog.queues.end() ? std::vector<Event>() : earlier->with_pictures);
       }
     } catch (const std::system_error& failure) {
       return Error{ErrorCode::kOverloaded, fmt::format("[events] cannot start a delivery thread: {}", failure.what())};
@@ -97,7 +114,7 @@ class DeliveryOutlet final : public Outlet {
 
   Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) const override {
     DeliveryOutlet next;
-    next.add_entries(sinks, store);
+    next.add_entries(sinks, store, {});
     TIDELINE_TRY(const Discovery discovery, next.prepare_discovery(options));
     for (const auto& lane : next.lanes_) {
       const bool is_open = std::ranges::any_of(lanes_, [&](const auto& own) { return own->destination == lane->destination; });
@@ -192,8 +209,11 @@ class DeliveryOutlet final : public Outlet {
       Backlog::Queue queue{.path = lane->path, .key = lane->destination.key, .name = lane->health.name(), .tasks = lane->tasks};
       lane->delivery->close(&queue.unspooled);
       queue.spooled = lane->delivery->queue().size();
+      queue.with_pictures = lane->delivery->queue().spooled_with_pictures();
       if (queue.spooled > 0 || !queue.unspooled.empty()) backlog.queues.push_back(std::move(queue));
     }
+    for (const auto& entry : entries_)
+      if (entry->config.filter.cooldown_ms > 0) backlog.cooling.push_back({entry->config, entry->filter});
     is_closed_ = true;
     return backlog;
   }
@@ -301,16 +321,23 @@ class DeliveryOutlet final : public Outlet {
     lost_with_sinks_ = backlog.lost;
   }
 
-  void add_entries(const std::vector<AnswerSink>& sinks, const std::string& store) {
-    const std::vector<std::string> names = distinct_sink_names(sinks, store);
-    for (std::size_t i = 0; i < sinks.size(); ++i) add_entry(sinks[i], names[i], store);
+  void add_entries(const std::vector<AnswerSink>& sinks, const std::string& store, const Backlog& backlog) {
+    const std::vector<AnswerSink> destinations = as_destinations(sinks);
+    const std::vector<std::string> names = distinct_sink_names(destinations, store);
+    for (std::size_t i = 0; i < sinks.size(); ++i) {
+      const auto kept = std::ranges::find(backlog.cooling, sinks[i], &Backlog::Cooling::entry);
+      entries_.push_back(
+          std::make_unique<Entry>(Entry{.config = sinks[i],
+                                        .lane = lane_for(destinations[i], names[i], store),
+                                        .filter = kept == backlog.cooling.end() ? EventFilter(sinks[i].filter) : kept->filter}));
+    }
   }
 
-  void add_entry(const AnswerSink& sink, const std::string& name, const std::string& store) {
+  Lane* lane_for(const AnswerSink& sink, const std::string& name, const std::string& store) {
     Destination destination = destination_of(sink, store);
     auto lane = std::find_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return each->destination == destination; });
     if (lane == lanes_.end()) lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), store, name));
-    entries_.push_back(std::make_unique<Entry>(Entry{.config = sink, .lane = lane->get(), .filter = EventFilter(sink.filter)}));
+    return lane->get();
   }
 
   Result<Discovery> prepare_discovery(const OutletOptions& options) const {
