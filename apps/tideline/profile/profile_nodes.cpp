@@ -13,6 +13,7 @@
 #include "options/model_options.h"
 #include "options/trust_option.h"
 #include "planning/choose/choose.h"
+#include "planning/choose/profile_file.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/profile/profile.h"
 
@@ -87,8 +88,7 @@ Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
       if (context.exit_code == kExitOk) context.exit_code = exit_code_of(found[i].error->code);
       continue;
     }
-    TIDELINE_TRY(const std::string text, read_file(found[i].file, limits::kConfigFileBytesMax));
-    TIDELINE_TRY(const Profile profile, parse_profile(text, found[i].file));
+    TIDELINE_TRY(const Profile profile, read_profile_file(found[i].file));
     table.add({name,
                {format_millis(profile.whole), profile.whole.count()},
                {format_millis(profile.whole_spread), profile.whole_spread.count()},

@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "net/client/client.h"
+#include "planning/choose/profile_file.h"
 #include "planning/cost/workers.h"
 #include "planning/profile/profile.h"
 
@@ -58,8 +59,7 @@ std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& tr
 }
 
 Status record_workers(const std::string& profile_file, const Node& stated, const wire::NodeStatus& running) {
-  TIDELINE_TRY(const std::string text, read_file(profile_file, limits::kConfigFileBytesMax));
-  TIDELINE_TRY(Profile profile, parse_profile(text, profile_file));
+  TIDELINE_TRY(Profile profile, read_profile_file(profile_file));
   const auto workers = static_cast<int>(running.workers);
   if (profile.workers == workers || (!profile.workers && workers == 1 && workers_of(stated, profile) == 1)) return {};
   profile.workers = workers;

@@ -30,6 +30,7 @@
 #include "models/model/quantised_groups.h"
 #include "net/client/client.h"
 #include "planning/choose/measure_model.h"
+#include "planning/choose/profile_file.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/profile/host_load.h"
 #include "planning/profile/profile.h"
@@ -52,11 +53,6 @@ constexpr std::size_t kHostsAtOnce = 32;
 // What times depend on besides the model and the node's name.
 std::string kind_of(const Sha256& machine, std::uint32_t threads, const std::string& engine) {
   return sha256(fmt::format("{} {} {}", machine.hex(), threads, engine)).hex().substr(0, 8);
-}
-
-Result<Profile> read_profile_file(const std::string& file) {
-  TIDELINE_TRY(const std::string text, read_file(file, limits::kConfigFileBytesMax));
-  return parse_profile(text, file);
 }
 
 SiteProfile site_profile(ProfileCache::Entry entry, bool is_new) {

@@ -13,6 +13,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "planning/choose/profile_file.h"
 #include "planning/fleet/task_routes.h"
 
 namespace tideline::fleet {
@@ -32,8 +33,7 @@ bool is_worth_retrying(const Error& error) {
 
 Result<Profile> profile_in(const SiteProfile& found) {
   if (found.error) return *found.error;
-  TIDELINE_TRY(const std::string text, read_file(found.file, limits::kConfigFileBytesMax));
-  return parse_profile(text, found.file);
+  return read_profile_file(found.file);
 }
 
 }  // namespace

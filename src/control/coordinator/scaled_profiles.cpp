@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "net/client/client.h"
+#include "planning/choose/profile_file.h"
 
 namespace tideline::fleet {
 namespace {
@@ -14,16 +15,11 @@ constexpr std::chrono::seconds kGreetingTimeout{5};
 // No node reports it, so the cache never takes an estimate for that node's measurement.
 constexpr const char* kNoMachine = "00000000";
 
-Result<Profile> stored_profile(const std::string& file) {
-  TIDELINE_TRY(const std::string text, read_file(file, limits::kConfigFileBytesMax));
-  return parse_profile(text, file);
-}
-
 // `file`: the variant's profile on the node `from`.
 std::optional<Profile> scale_to_node(const std::string& file, const FleetModel& original, const Node& from, const Node& to) {
   if (!original.profiles.contains(from.name) || !original.profiles.contains(to.name)) return std::nullopt;
-  const auto variant = stored_profile(file);
-  const auto here = stored_profile(original.profiles.at(from.name)), there = stored_profile(original.profiles.at(to.name));
+  const auto variant = read_profile_file(file);
+  const auto here = read_profile_file(original.profiles.at(from.name)), there = read_profile_file(original.profiles.at(to.name));
   if (!variant || !here || !there || here->engine != there->engine || std::min(here->whole, there->whole) <= Millis(0))
     return std::nullopt;
   Profile profile = scaled(*variant, there->whole / here->whole);

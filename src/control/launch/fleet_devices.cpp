@@ -12,6 +12,7 @@
 #include "core/platform/files.h"
 #include "models/load/sample_picture.h"
 #include "net/transport/tls.h"
+#include "planning/choose/profile_file.h"
 #include "planning/profile/profile.h"
 
 namespace tideline::fleet {
@@ -36,8 +37,7 @@ Result<std::vector<Millis>> measure_devices(const TaskCaller& caller, const Flee
       caller.note(fmt::format("{}; its group continues without it until it responds", printable(found[i].error->message, 800)));
       continue;
     }
-    TIDELINE_TRY(const std::string text, read_file(found[i].file, limits::kConfigFileBytesMax));
-    TIDELINE_TRY(const Profile profile, parse_profile(text, found[i].file));
+    TIDELINE_TRY(const Profile profile, read_profile_file(found[i].file));
     busy[nodes[i]] =
         fleet.cluster.nodes[nodes[i]].slowdown * segment_time(profile, 0, static_cast<std::uint32_t>(profile.blocks.size()) - 1);
   }

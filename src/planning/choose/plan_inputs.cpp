@@ -19,6 +19,7 @@
 #include "planning/choose/host_now.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/node_caches.h"
+#include "planning/choose/profile_file.h"
 #include "planning/measure/pieces.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/gates.h"
@@ -30,6 +31,7 @@ namespace tideline {
 namespace {
 
 Result<Profile> load_profile(const std::string& path) {
+  if (path != kStandardInput) return read_profile_file(path);
   TIDELINE_TRY(const std::string text, read_source(path, limits::kConfigFileBytesMax));
   return parse_profile(text, source_name(path));
 }

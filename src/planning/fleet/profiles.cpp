@@ -7,6 +7,7 @@
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "planning/choose/profile_file.h"
 #include "planning/cost/workers.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -101,8 +102,7 @@ Result<FleetProfiles> load_profiles(const Fleet& fleet) {
   std::map<std::string, const Profile*> read;
   const auto load = [&](const std::string& file) -> Result<const Profile*> {
     if (const auto known = read.find(file); known != read.end()) return known->second;
-    TIDELINE_TRY(const std::string text, read_file(file, limits::kConfigFileBytesMax));
-    TIDELINE_TRY(Profile profile, parse_profile(text, file));
+    TIDELINE_TRY(Profile profile, read_profile_file(file));
     profiles.owned.push_back(std::make_unique<Profile>(std::move(profile)));
     return read[file] = profiles.owned.back().get();
   };
