@@ -104,6 +104,9 @@ def fleet_spec() -> Schema:
     # No fleet plans with prices or availability.
     node["properties"] = without(node["properties"], "profile", "price", "availability")
     link["properties"] = without(link["properties"], "price", "availability")
+    # The API server would drop undeclared keys, and the link would run without its budget.
+    for key in ("monthly", "billing_day"):
+        link["properties"][key] = {**link["properties"][key], "description": "Not supported: the operator refuses it."}
     link["properties"]["shared"] = {"description": "Divides the bandwidth among the links of each from node.", "type": "boolean"}
     spec = record({
         "selector": {"description": "The pods that are this fleet's nodes. Default: all node pods of the namespace.",

@@ -89,6 +89,7 @@ TEST_F(OperatorTest, AFleetsErrorsNameTheirPlace) {
   const auto with_config = [&](const char* text) { return R"("models": [)" + model + R"(, "config": ")" + text + R"("}])"; };
   for (const auto& [spec, cause] : std::vector<std::pair<std::string, std::string>>{
            {R"("power_budget": {"a": "5W"})", "spec.power_budget: not supported"},
+           {R"("links": [{"from": "a", "to": "b", "monthly": "5GB"}])", "`monthly` and `billing_day` are not supported"},
            {R"("policy": "cheapest")", "spec.policy: "},
            {R"("events": [{"mqtt": "a:1", "topic": "#"}])", "spec.events[0].topic: "},
            {R"("nodes": [{"name": "a", "tier": "edge", "address": "a:1", "profile": "p"}])", "spec.nodes[0]: "},

@@ -265,6 +265,12 @@ Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets) 
       return invalid("spec.selector.matchLabels", "expected a map of labels and their values, as text");
   }
   TIDELINE_TRY(read.nodes, checked_list(spec, "nodes", kNodeKeys, "spec"));
+  if (spec.contains("links") && spec["links"].is_array())
+    for (const Json& link : spec["links"])
+      if (link.contains("monthly") || link.contains("billing_day"))
+        return invalid("spec.links",
+                       "`monthly` and `billing_day` are not supported in a resource, because the operator cannot "
+                       "count a gateway's traffic: use `tideline fleet up` on the gateway");
   TIDELINE_TRY(read.links, checked_list(spec, "links", kLinkKeys, "spec"));
   TIDELINE_TRY(const Json models, checked_list(spec, "models", kModelKeys, "spec"));
   for (std::size_t i = 0; i < models.size(); ++i) {

@@ -182,10 +182,10 @@ spec:
                       pattern: ^([A-Za-z0-9._-]+|\[[A-Za-z0-9:.%_-]+\]):[0-9]{1,5}$
                       type: string
                     monthly:
-                      description: Data budget for a month, at least 500MB.
+                      description: 'Not supported: the operator refuses it.'
                       x-kubernetes-int-or-string: true
                     billing_day:
-                      description: The budget's month begins on it.
+                      description: 'Not supported: the operator refuses it.'
                       minimum: 1
                       maximum: 28
                       type: integer
