@@ -39,6 +39,7 @@
 #include "options/site_options.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
+#include "planning/fleet/task_check.h"
 #include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/sinks/site_id.h"
@@ -205,8 +206,24 @@ Status print_site_notes(const Context& context, const Result<std::vector<std::st
   return {};
 }
 
+// What options of the command line need, and tasks of the site have already. The edited fleet file is checked for each task.
+Features needs_met_by(const watch::StoredSite& stored, const WatchArguments& arguments) {
+  Features present, met;
+  for (const fleet::FleetTask& task : stored.fleet.tasks) {
+    present = present | fleet::features_of(stored.fleet, task);
+    if (task.tolerance > 0) present.set(Feature::kLossyCodec);
+  }
+  // A new source inherits no second model, and a configuration is copied only with its model.
+  if (!arguments.sources.empty() || !arguments.task.then.config.empty()) present.set(Feature::kThen, false);
+  for (const TaskOption* option : arguments.task.given)
+    if (option->needs != Feature::kNone && present.has(option->needs)) met.set(option->needs);
+  const bool keeps_codec = arguments.task.choice.codecs.empty() && present.has(Feature::kLossyCodec);
+  return met.set(Feature::kLossyCodec, arguments.tolerance > 0 && keeps_codec);
+}
+
 // Everything of the command line but the models. Wrong flags should not wait for a download and a measurement.
-Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const site::Texts& stored_secrets = {}) {
+Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const site::Texts& stored_secrets = {},
+                                         Features known = {}) {
   if (arguments.model == "-" || arguments.config == "-")
     return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
   for (const std::string& source : arguments.sources)
@@ -215,7 +232,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
   // A site is a cluster, also while it has one machine. The dashboard shows its events.
   TaskSpec checked = arguments.task;
   if (checked.cluster.empty() && !arguments.lasting_folder().empty()) checked.cluster = site::kClusterFile;
-  TIDELINE_CHECK_OK(check_task(checked, {Feature::kEvents, Feature::kFleetTask}));
+  TIDELINE_CHECK_OK(check_task(checked, known | Features{Feature::kEvents, Feature::kFleetTask}));
   for (const auto& [option, text] : arguments.task.texts)
     if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
       return Error{ErrorCode::kInvalidArgument,
@@ -229,7 +246,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
   site.task = arguments.task;
   if (const auto deadline = site.task.choice.question.limits.of(Objective::kLatency)) site.fixed_deadline = Millis(*deadline);
   site.tolerance = arguments.tolerance;
-  if (features_of(site.task).has(Feature::kLossyCodec) != (site.tolerance > 0))
+  if ((features_of(site.task) | known).has(Feature::kLossyCodec) != (site.tolerance > 0))
     return Error{ErrorCode::kInvalidArgument,
                  "a lossy --codec and --tolerance need each other, as in --codec fp16 --tolerance 0.01"};
   std::string& leakage_file = site.task.choice.question.limits.leakage_file;
@@ -238,7 +255,8 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
   if (!site.task.cluster.empty()) {
     TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
     const Node& source = cluster.nodes[static_cast<std::size_t>(cluster.source)];
-    if (source.tier == Tier::kDevice) TIDELINE_CHECK_OK(check_task(site.task, {Feature::kEvents, Feature::kDeviceSource}));
+    if (source.tier == Tier::kDevice)
+      TIDELINE_CHECK_OK(check_task(site.task, known | Features{Feature::kEvents, Feature::kDeviceSource}));
     site.node = source.name;
   }
   if (arguments.device != "cpu") site.device = arguments.device;
@@ -325,7 +343,7 @@ Result<std::string> lasting_history(const Context& context, const WatchArguments
 
 // For what a new folder gets in the same way as an existing one. The edit is still to be committed.
 Result<std::unique_ptr<site::FolderEdit>> amend_site(const Context& context, const std::string& folder, watch::Site change) {
-  TIDELINE_TRY(auto edit, site::FolderEdit::begin(folder));
+  TIDELINE_TRY(auto edit, begin_site_edit(context, folder));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
   TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(change)));
   TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
@@ -360,6 +378,7 @@ Status save_site(const Context& context, const WatchArguments& arguments, const 
 Status fit_to_machines(const Context& context, const WatchArguments& arguments, site::FolderEdit& edit,
                        const std::vector<std::string>& tasks) {
   if (tasks.empty()) return {};
+  const WaitNote note(context, "waiting for the profiles of the models on the site's machines");
   TIDELINE_TRY(const fleet::LoadedFleet loaded,
                load_when_measured(context, edit.folder(), false, arguments.plan.profile_seconds));
   return print_site_notes(context, watch::fit_tasks(edit, loaded.fleet, loaded.profiles, tasks));
@@ -470,7 +489,7 @@ Status try_dashboard(const Context& context, const watch::StoredSite& stored) {
 // Applies the command line to the existing site of --site, and runs that unless it runs already.
 Status change_site(Context& context, WatchArguments arguments) {
   const std::string& folder = arguments.site;
-  TIDELINE_TRY(const auto edit, site::FolderEdit::begin(folder));
+  TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
   if (std::error_code ignored; stored.task(arguments.model) != nullptr && !std::filesystem::exists(arguments.model, ignored))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
@@ -479,7 +498,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   // Their variables are about to get new values.
   std::set<std::string> places;
   for (const fleet::FleetTask& task : stored.fleet.tasks) places.insert(task.name + " " + watch::place_of(task.frames.text));
-  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments, stored.secrets));
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments, stored.secrets, needs_met_by(stored, arguments)));
   site.named_tasks = std::move(named_tasks);
   site.unset = arguments.unset;
   site.device = arguments.device;

@@ -23,6 +23,8 @@ namespace tideline::site {
 namespace {
 
 constexpr std::size_t kEditPieceBytes = 1 << 20;
+// An edit holds the lock while models are profiled and the site reloads.
+constexpr std::chrono::minutes kOtherEditsWait{30};
 
 std::string backup_of(const std::string& path) { return path + ".before-edit"; }
 
@@ -47,8 +49,9 @@ bool have_equal_content(const std::string& first, const std::string& second) {
 FolderEdit::FolderEdit(std::string folder) : folder_(std::move(folder)) {}
 FolderEdit::~FolderEdit() { undo(); }
 
-Result<std::unique_ptr<FolderEdit>> FolderEdit::begin(const std::string& folder) {
-  TIDELINE_TRY(authority::FolderLock lock, authority::FolderLock::take(folder));
+Result<std::unique_ptr<FolderEdit>> FolderEdit::begin(const std::string& folder, const CancelToken& cancel) {
+  TIDELINE_TRY(authority::FolderLock lock,
+               authority::FolderLock::take(folder, std::chrono::steady_clock::now() + kOtherEditsWait, cancel));
   std::unique_ptr<FolderEdit> edit(new FolderEdit(folder));
   edit->lock_ = std::make_unique<authority::FolderLock>(std::move(lock));
   return edit;

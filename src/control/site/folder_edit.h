@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/cancel.h"
 #include "core/base/result.h"
 
 namespace tideline::authority {
@@ -22,8 +23,8 @@ namespace tideline::site {
 
 class FolderEdit {
  public:
-  // kOverloaded if another edit of the folder does not end within some seconds.
-  static Result<std::unique_ptr<FolderEdit>> begin(const std::string& folder);
+  // Waits for other edits of the folder. kOverloaded if they do not end within half an hour; kCancelled.
+  static Result<std::unique_ptr<FolderEdit>> begin(const std::string& folder, const CancelToken& cancel = CancelToken::none());
   ~FolderEdit();
   FolderEdit(const FolderEdit&) = delete;
   FolderEdit& operator=(const FolderEdit&) = delete;

@@ -20,6 +20,7 @@
 #include "core/yaml_edit/yaml_edit.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/second_task.h"
+#include "runtime/sinks/destination.h"
 #include "runtime/sinks/site_id.h"
 
 namespace tideline::watch {
@@ -247,6 +248,7 @@ class SiteEditor {
   Status unset(const std::string& option) {
     const std::string flag = option.substr(0, option.find('=')), value = option.substr(std::min(option.size(), flag.size() + 1));
     const std::string before = text_.text();
+    const std::vector<Keys> sinks = text_.entries(text_.sinks_key());
     bool was_set = false;
     if (!value.empty() && flag != "events" && flag != "zone")
       return Error{ErrorCode::kInvalidArgument, "--unset takes a value only in events=SINK and zone=NAME"};
@@ -264,8 +266,21 @@ class SiteEditor {
     if (!was_set)
       return Error{ErrorCode::kInvalidArgument, fmt::format("--unset: the site has no {}--{} that could be removed",
                                                             value.empty() ? "" : "such ", printable(flag))};
-    imported_.notes.push_back("removed --" + printable(flag));
+    if (value.empty())
+      imported_.notes.push_back("removed --" + printable(flag));
+    else if (flag == "zone")
+      imported_.notes.push_back("removed the zone " + printable(value));
+    else
+      note_removed_sinks(sinks);
     return {};
+  }
+
+  // By their names, because an address may hold a secret.
+  void note_removed_sinks(const std::vector<Keys>& before) {
+    const std::vector<Keys> after = text_.entries(text_.sinks_key());
+    for (const Keys& entry : before)
+      if (const auto sink = answers::parse_answer_sink(map_yaml(entry)); sink && std::ranges::count(after, entry) == 0)
+        imported_.notes.push_back("removed the sink " + answers::sink_name(*sink));
   }
 
   // What all tasks of its model have of these holds for a new one too: a camera must not leave the site by an omission.
@@ -500,7 +515,17 @@ Result<std::vector<std::string>> fit_tasks(site::FolderEdit& edit, const fleet::
   for (const fleet::FleetTask& task : fleet.tasks)
     if (task.model == first->model) names.insert({task.name, fleet::second_task_name(task.name)});
   std::erase_if(peers.tasks, [&](const fleet::FleetTask& task) { return !names.contains(task.name); });
-  TIDELINE_TRY(const Pace pace, choose_pace(peers, profiles, first->rate_hz, deadline));
+  auto chosen = choose_pace(peers, profiles, first->rate_hz, deadline);
+  // That has given all of them this deadline, which those with a longer one need not meet.
+  std::set<std::string> relaxed;
+  for (const fleet::FleetTask& task : peers.tasks)
+    if (task.model == first->model && task.deadline > deadline && task.name != first->name)
+      relaxed.insert({task.name, fleet::second_task_name(task.name)});
+  if (!chosen && !relaxed.empty()) {
+    std::erase_if(peers.tasks, [&](const fleet::FleetTask& task) { return relaxed.contains(task.name); });
+    chosen = choose_pace(peers, profiles, first->rate_hz, deadline);
+  }
+  TIDELINE_TRY(const Pace pace, std::move(chosen));
   if (pace.rate_hz < first->rate_hz) {
     if (input_kind(fleet.models[first->model]) == InputKind::kSound) return too_much_sound(first->rate_hz, pace);
     notes.push_back(fmt::format("these machines sustain {:g} frames/s for each such source", pace.rate_hz));

@@ -177,6 +177,31 @@ TEST_F(SiteEdits, SourcesModelsAndPasswordsComeAndGo) {
   EXPECT_EQ(fleet().tasks.size(), 1U);
 }
 
+TEST_F(SiteEdits, DependentOptionsChangeAloneAndLeaveWithWhatTheyNeed) {
+  ASSERT_EQ(watch({"net", {kDoor}, {{"--max-loss", "3%"}}}), "");
+  ASSERT_EQ(watch({.options = {{"--following", "off"}}}), "");
+  EXPECT_THAT(read("fleet.yaml"), HasSubstr("following"));
+  ASSERT_EQ(watch({.unset = {"max-loss"}}), "");
+  EXPECT_THAT(read("fleet.yaml"), Not(HasSubstr("following")));
+
+  EXPECT_THAT(watch({.options = {{"--then-score", "0.7"}}}), HasSubstr("--then-score needs --then"));
+  FleetText text(read("fleet.yaml"), "");
+  ASSERT_TRUE(text.set("tasks", 0, {"then"}, "{model: " + fleet().models.at(0).name + ", rate: 20/s}"));
+  write("home/fleet.yaml", text.text());
+  ASSERT_EQ(watch({.options = {{"--then-classes", "0,2"}, {"--then-max-boxes", "2"}}}), "");
+  EXPECT_EQ(fleet().tasks.at(0).then->crops.classes.size(), 2U);
+  EXPECT_EQ(fleet().tasks.at(1).rate_hz, 10);
+  ASSERT_EQ(watch({.unset = {"then-classes"}}), "");
+  EXPECT_TRUE(fleet().tasks.at(0).then->crops.classes.empty());
+}
+
+TEST_F(SiteEdits, AWaitForAnotherEditCanBeInterrupted) {
+  const auto first = site::FolderEdit::begin(path("main")).value();
+  const CancelToken interrupted;
+  interrupted.cancel();
+  EXPECT_EQ(site::FolderEdit::begin(path("main"), interrupted).error().code, ErrorCode::kCancelled);
+}
+
 TEST_F(SiteEdits, SinksAreAddedChangedAndRemoved) {
   ASSERT_EQ(watch({"net", {kDoor}, {}, {"{post: 'http://192.0.2.41/?key=abc', classes: [person]}"}, "192.0.2.40"}), "");
   ASSERT_EQ(watch({.sinks = {"{post: 'http://192.0.2.41/?key=abc', classes: [person], cooldown: 5min}",

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "control/site/yaml_lists.h"
+#include "control/watch/pace.h"
 #include "core/base/limits.h"
 #include "core/base/quantities.h"
 #include "planning/choose/tiled_choice.h"
@@ -30,6 +33,33 @@ double rate_in(const Keys& keys) {
   return rate ? *rate : 0;
 }
 
+// "max_boxes" for --then-max-boxes. Nothing for an option that selects no crops.
+std::optional<std::string> crop_key(const TaskOption& option) {
+  if (option.needs != Feature::kThen || (option.where & kAtThen) == 0) return std::nullopt;
+  std::string key(option.flag.substr(std::string_view("--then-").size()));
+  std::ranges::replace(key, '-', '_');
+  return key;
+}
+
+// For a task that keeps its second model.
+Status set_crop_options(FleetText& text, std::size_t task, const TaskSpec& spec) {
+  const Keys entry = task_entry(text, task);
+  for (const auto& [option, value] : spec.texts) {
+    const auto key = crop_key(*option);
+    if (!key) continue;
+    if (!entry.contains("then"))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': {} needs --then", text_of(entry, "name"), option->flag)};
+    std::vector<std::string> classes;
+    for (const std::string& name : spec.then.crops.classes) classes.push_back(site::yaml_string(name));
+    TIDELINE_CHECK_OK(
+        text.set(kTasks, task, {"then", *key}, *key == "classes" ? fmt::format("[{}]", fmt::join(classes, ", ")) : value));
+    if (*key == "max_boxes")
+      TIDELINE_CHECK_OK(
+          text.set(kTasks, task, {"then", "rate"}, fmt::format("{:g}/s", crop_rate_hz(spec.then.crops, rate_in(entry)))));
+  }
+  return {};
+}
+
 }  // namespace
 
 Status set_source(FleetText& text, std::size_t task, const Source& source, bool is_same_place) {
@@ -45,6 +75,7 @@ Status set_options(FleetText& text, std::size_t task, const Site& site) {
   Site at_its_rate = site;
   if (const double rate_hz = rate_in(task_entry(text, task)); rate_hz > 0) at_its_rate.pace.rate_hz = rate_hz;
   for (const auto& [key, value] : option_keys(at_its_rate)) TIDELINE_CHECK_OK(text.set(kTasks, task, {key}, value));
+  if (site.task.then.model.empty()) TIDELINE_CHECK_OK(set_crop_options(text, task, site.task));
   const Keys entry = task_entry(text, task);
   // Crops are raw pixels.
   if (entry.contains("then") && (site.task.keeps_blocks() || site.task.choice.question.limits.leakage)) {
@@ -78,6 +109,7 @@ Status set_deadline(FleetText& text, std::size_t task, Millis deadline) {
 bool can_unset(const std::string& flag) {
   if (flag == "zone" || flag == "camera-timeout" || flag == "hwaccel" || flag == "tolerance") return true;
   const TaskOption* const option = find_option("--" + flag, kAtWatch);
+  if (option != nullptr && crop_key(*option)) return true;
   return option != nullptr && (option->where & kAtFleet) != 0 && option->form != OptionForm::kRepeated &&
          option->feature != Feature::kLatency;
 }
@@ -90,13 +122,17 @@ Status unset_option(FleetText& text, std::size_t task, const std::string& flag, 
     if (value.empty() || (zones.size() == 1 && zones.contains(value))) return text.set(kTasks, task, {"zones"}, std::nullopt);
     return text.set(kTasks, task, {"zones", value}, std::nullopt);
   }
+  if (const TaskOption* const option = find_option("--" + flag, kAtWatch)) {
+    if (const auto key = crop_key(*option)) return text.set(kTasks, task, {"then", *key}, std::nullopt);
+    for (const TaskOption& other : task_options())
+      if (other.needs != Feature::kNone && other.needs == option->feature && (other.where & kAtFleet) != 0)
+        TIDELINE_CHECK_OK(text.set(kTasks, task, {other.key()}, std::nullopt));
+  }
   std::string key = flag;
   std::ranges::replace(key, '-', '_');
-  static const std::multimap<std::string, std::string> kDependent{{"tiles", "work_stealing"},
-                                                                  {"codec", "tolerance"},
-                                                                  {"private", "server"},
-                                                                  {"private", "dealer"},
-                                                                  {"limit", "leakage_file"}};
+  // The table of options does not state these dependencies.
+  static const std::multimap<std::string, std::string> kDependent{
+      {"tiles", "work_stealing"}, {"codec", "tolerance"}, {"limit", "leakage_file"}};
   for (const auto& [needed, dependent] : kDependent)
     if (needed == key) TIDELINE_CHECK_OK(text.set(kTasks, task, {dependent}, std::nullopt));
   return text.set(kTasks, task, {key}, std::nullopt);

@@ -25,7 +25,7 @@ namespace tideline::authority {
 namespace {
 
 // Holders only write a few small files.
-constexpr Seconds kLockWait{10};
+constexpr std::chrono::seconds kLockWait{10};
 
 template <class Value>
 Result<Value> naming_file(Result<Value> parsed, const std::string& path) {
@@ -90,16 +90,20 @@ Status make_trust_folder(const std::string& folder) {
 }
 
 Result<FolderLock> FolderLock::take(const std::string& folder) {
+  return take(folder, std::chrono::steady_clock::now() + kLockWait, CancelToken::none());
+}
+
+Result<FolderLock> FolderLock::take(const std::string& folder, SteadyTime deadline, const CancelToken& cancel) {
   const auto failed = [&](ErrorCode code, const std::string& why) {
     return Error{code, fmt::format("[trust] cannot lock '{}': {}", printable(folder, 400), why)};
   };
   Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!opened) return failed(ErrorCode::kNotFound, std::generic_category().message(errno));
-  const auto deadline = std::chrono::steady_clock::now() + kLockWait;
   Backoff backoff(std::chrono::milliseconds(2), std::chrono::milliseconds(50));
   while (::flock(opened.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK && errno != EINTR) return failed(ErrorCode::kNotFound, std::generic_category().message(errno));
     if (std::chrono::steady_clock::now() > deadline) return failed(ErrorCode::kOverloaded, "another process is writing to it");
+    if (cancel.cancelled()) return failed(ErrorCode::kCancelled, "interrupted");
     std::this_thread::sleep_for(backoff.next());
   }
   return FolderLock(std::move(opened));

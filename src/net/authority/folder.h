@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "core/base/address.h"
+#include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "core/base/units.h"
 #include "core/platform/descriptor.h"
 #include "net/trust/openssl.h"
 
@@ -32,6 +34,8 @@ class FolderLock {
  public:
   // kOverloaded after ten seconds.
   static Result<FolderLock> take(const std::string& folder);
+  // For holders that take longer. kOverloaded at the deadline; kCancelled.
+  static Result<FolderLock> take(const std::string& folder, SteadyTime deadline, const CancelToken& cancel);
 
  private:
   explicit FolderLock(Descriptor folder) : folder_(std::move(folder)) {}
