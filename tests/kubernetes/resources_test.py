@@ -41,7 +41,10 @@ class Resources(unittest.TestCase):
         for name, part in parts.items():
             with self.subTest(name):
                 allowed = re.findall(r'"(\w+)"', re.search(rf"k{name}Keys\[\]{{(.*?)}}", source, re.S)[1])
-                self.assertCountEqual(part["properties"], allowed)
+                # These are declared so that the API server keeps them for the operator to refuse.
+                refused = {key for key, value in part["properties"].items()
+                           if value.get("description", "").startswith("Not supported")}
+                self.assertEqual(set(part["properties"]) - refused, set(allowed) - refused)
 
     def test_no_key_names_a_file_or_command(self):
         for kind in ("Fleet", "Task"):
