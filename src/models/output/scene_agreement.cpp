@@ -22,12 +22,13 @@ constexpr double kRisesMax = 8;
 // Labels come from results, so they need a bound.
 constexpr std::size_t kJudgedClassesMax = 4096;
 
-// Returns Wilson's lower bound at one standard error, given the interval at about two. That interval is far from symmetric when
+// Returns Wilson's lower bound at one standard error, given the interval at 1.96. That interval is far from symmetric when
 // losses are few, so half of it would be too wide.
 double less_one_error(const EstimatedShare& share) {
   if (share.low >= share.value) return share.value;
-  const double trials = 4 * share.low * (1 - share.low) / std::pow(share.value - share.low, 2);
-  return estimate_share(share.value, 4 * trials).low;
+  constexpr double kSquaredQuantile = 1.96 * 1.96;
+  const double trials = kSquaredQuantile * share.low * (1 - share.low) / std::pow(share.value - share.low, 2);
+  return estimate_share(share.value, kSquaredQuantile * trials).low;
 }
 
 }  // namespace
