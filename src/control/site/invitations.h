@@ -10,6 +10,7 @@
 #include "core/base/address.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline::site {
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
@@ -100,7 +101,7 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const std::se
 }
 
 Result<bool> remove_sink_entries(FleetText& text, const std::set<std::size_t>& indices) {
-  for (auto index = indices.rbegin(); index != indices.rend(); ++index) TIDELINE_CHECK_OK(text.remove(text.sinks_key(), *index));
+  for (const std::size_t index : std::views::reverse(indices)) TIDELINE_CHECK_OK(text.remove(text.sinks_key(), index));
   return !indices.empty();
 }
 

@@ -148,7 +148,7 @@ TEST(MonthlyPace, AWrongClockNeitherForgetsTheCountNorKeepsItForever) {
 
 TEST(MonthlyPace, TheForecastShowsSinksThatExceedTheBudget) {
   const std::int64_t start = midnight(2027, 4, 1);
-  constexpr Bytes kPerMinute = 2 * kFiveGigabytes / (30 * 24 * 60);
+  constexpr Bytes kPerMinute = 2 * kFiveGigabytes / (Bytes{30} * 24 * 60);
   MonthlyPace pace(kFiveGigabytes, 1, {.since_ms = start});
   for (std::int64_t elapsed = 0; elapsed < 3 * kDayMs; elapsed += 60'000) pace.add(start + elapsed, kPerMinute);
   EXPECT_NEAR(static_cast<double>(pace.forecast()), 2.0 * kFiveGigabytes, 0.01 * kFiveGigabytes);

@@ -70,7 +70,7 @@ TEST(LinkMeter, CountsBothWaysOfAConnectionThatEndsBetweenTwoReadings) {
   }
   (void)meter->update();
   // A handshake and two packets at least. Both ends are on this host, and only one may count.
-  EXPECT_GE(meter->reading().bytes, 2 * bytes.size() + 5 * 40);
+  EXPECT_GE(meter->reading().bytes, 2 * bytes.size() + std::size_t{5} * 40);
   EXPECT_LT(meter->reading().bytes, 4 * bytes.size());
   cluster.nodes[0].host = "203.0.113.9";
   EXPECT_EQ(LinkMeter::start(cluster).error().code, ErrorCode::kUnsupported);
