@@ -1,6 +1,8 @@
 #include "scaled_coder.h"
 
+#include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstdlib>
 #include <cstring>
 #include <optional>
@@ -36,6 +38,11 @@ constexpr int kSharpQuantiser = 20;
 constexpr std::int64_t kPaddedSide = 128;
 
 Error coding_error(std::string why) { return {ErrorCode::kCorrupt, std::move(why)}; }
+
+// Keeps the error in proportion to the picture: six steps of a quantiser halve it. Beyond the sharp one, noise would be coded.
+int quantiser_at(double contrast, int quantiser) {
+  return std::max(quantiser + static_cast<int>(6 * std::log2(contrast)), std::min(quantiser, kSharpQuantiser));
+}
 
 Result<std::string> name_and_licence(const AVCodec* codec, std::string_view wanted) {
   if (codec == nullptr) return coding_error(fmt::format("this FFmpeg has no {}", wanted));
@@ -144,10 +151,11 @@ class ScaledCoder {
 
   Status set_quantisers(std::uint8_t quantiser) {
     if (!background_) return {};
-    if (quantiser == 0 || av_opt_set_double(context_->priv_data, "crf", quantiser, 0) < 0)
+    const std::vector<Background::Corner> sharpened = background_->next(planes_->data[0], planes_->linesize[0]);
+    const int used = quantiser_at(background_->contrast(), quantiser);
+    if (quantiser == 0 || av_opt_set_double(context_->priv_data, "crf", used, 0) < 0)
       return coding_error("cannot change the quantiser");
-    return set_regions(*planes_, background_->next(planes_->data[0], planes_->linesize[0]),
-                       std::min(0, kSharpQuantiser - quantiser));
+    return set_regions(*planes_, sharpened, std::min(0, kSharpQuantiser - used));
   }
 
   Result<std::string> encode(std::string_view pixels, std::uint8_t quantiser) {

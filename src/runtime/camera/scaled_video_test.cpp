@@ -164,6 +164,26 @@ TEST_F(QuantisedVideo, ANewViewIsSharpenedAndSoIsAnUncoveredOne) {
   }
 }
 
+TEST_F(QuantisedVideo, InFogTheErrorStaysInProportionToTheContrast) {
+  // Squares of 4 x 4 pixels under a letterbox's padding, whose edge lies within a macroblock and has a contrast of its own.
+  const auto scene = [](unsigned seed, int contrast_part) {
+    const std::string levels = texture(seed);
+    std::string pixels(kWidth * kHeight, '\x14');
+    for (std::size_t y = 24; y < kHeight; ++y)
+      for (std::size_t x = 0; x < kWidth; ++x) {
+        const int level = static_cast<unsigned char>(levels[y / 4 * kWidth + x / 4]) - 110;
+        pixels[y * kWidth + x] = static_cast<char>(170 + level * 6 / 10 / contrast_part);
+      }
+    return pixels;
+  };
+  send(scene(1, 1), 1, 42);
+  const double clear = error_;
+  for (const int part : {2, 4, 6}) {
+    send(scene(static_cast<unsigned>(part), part), 1, 42);
+    EXPECT_LT(error_ * part, 1.2 * clear) << part;
+  }
+}
+
 TEST_F(QuantisedVideo, TheQuantiserChangesWithoutAKeyFrame) {
   send(texture(1), kSharpeningFrames + 1);
   // A key frame would be large, and would lose the sharp background.
