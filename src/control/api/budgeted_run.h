@@ -26,6 +26,7 @@ class BudgetedRun final : public Executor {
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
   // The present revision. Must not outlive this.
   std::shared_ptr<const HostedTask> hosted() const;
+  LossCheck& loss_check() const { return *hosting_.loss_check; }
 
  private:
   class Call;

@@ -21,6 +21,7 @@
 #include "models/model/streamed.h"
 #include "models/output/same_answer.h"
 #include "planning/plan/image_cuts.h"
+#include "runtime/camera/camera.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/saved_answers.h"
 #include "runtime/executors/private_executor.h"
@@ -187,6 +188,9 @@ class Run {
         task_.second || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
     TIDELINE_TRY(feed_, live_->start(loaded_, {wants_whole, settings_.rate_per_s, settings_.drop}));
     if (!feed_->is_paced()) options.rate_per_s = 0;
+    if (budgeted_ && settings_.rate_per_s == 0 && camera::is_video_file(task_.spec.inputs.model.input) &&
+        feed_->counts_every_frame())
+      budgeted_->loss_check().check_before_returning();
     return std::shared_ptr<Source>(std::make_shared<LiveSource>(feed_, options, begin, [this] {
       return budgeted_ ? budgeted_->hosted()->model().takes_pixels() : model_.takes_pixels();
     }));

@@ -73,7 +73,7 @@ class LossCheck::Watched final : public Executor {
       // A warm-up is no frame of the scene. Frames are offered only now, so that a damaged image cannot fail a fit.
       if (arrived != SteadyTime()) {
         if (wants_frames() && is_evidence(check->rules_, response->outputs)) check->offer_frame(arrived, *inputs);
-        check->offer_result(*inputs, *response, may_follow);
+        check->offer_result(inputs, *response, may_follow);
       }
       if (check->needs_weak_boxes() && !response->outputs.empty())
         drop_weak_boxes(check->rules_.threshold->score, response->outputs[0]);
@@ -111,6 +111,11 @@ std::shared_ptr<Executor> LossCheck::watch(std::shared_ptr<Executor> routes, std
   return std::make_shared<Watched>(shared_from_this(), std::move(routes), std::move(follower));
 }
 
+void LossCheck::check_before_returning() {
+  const MutexLock lock(mutex_);
+  checks_before_returning_ = true;
+}
+
 void LossCheck::set_options(const LossyOptions& lossy) {
   const MutexLock lock(mutex_);
   orders_.following.clear();
@@ -143,7 +148,7 @@ std::uint32_t LossCheck::following_limit(const std::string& option) const {
   return found == orders_.following.end() ? 0 : found->second;
 }
 
-void LossCheck::offer_result(const std::vector<Tensor>& inputs, const InferResponse& response, bool may_follow) {
+void LossCheck::offer_result(const SharedInputs& inputs, InferResponse& response, bool may_follow) {
   const ResultOrigin& origin = response.origin;
   const std::vector<Tensor>& outputs = response.outputs;
   const MutexLock lock(mutex_);
@@ -157,11 +162,16 @@ void LossCheck::offer_result(const std::vector<Tensor>& inputs, const InferRespo
   }
   if (!checks_.count_result(option, !is_comparing_)) return;
   if (origin.variant.empty() && !origin.is_followed) return checks_.compare(option, outputs, outputs);
+  if (checks_before_returning_) {
+    response.finished = response.finished.value_or(std::chrono::steady_clock::now());
+    const MutexPause pause(mutex_);
+    return compare(option, inputs, outputs);
+  }
   const bool is_urgent = checks_.suspects(option);
   ThreadPool& pool = is_urgent ? urgent_ : routine_;
   // A request may only have borrowed its inputs.
   is_comparing_ =
-      pool.post([this, option, is_urgent, sent = share_inputs(copies_of(inputs)), result = share_inputs(copies_of(outputs))] {
+      pool.post([this, option, is_urgent, sent = share_inputs(copies_of(*inputs)), result = share_inputs(copies_of(outputs))] {
         if (is_urgent)
           lower_thread_priority();
         else

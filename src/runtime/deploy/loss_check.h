@@ -66,6 +66,9 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   // For all routes of one source. Their results name their option as the variant, unless they are exact. Those of the returned
   // executor have no weak boxes. Its requests keep the check. `follower` may be null.
   std::shared_ptr<Executor> watch(std::shared_ptr<Executor> routes, std::shared_ptr<SourceGates> follower);
+  // For a source that waits for its results: from now on, each checked result waits for its check. Otherwise a recording that
+  // is read at full speed would leave no spare time, and end before the checks could notice anything.
+  void check_before_returning();
   // From now on, results are followed as far as these options allow.
   void set_options(const LossyOptions& lossy);
   void set_following(std::map<std::string, std::uint32_t> limits);
@@ -93,7 +96,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   };
   void offer_frame(SteadyTime arrived, const std::vector<Tensor>& inputs);
   void add_frame(Millis taken, std::string_view file) TIDELINE_REQUIRES(mutex_);
-  void offer_result(const std::vector<Tensor>& inputs, const InferResponse& response, bool may_follow);
+  void offer_result(const SharedInputs& inputs, InferResponse& response, bool may_follow);
   bool follows_any() const;
   std::uint32_t following_limit(const std::string& option) const;
   std::vector<MeasuredAgreement> describe(const DriftChecks::Agreements& checked) const TIDELINE_REQUIRES(mutex_);
@@ -109,6 +112,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   std::set<std::string> taken_breaches_ TIDELINE_GUARDED_BY(mutex_);           // of those reported, by name
   std::map<std::string, FollowedCount> followed_ TIDELINE_GUARDED_BY(mutex_);  // by following_name()
   bool is_comparing_ TIDELINE_GUARDED_BY(mutex_) = false;
+  bool checks_before_returning_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<SceneFrames> recording_ TIDELINE_GUARDED_BY(mutex_);
   Millis first_taken_ TIDELINE_GUARDED_BY(mutex_){};
   Millis last_taken_ TIDELINE_GUARDED_BY(mutex_){};
