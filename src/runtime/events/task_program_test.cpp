@@ -1,8 +1,11 @@
 #include "runtime/events/task_program.h"
 
+#include <cstdlib>
+
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
+#include "core/platform/files.h"
 #include "net/results/result_json.h"
 #include "net/wire/stream_messages.h"
 #include "runtime/events/result_details.h"
@@ -43,7 +46,7 @@ TEST(TaskProgram, TermsForTheDispatcherReadBackNeedNothingAndAreChecked) {
   EXPECT_TRUE(is_refused([](HostedDispatch& terms) { terms.fallback.workers = 0; }));
 }
 
-TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
+TaskProgram program_with_budget() {
   wire::StartStream exact{.task = "exact", .camera = "exact", .roots = {0}, .outputs = {{"y", DType::kFloat32, {2, 6}}}};
   exact.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
   InputSection input;
@@ -60,6 +63,18 @@ TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
                                              .orders = {.following = {{"", 4}, {"h264:qp34", 2}}, .fit = 7, .sample = 9},
                                              .exact = exact}};
   program.dispatch->contract.video["h264:qp34"] = {.lower = {{36, 0.02}}, .income = 0.01};
+  return program;
+}
+
+TEST(TaskProgram, AStoredBudgetOpensWhole) {
+  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
+  ASSERT_NE(source, nullptr) << "run by ctest";
+  const std::string file = std::string(source) + "/tests/stored/task-program-budget-1.bin";
+  EXPECT_EQ(parse_task_program(read_file(file, 1 << 20).value()).value(), program_with_budget());
+}
+
+TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
+  const TaskProgram program = program_with_budget();
   EXPECT_THAT(program.needs(), testing::ElementsAre("accuracy budget"));
   const auto read = parse_task_program(write_task_program(program));
   ASSERT_TRUE(read) << read.error().message;
