@@ -42,13 +42,14 @@ NODES = ("gateway", "server")
 MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) > 1]
 DENIED = 6
 # Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
-CODE_STREAMS, QUANTISER = 36, 39
+CODE_STREAMS, QUANTISER, STREAM_DISPATCH = 36, 39, 55
 EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
 GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL, PIECES, COMPACT_FRAMES = 56, 57, 60, 61, 62, 63
 FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
             TASK_PROGRAMS: "second models on its own sources", GATEWAY_MERGE: "merging tiles", GROUP_SINKS: "sinks of groups",
             HEDGES: "hedging", SHARED_CONTROL: "shared heartbeats", PIECES: "uploads without the weights",
-            COMPACT_FRAMES: "compact frames"}
+            COMPACT_FRAMES: "compact frames", CODE_STREAMS: "a bottleneck's codes", QUANTISER: "encoding the video",
+            STREAM_DISPATCH: "spare capacity and `max_loss`"}
 NODE_SINK = "http-a"
 FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
                                                Task("hall", 2, "coordinator", ("file", "http-b"))))
@@ -508,6 +509,20 @@ class PreviousRelease(unittest.TestCase):
                     reason = f"node 'gateway' is too old to host this task ({needs}): update it"
                     wait_for(reason, lambda name=name, reason=reason: reason in (site.task(name)["why"] or ""))
                     self.assertEqual(site.events("file", name), [])
+
+    def test_a_budget_on_a_nodes_camera_works_or_names_the_node(self):
+        for mix in ("new", "old", "new"), ("new", "new", "old"):
+            with self.site(*mix) as site:
+                site.write_model(swapped=False)
+                site.write_task({"file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg"}, max_loss="3%")
+                site.start_nodes()
+                site.services["coordinator"].start("--profile-time", "0.1")
+                if STREAM_DISPATCH in site.capabilities("gateway"):
+                    wait_for(lambda: site.task("door"), lambda: site.events("file", "door"))
+                else:
+                    reason = "'gateway' is too old to check its camera for `max_loss`"
+                    wait_for(lambda: site.task("door"), lambda reason=reason: reason in str(site.task("door")["why"]))
+                    self.assertEqual(site.events("file", "door"), [])
 
     def test_the_source_merges_tiles_for_a_node_that_cannot(self):
         with self.site("new", "new", "old") as site:

@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/version/version.h"
 #include "net/wire/cache_rule.h"
+#include "net/wire/code_streams.h"
 #include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
@@ -38,9 +39,10 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapQuantiser, "encoding the video of `max_loss`"},
+    std::to_array<Feature>({{wire::kCapCodeStreams, "streams of a bottleneck's codes"},
+                            {wire::kCapQuantiser, "encoding the video of `max_loss`"},
                             {wire::kCapPieces, "uploads without the weights that it holds"},
-                            {wire::kCapStreamDispatch, "spare capacity for its cameras", true},
+                            {wire::kCapStreamDispatch, "spare capacity and `max_loss` for its cameras", true},
                             {wire::kCapCompactFrames, "compact frames on slow links"},
                             {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
                             {wire::kCapHedges, "hedging on spare capacity"},
