@@ -15,7 +15,7 @@ import unittest
 import reader_files
 import transcripts
 from PIL import Image
-from reader import ROOT, Reader, code_blocks
+from reader import PROGRAMS, ROOT, Reader, code_blocks
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
 from processes import frozen_costs  # noqa: E402
@@ -26,6 +26,7 @@ MQTT = "docs/guides/events-and-mqtt.md"
 RECORDERS = "docs/guides/recorders.md"
 SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
+TRAINING = "docs/guides/training.md"
 TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS}
 is_recording = False
 
@@ -137,7 +138,8 @@ class Openings(unittest.TestCase):
             page = str(path.relative_to(ROOT))
             found = transcripts.blocks(path.read_text())
             commands = [line for block in found if block.options is not None for line, _ in block.commands()]
-            if commands and page not in TUTORIALS:
+            lacks_program = page == TRAINING and not (PROGRAMS / "tideline-train").exists()
+            if commands and page not in TUTORIALS and not lacks_program:
                 with self.subTest(page), new_reader() as reader:
                     reader.enter_checkout()
                     reader.install()

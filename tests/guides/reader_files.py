@@ -83,6 +83,21 @@ def write_lines(folder):
         printed([f"LOT {1000 + 211 * number}"], (192, 48)).rotate(180 * (number % 2)).save(folder / f"{number:02}.png")
 
 
+def write_labels(folder):
+    """A folder for each class: lot numbers, and names of cities."""
+    cities = ["Lisbon", "Porto", "Madrid", "Paris", "Vienna", "Oslo", "Athens", "Dublin", "Prague", "Geneva"]
+    for name, texts in ("lot", [f"LOT {1000 + 211 * number}" for number in range(20)]), ("city", [*cities, *map(str.upper, cities)]):
+        (folder / name).mkdir(parents=True)
+        for number, text in enumerate(texts):
+            printed([text], (192, 48)).save(folder / name / f"{number:02}.png")
+
+
+def write_yard(path):
+    """The photo's person, and a second one who takes a step every two seconds."""
+    ffmpeg(path, "-loop", "1", "-r", "5", "-i", "photo.jpg", "-f", "lavfi", "-i", f"color=red:{CELL}x{CELL}:r=5", "-t", "40",
+           "-filter_complex", f"overlay=x={CELL}*floor(t/2):y={10 * CELL}", "-pix_fmt", "yuv420p", "-preset", "ultrafast")
+
+
 def write_views(folder):
     for camera in range(1, 7):
         (folder / f"camera-{camera}").mkdir(parents=True)
@@ -107,7 +122,9 @@ WRITERS = {
     "pagoda.jpg": lambda path: path.symlink_to(THIRD_PARTY / "photos/china.jpg"),
     "label.png": lambda path: printed(["LISBON", "FRAGILE"], (256, 160)).save(path),
     "sign.png": lambda path: printed(["LISBON"], (256, 96)).save(path),
+    "yard.mp4": write_yard,
     "lines/": write_lines,
+    "labels/": write_labels,
     "views/": write_views,
     "det.onnx": lambda path: path.symlink_to(PP_OCR / "ch_PP-OCRv4_det_infer.onnx"),
     "rec.onnx": link_recogniser,
