@@ -6,7 +6,10 @@
 #                   Home Assistant, systemd
 #   make docs    the manual as searchable HTML, in build/docs
 #   make figures  the figures of docs/papers; FIGURES="profile live" records its measured times, on an idle machine
-#   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
+#   make package  Debian packages, relocatable archives and OCI images in build/packages, for ARCHITECTURES (this one and arm64)
+#   make downloads  a release's files: those of `package`, the wheel and SHA256SUMS, in an emptied build/packages
+#   make test-downloads  tests them, and the real default detector;  make test-archive  only the archive, on this system
+#   make check-tag TAG=v1.2.3  fails unless the tag names the version
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
@@ -19,7 +22,7 @@
 # Without training (and its libtorch): make test-all CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
 .PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
-.PHONY: test-all test-rest no-unity test-previous check-release docs figures
+.PHONY: test-all test-rest no-unity test-previous check-release docs figures downloads test-downloads test-archive check-tag
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
@@ -74,6 +77,8 @@ test-full: test-all
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
 	@/usr/bin/python3 -B tests/hub/real_hub_test.py
+	@tools/setup portrait
+	@/usr/bin/python3 -B tests/hub/default_detector_test.py
 	@tools/setup torchvision
 	@/usr/bin/python3 -B tests/zoo/torchvision_test.py
 	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
@@ -102,7 +107,8 @@ package:
 	$(if $(filter-out $(NATIVE) arm64,$(ARCHITECTURES)),$(error this machine can build packages for $(sort $(NATIVE) arm64) only))
 	@tools/setup package$(WITHOUT_TRAINING)
 	@$(MAKE) --no-print-directory $(foreach one,$(ARCHITECTURES),$(if $(filter $(NATIVE),$(one)),package-native,package-cross))
-	@for one in $(ARCHITECTURES); do packaging/image/build build/packages/tideline_*_$$one.deb build/image-$$one || exit 1; done
+	@for one in $(ARCHITECTURES); do for tool in archive.py image/build; do \
+	  packaging/$$tool build/packages/tideline_*_$$one.deb build/unpacked-$$one || exit 1; done; done
 
 package-native:
 	$(call compile,package,$(PACKAGE_OPTIONS))
@@ -112,6 +118,27 @@ package-cross:
 	@packaging/arm64/sysroot build/arm64-sysroot $(if $(WITHOUT_TRAINING),,libtorch-dev)
 	$(call compile,arm64,$(PACKAGE_OPTIONS))
 	@packaging/deb.py build/arm64 build/packages
+
+downloads:
+	@rm -rf build/packages
+	@$(MAKE) --no-print-directory package
+	@/usr/bin/python3 -m venv build/wheel-tools
+	@build/wheel-tools/bin/pip wheel -q --disable-pip-version-check --no-deps --config-settings build-dir=build/wheel \
+	  --wheel-dir build/packages .
+	@cd build/packages && sha256sum tideline* | tee SHA256SUMS
+
+# The tests compare the packages with the programs of `make build`.
+test-downloads: build
+	@cd build/packages && sha256sum --check --quiet SHA256SUMS
+	@tools/setup portrait
+	@TIDELINE_REQUIRE_DETECTOR=1 TIDELINE_BINARY=build/package/bin/tideline /usr/bin/python3 -B tests/hub/default_detector_test.py
+	@WHEEL_SOURCE=$$(echo build/packages/*.whl) tests/packages/run
+
+test-archive:
+	@/usr/bin/python3 -B tests/packages/archive_test.py ThisSystem
+
+check-tag:
+	@[ "$$TAG" = "v$$(cat VERSION)" ] || { echo "check-tag: the tag is '$$TAG', but VERSION needs v$$(cat VERSION)" >&2; exit 1; }
 
 soak: build
 	@tools/setup test
@@ -163,4 +190,4 @@ tidy:
 
 clean:
 	rm -rf build/release build/package build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
-	rm -rf build/no-unity build/released build/check-release build/docs build/guests
+	rm -rf build/no-unity build/released build/check-release build/docs build/guests build/wheel-tools

@@ -45,6 +45,15 @@ def copy(files: Iterable[Path], folder: Path) -> None:
         shutil.copyfile(file, folder / file.name)
 
 
+def add_debian(folder: Path, file: str, notice: Path, source: str) -> str:
+    """Copies a package's copyright file. Returns the index's line for `file`. `source`: the source package and its version."""
+    copy([notice], folder / notice.parent.name)
+    # Debian's files refer to these instead of repeating them.
+    referenced = re.findall(rf"{COMMON}/([\w.+-]*\w)", notice.read_text(errors="replace"))
+    copy((COMMON / text for text in referenced if (COMMON / text).is_file()), folder / "common-licenses")
+    return f"{file}: {notice.parent.name}/ (Debian source package {source})"
+
+
 def collect(folder: Path, engine: Path, libraries: Iterable[str] = (), python_packages: Iterable[Path] = ()) -> list[str]:
     """Returns the files for which no licence was found. `python_packages`: .dist-info folders."""
     shutil.rmtree(folder, ignore_errors=True)
@@ -64,13 +73,9 @@ def collect(folder: Path, engine: Path, libraries: Iterable[str] = (), python_pa
         if not name or not notice.exists():
             missing.append(file)
             continue
-        copy([notice], folder / name)
-        # Debian's files refer to these instead of repeating them.
-        referenced = re.findall(rf"{COMMON}/([\w.+-]*\w)", notice.read_text(errors="replace"))
-        copy((COMMON / text for text in referenced if (COMMON / text).is_file()), folder / "common-licenses")
         source = subprocess.check_output(
             ["dpkg-query", "--show", "--showformat=${source:Package} ${source:Version}", packages[file]], text=True)
-        index.append(f"{Path(file).name}: {name}/ (Debian source package {source})")
+        index.append(add_debian(folder, Path(file).name, notice, source))
 
     for package in python_packages:
         name = package.name.partition("-")[0]

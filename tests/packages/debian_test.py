@@ -4,35 +4,16 @@ Method: a root from debootstrap, entered with bubblewrap. No systemd runs there:
 user, with its environment file, on a root that is read-only except for its state folder.
 """
 import json
-import pathlib
 import re
 import shlex
 import shutil
 import signal
 import unittest
 
-from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PHOTO, ROOT, Case, built, free_port, native_architecture, next_version,
-                     run, wait_for, write_cluster)
+from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PATH, PHOTO, ROOT, Case, assignments, bare_debian, built, free_port,
+                     native_architecture, next_version, run, wait_for, write_cluster)
 
 NODE, FLEET = "tideline-node", "tideline-fleet"
-PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-
-
-def assignments(path):
-    return dict(re.findall(r"^(\w+)=(.*)$", path.read_text(), re.M))
-
-
-def bare_debian():
-    """Kept between runs, with the downloads of apt."""
-    folder = ROOT / "build/bare-debian"
-    if not (folder / "ok").exists():
-        shutil.rmtree(folder, ignore_errors=True)
-        (folder / "archives/partial").mkdir(parents=True)
-        suite = assignments(pathlib.Path("/etc/os-release"))["VERSION_CODENAME"]
-        mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", f"Codename: {suite}", "Origin: Debian").split()[0]
-        run("unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror)
-        (folder / "ok").touch()
-    return folder
 
 
 class Checks(Case):
@@ -78,11 +59,11 @@ class BareSystem(Case):
     def inside(self, script):
         return run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive"), "sh", "-ec", script)
 
-    def install(self, package):
-        """The host's apt downloads what the root lacks."""
+    def install(self, package, *others):
+        """The host's apt downloads what the root lacks. `others`: names of Debian's packages."""
         archives = self.bare / "archives"
         apt = ["apt-get", "-o", f"Dir::State::status={self.root}/var/lib/dpkg/status", "-o", "Dir::Cache::pkgcache=",
-               "-o", "Debug::NoLocking=true", "-qq", "--no-install-recommends", "install", package]
+               "-o", "Debug::NoLocking=true", "-qq", "--no-install-recommends", "install", package, *others]
         run(*apt, "-o", f"Dir::Cache::archives={archives}", "--download-only")
         (self.folder / "empty/partial").mkdir(parents=True, exist_ok=True)
         listing = run(*apt, "-o", f"Dir::Cache::archives={self.folder}/empty", "--print-uris")
@@ -177,6 +158,17 @@ class BareSystem(Case):
         self.assertIn(f"/var/lib/{NODE} is kept", self.inside("dpkg --purge tideline"))
         self.assertEqual(self.kept(), state)
         self.assertEqual(self.inside("find /etc /usr /lib/ -name '*tideline*'"), "")
+
+    def test_the_demo_and_the_manual_need_no_compiler(self):
+        """Nothing here depends on how many results are on time."""
+        self.install(built(f"tideline_*_{native_architecture()}.deb"), "python3")
+        self.inside("for name in cc c++ gcc clang make cmake; do if command -v $name; then exit 1; fi; done")
+        self.assertIn("Install", (self.root / "usr/share/doc/tideline/html/docs/start/install.html").read_text())
+        said = run(*self.enter("--unshare-net", "--chdir", "/tmp", "--setenv", "HOME", "/tmp"), "setpriv", "--reuid=nobody",
+                   "--regid=nogroup", "--clear-groups", "/usr/share/tideline/demo/demo.py")
+        self.assertIn("http://127.0.0.1:", said)
+        self.assertRegex(said, r"tasks admitted +\d+ +[1-9]")
+        self.assertIn("resized JPEG to the server", (self.root / "tmp/tideline-demo.html").read_text())
 
     def test_the_training_package_adds_the_training_program(self):
         if not list(PACKAGES.glob(f"tideline-train_*_{native_architecture()}.deb")):
