@@ -93,7 +93,7 @@ class Dispatcher::Selection {
     const Millis wanted =
         now_ + std::max({kOverdueFactor * usual, usual + kOverdueDeviations * route.deviation + kSchedulingSlack, standby / 2});
     if (other == nullptr || !task_.contract.deadline || now_ + standby > frame.due) return wanted;
-    if (now_ + route.predict(now_) > frame.due) return now_;
+    if (now_ + predict(route) > frame.due) return now_;
     const Millis earliest = now_ + std::max(kOverdueFactor * route.least, route.least + kSchedulingSlack);
     const Millis latest = std::max(earliest, last_chance(frame, *other));
     return other->terms.is_last_resort ? latest : std::min(wanted, latest);
@@ -116,8 +116,10 @@ class Dispatcher::Selection {
     return &route == &task_.routes.front() && std::ranges::all_of(task_.routes, &RouteState::is_standby);
   }
 
+  Millis predict(const RouteState& route) const { return route.predict(now_, has_token_); }
+
   bool can_be_on_time(const Frame& frame, const RouteState& route) const {
-    return !task_.contract.deadline || now_ + route.needs(now_, *task_.contract.deadline) <= frame.due;
+    return !task_.contract.deadline || now_ + route.needs(now_, *task_.contract.deadline, has_token_) <= frame.due;
   }
 
   // Whether a frame that no primary route has room for should stop waiting for one.
@@ -127,7 +129,7 @@ class Dispatcher::Selection {
     if (meets_deadline && (!standby.terms.is_last_resort || now_ >= last_chance(frame, standby))) return true;
     return std::ranges::all_of(task_.routes, [&](const RouteState& route) {
       if (!is_primary(frame, route) || (route.link != nullptr && route.link->is_stalled(now_))) return true;
-      return route.predict(now_) > std::max(standby.predict(now_), deadline ? frame.due - now_ : Millis(0));
+      return predict(route) > std::max(predict(standby), deadline ? frame.due - now_ : Millis(0));
     });
   }
 
@@ -191,7 +193,7 @@ class Dispatcher::Selection {
     for (const auto& [id, frame] : task_.frames) {
       if (frame.is_waiting() || now_ < frame.overdue_at) continue;
       for (RouteState& route : task_.routes) {
-        if (!may_hedge_on(frame, route) || (task_.may_drop() && now_ + route.predict(now_) > frame.due)) continue;
+        if (!may_hedge_on(frame, route) || (task_.may_drop() && now_ + predict(route) > frame.due)) continue;
         Candidate repeat = candidate(id, frame, route);
         repeat.is_optional = now_ < last_chance(frame, route);
         return repeat;
@@ -209,7 +211,7 @@ class Dispatcher::Selection {
     Millis latency = Millis::max();
     for (RouteState& route : task_.routes) {
       if (has_tried(frame, route)) continue;
-      if (const Millis predicted = route.predict(now_); predicted < latency)
+      if (const Millis predicted = predict(route); predicted < latency)
         std::tie(quickest, latency) = std::pair(&route, predicted);
     }
     if (quickest == nullptr || can_be_on_time(frame, *quickest)) return std::nullopt;
@@ -246,6 +248,7 @@ void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<
     const auto before = std::ranges::find(known.routes, offered.id, &RouteState::id);
     RouteState& route = next.emplace_back(before != known.routes.end() ? *before : RouteState{.id = offered.id});
     route.set_terms(offered.terms, contract.deadline);
+    route.priority = contract.priority;
     route.engine = offered.terms.engine.empty() ? nullptr : &engines_[offered.terms.engine];
     route.link = offered.terms.link.empty() ? nullptr : &links_[offered.terms.link];
     if (route.engine != nullptr) route.engine->set_workers(offered.terms.workers);
@@ -415,7 +418,8 @@ std::uint8_t Dispatcher::lowered_quantiser(Millis now, Task& task, const Frame& 
 void Dispatcher::note_full_links(Millis now, Task& task) {
   if (task.waiting == 0) return;
   for (RouteState& route : task.routes)
-    if (levels_of(task.contract, route) != nullptr && !route.link->has_room(now, route.link_work())) route.full_at = now;
+    if (levels_of(task.contract, route) != nullptr && !route.link->has_room(now, route.link_work(task.guarantee.has_token(now))))
+      route.full_at = now;
 }
 
 void Dispatcher::start(Millis now, const Candidate& chosen) {
@@ -435,7 +439,7 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .is_standby = chosen.is_standby,
                       .is_hedge = chosen.is_hedge,
                       .quantiser = lowered_quantiser(now, task, frame, route)});
-  if (route.link != nullptr) route.link->begin(now, id, route.link_work());
+  if (route.link != nullptr) route.link->begin(now, id, route.link_work(chosen.is_guaranteed));
   if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
   route.limit.take(now);
   if (route.link == nullptr && now + route.typical > frame.due) route.probe_at = now + kEngineProbeRest * route.typical;

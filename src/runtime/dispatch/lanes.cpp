@@ -11,10 +11,20 @@ constexpr double kAllowanceShareMin = 0.25;
 // Without congestion, a speed below the plan's doubles in this time. Sparse traffic cannot show that the link has recovered.
 constexpr Millis kRecoveryTime{1000};
 constexpr Millis kLinkTimeMin{1e-3};
+// A frame is larger than another from this ratio of their link times on. The videos of similar cameras differ by less.
+constexpr double kLargerRatio = 1.5;
 
 // Runs that are shorter than this queue on the node, since a round trip between two of them would leave it idle.
 constexpr Millis kBriefRun{10};
 constexpr double kEngineLoadMax = 0.95;
+
+// Whether `next` need not wait for an overdue attempt. A link that is too slow for large frames may still carry small ones, since
+// each task has its own connection. If it does not, those become overdue too.
+bool may_pass(const LinkLane::Work& next, const LinkLane::Work& overdue) {
+  if (overdue.is_spare && !next.is_spare) return true;
+  const bool is_outranked = overdue.is_guaranteed && overdue.priority > next.priority;
+  return next.is_guaranteed && !is_outranked && overdue.time > kLargerRatio * next.time;
+}
 
 }  // namespace
 
@@ -47,7 +57,7 @@ LinkLane::State LinkLane::state_for(Millis now, const Work& work) const {
     const Millis age = now - claim.began;
     if (age <= allowance_) break;
     if (age <= claim.target) continue;
-    if (claim.is_spare && !work.is_spare) {
+    if (may_pass(work, claim.work)) {
       state.load -= claim.load;
       ++ignored;
     } else {
@@ -72,7 +82,7 @@ Millis LinkLane::predict(Millis now, const Work& work) const {
 void LinkLane::begin(Millis now, AttemptId attempt, const Work& work) {
   const Millis target = target_of(work);
   const double load = std::max(work.time, kLinkTimeMin) / target;
-  claims_[attempt] = {.began = now, .target = target, .load = load, .lane_load = load_ + load, .is_spare = work.is_spare};
+  claims_[attempt] = {.began = now, .target = target, .load = load, .lane_load = load_ + load, .work = work};
   load_ += load;
 }
 

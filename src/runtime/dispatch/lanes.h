@@ -20,6 +20,8 @@ class LinkLane {
     Millis time{0};         // RouteTerms::link_time
     Millis latency{0};      // without a queue
     bool is_spare = false;  // the node behind the link may starve it, which says nothing about the wait of other work
+    bool is_guaranteed = false;
+    std::int64_t priority = 0;
   };
 
   // The queue that a user of the lane tolerates. The least one counts.
@@ -43,7 +45,7 @@ class LinkLane {
     Millis target{0};
     double load = 0;
     double lane_load = 0;  // when it began, with its own
-    bool is_spare = false;
+    Work work;
   };
   struct State {
     double load = 0, speed = 0;

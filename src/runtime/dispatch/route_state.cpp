@@ -60,6 +60,14 @@ void RouteState::set_terms(const RouteTerms& next, std::optional<Millis> deadlin
   allowance = deadline ? std::clamp(kQueueShare * (*deadline - terms.latency), kAllowanceMin, most) : most;
 }
 
+LinkLane::Work RouteState::link_work(bool is_guaranteed) const {
+  return {.time = terms.link_time,
+          .latency = least,
+          .is_spare = is_standby(),
+          .is_guaranteed = is_guaranteed && !is_standby(),
+          .priority = priority};
+}
+
 EngineLane::Work RouteState::engine_work(bool is_spare) const {
   // A run that has waited on the node must not pass for one that leaves the engine idle on its way.
   const Millis beyond_engine = std::max(Millis(0), terms.latency - terms.engine_time);
@@ -68,19 +76,21 @@ EngineLane::Work RouteState::engine_work(bool is_spare) const {
 }
 
 bool RouteState::has_room(Millis now, bool is_spare) const {
-  return is_within_limit(now) && (link == nullptr || link->has_room(now, link_work())) &&
+  return is_within_limit(now) && (link == nullptr || link->has_room(now, link_work(!is_spare))) &&
          (engine == nullptr || engine->has_room(now, engine_work(is_spare)));
 }
 
-Millis RouteState::predict(Millis now) const { return link != nullptr ? link->predict(now, link_work()) : typical; }
+Millis RouteState::predict(Millis now, bool is_guaranteed) const {
+  return link != nullptr ? link->predict(now, link_work(is_guaranteed)) : typical;
+}
 
-Millis RouteState::needs(Millis now, Millis deadline) const {
-  return predict(now) + kMarginShare * std::max(Millis(0), deadline - least);
+Millis RouteState::needs(Millis now, Millis deadline, bool is_guaranteed) const {
+  return predict(now, is_guaranteed) + kMarginShare * std::max(Millis(0), deadline - least);
 }
 
 bool RouteState::wants_probe(Millis now, Millis deadline) const {
   const bool is_idle = link != nullptr ? link->is_idle() : engine != nullptr && !engine->is_occupied();
-  return is_idle && now >= probe_at && needs(now, deadline) > deadline;
+  return is_idle && now >= probe_at && needs(now, deadline, false) > deadline;
 }
 
 void RouteState::observe(Millis now, const Observed& result) {

@@ -40,7 +40,8 @@ struct RouteState {
   RouteTerms terms = {};
   EngineLane* engine = nullptr;
   LinkLane* link = nullptr;
-  Millis allowance{0};  // for queueing, by the task's deadline
+  std::int64_t priority = 0;  // its task's
+  Millis allowance{0};        // for queueing, by the task's deadline
   TokenBucket limit = {};
   double credit = 0;  // frames by which it is behind its planned share
 
@@ -57,14 +58,14 @@ struct RouteState {
   bool is_standby() const { return terms.share <= 0; }
   // For which a frame occupies its bottleneck.
   Millis cost() const { return link != nullptr ? terms.link_time : terms.engine_time; }
-  LinkLane::Work link_work() const { return {terms.link_time, least, is_standby()}; }
+  LinkLane::Work link_work(bool is_guaranteed) const;
   EngineLane::Work engine_work(bool is_spare) const;
   bool is_within_limit(Millis now) const { return terms.rate_max_hz <= 0 || limit.has_token(now); }
   bool has_room(Millis now, bool is_spare) const;
   // The latency of an attempt that begins now.
-  Millis predict(Millis now) const;
+  Millis predict(Millis now, bool is_guaranteed) const;
   // The same, with a margin for the errors of predictions.
-  Millis needs(Millis now, Millis deadline) const;
+  Millis needs(Millis now, Millis deadline, bool is_guaranteed) const;
   // An idle route that is predicted to be late gets a frame all the same, to show when it has recovered.
   bool wants_probe(Millis now, Millis deadline) const;
 

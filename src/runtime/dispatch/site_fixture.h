@@ -20,6 +20,8 @@ struct SimulatedCamera {
   double local_share = 0;   // as in RouteTerms
   double remote_share = 1;  // the same; below 0: it has no such route
   double local_rate_max_hz = 0;
+  double size = 1;      // of its frames on the uplink, relative to those that the capacity counts
+  Millis head_time{0};  // on the gateway's engine, before a frame takes the uplink
 };
 
 struct SimulatedSite {
@@ -27,7 +29,9 @@ struct SimulatedSite {
   Millis duration{60'000};
   Millis local_time{125};
   Millis beyond_link{100};  // the round trip and the server
+  Millis server_time{0};    // the part of that for which a frame occupies the server, as far as the plan is concerned
   double planned_frames_per_s = 20;
+  bool is_link_fair = false;  // the cameras' connections take turns on it, instead of sharing one queue
   // What the uplink carries, in frames a second.
   std::function<double(Millis)> capacity = [](Millis) { return 20; };
   // Of a lowered frame, by its quantiser: its bytes over those of a planned one.
@@ -57,14 +61,16 @@ class SiteSimulation {
 
   explicit SiteSimulation(SimulatedSite site)
       : site_(std::move(site)), outcome_{.cameras = std::vector<SimulatedOutcome::Camera>(site_.cameras.size())} {
-    const Millis link_time(1e3 / site_.planned_frames_per_s);
     for (const SimulatedCamera& camera : site_.cameras) {
+      const Millis link_time(1e3 * camera.size / site_.planned_frames_per_s);
       std::vector<RouteOffer> routes;
       if (camera.remote_share >= 0)
         routes.push_back({kRemote,
-                          {.latency = link_time + site_.beyond_link,
+                          {.latency = camera.head_time + link_time + site_.beyond_link,
+                           .engine = camera.head_time > Millis(0) ? "gateway" : "",
+                           .engine_time = camera.head_time,
                            .link = "up",
-                           .link_time = link_time,
+                           .link_time = std::max(link_time, site_.server_time),
                            .share = camera.remote_share,
                            .option = kSimulatedVideo}});
       routes.push_back({kLocal,
@@ -106,7 +112,7 @@ class SiteSimulation {
     double left = 1;
   };
 
-  // Both resources serve in the order of arrival.
+  // In the order of arrival.
   static std::vector<Action> serve(std::deque<Work>& queue, double amount) {
     std::vector<Action> done;
     while (!queue.empty() && (amount -= std::exchange(queue.front().left, queue.front().left - amount)) > -1e-9) {
@@ -116,10 +122,27 @@ class SiteSimulation {
     return done;
   }
 
+  // The oldest frame of each task gets an equal part.
+  static std::vector<Action> serve_fairly(std::deque<Work>& queue, double amount) {
+    std::map<TaskId, Work*> oldest;
+    for (Work& work : queue) oldest.try_emplace(work.action.task, &work);
+    std::vector<Action> done;
+    for (const auto& [task, work] : oldest)
+      if ((work->left -= amount / static_cast<double>(oldest.size())) <= 0) done.push_back(work->action);
+    std::erase_if(queue, [](const Work& work) { return work.left <= 0; });
+    return done;
+  }
+
   void advance(std::vector<Millis>& on_time_at) {
-    for (const Action& sent : serve(link_, site_.capacity(now_) * kStep.count() / 1e3))
+    const double carried = site_.capacity(now_) * kStep.count() / 1e3;
+    for (const Action& sent : site_.is_link_fair ? serve_fairly(link_, carried) : serve(link_, carried))
       returning_.emplace_back(now_ + site_.beyond_link, sent);
-    std::vector<Action> results = serve(engine_, kStep / site_.local_time);
+    std::vector<Action> results;
+    for (const Action& run : serve(engine_, kStep / site_.local_time))
+      if (run.route == kRemote)
+        send(run);
+      else
+        results.push_back(run);
     for (; !returning_.empty() && returning_.front().first <= now_; returning_.pop_front())
       results.push_back(returning_.front().second);
     for (const Action& result : results) {
@@ -135,14 +158,28 @@ class SiteSimulation {
     }
   }
 
+  void start(const Action& action) {
+    const std::size_t index = frames_.at(action.frame).first;
+    outcome_.cameras[index].hedges += action.is_hedge ? 1 : 0;
+    if (action.route == kLocal) return engine_.push_back({action});
+    if (action.quantiser != 0) ++outcome_.cameras[index].lowered[action.quantiser];
+    const Work head{action, site_.cameras[index].head_time / site_.local_time};
+    if (head.left <= 0) return send(action);
+    if (!action.is_guaranteed || action.is_standby) return engine_.push_back(head);
+    // It preempts a spare run, which then starts again.
+    const auto spare = std::ranges::find_if(engine_, [](const Work& work) { return work.action.is_standby; });
+    if (spare != engine_.end() && spare->action.route == kLocal) spare->left = 1;
+    engine_.insert(spare, head);
+  }
+
+  void send(const Action& action) {
+    const double size = site_.cameras[std::ranges::find(tasks_, action.task) - tasks_.begin()].size;
+    link_.push_back({action, action.quantiser != 0 ? size * site_.lowered_sizes.at(action.quantiser) : size});
+  }
+
   void perform(const Action& action) {
     switch (action.kind) {
-      case Action::Kind::kStart:
-        outcome_.cameras[frames_.at(action.frame).first].hedges += action.is_hedge ? 1 : 0;
-        if (action.quantiser != 0) ++outcome_.cameras[frames_.at(action.frame).first].lowered[action.quantiser];
-        (action.route == kRemote ? link_ : engine_)
-            .push_back({action, action.quantiser != 0 ? site_.lowered_sizes.at(action.quantiser) : 1});
-        return;
+      case Action::Kind::kStart: return start(action);
       case Action::Kind::kDrop: ++outcome_.cameras[frames_.extract(action.frame).mapped().first].dropped; return;
       case Action::Kind::kCancel:
         if (std::erase_if(engine_, [&](const Work& work) { return work.action.attempt == action.attempt; }) > 0)

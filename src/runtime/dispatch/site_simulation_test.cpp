@@ -133,6 +133,49 @@ TEST(SiteSimulation, AFadeCostsTheLeastImportantCameraFirst) {
   EXPECT_LT(outcome.cameras[0].share(), 0.7);
 }
 
+// Three tasks send JPEGs and two send tensors, in kB. The uplink fades from 20 Mbit/s after 5 s.
+SimulatedSite jpegs_and_tensors(double mbit_per_s) {
+  SimulatedSite site{.cameras = {},
+                     .duration = Millis(30'000),
+                     .local_time = Millis(750),
+                     .beyond_link = Millis(60),
+                     .server_time = Millis(50),
+                     .planned_frames_per_s = 2500,
+                     .is_link_fair = true,
+                     .capacity = [mbit_per_s](Millis now) { return 125 * (now < Millis(5000) ? 20 : mbit_per_s); }};
+  for (const double size : {3, 10, 10, 246, 246})
+    site.cameras.push_back({.rate_hz = 1,
+                            .contract = {.guaranteed_hz = 1, .deadline = Millis(2000), .may_drop = true},
+                            .size = size,
+                            .head_time = Millis(size > 100 ? 10 : 0)});
+  return site;
+}
+
+TEST(SiteSimulation, SmallFramesKeepALinkThatIsTooSlowForLargeOnes) {
+  for (const double mbit_per_s : {3.0, 1.5, 0.5}) {
+    SCOPED_TRACE(mbit_per_s);
+    const SimulatedOutcome outcome = simulate(jpegs_and_tensors(mbit_per_s));
+    for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(outcome.cameras[i].on_time, 30);
+    // They leave the gateway to the large ones, of which it can run 33 during the fade.
+    EXPECT_GE(outcome.cameras[3].on_time + outcome.cameras[4].on_time, 10 + 27);
+  }
+}
+
+TEST(SiteSimulation, SmallFramesWaitForLargeOnesThatGoFirst) {
+  // The uplink has room for the large frames, and for 6 of the 15 small ones.
+  SimulatedSite site{.cameras = std::vector<SimulatedCamera>(4),
+                     .local_time = Millis(3000),
+                     .planned_frames_per_s = 60,
+                     .is_link_fair = true,
+                     .capacity = [](Millis now) { return now < Millis(2000) ? 60 : 14; }};
+  site.cameras[0] = {.rate_hz = 2, .contract = {.guaranteed_hz = 2, .deadline = Millis(1000), .may_drop = true}, .size = 4};
+  site.cameras[0].contract.priority = 1;
+  EXPECT_GE(simulate(site).cameras[0].share(), 0.75);
+  site.cameras[0].contract.priority = 0;
+  for (std::size_t i = 1; i < 4; ++i) site.cameras[i].contract.guaranteed_hz = 0;
+  EXPECT_GE(simulate(site).cameras[0].share(), 0.75);
+}
+
 TEST(SiteSimulation, ALoweredGuaranteeIsNoCeiling) {
   SimulatedSite site;
   for (SimulatedCamera& camera : site.cameras) camera.contract.guaranteed_hz = 0.3;
