@@ -6,14 +6,13 @@ import shutil
 import signal
 import sys
 import tempfile
-import textwrap
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
 from costs import HERE, Costs, measure
 from page import page
 from program import DemoError, Program
-from report import WIDTH, Report, describe
+from report import Report, describe, items
 from scenario import DEPOT, Phase, Scenario, Task
 from sides import SIDES, Placement, Trial
 
@@ -34,7 +33,7 @@ def run(program: Program, scenario: Scenario, model_folder: Path) -> Report:
             say("This host is busy. That distorts the measurements, and may change which tasks are admitted.")
         say("Measuring the models on this host.")
         costs = measure(program, scenario, model_folder, Path(work))
-        say(f"\n{textwrap.fill(Report(scenario, costs, []).conditions(), WIDTH)}\n")
+        say(f"\n{items(Report(scenario, costs, []).conditions())}\n")
         at_once = fits_at_once(scenario, costs)
         say(f"The three sides run {'at the same time' if at_once else 'one after another on this slow host'}, "
             f"for {scenario.phases[-1].ends_s} s each. This is Tideline's.")

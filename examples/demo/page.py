@@ -78,7 +78,7 @@ def page(report: Report) -> str:
 <style>{STYLE}</style>
 <h1>A site with and without Tideline</h1>
 <p><strong>{escape(verdict)}</strong></p>
-<p>{escape(report.conditions())}</p>
+{bullets(report.conditions())}
 <h2>Results on time, per second</h2>
 {timeline(report)}
 <div class="scroll"><table class="counts">{row("th", headings)}{"".join(row("td", each) for each in counts)}</table></div>

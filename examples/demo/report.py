@@ -35,6 +35,11 @@ def describe(costs: Costs, task: Task, placement: Placement) -> str:
     return f"on the server, sends {size(model.cut_bytes[cut])} of {'JPEG' if cut == 0 else 'pixels'}"
 
 
+def items(sentences: list[str], width: int = WIDTH) -> str:
+    return "\n".join(textwrap.fill(each, width, initial_indent="- ", subsequent_indent="  ", break_on_hyphens=False)
+                     for each in sentences)
+
+
 def markdown(table: Table) -> str:
     rows = [f"| {' | '.join(row)} |" for row in table]
     return "\n".join([rows[0], "|---|" + "--:|" * (len(table[0]) - 1), *rows[1:]])
@@ -93,13 +98,14 @@ class Report:
             *(row(f"- {phase.begins_s} to {phase.ends_s} s: {phase.name}", tasks, phase) for phase in self.scenario.phases),
         ]
 
-    def conditions(self) -> str:
+    def conditions(self) -> list[str]:
         scenario, model = self.scenario, self.scenario.reference_model
-        return (f"{len(scenario.tasks)} tasks want one result a second each. {len(self.tasks(private=True))} are private: their "
-                f"pictures must stay on the gateway. The {model} model takes {self.costs.gateway_ms(model):.0f} ms on each of "
-                f"{len(scenario.gateways)} emulated gateways, and {self.costs.server_ms(model):.0f} ms on the server. Uplinks "
-                f"have {scenario.uplink_mbit_s:g} Mbit/s and a round trip of {scenario.rtt_ms:g} ms, until one fades. The fixed "
-                "placements have the same admission and dispatcher, and run private tasks on the gateway.")
+        return [f"{len(scenario.tasks)} tasks want one result a second each. {len(self.tasks(private=True))} are private: their "
+                "pictures must stay on the gateway.",
+                f"The {model} model takes {self.costs.gateway_ms(model):.0f} ms on each of {len(scenario.gateways)} emulated "
+                f"gateways, and {self.costs.server_ms(model):.0f} ms on the server.",
+                f"Uplinks have {scenario.uplink_mbit_s:g} Mbit/s and a round trip of {scenario.rtt_ms:g} ms, until one fades.",
+                "The fixed placements have the same admission and dispatcher, and run private tasks on the gateway."]
 
     def gain(self) -> list[str]:
         ours, rival, tasks = self.outcomes[0], self.rival, self.scenario.tasks
@@ -192,9 +198,5 @@ class Report:
         return f"Each task repeats one drawn picture. On all routes of all sides, {same} of {total} answers agree: {usual}."
 
     def text(self) -> str:
-        def items(sentences: list[str]) -> str:
-            return "\n".join(textwrap.fill(each, WIDTH, initial_indent="- ", subsequent_indent="  ", break_on_hyphens=False)
-                             for each in sentences)
-
         return "\n\n".join([aligned(self.table()), items([*self.gain(), self.agreement()]),
                             "Tideline's plan before the fade:\n" + items(self.cuts())])
