@@ -450,6 +450,16 @@ class LossBudget(BudgetSite):
         self.assertIn("results are exact until", done.stderr)
         self.assertEqual([event.get("variant") for event in self.events()], [None] * 5)
 
+    def test_a_fit_on_a_video_file_sees_the_pixels_that_a_run_encodes(self):
+        # A JPEG would blend the night's colours for the original too, and so hide the loss.
+        for scene, is_kept in ("day", True), ("night", False):
+            self.write_scene(**{scene: 64})
+            subprocess.run(f"ffmpeg -nostdin -v error -r 5 -i frames/%04d.png -c:v rawvideo -pix_fmt bgr24 {scene}.avi".split(),
+                           cwd=self.folder, check=True)
+            done = self.tideline(f"plan net.onnx --config net.yaml --input {scene}.avi --max-loss 10% --bandwidth 72kbit/s "
+                                 "--profile-time 0.1 -o json")
+            self.assertEqual(any("h264" in option["option"] for option in json.loads(done.stdout)["options"]), is_kept, scene)
+
     def test_what_cannot_be_checked_is_refused(self):
         self.assertIn("needs --cluster for this model", self.tideline("run net.onnx --config net.yaml --input frames --max-loss 3%", 3).stderr)
         self.start_site()

@@ -31,7 +31,7 @@
 namespace tideline {
 namespace {
 
-// The codecs of one kind, by falling quality. Bisection finds the last one within the budget, so fifteen take four trials.
+// The codecs of one kind, by falling quality. Bisection finds the last one within the budget: four or five trials for sixteen.
 struct CodecLadder {
   std::vector<std::string> codecs;
   bool is_video = false;
@@ -41,8 +41,8 @@ struct CodecLadder {
 std::vector<CodecLadder> codec_ladders() {
   return {
       // One step saves an eighth of the bytes.
-      {{"h264:qp18", "h264:qp22", "h264:qp24", "h264:qp26", "h264:qp28", "h264:qp30", "h264:qp32", "h264:qp33", "h264:qp34",
-        "h264:qp35", "h264:qp36", "h264:qp37", "h264:qp38", "h264:qp40", "h264:qp42"},
+      {{"h264:qp18", "h264:qp20", "h264:qp22", "h264:qp24", "h264:qp26", "h264:qp28", "h264:qp30", "h264:qp32", "h264:qp33",
+        "h264:qp34", "h264:qp35", "h264:qp36", "h264:qp37", "h264:qp38", "h264:qp40", "h264:qp42"},
        true},
       // For a node that cannot encode those.
       {{"h264:17", "h264:20", "h264:23", "h264:26", "h264:29", "h264:32", "h264:35"}, true},

@@ -7,14 +7,27 @@
 #include "core/platform/files.h"
 #include "runtime/camera/camera.h"
 #include "runtime/pipeline/live_input.h"
+#include "runtime/pipeline/scaled_input.h"
 
 namespace tideline {
 namespace {
 
 constexpr std::size_t kFewFrames = 10;
 
-Result<SceneFrames> record_frames(const std::string& address, double rate_hz, const Control& control) {
-  const camera::CameraSettings settings{.address = address, .rate_hz = rate_hz, .real_time = !camera::is_video_file(address)};
+// A running task encodes the scaled pixels. A JPEG's artefacts move the original's scores, and video that smooths them would be
+// charged for that. So the JPEG is taken only if there are no such pixels, or a whole sample of them would be too large.
+std::string sampled_file(camera::Frame frame) {
+  if (frame.scaled.empty() || frame.scaled.front().png->size() > SceneFrames::kBytesMax / SceneFrames::kCountMax)
+    return std::move(frame.bytes);
+  return *frame.scaled.front().png;
+}
+
+Result<SceneFrames> record_frames(const std::string& address, double rate_hz, const LoadedModel& loaded, const Control& control) {
+  const bool takes_png = loaded.chain.input && loaded.chain.input->encoding == ImageEncoding::kAny;
+  const camera::CameraSettings settings{.address = address,
+                                        .rate_hz = rate_hz,
+                                        .demand = camera::demand_for(takes_png ? frame_scale(loaded) : "", true),
+                                        .real_time = !camera::is_video_file(address)};
   TIDELINE_TRY(const auto reader, camera::Camera::open(settings));
   SceneFrames frames;
   while (!frames.is_full()) {
@@ -24,7 +37,7 @@ Result<SceneFrames> record_frames(const std::string& address, double rate_hz, co
     TIDELINE_CHECK_OK(control.check());
     if (!frame && reader->state().has_ended) break;
     if (!frame) return Error{ErrorCode::kDisconnected, "the camera sends no frames: " + reader->state().trouble};
-    frames.add(std::move(frame->bytes));
+    frames.add(sampled_file(std::move(*frame)));
   }
   return frames;
 }
@@ -43,7 +56,8 @@ Result<SceneFrames> read_frames(const std::string& folder, const LoadedModel& lo
 }  // namespace
 
 Result<SceneFrames> read_scene(const std::string& source, double rate_hz, const LoadedModel& loaded, const Control& control) {
-  TIDELINE_TRY(SceneFrames frames, is_live_input(source) ? record_frames(source, rate_hz, control) : read_frames(source, loaded));
+  TIDELINE_TRY(SceneFrames frames,
+               is_live_input(source) ? record_frames(source, rate_hz, loaded, control) : read_frames(source, loaded));
   frames.rate_hz = rate_hz;
   return frames;
 }
