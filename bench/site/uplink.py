@@ -3,7 +3,8 @@
     bench/site/uplink.py --model yolox_nano.onnx ssdlite.onnx --scene vtest.avi room.mp4
 
 Needs root, iproute2, and the Python of `tools/setup cases`. Each model has its NAME.yaml beside it. The figures are counts, so the
-machine may be busy. Results are kept in --work: remove a side's files, or all, after a change. docs/performance.md has the method.
+machine may be busy. Results are kept in --work: after a change of Tideline use --again, and after one of its encoder or of a script
+remove that side's files. docs/performance.md has the method.
 """
 import argparse
 import io
@@ -73,7 +74,7 @@ class ClipRun(Processes):
                    "--input", self.clip.lossless_file(), "--max-loss", "3%", "--rate", CAMERA_HZ, "--drop", "none", "--warmup", 0,
                    "-n", frames, "--events", "-", *words)
         if self.processes["run"].wait(RUN_S_MAX) != 0:
-            sys.exit("".join(self.log[-5:]))
+            raise RuntimeError("".join(self.log[-5:]))
         wait_for("last event", lambda: len(self.events) >= frames)
 
     def options_file(self) -> Path:
@@ -89,7 +90,13 @@ def fitted_options(program: Path, clip: Clip) -> Json:
     shutil.rmtree(clip.folder / ".cache", ignore_errors=True)
     with ClipRun(program, clip, clip.folder) as run:
         run.start_nodes(program)
-        run.run(1)
+        try:
+            run.run(1)
+        except RuntimeError as error:
+            # A fit refuses a scene in which the model finds too little.
+            if "the model finds nothing" not in str(error):
+                raise
+            return {"options": []}
     return dict(json.loads(run.options_file().read_text()))
 
 
@@ -133,7 +140,8 @@ def tideline(program: Path, clip: Clip, follows: bool) -> Json:
     if follows and not following:
         return side_of(program, clip, "inferred")
     with ClipRun(program, clip, clip.folder) as run:
-        chosen = {"options": [best], "following": following, "fitted_ms": int(1e3 * time.time())}
+        # At the gateway's planned speed, the encoder would make the camera's files look faster.
+        chosen = {"options": [best | {"encode_ms": 0}], "following": following, "fitted_ms": int(1e3 * time.time())}
         run.options_file().write_text(json.dumps(fit | chosen))
         run.start_nodes(program)
         run.run(FRAMES)
@@ -155,7 +163,7 @@ SIDES: dict[str, tuple[str, Callable[[Path, Clip], Json]]] = {
 
 
 def side_of(program: Path, clip: Clip, side: str) -> Json:
-    """Empty if no quality keeps the agreement."""
+    """Empty if no quality keeps the agreement, or the fit has refused the scene."""
     return dict(cached(clip.folder / f"{side}.json", lambda: SIDES[side][1](program, clip)))
 
 
@@ -183,6 +191,7 @@ def parse_options() -> Options:
     parser.add_argument("--scene", type=path, nargs="+", required=True, help="video files, at least as wide as they are high")
     parser.add_argument("--side", nargs="+", default=list(SIDES), choices=SIDES)
     parser.add_argument("--work", type=path, default="build/uplink", help="folder for clips, logs and results")
+    parser.add_argument("--again", action="store_true", help="repeat Tideline's fits and runs, and keep the scripts' results")
     return parser.parse_args()
 
 
@@ -204,6 +213,9 @@ def main() -> None:
     sides, rows, cases = list(dict.fromkeys(["script", *options.side])), [], []
     for model, scene in itertools.product(options.model, options.scene):
         clip = Clip(scene, model, options.work)
+        if options.again:
+            for name in "fit", "inferred", "tideline":
+                (clip.folder / f"{name}.json").unlink(missing_ok=True)
         cases.append(case := {side: side_of(program, clip, side) for side in sides})
         cells = {SIDES[side][0]: cell(case[side], case["script"]) for side in sides}
         rows.append({"Model": model.stem, "Scene": scene.stem} | cells)
