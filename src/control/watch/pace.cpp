@@ -54,6 +54,8 @@ Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles
                          std::optional<Millis> fixed_deadline) {
   const Pace slowest{.rate_hz = std::min(Pace{}.rate_hz, max_rate_hz), .deadline = fixed_deadline.value_or(Pace{}.deadline)};
   set_pace(site, slowest);
+  // The deadline follows from the fastest routes. With an hour to spare, `max_loss` would take a slow one to save bytes.
+  for (Link& link : site.cluster.links) link.metered = false;
   TIDELINE_TRY(const fleet::FleetPlan idle, fleet::plan_fleet(site, profiles, {}));
   Millis latency{0};
   for (const fleet::FleetTaskPlan& task : idle.tasks) {

@@ -12,6 +12,7 @@
 #include <tuple>
 
 #include "core/platform/memory_ceiling.h"
+#include "planning/fleet/fewer_bytes.h"
 #include "planning/fleet/sums.h"
 #include "planning/schedule/random.h"
 
@@ -72,27 +73,7 @@ double visit_load(const Demands& demands, const Visit& visit) {
   return visit.busy_s * visit.rate_hz / demands.capacity(visit.place);
 }
 
-// With nine digits, so that the units of the file and the order of a sum break no ties.
-double coarse(double value) {
-  int exponent = 0;
-  const double mantissa = std::frexp(value, &exponent);
-  return std::ldexp(std::round(std::ldexp(mantissa, 30)), exponent - 30);
-}
-
 double longest_alone_s(const Cut& cut) { return coarse(std::ranges::max(cut.streams, {}, &StreamDemand::alone_s).alone_s); }
-
-// Bytes a second towards the servers: on metered links, and on all.
-std::pair<double, double> uplink_traffic(const Fleet& fleet, const Demands& demands, const Cut& cut) {
-  double metered = 0, all = 0;
-  each_visit(cut, [&](const Visit& visit) {
-    if (demands.is_engine(visit.place) || visit.place != demands.up(demands.link_of(visit.place))) return;
-    const Link& link = fleet.cluster.links[demands.link_of(visit.place)];
-    const double bytes_per_s = visit.busy_s * visit.rate_hz * link.bytes_per_s;
-    all += bytes_per_s;
-    if (link.metered) metered += bytes_per_s;
-  });
-  return {coarse(metered), coarse(all)};
-}
 
 // The classes that can meet at some place, directly or through others.
 class Components {

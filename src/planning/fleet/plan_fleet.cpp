@@ -14,6 +14,7 @@
 #include "planning/fleet/advice_trials.h"
 #include "planning/fleet/alone.h"
 #include "planning/fleet/arrival_history.h"
+#include "planning/fleet/fewer_bytes.h"
 #include "planning/fleet/mean_site.h"
 #include "planning/fleet/online_arrivals.h"
 #include "planning/fleet/plan_report.h"
@@ -148,7 +149,7 @@ bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanO
   return has_changed;
 }
 
-// The plan of the cuts, and variants or tiles for the tasks that it refuses.
+// The plan of the cuts, variants or tiles for the tasks that it refuses, and then fewer bytes for those with a budget.
 Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& profiles, const FleetPlanOptions& options,
                                           const TurnedAway& turned_away, FleetPlan cuts) {
   for (const auto& [j, why] : turned_away) fleet.tasks[j].allows_tiles = false;
@@ -156,12 +157,20 @@ Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& prof
   const bool has_variants = admit_with_variants(fleet, profiles, options, turned_away, placement);
   if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
   tile_others(fleet, profiles, placement);
-  if (!has_variants && !has_tiled_tasks(fleet)) return cuts;
+  const bool has_same_tasks = !has_variants && !has_tiled_tasks(fleet);
+  if (!move_to_fewer_bytes(fleet, profiles, options.policy, placement) && has_same_tasks) return cuts;
   // What refused tasks need has changed, and the upper bound is one of the full models' cuts alone.
   TIDELINE_TRY(std::optional<FleetPlan> plan, plan_as(fleet, profiles, placement, options));
   if (!plan) return cuts;
-  // Those of the tiles come behind the same resources.
-  for (std::size_t r = 0; r < cuts.resources.size(); ++r) plan->resources[r].price = cuts.resources[r].price;
+  // The two plans need not list the same resources.
+  for (FleetResource& resource : plan->resources)
+    for (const FleetResource& priced : cuts.resources)
+      if (priced.is_link == resource.is_link && priced.index == resource.index) resource.price = priced.price;
+  if (!has_same_tasks) return std::move(*plan);
+  // Saving bytes has refused nobody, so the bound and the advice of the search still hold.
+  plan->upper_bound = cuts.upper_bound;
+  for (std::size_t j = 0; j < cuts.tasks.size(); ++j)
+    if (!cuts.tasks[j].admitted) plan->tasks[j] = std::move(cuts.tasks[j]);
   return std::move(*plan);
 }
 

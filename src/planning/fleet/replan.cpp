@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "planning/fleet/fewer_bytes.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/tile_admission.h"
@@ -89,7 +90,10 @@ class Replanning {
 
   std::string key_of(std::size_t task) const { return equality_key(site_, site_.tasks[task], history_[task].full_rate_hz); }
 
+  // `plan` is that of the present placement.
   Replanned finish(FleetPlan plan) {
+    if (move_to_fewer_bytes(site_, profiles_, options_.policy, placement_))
+      if (auto smaller = plan_as(site_, profiles_, placement_, options_); smaller && *smaller) plan = std::move(**smaller);
     for (auto& [j, why] : reasons_)
       if (!plan.tasks[j].admitted) plan.tasks[j].why = std::move(why);
     return {.fleet = std::move(site_), .plan = std::move(plan)};

@@ -1,10 +1,16 @@
 // Tests: admission with lossy options, and the division of a task's frames. Method: made-up times, and capacities by hand.
 #include "planning/fleet/task_budget.h"
 
+#include <limits>
+#include <random>
+#include <set>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "planning/choose/fallback_video.h"
+#include "planning/choose/refused_video.h"
+#include "planning/fleet/fewer_bytes.h"
+#include "planning/fleet/replan.h"
 #include "planning/fleet/route_mix.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -33,7 +39,7 @@ links: [{from: gw, to: server, bandwidth: 2.4Mbit/s, rtt: 2ms}])",
     for (LossyOption& option : options) option.sha256 = std::to_string(task);
     give_lossy_options(fleet, fleet.tasks[task], {.options = options, .rate_hz = rate_hz, .folder = std::to_string(task)});
   }
-  FleetPlan plan() {
+  FleetPlan plan(const FleetPlanOptions& options = {}) {
     profile = {.model_name = "net", .host = "test"};
     for (const auto& [name, ms] : {std::pair{"decode", 1e-4}, {"resize", 1e-4}, {"front", 1.0}, {"back", 3.0}})
       profile.blocks.push_back({.name = name, .time = Millis(ms)});
@@ -41,7 +47,7 @@ links: [{from: gw, to: server, bandwidth: 2.4Mbit/s, rtt: 2ms}])",
     profiles = everywhere(fleet, profile);
     profile.cuts[3].bytes = 3000;
     for (std::size_t m = 1; m < fleet.models.size(); ++m) profiles.of[m].assign(2, &profile);
-    return plan_fleet(fleet, profiles, {}).value();
+    return plan_fleet(fleet, profiles, options).value();
   }
 
   Fleet fleet;
@@ -64,8 +70,18 @@ TEST_F(TaskBudget, ARateFactorIsUsedOnlyWithoutAQuantiser) {
   set_tasks("rate: 35/s");
   give(0, {video, {.codec = "h264:qp30", .cut = 2, .bytes = video.bytes + 1, .agreement = 0.99}});
   EXPECT_EQ(option_at(fleet.tasks[0], "", 2)->codec, "h264:qp30");
-  EXPECT_TRUE(remove_quantised_video(fleet.tasks[0].lossy));
+  RefusedVideo refused;
+  const Error refusal{ErrorCode::kUnsupported, "too old"};
+  EXPECT_FALSE(refused.learn({ErrorCode::kDisconnected, "closed"}, "h264:qp30"));
+  EXPECT_FALSE(refused.learn(refusal, "jpeg:30"));
+  EXPECT_TRUE(refused.learn(refusal, "h264:qp30"));
+  EXPECT_FALSE(refused.learn(refusal, "h264:qp34"));
+  refused.remove_from(fleet.tasks[0].lossy);
   EXPECT_EQ(plan().tasks[0].codec, "h264:23");
+  EXPECT_TRUE(refused.learn(refusal, "h264:23"));
+  EXPECT_FALSE(refused.learn(refusal, "h264:qp30"));
+  refused.remove_from(fleet.tasks[0].lossy);
+  EXPECT_THAT(fleet.tasks[0].lossy.options, testing::IsEmpty());
 }
 
 TEST_F(TaskBudget, AVariantLeavesASourceThatKeepsItsInputOnlyAtItsBottleneck) {
@@ -95,13 +111,111 @@ TEST_F(TaskBudget, RoutesOfOneTaskRunDifferentFiles) {
   EXPECT_FALSE(is_valid(fleet, profiles, fleet.tasks[0], routes));
 }
 
-TEST_F(TaskBudget, ALightTaskTakesItsFastestOption) {
+TEST_F(TaskBudget, ALightTaskStaysOnItsGatewayUnlessTimeIsShortOrBytesAreFree) {
   set_tasks("rate: 1/s");
   give(0, {bottleneck});
-  EXPECT_EQ(plan().tasks[0].first_variant(), "bottleneck.0");
+  EXPECT_THAT(plan().tasks[0].routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4}));
   // The original takes 100 ms.
-  fleet.tasks[0].deadline = Millis(60);
-  EXPECT_EQ(plan().admitted(), 1);
+  for (const double deadline_ms : {120, 60}) {
+    fleet.tasks[0].deadline = Millis(deadline_ms);
+    EXPECT_EQ(plan().tasks[0].first_variant(), "bottleneck.0");
+  }
+  fleet.tasks[0].deadline = Millis(2000);
+  fleet.cluster.links[0].metered = false;
+  EXPECT_EQ(plan().tasks[0].first_variant(), "bottleneck.0");
+}
+
+// A whole frame crosses the uplink in 2.4 ms, and the gateway needs 12.5 ms to encode one.
+struct FastUplink : TaskBudget {
+  void set_cameras(const std::string& keys) {
+    set_tasks(keys);
+    fleet.cluster.links[0].bytes_per_s = 125e6;
+    for (std::size_t j = 0; j < fleet.tasks.size(); ++j)
+      give(j, {{.codec = "h264:qp30", .cut = 2, .bytes = 2000, .encode_ms = 0.5, .agreement = 0.99}});
+  }
+  static std::vector<std::string> ways_of(const FleetPlan& planned) {
+    std::vector<std::string> ways;
+    ways.reserve(planned.tasks.size());
+    for (const FleetTaskPlan& task : planned.tasks) {
+      if (!task.admitted)
+        ways.emplace_back("refused");
+      else
+        ways.push_back(task.routes.front().server == 0 ? "gateway" : task.codec);
+    }
+    return ways;
+  }
+};
+
+TEST_F(FastUplink, VideoIsSentAlthoughWholeFramesAreFaster) {
+  set_cameras("rate: 15/s");
+  const FleetPlan planned = plan();
+  EXPECT_THAT(ways_of(planned), testing::ElementsAre("h264:qp30"));
+  EXPECT_TRUE(planned.upper_bound.has_value());
+  fleet.cluster.links[0].metered = false;
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("raw"));
+}
+
+TEST_F(FastUplink, EncodingLeavesATenthOfTheGateway) {
+  set_cameras("rate: 23.5/s, count: 3");
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("h264:qp30", "h264:qp30", "raw"));
+}
+
+TEST_F(FastUplink, NoCameraTakesTheGatewayFromTheOthersEncoders) {
+  set_cameras("rate: 6/s");
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("gateway"));
+  set_cameras("rate: 6/s, count: 4");
+  EXPECT_THAT(ways_of(plan()), testing::Each("h264:qp30"));
+}
+
+TEST_F(FastUplink, OtherTasksAndPublishedPoliciesKeepTheirRoutes) {
+  set_cameras("rate: 1/s, count: 2");
+  fleet.tasks[1].max_loss.reset();
+  fleet.tasks[1].min_accuracy.reset();
+  fleet.tasks[1].lossy = {};
+  const FleetPlan planned = plan();
+  EXPECT_THAT(ways_of(planned), testing::ElementsAre("gateway", "raw"));
+  Placement placement(2, planned.tasks[1].routes);
+  EXPECT_FALSE(move_to_fewer_bytes(fleet, profiles, "greedy", placement));
+}
+
+TEST_F(FastUplink, ARunningFleetLeavesAHomeOfWholeFramesAlsoBesideARefusedTask) {
+  set_cameras("rate: 15/s, count: 3");
+  fleet.tasks[2].rate_hz = 230;
+  fleet.tasks[2].priority = -1;
+  fleet.tasks[2].node = 1;
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("h264:qp30", "h264:qp30", "refused"));
+  const TaskPlacement whole{{0, 0, 1, 0}};
+  std::vector<TaskHistory> history(3, {.current = whole, .home = whole, .full_rate_hz = 15});
+  history[2] = {.full_rate_hz = 230};
+  for (const Replanned& next :
+       {replan(fleet, profiles, history, {}, {}).value(), first_plan_of(fleet, profiles, history, {}, {}, {}).value()})
+    EXPECT_THAT(ways_of(next.plan), testing::ElementsAre("h264:qp30", "h264:qp30", "refused"));
+}
+
+// It holds from the first bandwidth that leaves room. Below that, a task may fill its gateway for lack of a choice.
+TEST_F(FastUplink, MoreBandwidthNeverIncreasesThePlannedBytes) {
+  std::mt19937 random(1);
+  std::set<std::string> seen;
+  for (int round = 0; round < 20; ++round) {
+    const auto rate_hz = 1 + random() % 12, count = 1 + random() % 3;
+    set_cameras("rate: " + std::to_string(rate_hz) + "/s, count: " + std::to_string(count));
+    double least = std::numeric_limits<double>::infinity();
+    for (int step = 0; step < 8; ++step) {
+      fleet.cluster.links[0].bytes_per_s = 2e5 * (1U << (2U * static_cast<unsigned>(step)));
+      const FleetPlan planned = plan();
+      ASSERT_EQ(planned.admitted(), count);
+      Demands demands(fleet, profiles);
+      double bytes = 0;
+      for (std::size_t j = 0; j < count; ++j) {
+        const std::uint32_t cut = demands.with_routes(j, planned.tasks[j].routes).value();
+        bytes += uplink_traffic(fleet, demands, demands.cuts(j)[cut]).first;
+      }
+      EXPECT_LE(bytes, least * (1 + 1e-6)) << count << " tasks at " << rate_hz << "/s, step " << step;
+      least = std::min(least, bytes);
+      seen.insert(ways_of(planned).front());
+    }
+  }
+  EXPECT_THAT(seen, testing::ElementsAre("gateway", "h264:qp30"));
 }
 
 TEST_F(TaskBudget, AVariantThatGainsNothingIsNotUsed) {
