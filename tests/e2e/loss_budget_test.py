@@ -353,7 +353,14 @@ class LossBudget(BudgetSite):
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
             self.wait_for_line("(?s)planned without h264:qpN.*planned without H.264")
-            wait_for(self.log, lambda: self.door()["state"] == "running")
+            self.wait_for_line("within the budget")
+            # Like each step of a fit, a reload brings all stored options. The second one also restarts the task.
+            for rate in "40/s", "39/s":
+                self.task["rate"] = rate
+                self.write_fleet(profiles=PROFILES)
+                self.tideline("fleet reload fleet.yaml")
+                wait_for(self.log, lambda: self.door()["state"] == "running")
+            self.assertEqual(re.findall(r"planned without (\S+):", self.log()), ["h264:qpN", "H.264"])
 
     def test_an_adaptive_run_steps_back(self):
         # Loopback is faster than the declared uplink, so a planned switch would leave video before it is checked.

@@ -46,6 +46,7 @@ BudgetedRun::BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> fir
     : task_(task),
       hosting_(std::move(hosting)),
       budget_(budget_of(task).value()),
+      refused_video_(task.refused_video),
       hosted_(std::move(first)),
       keeper_([this](const CancelToken& cancel) { return revise(cancel); },
               [&task](LogLevel level, const std::string& line) { log(level, respelled(line, task.spec.entry)); }) {
@@ -85,6 +86,7 @@ Status BudgetedRun::revise(const CancelToken& cancel) {
   const auto next = std::make_shared<Revision>(
       Revision{{.spec = task_.spec, .loaded = std::move(*loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
   Task& task = next->task;
+  task.refused_video = refused_video_;
   TIDELINE_CHECK_OK(use_loss_budget(std::move(lossy), budget_.arguments, task.loaded, task.spec.choice, caller.control));
   while (!next->hosted) {
     if (const Status planned = plan_task(task, caller); !planned)
@@ -94,6 +96,7 @@ Status BudgetedRun::revise(const CancelToken& cancel) {
       next->hosted = std::move(*opened);
     else if (!avoid_old_node(task, opened.error(), caller))
       return opened.error();
+    refused_video_ = task.refused_video;
   }
   const std::string option = option_name(task.chosen.plan);
   log(LogLevel::kInfo, fmt::format("{}: the new plan {}", printable(budget_.arguments.model, 400),

@@ -36,6 +36,7 @@ class BudgetedRun final : public Executor {
   const Task& task_;
   const Hosting hosting_;
   const LossBudget budget_;
+  RefusedVideo refused_video_;  // Only the keeper's thread uses it.
   mutable Mutex mutex_;
   std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);  // requests in flight keep theirs
   bool is_revised_ TIDELINE_GUARDED_BY(mutex_) = false;

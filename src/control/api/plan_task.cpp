@@ -1,6 +1,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "control/api/missing_profiles.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
@@ -14,7 +16,7 @@
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "net/client/old_nodes.h"
-#include "planning/choose/fallback_video.h"
+#include "planning/choose/lossy_options.h"
 #include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"
 #include "runtime/cascade/cascade.h"
@@ -28,6 +30,11 @@ constexpr std::uint32_t kSampleCropWidth = 320, kSampleCropHeight = 160;
 PlanChoice choice_of(const Task& task) {
   const TaskSpec& spec = task.spec;
   PlanChoice choice = spec.choice;
+  if (choice.lossy) {
+    const auto usable = std::make_shared<LossyOptions>(*choice.lossy);
+    task.refused_video.remove_from(*usable);
+    choice.lossy = usable;
+  }
   choice.is_pipelined = spec.in_flight > 1 || spec.takes_requests();
   choice.question.prefers_full_model = spec.adapts && !choice.max_loss;
   if ((spec.adapts || choice.max_loss || (spec.takes_requests() && has_open_inputs(task.loaded))) && choice.tiles == "auto")
@@ -196,12 +203,9 @@ bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller) 
   using enum Feature;
   for (const Feature manual : {kPlan, kCuts, kCodec, kSplit, kTiles, kPrivate, kExit})
     if (given.has(manual)) return false;
-  if (auto& lossy = task.spec.choice.lossy;
-      lossy && refusal.code == ErrorCode::kUnsupported && std::ranges::any_of(task.chosen.plan.codecs, names_quantised_video)) {
-    LossyOptions others = *lossy;
-    if (!remove_quantised_video(others)) return false;
-    lossy = std::make_shared<const LossyOptions>(std::move(others));
-    caller.note("planning again without h264:qpN: " + refusal.message);
+  const auto is_refused = [&](const std::string& codec) { return task.refused_video.learn(refusal, codec); };
+  if (task.spec.choice.lossy && std::ranges::any_of(task.chosen.plan.codecs, is_refused)) {
+    caller.note(fmt::format("planning again without {}: {}", task.refused_video.name(), refusal.message));
     return true;
   }
   const std::optional<std::size_t> node = too_old_node(refusal, task.cluster);

@@ -13,6 +13,7 @@
 
 #include "control/api/caller.h"
 #include "control/api/found_config.h"
+#include "planning/choose/refused_video.h"
 #include "planning/task/task_spec.h"
 #include "runtime/pipeline/live_input.h"
 
@@ -31,6 +32,7 @@ struct Task {
   FoundConfig config = {};
   std::optional<TempFolder> samples = {};
   std::optional<TempFolder> lossy_files = {};
+  RefusedVideo refused_video = {};  // Set by avoid_old_node().
 
   // Set by plan_task().
   PlanAnswer chosen = {};
@@ -46,8 +48,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
 // Profiles and plans the model, and loads and plans its second model. kInfeasible names the limits that no plan keeps.
 Status plan_task(Task& task, const TaskCaller& caller);
 
-// If a node of an automatic plan has refused it for lack of a feature: removes the links to that node, so that plan_task() can be
-// called again, and returns true.
+// If a node of an automatic plan has refused it for lack of a feature: rules out the plan's video, or else removes the links to
+// that node, so that plan_task() can be called again, and returns true.
 bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller);
 
 // Writes a synthetic crop to the folder, to load and profile a model with, and returns its path.

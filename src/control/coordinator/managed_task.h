@@ -15,6 +15,7 @@
 #include "control/coordinator/task_traffic.h"
 #include "control/coordinator/tasks/task_lifecycle.h"
 #include "core/base/backoff.h"
+#include "planning/choose/refused_video.h"
 
 namespace tideline::fleet {
 
@@ -39,6 +40,7 @@ struct TaskAssignment {
   bool was_admitted = false;            // A task that has been admitted once gets a lower rate rather than none.
   bool lacks_capacity = false;          // as in TaskView
   PolicyVerdict verdict;                // OnlineAdmission sets it, together with the first `home`.
+  RefusedVideo refused_video;           // The task's lossy options lack it. The deployer clears it when a node restarts.
 };
 
 // One attempt to install a place, which runs on a thread of the deployer.

@@ -1,5 +1,5 @@
 // A node of 1.0.0 encodes only "h264:CRF". A fit contacts no node, so it measures that too, and plans use it once a node has
-// refused "h264:qpN".
+// refused "h264:qpN" (refused_video.h).
 #pragma once
 
 #include <algorithm>
@@ -17,11 +17,6 @@ inline bool is_unneeded_fallback(const LossyOption& option, const LossyOptions& 
          std::ranges::any_of(lossy.options, [&](const LossyOption& other) {
            return other.is_within_budget && other.variant == option.variant && names_quantised_video(other.codec);
          });
-}
-
-// False if there was none.
-inline bool remove_quantised_video(LossyOptions& lossy) {
-  return std::erase_if(lossy.options, [](const LossyOption& option) { return names_quantised_video(option.codec); }) > 0;
 }
 
 }  // namespace tideline

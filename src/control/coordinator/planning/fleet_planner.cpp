@@ -7,13 +7,10 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
-#include "core/codec/video.h"
 #include "net/client/old_nodes.h"
-#include "planning/choose/fallback_video.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
-#include "planning/plan/image_cuts.h"
 
 namespace tideline::fleet {
 namespace {
@@ -42,9 +39,8 @@ double reserved_by(const std::vector<TaskRunner::SourcePlan>& ways) {
   return total;
 }
 
-bool is_h264(const std::string& codec_name) {
-  const auto codec = find_hop_codec(codec_name);
-  return codec && is_scaled_video(*codec);
+bool has_same_demand(const FleetTask& a, const FleetTask& b) {
+  return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source;
 }
 
 }  // namespace
@@ -189,10 +185,20 @@ void FleetPlanner::plan_afresh(ManagedTask& task) {
   task.assigned.plan = {};
 }
 
-void FleetPlanner::inherit_admission(const ManagedTask& previous, ManagedTask& next) {
+void FleetPlanner::omit_refused_video(const ManagedTask& task, FleetTask& edited) {
+  if (edited.sources == task.task.sources) task.assigned.refused_video.remove_from(edited.lossy);
+}
+
+void FleetPlanner::inherit_admission(const ManagedTask& previous, ManagedTask& next, bool has_same_model) const {
   // A higher rate needs admission, unless the task has only a part of its rate anyway.
   const bool is_lowered = previous.assigned.place && previous.assigned.rate_share < 1;
   next.assigned.was_admitted = previous.assigned.was_admitted && (is_lowered || next.task.rate_hz <= previous.task.rate_hz);
+  if (next.task.sources == previous.task.sources) next.assigned.refused_video = previous.assigned.refused_video;
+  // An online policy's refusal is final, so a task that it has admitted arrives again only with another demand.
+  if (online_.decides() && previous.assigned.home && has_same_model && has_same_demand(previous.task, next.task)) {
+    next.assigned.verdict = previous.assigned.verdict;
+    next.assigned.home = previous.assigned.home;
+  }
 }
 
 void FleetPlanner::discard_invalid_places(bool has_new_cluster, bool has_new_policy) {
@@ -311,11 +317,10 @@ Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const O
 void FleetPlanner::learn_from(const TaskDeployer::Failure& failure) {
   FleetTask& task = failure.task->task;
   TaskAssignment& assigned = failure.task->assigned;
-  if (failure.error.code == ErrorCode::kUnsupported && is_h264(assigned.plan.codec)) {
-    const bool had_quantisers = remove_quantised_video(task.lossy);
-    if (!had_quantisers) std::erase_if(task.lossy.options, [](const LossyOption& option) { return is_h264(option.codec); });
-    log(LogLevel::kWarning, fmt::format("task '{}' is planned without {}: {}", task.name, had_quantisers ? "h264:qpN" : "H.264",
-                                        failure.error.message));
+  if (task.max_loss && assigned.refused_video.learn(failure.error, assigned.plan.codec)) {
+    assigned.refused_video.remove_from(task.lossy);
+    log(LogLevel::kWarning,
+        fmt::format("task '{}' is planned without {}: {}", task.name, assigned.refused_video.name(), failure.error.message));
     assigned.home.reset();
     is_plan_due_ = true;
     return;

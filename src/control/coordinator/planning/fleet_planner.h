@@ -43,8 +43,10 @@ class FleetPlanner {
   void replan_after_edit(bool has_new_policy);
   // Makes the next plan ignore where the task has run, for example because it has new lossy options.
   static void plan_afresh(ManagedTask& task);
+  // Removes the video that the nodes have refused from the options of the task's edited form.
+  static void omit_refused_video(const ManagedTask& task, FleetTask& edited);
   // An edit has restarted a task.
-  static void inherit_admission(const ManagedTask& previous, ManagedTask& next);
+  void inherit_admission(const ManagedTask& previous, ManagedTask& next, bool has_same_model) const;
   // Makes the next review plan again.
   void request_plan() { is_plan_due_ = true; }
   // Keeps later plans from repeating a deployment that a node cannot run.

@@ -298,6 +298,8 @@ void TaskDeployer::repair() {
     // A node that was too old may have been updated. One that could not profile the model is used once it has.
     std::erase_if(task->task.avoided,
                   [&](std::size_t node) { return has_restarted(node) && profiles.of[task->task.model][node] != nullptr; });
+    // A restarted node may also take the video that it has refused. The next reload, such as that of a fit, offers it again.
+    if (!restarted.empty()) task->assigned.refused_video = {};
     // Errors that arrive just after a deployment belong to the previous one.
     const Nanos grace = task->io.cameras ? Nanos(lifecycle::kRedeployDelay) : lifecycle::kShareRetryDelay;
     const bool is_newly_lost = run.runner && !run.attempt && !run.life.is_lost &&

@@ -55,6 +55,7 @@ Result<std::vector<EditedTask>> prepare_tasks(FleetParts& parts, const FleetEdit
     const FleetTask& next = task.listed.task;
     if (const auto found = present.find(next.name); found != present.end()) task.present = found->second;
     if (!task.is_wanted()) continue;
+    if (task.present != nullptr) FleetPlanner::omit_refused_video(*task.present, task.listed.task);
     task.continues = task.present != nullptr && !task.present->is_removed &&
                      can_continue(parts.wanted, parts.costs.profiles(), *task.present, next, edit);
     if (task.continues) continue;
@@ -85,10 +86,6 @@ void continue_task(ManagedTask& task, ListedTask next) {
   task.spec = std::move(next.spec);
 }
 
-bool has_same_demand(const FleetTask& a, const FleetTask& b) {
-  return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source;
-}
-
 std::unique_ptr<ManagedTask> start_task(FleetParts& parts, EditedTask next, const HeldModels& models) {
   const StoredTask* const stored = next.listed.stored;
   ManagedTask* const present = next.present;
@@ -99,13 +96,7 @@ std::unique_ptr<ManagedTask> start_task(FleetParts& parts, EditedTask next, cons
   if (present != nullptr && stored != nullptr) task->io.tally = present->io.tally;
   if (stored != nullptr && stored->model_sha256 != models[task->task.model]->key) task->io.tally->forget_latencies();
   if (present == nullptr || task->is_removed) return task;
-  FleetPlanner::inherit_admission(*present, *task);
-  // An online policy's refusal is final, so a task that it has admitted arrives again only with another demand.
-  if (parts.online.decides() && present->assigned.home && parts.wanted.model_of(present->task) == models[task->task.model] &&
-      has_same_demand(present->task, task->task)) {
-    task->assigned.verdict = present->assigned.verdict;
-    task->assigned.home = present->assigned.home;
-  }
+  parts.planner.inherit_admission(*present, *task, parts.wanted.model_of(present->task) == models[task->task.model]);
   TaskDeployer::hand_over(*present, *task);
   // Its streams continue, or are drained before their successors.
   parts.io.streams().release(task->name());
