@@ -313,7 +313,8 @@ void Tracker::update(const Frame& frame) {
     track.missing_since_ms = track.missing_since_ms.value_or(now);
     if (!frame.is_repeated) track.misses = std::min(track.misses + 1, 2);
   }
-  std::erase_if(tracks_, [&](const Track& track) { return has_ended(track, now); });
+  // An object may be back in a frame that no model has seen.
+  if (!frame.is_followed) std::erase_if(tracks_, [&](const Track& track) { return has_ended(track, now); });
   for (Candidate& box : boxes) {
     if (box.is_taken || !is_high(box) || box.is_followed) continue;
     take_box(tracks_.emplace_back(++last_id_, box.rect, now), box, now);

@@ -409,6 +409,22 @@ TEST_F(SceneTest, FollowedBoxesKeepTheirTrackAndStartNoVisit) {
   EXPECT_THAT(visits(), ElementsAre("enter person drive"));
 }
 
+TEST_F(SceneTest, OnlyTheModelEndsAVisit) {
+  const auto follow_absence = [&] {
+    show({}, 10);
+    is_following = true;
+    show({}, 9);
+    is_following = false;
+  };
+  show({person_at(100)}, 3);
+  follow_absence();
+  show({person_at(100)});
+  follow_absence();
+  EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+  show({});
+  EXPECT_EQ(visits().back(), "leave person drive lost");
+}
+
 TEST_F(SceneTest, ARepeatedMissIsOneMiss) {
   show({person_at(100)});
   show({person_at(100)}, 5, true);
