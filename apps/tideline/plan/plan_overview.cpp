@@ -125,14 +125,13 @@ std::optional<double> strict_agreement(const OverviewRow& row, const LossyOption
 }
 
 void print_following(const LossyOptions& lossy) {
-  for (const FollowingOption& each : lossy.following) {
-    // That of exact results also says why there is none.
-    if (!each.is_within_budget && !each.option.empty()) continue;
-    fmt::print("{}{} {} run the model on {:.0f} % of the frames, at {:.1f} % agreement{}.\n",
-               &each == lossy.following.data() ? "\n" : "", following_name(each.option),
-               each.is_within_budget ? "will" : "is not used: it would", 100 * each.run_share, 100 * each.agreement,
-               each.strict ? fmt::format(" (strictly {:.1f} %)", 100 * *each.strict) : "");
-  }
+  std::string lines;
+  for (const FollowingOption& each : lossy.following)
+    if (each.is_within_budget)
+      lines += fmt::format("{} will run the model on {:.0f} % of the frames, at {:.1f} % agreement{}.\n",
+                           following_name(each.option), 100 * each.run_share, 100 * each.agreement,
+                           each.strict ? fmt::format(" (strictly {:.1f} %)", 100 * *each.strict) : "");
+  if (!lines.empty()) fmt::print("\n{}", lines);
 }
 
 nlohmann::ordered_json following_json(const LossyOptions& lossy) {

@@ -2,6 +2,8 @@
 
 #include <chrono>
 
+#include <fmt/format.h>
+
 #include "core/tensor/lists.h"
 
 namespace tideline {
@@ -34,6 +36,13 @@ FollowingOption FollowingTrial::run(const std::string& option, const FrameResult
     if (!saves) break;
   }
   return tried;
+}
+
+std::string refusal_text(const FollowingOption& refused) {
+  return fmt::format("no following: it {}, with {:.1f} % agreement{} when the model runs on {:.0f} % of the frames",
+                     refused.run_share > kRunShareMax ? "saves too little" : "is not safely within the budget",
+                     100 * refused.agreement, refused.strict ? fmt::format(" (strictly {:.1f} %)", 100 * *refused.strict) : "",
+                     100 * refused.run_share);
 }
 
 }  // namespace tideline

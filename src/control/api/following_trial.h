@@ -26,4 +26,7 @@ struct FollowingTrial {
   FollowingOption run(const std::string& option, const FrameResults& results) const;
 };
 
+// Why run() has refused it, as a note of the fit.
+std::string refusal_text(const FollowingOption& refused);
+
 }  // namespace tideline

@@ -118,7 +118,11 @@ class LossyTrials final : public LossyFit {
 
   Status try_quick_options() override {
     TIDELINE_CHECK_OK(run_original());
-    if (try_following("", reference_)) TIDELINE_CHECK_OK(offer());
+    if (try_following("", reference_)) {
+      TIDELINE_CHECK_OK(offer());
+    } else if (!found_.following.empty()) {
+      found_.notes.push_back(refusal_text(found_.following.back()));
+    }
     choose_ladders();
     // Once one has passed, the task can wait for the others.
     while (!untried_.empty() && passed_.empty()) TIDELINE_CHECK_OK(try_next_ladder());
