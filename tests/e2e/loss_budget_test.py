@@ -585,10 +585,17 @@ class DetectorBudget(BudgetSite):
         for event in followed:
             self.assertTrue(event["repeated"])
             self.assertAlmostEqual(event["answer"]["boxes"][0]["x1"], self.left_of(event["number"]), delta=3)
-        self.assertNotIn("fffff", "".join("f" if event.get("followed") else "." for event in events))
+        # Four in a row, and one in which the square has turned back to its place in the key frame, so that nothing moves.
+        self.assertNotIn("ffffff", "".join("f" if event.get("followed") else "." for event in events))
         self.assertEqual([(each["variant"], each["followed"]) for each in report["agreement"]], [("follow", len(followed) / 160)])
         plan = self.tideline("plan net.onnx --config net.yaml --input frames --max-loss 10% --profile server.json -o json")
         self.assertLess(json.loads(plan.stdout)["following"][0]["run_share"], 0.3)
+
+    def test_a_refusal_of_following_is_reported(self):
+        for number in range(160):
+            self.write_frame(number, 4 + 60 * (number % 2), 170 + 80 * numpy.sin(numpy.arange(24) / 3))
+        for words in (self.RUN + " -n 5", "plan net.onnx --config net.yaml --input frames --max-loss 10% --profile server.json"):
+            self.assertRegex(self.tideline(words).stderr, r"no following: it saves too little, with [\d.]+ % agreement")
 
     def test_following_ends_when_its_checks_fail(self):
         # A square as bright as the ground, which jumps unseen by the flow.

@@ -32,23 +32,29 @@ class FlowFrame {
   std::array<Level, kLevels> levels_;
 };
 
-// Shifts each box by the median optical flow of points in its middle (pyramidal Lucas-Kanade). A box stays if it is
-// not within the frame or has too little texture. Boxes may be any numbers. REQUIRES: frames of one size.
-void move_boxes(const FlowFrame& from, const FlowFrame& to, std::span<Box> boxes);
+// Shifts each box by the median optical flow of points in its middle (pyramidal Lucas-Kanade). Returns for each whether any of
+// them was found again; otherwise it stays. Boxes may be any numbers. REQUIRES: frames of one size.
+std::vector<bool> move_boxes(const FlowFrame& from, const FlowFrame& to, std::span<Box> boxes);
 
-// The cells of 4 x 4 pixels in which two frames differ.
+// The cells of 4 x 4 pixels whose edges differ between two frames. Each is judged against the noise and the contrast around it,
+// so gain and offset of the picture do not matter while a change still has a few grey levels.
 class CellDifferences {
  public:
+  enum class Change : std::uint8_t {
+    kNone,
+    kFaint,     // above the noise
+    kDistinct,  // also a good part of the contrast
+  };
+
   // REQUIRES: frames of one size.
   CellDifferences(const FlowFrame& a, const FlowFrame& b);
-  // Those whose pixels differ by so many grey levels on average. Dark cells count as if they were well lit.
-  std::size_t count(std::uint8_t levels) const;
-  // Removes those in and just around the boxes, which may be any numbers.
-  void explain(std::span<const Box> boxes);
+  std::size_t count(Change least) const;
+  // Removes those in and just around the box, which may be any numbers.
+  void explain(const Box& box);
 
  private:
   int width_, height_;
-  std::vector<std::uint8_t> differences_;
+  std::vector<Change> changes_;
 };
 
 }  // namespace tideline

@@ -10,12 +10,10 @@
 namespace tideline {
 namespace {
 
-// Anything moves if so many cells differ by so many grey levels: a person of 10 x 25 pixels at dusk does.
+// Anything moves if so many cells have changed at all.
 constexpr std::size_t kMovingCells = 2;
-constexpr std::uint8_t kMovingLevels = 10;
-// The same for change outside the boxes that needs the model at once. Shadows and reflections mostly stay below it.
+// So many distinct changes outside the boxes need the model at once. The outline of a person of 8 x 22 pixels has them.
 constexpr std::size_t kUnexplainedCells = 12;
-constexpr std::uint8_t kUnexplainedLevels = 20;
 // Between two runs of the model, with room for a camera's jitter.
 constexpr std::chrono::milliseconds kMovingGapMax{1050}, kStillGapMax{2050};
 // A visit needs two sightings by the model that are this far apart (runtime/tracking), and a false box should end early.
@@ -44,8 +42,8 @@ void BoxFollower::adopt_newest_result() {
   known_ = first.result;
   const std::vector<Box> expected = std::exchange(first.boxes, boxes_in(*known_->get()).value_or(std::vector<Box>()));
   const auto is_new = [&](const Box& box) {
-    return box.score >= threshold_ &&
-           std::ranges::none_of(expected, [&](const Box& other) { return is_same_object(box, other); });
+    const auto is_known = [&](const Box& other) { return other.score >= threshold_ && is_same_object(box, other); };
+    return box.score >= threshold_ && std::ranges::none_of(expected, is_known);
   };
   if (std::ranges::any_of(first.boxes, is_new)) confirmation_ = first.time + kConfirmationDelay;
   for (std::size_t i = 1; i < steps_.size(); ++i) {
@@ -73,15 +71,22 @@ std::optional<PictureGates::Decision> BoxFollower::follow(const Frame& frame, Na
   if (sent == 0 || !known_) return std::nullopt;
   const Step& key = steps_[sent - 1];
   CellDifferences changes(*key.frame, *frame);
-  const bool moves = changes.count(kMovingLevels) >= kMovingCells;
+  const bool moves = changes.count(CellDifferences::Change::kFaint) >= kMovingCells;
   const std::size_t in_a_row = moves ? steps_.size() - sent + 1 : 1;
   if (key.result->has_failed() || in_a_row > limit_(known_->get()->variant) || is_due(key, time, period, moves))
     return std::nullopt;
-  std::vector<Box> boxes = moves ? boxes_on(*frame) : key.boxes;
   // While the key frame's own result is in flight, the boxes of an earlier one judge the change.
-  changes.explain(key.boxes);
-  changes.explain(boxes);
-  if (changes.count(kUnexplainedLevels) >= kUnexplainedCells) return std::nullopt;
+  std::vector<Box> boxes = moves ? steps_.back().boxes : key.boxes;
+  if (moves) {
+    const std::vector<bool> is_found = move_boxes(*steps_.back().frame, *frame, boxes);
+    for (std::size_t i = 0; i < boxes.size(); ++i) {
+      // A weak box may be about to pass the threshold, and one that the flow has lost may have left.
+      if (boxes[i].score < threshold_ || !is_found[i]) continue;
+      changes.explain(key.boxes[i]);
+      changes.explain(boxes[i]);
+    }
+    if (changes.count(CellDifferences::Change::kDistinct) >= kUnexplainedCells) return std::nullopt;
+  }
 
   PictureGates::Decision decision{.gate = 0, .known = key.result, .since_sent = time - key.time};
   if (moves) steps_.push_back({frame, time, nullptr, boxes});

@@ -22,7 +22,7 @@ class BoxFollower {
   // copy, and call it on any thread.
   using Limit = std::function<std::uint32_t(const std::string& variant)>;
 
-  // Boxes below `threshold` are weak: they are moved and explain change, but are no new objects.
+  // Boxes below `threshold` are weak: they are moved, but explain no change and are no objects yet.
   BoxFollower(double threshold, Limit limit) : threshold_(static_cast<float>(threshold)), limit_(std::move(limit)) {}
 
   // Frames are decided in their order, and never wait for a result. `time` is on any clock of the scene.
@@ -34,7 +34,7 @@ class BoxFollower {
     Frame frame;
     Nanos time{0};
     std::shared_ptr<SharedResult> result;  // null: it was followed
-    std::vector<Box> boxes;                // those of the newest known result, moved here
+    std::vector<Box> boxes;                // those of the newest known result, in its order, moved here
   };
   void adopt_newest_result();
   // Nothing: the frame has to be sent. Appends its step if anything moves.

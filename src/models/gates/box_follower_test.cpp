@@ -2,6 +2,7 @@
 // squares on a textured ground, whose true boxes stand for the model's.
 #include "models/gates/box_follower.h"
 
+#include <algorithm>
 #include <cmath>
 #include <random>
 
@@ -13,13 +14,22 @@
 namespace tideline {
 namespace {
 
+using Change = CellDifferences::Change;
 using testing::ElementsAre;
 
 constexpr int kSceneSide = 160;
 
 Box square_at(float x, float y, float side = 32) { return {x, y, x + side, y + side, 0.9F, 0}; }
 
-BoxFollower::Frame scene_with(const std::vector<Box>& objects, int side = kSceneSide, float light = 1) {
+struct Light {
+  float gain = 1, offset = 0;
+  float noise = 0;  // its standard deviation
+  float from = 0;   // pixels above or to the left of this are clear
+};
+
+BoxFollower::Frame scene_with(const std::vector<Box>& objects, int side = kSceneSide, Light light = {}, unsigned seed = 0) {
+  std::mt19937 random(seed);
+  const auto uniform = [&] { return static_cast<float>(random() % 2001) / 1000 - 1; };
   std::vector<std::uint8_t> pixels;
   for (int row = 0; row < side; ++row)
     for (int column = 0; column < side; ++column) {
@@ -28,7 +38,9 @@ BoxFollower::Frame scene_with(const std::vector<Box>& objects, int side = kScene
       for (const Box& box : objects)
         if (x >= box.x1 && x < box.x2 && y >= box.y1 && y < box.y2)
           grey = 170 + 30 * std::sin((x - box.x1) / 4) + 30 * std::sin((y - box.y1) / 5);
-      pixels.push_back(static_cast<std::uint8_t>(light * grey));
+      if (std::min(x, y) >= light.from) grey = light.gain * grey + light.offset;
+      if (light.noise > 0) grey += light.noise * (uniform() + uniform() + uniform());
+      pixels.push_back(static_cast<std::uint8_t>(std::clamp(grey, 0.0F, 255.0F)));
     }
   const auto length = static_cast<std::uint32_t>(side);
   return std::make_shared<const FlowFrame>(ImageView{length, length, 1, pixels.data()});
@@ -43,7 +55,8 @@ SharedResult::Value result_with(const std::vector<Box>& boxes, std::string varia
 class BoxFollowerTest : public testing::Test {
  protected:
   PictureGates::Decision decide(const std::vector<Box>& objects) {
-    return follower.decide(scene_with(objects), period * number++);
+    const BoxFollower::Frame frame = scene_with(objects, kSceneSide, light, number);
+    return follower.decide(frame, period * number++);
   }
 
   // The numbers of the frames that are sent. All others must have their objects' boxes.
@@ -74,21 +87,46 @@ class BoxFollowerTest : public testing::Test {
   static std::vector<Box> walker(float frame) { return {square_at(10 + 4 * frame, 20 + frame)}; }
 
   int number = 0;
+  Light light;
   Nanos period = std::chrono::milliseconds(200);
   std::uint32_t limit = 4;
   BoxFollower follower{0.5, [this](const std::string& variant) { return variant.empty() ? limit : 0; }};
 };
 
-TEST(BoxFollowerAtNight, ANewObjectRunsTheModelInAnyLight) {
-  for (const float light : {1.0F, 0.3F, 0.1F}) {
-    BoxFollower follower(0.5, [](const std::string&) { return 4U; });
-    const auto decide = [&](const std::vector<Box>& objects, int ms) {
-      return follower.decide(scene_with(objects, kSceneSide, light), std::chrono::milliseconds(ms));
-    };
-    decide({}, 0).own->set(result_with({}));
-    EXPECT_FALSE(decide({}, 200).own) << light;
-    EXPECT_TRUE(decide({square_at(40, 40)}, 400).own) << light;
-  }
+class BoxFollowerInAnyLight : public BoxFollowerTest, public testing::WithParamInterface<Light> {
+ protected:
+  BoxFollowerInAnyLight() { light = GetParam(); }
+
+  static std::vector<Box> in_corner(float frame) { return {square_at(70 + 3 * frame, 70 + frame)}; }
+};
+
+// Clear air, fog, dense fog, night, a noisy camera in clear air and at dusk, a dark corner, and a patch of fog.
+INSTANTIATE_TEST_SUITE_P(Lights, BoxFollowerInAnyLight,
+                         testing::Values(Light{}, Light{0.25F, 130}, Light{0.125F, 150}, Light{0.1F, 0}, Light{1, 0, 6},
+                                         Light{0.25F, 0, 1.5F}, Light{0.125F, 0, 0, 50}, Light{0.125F, 200, 0, 50}));
+
+TEST_P(BoxFollowerInAnyLight, BoxesMoveAndASmallNewcomerRunsTheModelAtOnce) {
+  const auto with_newcomer = [](float frame) {
+    std::vector<Box> objects = in_corner(frame);
+    if (frame >= 3) objects.push_back({130, 126, 138, 148, 0.9F, 0});
+    return objects;
+  };
+  EXPECT_THAT(play(11, with_newcomer), ElementsAre(0, 1, 3, 4, 9));
+}
+
+TEST_P(BoxFollowerInAnyLight, AnObjectThatVanishesRunsTheModelAtOnce) {
+  play(3, in_corner);
+  EXPECT_TRUE(decide({}).own);
+}
+
+TEST_P(BoxFollowerInAnyLight, NoiseAndExposureAreNoChange) {
+  const auto empty = [](float) { return std::vector<Box>(); };
+  EXPECT_THAT(play(3, empty), ElementsAre(0));
+  light.from = 0;
+  Light brighter = light;
+  brighter.offset += 20;
+  EXPECT_LT(
+      CellDifferences(*scene_with({}, kSceneSide, light, 1), *scene_with({}, kSceneSide, brighter, 2)).count(Change::kFaint), 6);
 }
 
 TEST(BoxFlow, FindsRandomShifts) {
@@ -113,9 +151,9 @@ TEST(BoxFlow, TakesAnyBoxesAndSizes) {
       for (float* number : {&boxes[i].x1, &boxes[i].y1, &boxes[i].x2, &boxes[i].y2}) *number = numbers[random() % numbers.size()];
     const BoxFollower::Frame empty = scene_with({}, side), full = scene_with({square_at(0, 0)}, side);
     CellDifferences changes(*empty, *full);
-    EXPECT_GT(changes.count(20), 0);
-    changes.explain(boxes);
-    EXPECT_EQ(changes.count(20), 0);
+    EXPECT_EQ(changes.count(Change::kFaint) > 0, side > 4);
+    for (const Box& box : boxes) changes.explain(box);
+    EXPECT_EQ(changes.count(Change::kFaint), 0);
     move_boxes(*full, *empty, boxes);
     EXPECT_EQ(boxes.back().score, 0.9F);
   }
@@ -136,13 +174,13 @@ TEST_F(BoxFollowerTest, TheLimitHoldsOnlyWhileAnythingMoves) {
   EXPECT_THAT(play(21, [](float) { return walker(7); }), ElementsAre(17, 27));
 }
 
-TEST_F(BoxFollowerTest, UnexplainedChangeRunsTheModelAtOnce) {
-  const auto with_newcomer = [](float frame) {
+TEST_F(BoxFollowerTest, AWeakBoxExplainsNoChangeAndIsNewWhenItsScoreRises) {
+  const auto rising = [](float frame) {
     std::vector<Box> objects = walker(frame);
-    if (frame >= 3) objects.push_back(square_at(120, 120, 16));
+    if (frame < 3) objects[0].score = 0.45F;
     return objects;
   };
-  EXPECT_THAT(play(8, with_newcomer), ElementsAre(0, 1, 3, 4));
+  EXPECT_THAT(play(10, rising), ElementsAre(0, 1, 2, 3, 4, 9));
 }
 
 TEST_F(BoxFollowerTest, FramesFollowAResultThatIsUnderWay) {
