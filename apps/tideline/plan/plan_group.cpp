@@ -8,11 +8,9 @@
 
 #include "control/api/site_profiles.h"
 #include "control/coordinator/fleet_groups.h"
-#include "core/base/limits.h"
-#include "core/platform/files.h"
 #include "models/load/multi_view.h"
 #include "models/load/sample_picture.h"
-#include "planning/profile/profile.h"
+#include "planning/choose/profile_file.h"
 
 namespace tideline::app {
 namespace {
@@ -26,8 +24,7 @@ Result<Profile> profile_at(const std::string& found, const Cluster& cluster, std
     if (here.front().error) return *here.front().error;
     file = here.front().file;
   }
-  TIDELINE_TRY(const std::string text, read_file(file, limits::kConfigFileBytesMax));
-  return parse_profile(text, file);
+  return read_profile_file(file);
 }
 
 }  // namespace

@@ -130,13 +130,19 @@ Result<std::string> receive_message(Connection& connection, std::size_t bytes_ma
   return bytes;
 }
 
-Result<Reply> ask_issuer(std::shared_ptr<trust::Credentials> credentials, const Address& issuer, const Request& request,
-                         const CancelToken& cancel) {
-  const auto transport = make_tls_transport(std::move(credentials), {});
-  TIDELINE_TRY(const auto connection, transport->connect(issuer, deadline_in(kConnectTimeout), &cancel));
+Result<std::unique_ptr<Connection>> connect_to_issuer(Transport& tls, const Address& issuer, SteadyTime deadline,
+                                                      const CancelToken& cancel) {
+  TIDELINE_TRY(auto connection, tls.connect(issuer, deadline, &cancel));
   if (const trust::Identity* peer = connection->identity(); peer == nullptr || peer->role != trust::Role::kIssuer)
     return Error{ErrorCode::kUnauthenticated,
                  fmt::format("[trust] {} is not an issuer; use the address of `tideline trust serve`", to_string(issuer))};
+  return connection;
+}
+
+Result<Reply> ask_issuer(std::shared_ptr<trust::Credentials> credentials, const Address& issuer, const Request& request,
+                         const CancelToken& cancel) {
+  const auto transport = make_tls_transport(std::move(credentials), {});
+  TIDELINE_TRY(const auto connection, connect_to_issuer(*transport, issuer, deadline_in(kConnectTimeout), cancel));
   const auto watch = cancel.watch([&] { connection->shutdown(); });
   const SteadyTime deadline = deadline_in(kReplyTimeout);
   TIDELINE_CHECK_OK(send_message(*connection, encode(request), deadline));

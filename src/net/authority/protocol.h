@@ -48,8 +48,11 @@ Result<std::size_t> decode_header(std::string_view header, std::size_t bytes_max
 Status send_message(Connection& connection, std::string_view body, SteadyTime deadline);
 Result<std::string> receive_message(Connection& connection, std::size_t bytes_max, SteadyTime deadline);
 
-// The client's side. Nothing is sent unless the server proves the role issuer (kUnauthenticated): any node has a certificate of
-// the same authority, and could otherwise collect tokens.
+// The client's side. It fails unless the server proves the role issuer (kUnauthenticated): any node has a certificate of the same
+// authority, and could otherwise collect tokens.
+Result<std::unique_ptr<Connection>> connect_to_issuer(Transport& tls, const Address& issuer, SteadyTime deadline,
+                                                      const CancelToken& cancel);
+// One request over a connection of its own.
 Result<Reply> ask_issuer(std::shared_ptr<trust::Credentials> credentials, const Address& issuer, const Request& request,
                          const CancelToken& cancel);
 

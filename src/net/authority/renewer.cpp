@@ -60,11 +60,7 @@ class IssuerConnection {
     connection_.reset();
     ends_ = ends;
     transport_ = make_tls_transport(credentials_, {});
-    TIDELINE_TRY(auto connection, transport_->connect(issuer, deadline_in(kNewConnectWait), &cancel));
-    // That function words the refusal.
-    if (const trust::Identity* peer = connection->identity(); peer == nullptr || peer->role != trust::Role::kIssuer)
-      return ask_issuer(credentials_, issuer, request, cancel);
-    connection_ = std::move(connection);
+    TIDELINE_TRY(connection_, connect_to_issuer(*transport_, issuer, deadline_in(kNewConnectWait), cancel));
     connection_->rely_on_heartbeats();
     auto reply = exchange(request, kNewReplyWait, cancel);
     if (!reply || reply->error) connection_.reset();
