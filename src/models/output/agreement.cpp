@@ -341,7 +341,7 @@ bool Agreement::is_empty() const {
   return std::ranges::all_of(samples_, [](const Loss& sample) { return sample.total == 0; });
 }
 
-EstimatedShare Agreement::estimate() const {
+EstimatedShare Agreement::estimate(double width) const {
   Loss sum;
   for (const Loss& sample : samples_) sum = {sum.lost + sample.lost, sum.total + sample.total};
   if (sum.total == 0) return {.value = sum.lost == 0 ? 1.0 : 0.0};
@@ -354,14 +354,14 @@ EstimatedShare Agreement::estimate() const {
   if (part_.type == ResultType::kClasses || part_.type == ResultType::kBoxes || part_.type == ResultType::kText) {
     // The boxes or characters of one sample fail together, so they count as many independent trials as their variance shows.
     const double trials = variance > 0 ? ratio * (1 - ratio) / variance : count;
-    return estimate_share(1 - ratio, std::min(std::max(trials, count), sum.total));
+    return estimate_share(1 - ratio, std::min(std::max(trials, count), sum.total) / (width * width));
   }
   const auto agreement = [&](double lost) {
     lost = std::clamp(lost, 0.0, 1.0);
     return 1 - (part_.type == ResultType::kValues ? std::sqrt(lost) : lost);
   };
   if (samples_.size() < 2) return {.value = agreement(ratio)};
-  const double half = student_quantile(samples_.size() - 1) * std::sqrt(variance);
+  const double half = width * student_quantile(samples_.size() - 1) * std::sqrt(variance);
   return {agreement(ratio), agreement(ratio + half), agreement(ratio - half)};
 }
 

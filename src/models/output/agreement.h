@@ -36,7 +36,8 @@ class Agreement {
   explicit Agreement(ResultPart part) : part_(std::move(part)) {}
   // REQUIRES: both have the part's tensor.
   void add(std::span<const TensorView> reference, std::span<const TensorView> result);
-  EstimatedShare estimate() const;
+  // `width`: of the interval, as a part of the usual one.
+  EstimatedShare estimate(double width = 1) const;
   // Whether no sample has anything to compare: no box, no character, or only zeros.
   bool is_empty() const;
 

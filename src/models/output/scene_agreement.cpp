@@ -21,15 +21,8 @@ constexpr double kFallWeight = 0.5;
 constexpr double kRisesMax = 8;
 // Labels come from results, so they need a bound.
 constexpr std::size_t kJudgedClassesMax = 4096;
-
-// Returns Wilson's lower bound at one standard error, given the interval at 1.96. That interval is far from symmetric when
-// losses are few, so half of it would be too wide.
-double less_one_error(const EstimatedShare& share) {
-  if (share.low >= share.value) return share.value;
-  constexpr double kSquaredQuantile = 1.96 * 1.96;
-  const double trials = kSquaredQuantile * share.low * (1 - share.low) / std::pow(share.value - share.low, 2);
-  return estimate_share(share.value, kSquaredQuantile * trials).low;
-}
+// Of a 95 % interval.
+constexpr double kOneStandardError = 1 / 1.96;
 
 }  // namespace
 
@@ -158,11 +151,7 @@ std::optional<SceneAgreement::OfClass> SceneAgreement::worst_class() const {
 bool SceneAgreement::is_within(double max_loss) const {
   // One standard error of margin: of many options, the smallest that passes has usually been lucky.
   const auto holds = [&](const Agreement& part) {
-    if (part.samples_.empty()) return true;
-    const EstimatedShare share = part.estimate();
-    const ResultType type = part.part_.type;
-    const bool is_counted = type == ResultType::kClasses || type == ResultType::kBoxes || type == ResultType::kText;
-    return (is_counted ? less_one_error(share) : (share.value + share.low) / 2) >= 1 - max_loss;
+    return part.samples_.empty() || part.estimate(kOneStandardError).low >= 1 - max_loss;
   };
   const std::optional<OfClass> worst = worst_class();
   return frames_ > 0 && std::ranges::all_of(parts_, holds) && (!worst || worst->agreement >= 1 - max_loss);
