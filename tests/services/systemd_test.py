@@ -214,9 +214,9 @@ class ServiceGuide(unittest.TestCase):
         self.guest.run(f"systemctl stop {FLEET}")
 
     def run_another_fleet(self):
-        self.guest.run(f"""tideline trust init /root/authority
-                           tideline trust issue /root/authority gateway --role node --out /var/lib/{NODE}/trust
-                           tideline trust issue /root/authority site --role caller --out {SITE}/trust
+        self.guest.run(f"""tideline trust init authority
+                           tideline trust issue authority gateway --role node --out /var/lib/{NODE}/trust
+                           tideline trust issue authority site --role caller --out {SITE}/trust
                            cp /mnt/{{cluster.yaml,fleet.yaml,detector.onnx,door.jpg,yard.mp4}} {SITE}
                            chown -R {NODE}: /var/lib/{NODE}
                            chown -R {FLEET}: {SITE}""")
