@@ -346,6 +346,22 @@ class LossBudget(BudgetSite):
             wait_for(self.log, is_lowered_after_a_stall)
             self.assertNotIn("h264:qp42", [event.get("variant") for event in self.events()])
 
+    def test_video_that_leaves_the_budget_unused_is_fitted_again(self):
+        self.start_site()
+        flags = ("net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --profile gateway=gateway.json "
+                 "--profile server=server.json --rate 200/s")
+        self.tideline(f"run {flags} -n 1")
+        # As if it had been fitted to a harder scene.
+        (file,) = self.folder.glob("cache/tideline/max-loss/*/options.json")
+        stored = json.loads(file.read_text())
+        for option in stored["options"]:
+            option["is_within_budget"] = option["codec"] == "h264:qp33" and not option.get("variant")
+        write_json(file, stored)
+        with self.running("caller", f"run {flags} --duration 600s --events events.jsonl"):
+            self.wait_for_line(r"h264:qp33 has 100.0 % agreement after \d+ checked frames; fitting again for a lower quality")
+            self.wait_for_line("the new plan uses h264:qp4")
+            self.assertEqual(self.log().count("for a lower quality"), 1)
+
     def test_a_server_without_a_decoder_gets_no_video(self):
         # Beside `bin`, so that the copy finds the same libraries.
         alone = self.enterContext(tempfile.TemporaryDirectory(dir=pathlib.Path(BINARY).parents[1]))

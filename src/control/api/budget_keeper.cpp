@@ -1,6 +1,7 @@
 #include "control/api/budget_keeper.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
@@ -23,6 +24,8 @@ constexpr std::chrono::minutes kSilenceMax{2};
 constexpr std::chrono::hours kLoneSilenceMax{1};
 // A loss of so many times the budget shows another scene, of which the last fit says nothing.
 constexpr double kOtherSceneFactor = 2;
+// Video that loses at most this part of the budget, after so many checks, may have been fitted to a harder scene.
+constexpr double kUnusedBudgetLoss = 1.0 / 3, kUnusedBudgetChecks = 60;
 
 std::string fitted_text(const LossyOptions& lossy) {
   std::vector<std::string> names;
@@ -44,6 +47,19 @@ bool has_new_variant(const LossyOptions& previous, const LossyOptions& next) {
     return option.is_within_budget && !option.variant.empty() &&
            std::ranges::count(previous.options, option.sha256, &LossyOption::sha256) == 0;
   });
+}
+
+// Whether it is video with a quantiser, and the fit has refused a coarser one and passed none.
+bool is_coarsest_allowed_video(const std::string& name, const LossyOptions& lossy) {
+  const auto used = std::ranges::find(lossy.options, name, [](const LossyOption& option) { return option_name(option); });
+  if (used == lossy.options.end() || quantiser_in(*used) == 0) return false;
+  bool has_refused = false;
+  for (const LossyOption& option : lossy.options) {
+    if (option.variant != used->variant || quantiser_in(option) <= quantiser_in(*used)) continue;
+    if (option.is_within_budget) return false;
+    has_refused = true;
+  }
+  return has_refused;
 }
 
 // Those that a fit has not reached yet stay in use, under their running checks.
@@ -147,7 +163,10 @@ void BudgetKeeper::supervise() {
   while (!stop_.wait_for(backoff.next())) {
     Status revised;
     const bool has_returned = guarded("keeping an accuracy budget", [&] {
-      for (const KeptBudget& kept : budgets()) withdraw_breaches(kept);
+      for (const KeptBudget& kept : budgets()) {
+        withdraw_breaches(kept);
+        look_for_coarser_video(kept);
+      }
       if (is_revision_due_.exchange(false)) revised = revise();
       if (!revised && !stop_.cancelled())
         report_(LogLevel::kWarning,
@@ -193,6 +212,7 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
     }
     update(kept, [&](Entry& entry) {
       entry.stored = lossy;
+      entry.coarser_fits = 0;
       // Its frames are of the scene before, and it would offer the option again.
       if (!entry.offering || lossy.fitted_ms != 0) return;
       std::exchange(entry.offering, std::nullopt)->cancel();
@@ -202,11 +222,28 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
   }
 }
 
+void BudgetKeeper::look_for_coarser_video(const KeptBudget& kept) {
+  for (const MeasuredAgreement& checked : kept.check->measured()) {
+    if (1 - std::min(checked.overall, checked.of_worst_class) > kUnusedBudgetLoss * kept.budget.max_loss) continue;
+    bool is_new = false;
+    update(kept, [&](Entry& entry) {
+      is_new = !entry.wants_coarser_fit && !entry.offering && entry.stored && !needs_fit(*entry.stored) &&
+               static_cast<double>(checked.frames) >= kUnusedBudgetChecks * std::exp2(entry.coarser_fits) &&
+               is_coarsest_allowed_video(checked.option, *entry.stored);
+      if (!is_new) return;
+      entry.wants_coarser_fit = true;
+      ++entry.coarser_fits;
+    });
+    if (is_new) report_(LogLevel::kInfo, fmt::format("{}: {}; fitting again for a lower quality", kept.name, checked.text()));
+  }
+}
+
 void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
   std::optional<LossyOptions> stored;
-  bool may_fit = false;
+  bool may_fit = false, wants_coarser = false;
   update(kept, [&](const Entry& entry) {
     stored = entry.stored;
+    wants_coarser = entry.wants_coarser_fit;
     may_fit = !entry.offering && std::chrono::steady_clock::now() >= entry.next_fit;
   });
   if (!may_fit || stop_.cancelled()) return;
@@ -215,7 +252,7 @@ void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
     stored = read_lossy_options(kept.budget.folder);
     update(kept, [&](Entry& entry) { entry.stored = stored; });
   }
-  if (!needs_fit(*stored)) return;
+  if (!needs_fit(*stored) && !wants_coarser) return;
   const auto fit = std::make_shared<RunningFit>(kept, stop_, stored->fitted_ms != 0 && stored->is_complete);
   const bool is_first =
       (stored->options.empty() && stored->following.empty()) || (!stored->is_complete && stored->fitted_ms != 0);
@@ -271,6 +308,7 @@ Status BudgetKeeper::store(RunningFit& fit, LossyOptions lossy) {
     // The checks start again with a fit's first option, and with each variant, whose file is new under its old name.
     entry.has_new_fit = entry.has_new_fit || !entry.offering || has_new_variant(previous, lossy);
     entry.offering = fit.cancel;
+    entry.wants_coarser_fit = false;
     entry.progress = "measuring further options";
     entry.stored = lossy;
   });

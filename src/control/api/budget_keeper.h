@@ -1,6 +1,6 @@
 // BudgetKeeper: keeps running tasks within their accuracy budgets, alone and in fleets (docs/guides/max-loss.md). It fits
-// their lossy options in the background, withdraws those that fail their checks, and fits again. It only changes what is stored
-// (lossy_store.h); its owner then re-plans from the store. Thread-safe.
+// their lossy options in the background, withdraws those that fail their checks, and fits again, also when the checks find that
+// video could be coarser. It only changes what is stored (lossy_store.h); its owner then re-plans from the store. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -55,6 +55,8 @@ class BudgetKeeper {
     std::string progress = {};
     SteadyTime next_fit{};
     bool has_new_fit = false;
+    bool wants_coarser_fit = false;
+    std::uint32_t coarser_fits = 0;  // since the last withdrawal; each needs twice the checks of the one before
     // Also after a success: a scene that keeps changing must not keep a core busy.
     Backoff backoff{std::chrono::seconds(5), std::chrono::minutes(30)};
     std::optional<LossyOptions> stored = {};  // nothing: not read yet
@@ -67,6 +69,7 @@ class BudgetKeeper {
   void update(const KeptBudget& kept, const std::function<void(Entry&)>& change);
   void supervise();
   void withdraw_breaches(const KeptBudget& kept);
+  void look_for_coarser_video(const KeptBudget& kept);
   Status revise();
   void fit_if_due(const KeptBudget& kept);
   Result<SceneFrames> sample(const KeptBudget& kept, bool is_first);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "core/codec/video.h"
-
 namespace tideline::fleet {
 namespace {
 
@@ -13,11 +11,6 @@ constexpr double kSpendableShare = 0.5;
 constexpr double kLevelLossMax = 3;
 // In budgets, for each step of the quantiser: a lower level is never free, although few frames may suggest that.
 constexpr double kStepLossMin = 0.05;
-
-std::uint8_t quantiser_in(const LossyOption& option) {
-  const auto codec = find_hop_codec(option.codec);
-  return codec ? quantiser_of(*codec) : 0;
-}
 
 // Following spends the same budget.
 double planned_loss(const LossyOption& planned, const LossyOptions& lossy) {

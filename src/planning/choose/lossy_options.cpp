@@ -5,6 +5,7 @@
 
 #include "core/base/device.h"
 #include "core/codec/codec.h"
+#include "core/codec/video.h"
 #include "planning/choose/fallback_video.h"
 #include "planning/plan/image_cuts.h"
 #include "planning/plan/plan.h"
@@ -66,6 +67,11 @@ std::string option_name(const Plan& plan) {
 }
 
 std::string following_name(const std::string& option) { return option.empty() ? "follow" : option + "+follow"; }
+
+std::uint8_t quantiser_in(const LossyOption& option) {
+  const auto codec = find_hop_codec(option.codec);
+  return codec ? quantiser_of(*codec) : 0;
+}
 
 bool withdraw_option(const std::string& name, LossyOptions& lossy) {
   for (FollowingOption& failed : lossy.following) {

@@ -67,6 +67,8 @@ inline constexpr char kSceneSeparator = '.';
 // As in events: "int8", "h264:23", "int8+jpeg:75". Empty for an exact plan.
 std::string option_name(const LossyOption& option);
 std::string option_name(const Plan& plan);
+// The N of its codec "h264:qpN"; 0 for any other.
+std::uint8_t quantiser_in(const LossyOption& option);
 // "follow" for exact results, otherwise as in "h264:23+follow".
 std::string following_name(const std::string& option);
 
