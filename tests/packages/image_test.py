@@ -12,6 +12,8 @@ class Image(Case):
         layout.mkdir()
         run("tar", "-xf", built(f"tideline_*_{native_architecture()}.oci.tar"), "-C", layout)
         run("umoci", "unpack", "--image", f"{layout}:tideline:latest", bundle)
+        [manifest] = json.loads((layout / "index.json").read_text())["manifests"]
+        self.assertEqual(manifest["annotations"]["io.containerd.image.name"], "localhost/tideline:latest")
         process = json.loads((bundle / "config.json").read_text())["process"]
         user, home, root = process["user"], process["cwd"], bundle / "rootfs"
         self.assertNotIn(0, (user["uid"], user["gid"]))
