@@ -94,6 +94,7 @@ test-full: test-all
 	@tools/setup guest
 	@tests/services/systemd_test.py
 	@tests/kubernetes/run
+	@tests/kubernetes/real_kubelet_test.py
 
 docs:
 	@tools/setup docs

@@ -23,23 +23,34 @@ API_VERSION = "tideline.example/v1alpha1"
 TIDELINE = pathlib.Path(os.environ.get("TIDELINE_PROGRAMS", ROOT / "build/release/bin"), "tideline")
 
 
-class Cluster(contextlib.ExitStack):
-    """Needs control_plane.enter_namespaces(). Its machines are gw1 to gwN, and two servers."""
+class EmptyCluster(contextlib.ExitStack):
+    """The control plane and the surroundings, without machines. Needs control_plane.enter_namespaces()."""
 
-    def __init__(self, log_path, gateways=2):
+    def __init__(self, log_path):
         super().__init__()
-        self.clock, self.arrivals, self.gateways = frames.Clock(), Arrivals(), 0
+        self.clock, self.arrivals = frames.Clock(), Arrivals()
         log_path.parent.mkdir(parents=True, exist_ok=True)
         # Never closed: the readers of child processes may outlive the cluster for a moment.
         self.log_file = open(log_path, "w", buffering=1)
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="tideline-kubernetes-")))
         self.folder.chmod(0o755)
-        image = self.enter_context(contextlib.closing(Image(self.folder / "image")))
         self.web = self.enter_context(contextlib.closing(Web(self.clock)))
         self.broker = self.enter_context(contextlib.closing(TlsBroker(self.folder / "broker", self.arrivals, self.log)))
         self.broker.start()
         self.control = self.enter_context(ControlPlane(self.folder / "control", self.log))
         self.api = self.control.api
+
+    def log(self, name, line):
+        self.log_file.write(f"[frame {self.clock.frame()}] {name}: {line}\n")
+
+
+class Cluster(EmptyCluster):
+    """Its machines are stand-ins: gw1 to gwN, and two servers."""
+
+    def __init__(self, log_path, gateways=2):
+        super().__init__(log_path)
+        self.gateways = 0
+        image = self.enter_context(contextlib.closing(Image(self.folder / "image")))
         self.kubelet = self.enter_context(contextlib.closing(Kubelet(self.api, image, self.folder / "pods", HOSTS, self.log)))
         for name in ("server1", "server2"):
             self.kubelet.add_machine(name, {})
@@ -52,9 +63,6 @@ class Cluster(contextlib.ExitStack):
         while self.gateways < total:
             self.gateways += 1
             self.kubelet.add_machine(f"gw{self.gateways}", {"tideline.example/tier": "edge"})
-
-    def log(self, name, line):
-        self.log_file.write(f"[frame {self.clock.frame()}] {name}: {line}\n")
 
 
 class Release:
@@ -150,11 +158,11 @@ class Release:
                 self.api("PATCH", f"{self.resources}/fleets/{fleet['metadata']['name']}", {"metadata": {"finalizers": None}})
 
 
-def metric(pod, name):
+def metric(address, name):
     """The sum over all labels."""
-    with contextlib.closing(http.client.HTTPConnection(pod.address, 9411, timeout=60)) as connection:
+    with contextlib.closing(http.client.HTTPConnection(address, 9411, timeout=60)) as connection:
         connection.request("GET", "/metrics")
         values = re.findall(rf"^tideline_{name}(?:{{.*}})? (\S+)$", connection.getresponse().read().decode(), re.M)
     if not values:
-        raise Failure(f"{pod.name} has no metric tideline_{name}")
+        raise Failure(f"the pod at {address} has no metric tideline_{name}")
     return sum(map(float, values))

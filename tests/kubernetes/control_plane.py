@@ -15,8 +15,9 @@ sys.path.append(str(ROOT / "tests/chaos"))
 from processes import Failure, Service, wait_for  # noqa: E402
 
 PROGRAMS = ROOT / "build/third_party/kubernetes/bin"
-# An address of the namespace's loopback interface. Unlike 127.0.0.1, pods can reach it.
-HOST, PORT = "192.0.2.1", 6443
+# An address of the namespace's loopback interface. Unlike 127.0.0.1, pods can reach it. The Service `kubernetes` has the same
+# address and port, so pods need no kube-proxy.
+SERVICE_ADDRESSES, HOST, PORT = "192.0.2.0/24", "192.0.2.1", 443
 CONTROLLERS = "deployment,replicaset,daemonset,garbagecollector,serviceaccount,namespace,root-ca-cert-publisher,disruption"
 
 
@@ -100,7 +101,7 @@ class ControlPlane(contextlib.ExitStack):
             "--tls-private-key-file=tls.key", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
             "--service-account-key-file=accounts.key",
             "--service-account-signing-key-file=accounts.key", f"--service-account-issuer=https://{HOST}:{PORT}",
-            "--service-cluster-ip-range=203.0.113.0/24", "--disable-admission-plugins=TaintNodesByCondition",
+            f"--service-cluster-ip-range={SERVICE_ADDRESSES}", "--disable-admission-plugins=TaintNodesByCondition",
             "--audit-policy-file=audit.json", "--audit-log-path=audit.log")
         self.wait_until_ready()
         common = "--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"

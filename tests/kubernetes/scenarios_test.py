@@ -174,13 +174,13 @@ class Scaling(Scenario):
         reason = release.wait_for_state("Task", "yard", "refused", "memory")["reason"]
         self.assertIn(reason, self.row("tasks", "yard"))
         release.wait_for("the unmet demand is not 5/s",
-                         lambda: metric(release.leader("site"), "fleet_unmet_requests_per_second") == 5)
+                         lambda: metric(release.leader("site").address, "fleet_unmet_requests_per_second") == 5)
 
         release.kubectl("scale", "deployment/tideline-cloud", "--replicas=2")
         self.wait_for_events("yard")
         servers = {name: release.wait_for_state("Task", name, "running")["nodes"][-1] for name in ("door", "yard")}
         self.assertCountEqual(servers.values(), [pod.name for pod in release.pods("cloud")])
-        self.assertEqual(metric(release.leader("site"), "fleet_unmet_tasks"), 0)
+        self.assertEqual(metric(release.leader("site").address, "fleet_unmet_tasks"), 0)
 
         release.kubectl("scale", "deployment/tideline-cloud", "--replicas=3")
         release.kubectl("rollout", "status", "--timeout=180s", "deployment/tideline-cloud")
@@ -231,7 +231,7 @@ class LeaderFrozen(Takeover):
         leader, term = self.start()
         self.take_over(leader, term, signal.SIGSTOP)
         leader.container.signal(signal.SIGCONT)
-        self.release.wait_for("the old leader still leads", lambda: metric(leader, "operator_leader") == 0)
+        self.release.wait_for("the old leader still leads", lambda: metric(leader.address, "operator_leader") == 0)
         time.sleep(10)
         self.assertEqual(self.release.get("Fleet", "site")["status"]["term"], term + 1)
         self.assertEqual(leader.exit_codes, [])
@@ -243,7 +243,7 @@ class SpoolLost(Takeover):
         leader, _ = self.start()
         cluster.broker.server.stop(signal.SIGTERM)
         try:
-            self.release.wait_for("the leader has no backlog", lambda: metric(leader, "sink_backlog_events") > 20)
+            self.release.wait_for("the leader has no backlog", lambda: metric(leader.address, "sink_backlog_events") > 20)
             self.release.kubectl("delete", "pod", leader.name, "--force", "--grace-period=0")
             self.release.wait_for("the leader does not exit", lambda: leader.exit_codes)
         finally:
