@@ -389,9 +389,8 @@ class LossBudget(BudgetSite):
                           "-n 20000 --events events.jsonl --profile gateway=gateway.json --profile server=server.json" + flags):
             self.wait_for_step_back()
         self.assertIn("changed the plan after", self.log())
-        # One gross loss ends every quality of video.
-        self.assertEqual(len(re.findall(r"h264:\S+ has .*stepping back", self.log())), 1, self.log())
-        self.assertNotIn("the new plan uses h264", self.log())
+        self.assertEqual(re.findall("stepping back.*", self.log()), ["stepping back to exact results and fitting again"])
+        self.assertRegex(self.log(), "note: some results were outside the budget .*h264:qp")
         self.assertIn("h264:qp", str([event.get("variant") for event in self.events()[:160]]))
 
     def test_a_service_starts_exact_fits_to_its_requests_and_remembers(self):

@@ -49,14 +49,6 @@ bool has_new_variant(const LossyOptions& previous, const LossyOptions& next) {
   });
 }
 
-// Those with `kind` in their name, and their following.
-void withdraw_kind(const std::string& kind, LossyOptions& lossy) {
-  for (LossyOption& option : lossy.options)
-    if (option_name(option).find(kind) != std::string::npos) option.is_within_budget = false;
-  for (FollowingOption& following : lossy.following)
-    if (following.option.find(kind) != std::string::npos) following.is_within_budget = false;
-}
-
 // Whether it is video with a quantiser, and the fit has refused a coarser one and passed none.
 bool is_coarsest_allowed_video(const std::string& name, const LossyOptions& lossy) {
   const auto used = std::ranges::find(lossy.options, name, [](const LossyOption& option) { return option_name(option); });
@@ -205,15 +197,15 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
     // Whatever is stored, a plan still uses it.
     is_revision_due_ = true;
     if (withdraw_option(breach.name(), lossy)) {
-      const bool is_other_scene = !breach.option.empty() && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
-      // A fleet can lower the rate until the next fit. A lone task may fail without a plan, so it keeps the other kinds of
-      // option.
-      const std::string kind = kept.is_alone ? breach.option.substr(0, breach.option.find(':')) : "";
-      if (is_other_scene) withdraw_kind(kind, lossy);
+      const bool withdraws_all = !breach.option.empty() && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
+      if (withdraws_all) {
+        for (LossyOption& option : lossy.options) option.is_within_budget = false;
+        for (FollowingOption& following : lossy.following) following.is_within_budget = false;
+      }
       kept.check->set_options(lossy);
       report_(LogLevel::kWarning,
               fmt::format("{}: {}; its latest results are outside the budget: stepping back{} and fitting again", kept.name,
-                          breach.text(), is_other_scene && kind.empty() ? " to exact results" : ""));
+                          breach.text(), withdraws_all ? " to exact results" : ""));
       if (const Status written = write_lossy_options(lossy); !written) report_(LogLevel::kWarning, written.error().message);
     }
     update(kept, [&](Entry& entry) {

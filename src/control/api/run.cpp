@@ -494,7 +494,12 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
   if (settings.on_start) settings.on_start();
   const SteadyTime began = std::chrono::steady_clock::now();
   report.ended = run.run(began);
-  if (hosting.loss_check) report.agreement = hosting.loss_check->measured();
+  if (hosting.loss_check) {
+    report.agreement = hosting.loss_check->measured();
+    for (const MeasuredAgreement& breach : hosting.loss_check->withdrawn())
+      report.notes.push_back(
+          fmt::format("some results were outside the budget until their option was withdrawn: {}", breach.text()));
+  }
   report.gates = model.tally()->counts();
   for (std::string& note : model.notes()) report.notes.push_back(std::move(note));
   if (report.answers.empty() && report.ended) return std::move(*report.ended);

@@ -211,7 +211,16 @@ std::vector<MeasuredAgreement> LossCheck::take_breaches() {
   std::vector<MeasuredAgreement> breaches = describe(checks_.take_breaches());
   for (const MeasuredAgreement& breach : reported_.breaches)
     if (taken_breaches_.insert(breach.name()).second) breaches.push_back(breach);
+  for (const MeasuredAgreement& breach : breaches) withdrawn_.insert_or_assign(breach.name(), breach);
   return breaches;
+}
+
+std::vector<MeasuredAgreement> LossCheck::withdrawn() const {
+  const MutexLock lock(mutex_);
+  std::vector<MeasuredAgreement> all;
+  all.reserve(withdrawn_.size());
+  for (const auto& [name, breach] : withdrawn_) all.push_back(breach);
+  return all;
 }
 
 void LossCheck::forget() {

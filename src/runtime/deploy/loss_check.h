@@ -76,6 +76,8 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   std::vector<MeasuredAgreement> measured() const;
   // The options that have left the budget. Their measurements start again.
   std::vector<MeasuredAgreement> take_breaches();
+  // The last breach that has been taken of each option, also before a new fit.
+  std::vector<MeasuredAgreement> withdrawn() const;
   // After a new fit.
   void forget();
 
@@ -109,8 +111,9 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   DriftChecks checks_ TIDELINE_GUARDED_BY(mutex_);
   CheckOrders orders_ TIDELINE_GUARDED_BY(mutex_);
   CheckReport reported_ TIDELINE_GUARDED_BY(mutex_);
-  std::set<std::string> taken_breaches_ TIDELINE_GUARDED_BY(mutex_);           // of those reported, by name
-  std::map<std::string, FollowedCount> followed_ TIDELINE_GUARDED_BY(mutex_);  // by following_name()
+  std::set<std::string> taken_breaches_ TIDELINE_GUARDED_BY(mutex_);                // of those reported, by name
+  std::map<std::string, FollowedCount> followed_ TIDELINE_GUARDED_BY(mutex_);       // by following_name()
+  std::map<std::string, MeasuredAgreement> withdrawn_ TIDELINE_GUARDED_BY(mutex_);  // by name
   bool is_comparing_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool checks_before_returning_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<SceneFrames> recording_ TIDELINE_GUARDED_BY(mutex_);

@@ -41,6 +41,10 @@ TEST(LossCheck, ARecordingCannotOutrunItsChecks) {
   // Ten batches of ten, whatever else the machine does.
   EXPECT_GT(results, 80);
   EXPECT_LE(results, 110);
+  // The report of the run still has it after the next fit.
+  check->forget();
+  ASSERT_EQ(check->withdrawn().size(), 1U);
+  EXPECT_EQ(check->withdrawn().front().overall, 0);
 }
 
 }  // namespace
