@@ -209,9 +209,10 @@ class LossBudget(BudgetSite):
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
             self.wait_for_line("within the budget: .*h264")
-            door = wait_for(self.log, lambda: (door := self.door())["agreement"] and door)
-            self.assertEqual((door["agreement"][0]["overall"], door["lowered_rate_hz"]), (1, None))
-            self.assertIn("100.0 % agreement", self.tideline("fleet status fleet.yaml").stdout)
+            # The plan follows that line, and a new variant starts the checks again.
+            door = wait_for(self.log, lambda: (door := self.door())["agreement"] and not door["lowered_rate_hz"] and door)
+            self.assertEqual(door["agreement"][0]["overall"], 1)
+            wait_for(self.log, lambda: "100.0 % agreement" in self.tideline("fleet status fleet.yaml").stdout)
             wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()))
         (planned,) = json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"]
         self.assertEqual(planned["codec"], "h264:qp42")
