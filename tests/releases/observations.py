@@ -415,7 +415,13 @@ class Observer:
                                                 "power_budget": {"gateway": "100W"},
                                                 "tasks": [TASK | {"name": "door", "max_loss": "10%"}]})
         coordinator = self.start(site, "fleet up lossy.yaml --dashboard off", "control at")
-        wait_for("no agreement", lambda: self.tasks("lossy.yaml")[0]["agreement"])
+
+        # Following is offered before video, and the checks start again with later options.
+        def has_checked_video():
+            (task,) = self.tasks("lossy.yaml")
+            return "measuring" not in str(task["notes"]) and any("h264" in each["variant"] for each in task["agreement"])
+
+        wait_for("no checked video after the fit", has_checked_video)
         self.commands([("fleet status lossy.yaml", JSON), ("fleet plan lossy.yaml", JSON)])
         coordinator.stop(signal.SIGTERM)
 
