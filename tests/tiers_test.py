@@ -65,6 +65,12 @@ class Tiers(unittest.TestCase):
         self.assertRegex(self.call(ROOT / "tools/test-tier", ".", "quick", code=1),
                          r"The slowest of 2 tests.*\n( +[\d.]+ s  sample.First.*\n){2}")
 
+    def test_a_failing_tier_ends_with_the_output_of_its_failed_tests(self):
+        self.configure()
+        (self.folder / "broken").touch()
+        _, failure = self.call(ROOT / "tools/test-tier", ".", "quick", code=1).split("The output of ")
+        self.assertRegex(failure, r"(?s)^sample.First ends with:.*AssertionError: True is not false")
+
     def test_a_wrong_class_name_or_a_script_without_tests_is_an_error(self):
         self.assertIn("no test class Gone", self.configure("REST_CLASSES Gone", code=1))
         (self.folder / "sample.py").write_text("print()\n")
