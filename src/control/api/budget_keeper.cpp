@@ -198,10 +198,7 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
     is_revision_due_ = true;
     if (withdraw_option(breach.name(), lossy)) {
       const bool withdraws_all = !breach.option.empty() && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
-      if (withdraws_all) {
-        for (LossyOption& option : lossy.options) option.is_within_budget = false;
-        for (FollowingOption& following : lossy.following) following.is_within_budget = false;
-      }
+      if (withdraws_all) withdraw_all_options(lossy);
       kept.check->set_options(lossy);
       report_(LogLevel::kWarning,
               fmt::format("{}: {}; its latest results are outside the budget: stepping back{} and fitting again", kept.name,
@@ -221,12 +218,21 @@ void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
 }
 
 void BudgetKeeper::look_for_coarser_video(const KeptBudget& kept) {
+  const auto is_settled = [](const Entry& entry) {
+    return !entry.wants_coarser_fit && !entry.offering && entry.stored && !needs_fit(*entry.stored);
+  };
+  const auto is_refused_video = [](const LossyOption& option) { return !option.is_within_budget && quantiser_in(option) > 0; };
+  // Summing up the checks is too costly for every period of every budget.
+  bool may_find = false;
+  update(kept, [&](const Entry& entry) {
+    may_find = is_settled(entry) && std::ranges::any_of(entry.stored->options, is_refused_video);
+  });
+  if (!may_find) return;
   for (const MeasuredAgreement& checked : kept.check->measured()) {
     if (1 - std::min(checked.overall, checked.of_worst_class) > kUnusedBudgetLoss * kept.budget.max_loss) continue;
     bool is_new = false;
     update(kept, [&](Entry& entry) {
-      is_new = !entry.wants_coarser_fit && !entry.offering && entry.stored && !needs_fit(*entry.stored) &&
-               static_cast<double>(checked.frames) >= kUnusedBudgetChecks * std::exp2(entry.coarser_fits) &&
+      is_new = is_settled(entry) && static_cast<double>(checked.frames) >= kUnusedBudgetChecks * std::exp2(entry.coarser_fits) &&
                is_coarsest_allowed_video(checked.option, *entry.stored);
       if (!is_new) return;
       entry.wants_coarser_fit = true;

@@ -93,4 +93,10 @@ bool withdraw_option(const std::string& name, LossyOptions& lossy) {
   return true;
 }
 
+void withdraw_all_options(LossyOptions& lossy) {
+  for (LossyOption& option : lossy.options) option.is_within_budget = false;
+  for (FollowingOption& following : lossy.following) following.is_within_budget = false;
+  lossy.fitted_ms = 0;
+}
+
 }  // namespace tideline

@@ -74,5 +74,7 @@ std::string following_name(const std::string& option);
 
 // The option of that name has left the budget. Rules out all that are no safer. False if it was ruled out already.
 bool withdraw_option(const std::string& name, LossyOptions& lossy);
+// Leaves only exact results, until the next fit.
+void withdraw_all_options(LossyOptions& lossy);
 
 }  // namespace tideline
