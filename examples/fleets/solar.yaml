@@ -2,7 +2,7 @@
 #   tideline fleet plan solar.yaml
 # To run it: examples/run solar
 version: 1
-cluster: solar-site.yaml
+cluster: solar-cluster.yaml
 power_budget: {gateway: 3W}
 models:
   - {name: animals, file: alexnet.onnx, config: ../models/imagenet.yaml, input: frame.jpg, profiles: alexnet.profile.json}

@@ -5,7 +5,7 @@
 # This creates the model and the frame, profiles them on this machine, and runs the fleet:
 #   examples/run three-cameras
 version: 1
-cluster: three-cameras-site.yaml
+cluster: three-cameras-cluster.yaml
 models:
   - {name: animals, file: alexnet.onnx, config: ../models/imagenet.yaml, input: frame.jpg, profiles: alexnet.profile.json}
 tasks:

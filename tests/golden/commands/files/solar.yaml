@@ -1,5 +1,5 @@
 version: 1
-cluster: ../../../../examples/fleets/solar-site.yaml
+cluster: ../../../../examples/fleets/solar-cluster.yaml
 power_budget: {gateway: 3W}
 models:
   - {name: animals, file: alexnet.onnx, config: ../../../../examples/models/imagenet.yaml, input: frame.jpg, profiles: alexnet.profile.json}
