@@ -14,4 +14,5 @@ hooks:
   - tools/manual/sources.py
   - tools/manual/navigation.py
   - tools/manual/github_markdown.py
+  - tools/manual/flags.py
   - tools/manual/search_index.py

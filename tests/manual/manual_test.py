@@ -93,6 +93,10 @@ class Manual(unittest.TestCase):
                                r"<pre><code>tideline --quokka on </code></pre> </li> "
                                r"<li> <p>The second step\.</p> <ul> <li>A detail")
 
+    def test_a_flag_in_inline_code_is_kept_on_one_line(self):
+        self.assertIn('<code><span class="flag">--quokka</span></code>', self.pages[str(self.manual / "docs/internals/new.html")])
+        self.assertIn(".flag { white-space: nowrap; }", (self.manual / "manual.css").read_text())
+
     def search(self, query):
         """Returns the addresses of the results, as a browser shows them."""
         address = f"{(self.manual / 'search.html').as_uri()}?{urllib.parse.urlencode({'q': query})}"
