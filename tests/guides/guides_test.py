@@ -148,6 +148,12 @@ class Openings(unittest.TestCase):
                         reader_files.WRITERS[name](reader.folder / name)
                     reader.follow(page, only_recorded=True)
 
+    def test_blocks_wait_for_their_background_commands(self):
+        """A pasted block runs without a pause. It must wait visibly, or end where the text tells the reader to wait."""
+        for path in [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")]:
+            with self.subTest(str(path.relative_to(ROOT))):
+                self.assertEqual([line for block in transcripts.blocks(path.read_text()) for line in block.missing_waits()], [])
+
 
 class Transcripts(unittest.TestCase):
     TABLE = "task  latency  upload\n* door  9.90 ms  24 B\n1 task on time\n"
@@ -180,6 +186,13 @@ class Transcripts(unittest.TestCase):
         self.assertLessEqual(max(map(len, shown.splitlines())), transcripts.WIDTH)
         self.assertEqual(self.stale(shown, event.replace("1", '"one","late":true')), [])
         self.assertEqual(self.stale(shown, event.replace("inner", "other", 1)), [event])
+
+    def test_a_command_after_a_background_command_must_be_a_wait(self):
+        for following, is_missing in (("status", True), ("curl --retry 9 URL", True), ("other &", False),
+                                      ("curl --retry 9 --retry-connrefused URL", False),
+                                      ("until [ -e up.yaml ]; do sleep 1; done", False)):
+            for text in (f"```sh\nup &  # a comment\n\n{following}\n```", f"```console\n$ up \\\n  &\n$ {following}\noutput\n```"):
+                self.assertEqual(transcripts.blocks(text)[0].missing_waits(), [following] * is_missing, text)
 
     def test_a_misplaced_comment_or_unknown_option_is_refused(self):
         for comment in ("<!-- recorded -->\n", "<!-- recorded: stdrr -->"):

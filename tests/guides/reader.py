@@ -1,9 +1,10 @@
 """Follows a page of the manual as a reader would.
 
 A code block whose first line is `# NAME.yaml` is saved as that file. Each command of an `sh` block is run by bash and
-must succeed. After a command that ends with `&`, the reader waits until it is ready. It ends `tideline watch` with
-Ctrl-C after its first result, unless that reads a video file. The commands of a recorded block run in the same way, and their
-output is compared with the page's or written into it (transcripts.py). Other blocks are illustrations.
+must succeed. After a command that ends with `&`, the reader waits until it is ready, unless the next command of the block does
+that. It ends `tideline watch` with Ctrl-C after its first result, unless that reads a video file. The commands of a recorded
+block run in the same way, and their output is compared with the page's or written into it (transcripts.py). Other blocks are
+illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
@@ -13,6 +14,7 @@ Only these things differ from the page:
 """
 import contextlib
 import dataclasses
+import itertools
 import json
 import os
 import pathlib
@@ -126,8 +128,8 @@ class Reader(contextlib.ExitStack):
             elif block.options is not None:
                 recorded.append((block.span, self.transcript(page, block, after)))
             elif block.language == "sh" and not only_recorded:
-                for line in self.localise(block.body).replace("\\\n", "").splitlines():
-                    if command := self.type(line):
+                for line, following in itertools.pairwise([*block.typed_lines(), ""]):
+                    if command := self.type(self.localise(line), following):
                         after(command)
         if self.is_recording:
             for (start, end), body in reversed(recorded):
@@ -137,9 +139,9 @@ class Reader(contextlib.ExitStack):
     def transcript(self, page, block, after):
         """Runs the commands of a recorded block, and returns its body with their present output."""
         body = ""
-        for line, shown in block.commands():
+        for (line, shown), (following, _) in itertools.pairwise([*block.commands(), ("", "")]):
             output = ""
-            if command := self.type(self.localise(line).replace("\\\n", ""), "stderr" in block.options):
+            if command := self.type(self.localise(line).replace("\\\n", ""), following, "stderr" in block.options):
                 after(command)
                 # A command in the background may still be writing.
                 output = "" if command in self.background else self.as_on_the_page(command.stdout.read_text())
@@ -149,7 +151,7 @@ class Reader(contextlib.ExitStack):
             body += f"$ {line}\n{transcripts.excerpt(output)}"
         return body
 
-    def type(self, line, with_stderr=False):
+    def type(self, line, following="", with_stderr=False):
         if line.startswith("make "):
             return None
         if line.startswith("yolo export "):
@@ -160,7 +162,15 @@ class Reader(contextlib.ExitStack):
             self.environment = dict(variable.split("=", 1) for variable in variables.split("\0") if variable)
             return None
         if line.endswith(" &"):
-            return self.start_and_wait(line.removesuffix(" &"))
+            command = self.start(line.removesuffix(" &"))
+            if line.startswith("tideline local up "):
+                # It must remove its network namespaces itself.
+                self.callback(lambda: (command.process.terminate(), command.process.wait(TIMEOUT_S)))
+            elif line.startswith("tideline fleet up "):
+                self.coordinator = command
+            if not transcripts.WAIT.match(following):
+                self.wait_until_ready(command)
+            return command
         if line.startswith("tideline watch ") and ".mp4" not in line:
             command = self.start(line, with_stderr)
             if site := re.search(r"--site (\S+)", line):
@@ -179,27 +189,20 @@ class Reader(contextlib.ExitStack):
             return command
         return self.finish(self.spawn(line, with_stderr))
 
-    def start_and_wait(self, line):
-        command = self.start(line)
-        if server := re.match(r"tideline (?:node|detector|serve) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
+    def wait_until_ready(self, command):
+        line = command.text
+        if server := re.match(r"tideline (?:node|detector) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
             self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
         elif server := re.match(r"ntfy serve .*--listen-http ([\d.]+):(\d+)", line):
             self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
-        elif cluster := re.match(r"tideline local up .*--out (\S+)", line):
-            # It must remove its network namespaces itself.
-            self.callback(lambda: (command.process.terminate(), command.process.wait(TIMEOUT_S)))
-            self.wait_for(line, (self.folder / cluster[1]).exists)
         elif fleet := re.match(r"tideline fleet up (\S+)", line):
-            self.coordinator = command
             self.wait_for(line, command.lines)
             self.wait_for("running tasks", lambda: all(task["state"] == "running" for task in self.status(fleet[1])["tasks"]))
-            if "listen:" not in (self.folder / fleet[1]).read_text():
-                self.wait_for("a result", lambda: self.status(fleet[1])["tasks"][0]["requests"] >= self.frames)
+            self.wait_for("a result", lambda: self.status(fleet[1])["tasks"][0]["requests"] >= self.frames)
         elif topic := re.match(r"mosquitto_sub .*-t (\S+)", line):
             self.wait_for(line, lambda: f" {topic[1]}\n" in self.broker.stderr.read_text())
         else:
             raise AssertionError(f"no rule says when this command is ready: {line}")
-        return command
 
     def status(self, fleet):
         return json.loads(self.run(f"tideline fleet status {fleet} -o json").stdout.read_text())

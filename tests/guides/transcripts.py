@@ -10,12 +10,15 @@ The comment takes options, as in `<!-- recorded: stderr measured -->`:
 - exact: the output must be equal.
 """
 import dataclasses
+import itertools
 import json
 import re
 
 BLOCK = re.compile(r"^(?:<!-- (recorded\b.*?) -->\n)?```(\w*)\n((?s:.*?))^```$", re.M)
 OPTIONS = {"stderr", "measured", "exact"}
 WIDTH = 120
+# The commands with which a block waits for one that it has started in the background.
+WAIT = re.compile(r"until .*; do sleep 1; done$|curl .*--retry \d+ --retry-connrefused ")
 NOISE = re.compile("|".join([
     # Log lines, and notes that depend on a cache, on background work, or on the right to make network namespaces.
     r"\d{4}-\d\d-\d\dT", r"note: Downloading", r"note: planning with a short profile", r"links: ",
@@ -47,6 +50,18 @@ class Block:
     def commands(self):
         """Returns each command as it is written, with the output that follows it."""
         return re.findall(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", self.body, re.M)
+
+    def typed_lines(self):
+        """Returns the commands of a shell block, each on one line."""
+        if self.language == "console":
+            return [line.replace("\\\n", "") for line, _ in self.commands()]
+        return self.body.replace("\\\n", "").splitlines() if self.language == "sh" else []
+
+    def missing_waits(self):
+        """Returns the commands that, in a pasted block, would not wait for a background command before them."""
+        lines = filter(None, (re.sub(r"(^|\s)#.*", "", line).strip() for line in self.typed_lines()))
+        return [following for line, following in itertools.pairwise(lines)
+                if line.endswith(" &") and not following.endswith(" &") and not WAIT.match(following)]
 
 
 def blocks(text):
