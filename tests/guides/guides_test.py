@@ -191,7 +191,8 @@ class Transcripts(unittest.TestCase):
         for following, is_missing in (("status", True), ("curl --retry 9 URL", True), ("other &", False),
                                       ("curl --retry 9 --retry-connrefused URL", False),
                                       ("until [ -e up.yaml ]; do sleep 1; done", False)):
-            for text in (f"```sh\nup &  # a comment\n\n{following}\n```", f"```console\n$ up \\\n  &\n$ {following}\noutput\n```"):
+            for text in (f"```sh\nup &  # a comment\n\n{following}\n```",
+                         f"```console\n$ up \\\n  &\n$ {following}\noutput\n```"):
                 self.assertEqual(transcripts.blocks(text)[0].missing_waits(), [following] * is_missing, text)
 
     def test_a_misplaced_comment_or_unknown_option_is_refused(self):
