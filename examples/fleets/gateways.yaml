@@ -1,7 +1,7 @@
-# Forty tasks on site.yaml. Their inputs are raw tensors. This creates and profiles the models, plans the fleet and runs it:
+# Forty tasks on gateways-cluster.yaml. Their inputs are raw tensors. This creates and profiles the models, plans the fleet and runs it:
 #   examples/run gateways
 version: 1
-cluster: site.yaml
+cluster: gateways-cluster.yaml
 models:
   - {name: digits, file: lenet5.onnx, profiles: lenet5.profile.json}
   - {name: objects, file: squeezenet.onnx, profiles: squeezenet.profile.json}

@@ -1,7 +1,7 @@
 # Object detection and events for six home cameras. See docs/start/first-camera.md.
 #   CAMERA_PASSWORD=.. tideline fleet up home.yaml
 version: 1
-cluster: home-site.yaml
+cluster: home-cluster.yaml
 models:
   - {name: objects, file: yolov8n.onnx, config: ../models/yolov8.yaml}
 events:

@@ -1,7 +1,7 @@
 # A site whose tasks arrive one by one, admitted by the threshold rule of Li, Ota and Dong (docs/reference/fleet.md#online-policies).
 #   examples/run online [POLICY]
 version: 1
-cluster: site.yaml
+cluster: gateways-cluster.yaml
 models:
   - {name: objects, file: squeezenet.onnx, profiles: squeezenet.profile.json}
 tasks:

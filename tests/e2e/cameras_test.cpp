@@ -200,7 +200,7 @@ TEST_F(Cameras, TheExampleOfAHomeGetsToItsMessages) {
     return count;
   };
   const std::string port = std::to_string(free_port());
-  EXPECT_EQ(put("home-site.yaml", "site.yaml"), 1U);
+  EXPECT_EQ(put("home-cluster.yaml", "site.yaml"), 1U);
   EXPECT_EQ(put("file: yolov8n.onnx, config: ../models/yolov8.yaml", "file: lenet5.onnx, config: digits.yaml"), 1U);
   EXPECT_EQ(put("127.0.0.1:1883", "127.0.0.1:" + port), 1U);
   EXPECT_EQ(put("source: gateway", "source: gw1"), 6U);

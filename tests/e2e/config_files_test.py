@@ -11,7 +11,7 @@ SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 FLEET = {
     "version": 1,
-    "cluster": "home-site.yaml",
+    "cluster": "home-cluster.yaml",
     "policy": "price",
     "models": [{"name": "objects", "file": "objects.onnx"}],
     "answers": [{"post": "https://hooks.example/${HOOK}"}],
@@ -24,7 +24,7 @@ class ConfigValidate(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
-        shutil.copy(SOURCE / "examples/fleets/home-site.yaml", self.folder)
+        shutil.copy(SOURCE / "examples/fleets/home-cluster.yaml", self.folder)
 
     def validate(self, text, exit_code=0):
         (self.folder / "file").write_text(text, encoding="utf-8")

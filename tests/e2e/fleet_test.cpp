@@ -257,8 +257,8 @@ TEST_F(FleetCommand, ThePapersThreeCamerasArePlanned) {
 TEST_F(FleetCommand, FramesOnStandardInputAreOneTasks) {
   const auto fleet = [&](const std::string& frames, const std::string& task) {
     return write("live.yaml", "version: 1\ncluster: " + source_ +
-                                  "/examples/fleets/site.yaml\nmodels:\n  - {name: live, file: l.onnx, frames: " + frames +
-                                  "}\n  - {name: other, file: l.onnx, frames: stdin}\ntasks:\n" + task);
+                                  "/examples/fleets/gateways-cluster.yaml\nmodels:\n  - {name: live, file: l.onnx, frames: " +
+                                  frames + "}\n  - {name: other, file: l.onnx, frames: stdin}\ntasks:\n" + task);
   };
   const std::string one = "  - {name: door, model: other, source: cam1, rate: 5/s, deadline: 1s}\n";
   EXPECT_THAT(run("config validate " + fleet("camera", one)).err, testing::HasSubstr("expected stdin"));
@@ -268,10 +268,11 @@ TEST_F(FleetCommand, FramesOnStandardInputAreOneTasks) {
                                  "  - {name: door, model: live, source: {gw1: 0.5, gw2: 0.5}, rate: 5/s, deadline: 1s}\n",
                                  "  - {name: door, model: live, source: cam1, rate: 5/s, deadline: 1s}\n  - {name: hall, model: "
                                  "live, source: gw1, rate: 5/s, deadline: 1s}\n"}) {
-    const std::string file = write("live.yaml", "version: 1\ncluster: " + source_ +
-                                                    "/examples/fleets/site.yaml\nmodels:\n  - {name: live, file: l.onnx, frames: "
-                                                    "stdin}\ntasks:\n" +
-                                                    task);
+    const std::string file =
+        write("live.yaml", "version: 1\ncluster: " + source_ +
+                               "/examples/fleets/gateways-cluster.yaml\nmodels:\n  - {name: live, file: l.onnx, frames: "
+                               "stdin}\ntasks:\n" +
+                               task);
     const Outcome refused = run("config validate " + file);
     EXPECT_EQ(refused.exit_code, 3);
     EXPECT_THAT(refused.err, testing::HasSubstr("one task with one source")) << task;

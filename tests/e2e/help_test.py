@@ -100,11 +100,11 @@ class Help(unittest.TestCase):
         self.assertIn("there is no command 'fleet stats'; did you mean 'fleet status'?", self.tideline("fleet stats a.yaml", 2))
 
     def test_a_fleet_file_takes_events_for_answers(self):
-        shutil.copy(SOURCE / "examples/fleets/home-site.yaml", self.folder)
+        shutil.copy(SOURCE / "examples/fleets/home-cluster.yaml", self.folder)
 
         def validate(of_fleet, of_task, exit_code=0):
             task = {"name": "door", "model": "objects", "source": "gateway", "rate": "1/s", "deadline": "1s"}
-            fleet = {"version": 1, "cluster": "home-site.yaml", "models": [{"name": "objects", "file": "objects.onnx"}],
+            fleet = {"version": 1, "cluster": "home-cluster.yaml", "models": [{"name": "objects", "file": "objects.onnx"}],
                      "tasks": [task | of_task]}
             (self.folder / "fleet.yaml").write_text(json.dumps(fleet | of_fleet), encoding="utf-8")
             return self.tideline("config validate -o json fleet.yaml", exit_code)

@@ -459,8 +459,8 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   add_fleet_plan_options(*up_command, arguments->plan);
   up_command->footer(
       "Examples:\n"
-      "  tideline fleet up site/fleet.yaml &\n"
-      "  tideline fleet status site/fleet.yaml\n"
+      "  tideline fleet up site/fleet.yaml\n"
+      "  tideline fleet status site/fleet.yaml   # in a second terminal\n"
       "For a task with `frames: stdin`:\n"
       "  ffmpeg -loglevel error -f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
   add_trust_option(*up_command, context);

@@ -181,7 +181,8 @@ CLI::App& add_local_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   up_command->add_option("--out", up_arguments->out, "Also write that cluster file here")->type_name("FILE");
   up_command->footer(
-      "Example:\n  tideline local up cluster.yaml --out /tmp/local.yaml &\n  tideline run model.onnx --cluster /tmp/local.yaml");
+      "Example:\n  tideline local up cluster.yaml --out /tmp/local.yaml\n"
+      "  tideline run model.onnx --cluster /tmp/local.yaml   # in a second terminal");
   on_run(*up_command, context, [up_arguments, &context] { return up(*up_arguments, context); });
 
   auto* run_command = local->add_subcommand("run", "Start the nodes, run a model on them as `tideline run` does, and stop them");

@@ -1,5 +1,5 @@
 # A small gateway near the cameras and a faster server. Enter your own addresses, then check both nodes and measure the link:
-#   tideline status home-site.yaml --links
+#   tideline status home-cluster.yaml --links
 version: 2
 nodes:
   - {name: gateway, tier: edge, address: 127.0.0.1:7411}
