@@ -1,4 +1,5 @@
 """Stand-ins for what the reader of a guide brings: a YOLOv8 export, a photo of a person, and other inputs."""
+import datetime
 import hashlib
 import os
 import pathlib
@@ -105,6 +106,19 @@ def write_views(folder):
             printed([str(number)], (32, 32)).rotate(10 * camera).save(folder / f"camera-{camera}/{number}.png")
 
 
+def write_pump(path, first_minute, minutes, worn_for=0):
+    """A reading a minute of a pump whose load follows the day. It vibrates more in the last `worn_for` minutes."""
+    noise = numpy.random.RandomState(first_minute)
+    rows = ["time,flow,current,vibration"]
+    for minute in range(first_minute, first_minute + minutes):
+        time = datetime.datetime(2026, 3, 2) + datetime.timedelta(minutes=minute)
+        load = numpy.sin(2 * numpy.pi * minute / 1440) + 0.3 * numpy.sin(2 * numpy.pi * minute / 310)
+        wear = 2 * (minute >= first_minute + minutes - worn_for)
+        flow, current, vibration = noise.normal([48 + 6 * load, 12 + load, 2.4 + wear], [0.5, 0.1, 0.15])
+        rows.append(f"{time}Z,{flow:.1f},{current:.2f},{vibration:.2f}")
+    path.write_text("\n".join(rows) + "\n")
+
+
 def link_recogniser(path):
     path.symlink_to(PP_OCR / "ch_PP-OCRv4_rec_infer.onnx")
     path.with_name("ppocr_keys_v1.txt").symlink_to(PP_OCR / "ppocr_keys_v1.txt")
@@ -123,6 +137,8 @@ WRITERS = {
     "label.png": lambda path: printed(["LISBON", "FRAGILE"], (256, 160)).save(path),
     "sign.png": lambda path: printed(["LISBON"], (256, 96)).save(path),
     "yard.mp4": write_yard,
+    "pump.csv": lambda path: write_pump(path, 0, 7 * 1440),
+    "today.csv": lambda path: write_pump(path, 7 * 1440, 480, worn_for=120),
     "lines/": write_lines,
     "labels/": write_labels,
     "views/": write_views,
