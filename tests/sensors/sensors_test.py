@@ -148,6 +148,8 @@ class Sensors(unittest.TestCase):
         for text, message in (("a;b\n1.234;1\n", "wrong.csv:2: '1.234' may be"), ("a,b\n1,2\n", "no window of 4 readings")):
             (self.folder / "wrong.csv").write_text(text)
             self.assertIn(message, self.run_on("wrong.csv", code=3).stderr)
+        for model, message in ((".", "'.' is not a regular file"), ("absent.onnx", "cannot open 'absent.onnx'")):
+            self.assertIn(message, self.tideline("run", model, "--input", "wrong.csv", code=3).stderr)
         (self.folder / "cameras.yaml").write_text("pump: {listen: '127.0.0.1:1', fields: [a]}\n")
         done = self.tideline("node", "--name", "n", "--listen", NODE, "--cameras", "cameras.yaml", code=3)
         self.assertIn("put `listen` under", done.stderr)

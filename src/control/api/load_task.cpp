@@ -22,6 +22,12 @@
 namespace tideline {
 namespace {
 
+// No config is found beside a model that is missing or a folder, so that is the cause to report.
+Error missing_config(const std::string& model, std::string advice) {
+  const Result<ByteSource> file = ByteSource::open(model, limits::kModelFileBytesMax);
+  return file || model == "-" ? Error{ErrorCode::kInvalidArgument, std::move(advice)} : file.error();
+}
+
 // Puts the file of the first frame in the place of the source's name. Null: the input is files.
 Result<std::unique_ptr<LiveInput>> open_live_input(TaskSpec& spec, const Control& control) {
   std::string& input = spec.inputs.model.input;
@@ -32,8 +38,9 @@ Result<std::unique_ptr<LiveInput>> open_live_input(TaskSpec& spec, const Control
     if (spec.camera_timeout) return Error{ErrorCode::kInvalidArgument, "--camera-timeout needs a camera or a video as --input"};
     if (!has_readings) return std::unique_ptr<LiveInput>();
     if (config.empty())
-      return Error{ErrorCode::kInvalidArgument,
-                   "--input has readings: give --config a model.yaml with `input: {window: ...}` (docs/guides/sensors.md)"};
+      return missing_config(
+          spec.inputs.model.model,
+          "--input has readings: give --config a model.yaml with `input: {window: ...}` (docs/guides/sensors.md)");
     return open_reading_input(std::exchange(input, {}));
   }
   const camera::CameraSettings camera{.address = input,
@@ -42,8 +49,8 @@ Result<std::unique_ptr<LiveInput>> open_live_input(TaskSpec& spec, const Control
                                       .hwaccel = spec.hwaccel};
   const bool is_sound = reads_sound(input, config);
   if (is_sound && config.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "--input is sound: give --config a model.yaml with `input: {type: sound, ...}` (docs/guides/sound.md)"};
+    return missing_config(spec.inputs.model.model,
+                          "--input is sound: give --config a model.yaml with `input: {type: sound, ...}` (docs/guides/sound.md)");
   const camera::CameraSettings video = spec.drop == "none" ? camera::with_every_frame(camera) : camera;
   TIDELINE_TRY(auto live, is_sound ? open_sound_input(camera, control) : LiveInput::open(video, control));
   input = live->first();
