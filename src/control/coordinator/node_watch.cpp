@@ -128,8 +128,10 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
     const auto status = request_status(watched, way, stop);
     const SteadyTime ended = std::chrono::steady_clock::now();
     was_late = ended - asked >= kAskTimeout + kAskPeriod;
-    // A refusal is no timeout: results that a node had stored may be older than it.
-    const bool has_timed_out = !status && (status.error().code == ErrorCode::kDeadlineExceeded || ended - asked >= kAskTimeout);
+    // A refusal is no timeout: results that a node had stored may be older than it. Nor is a long poll that the heartbeat has
+    // ended, because the last results of a frozen node are always that recent.
+    const bool could_not_connect = !watched.is_up && ended - asked >= kAskTimeout;
+    const bool has_timed_out = !status && (status.error().code == ErrorCode::kDeadlineExceeded || could_not_connect);
     // The next probe then waits as long as for any node that is up.
     watched.is_up = status || (has_timed_out && has_result_since(way, ended - kAskTimeout));
     {

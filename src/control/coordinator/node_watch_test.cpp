@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <optional>
+#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -163,6 +164,24 @@ TEST_F(NodeWatchOnNodes, AProbeThatTimesOutDoesNotCountWhileResultsComeTheSameWa
   const std::vector<StageReport> route{{.node = "camera"}, {.node = "gateway"}, {.node = "server"}};
   EXPECT_TRUE(seen_with(route, ErrorCode::kDeadlineExceeded).empty());
   EXPECT_EQ(seen_with(route, ErrorCode::kDisconnected), server);
+}
+
+TEST_F(NodeWatchOnNodes, ALongPollThatLosesItsConnectionCountsDespiteRecentResults) {
+  const auto results = std::make_shared<ResultTimes>();
+  int probes = 0;
+  const auto probe = [&](std::size_t) -> Result<wire::NodeStatus> {
+    if (++probes == 1) return wire::NodeStatus();
+    if (probes == 2) std::this_thread::sleep_for(std::chrono::milliseconds(1600));
+    results->note({{.node = "camera"}, {.node = "gateway"}});
+    return Error{ErrorCode::kDisconnected, "no heartbeat"};
+  };
+  NodeWatch watch(*transport_, cluster_, nullptr, probe, true, results);
+  const WatchedWay way{.source = 0, .node = 1};
+  ASSERT_TRUE(watch.add(way));
+  watch.probe_all();
+  EXPECT_FALSE(watch.seen().broken.contains(way));
+  watch.probe_all();
+  EXPECT_TRUE(watch.seen().broken.contains(way));
 }
 
 TEST(NoThreads, NobodyIsWatched) {
