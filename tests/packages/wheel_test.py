@@ -1,5 +1,7 @@
 """The installed wheel behaves like onnxruntime, which is the judge. Run by `run`, in an environment outside the checkout."""
 import concurrent.futures
+import contextlib
+import doctest
 import importlib.metadata
 import itertools
 import json
@@ -333,6 +335,16 @@ class Clusters(WheelCase):
                              (self.folder / "observer", tideline.PermissionDeniedError)):
             with self.subTest(trust), self.assertRaises(error):
                 request(trust)
+
+    def test_the_python_guide_shows_what_it_prints(self):
+        page = ROOT / "docs/guides/python.md"
+        examples = "\n".join(re.findall(r"^```pycon\n(.*?)^```", page.read_text(), re.M | re.S))
+        shutil.copy(self.cluster("gateway", "server"), self.folder / "cluster.yaml")
+        shutil.copy(DETECTOR.with_name("ch_ppocr_mobile_v2.0_cls_infer.onnx"), self.folder / "cls.onnx")
+        with contextlib.chdir(self.folder):
+            result = doctest.DocTestRunner().run(doctest.DocTestParser().get_doctest(examples, {}, page.name, str(page), 0))
+        self.assertGreater(result.attempted, 0)
+        self.assertEqual(result.failed, 0)
 
     def test_the_options_of_the_service_guide_start_a_fleet(self):
         page = (ROOT / "docs/operate/service.md").read_text()
