@@ -64,7 +64,7 @@ jobs:
           sha256sum --check SHA256SUMS
           gh release view "$TAG" >/dev/null ||
             gh release create "$TAG" --draft --verify-tag --title "Tideline ${TAG#v}" --notes "See CHANGELOG.md."
-          gh release upload "$TAG" ./*
+          gh release upload --clobber "$TAG" ./*
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
