@@ -115,7 +115,7 @@ def stage_tideline(build: Build, root: Path) -> None:
     manual = root / "usr/share/doc/tideline"
     # Not what running the examples has left in the checkout.
     ignored = shutil.ignore_patterns("*.onnx", "*.profiles", "*-checkpoint", "data", "__pycache__")
-    for folder in ("docs", "examples"):
+    for folder in ("docs", "examples", "deploy/helm", "bench/results"):
         shutil.copytree(ROOT / folder, manual / folder, ignore=ignored, copy_function=shutil.copyfile)
     for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE"):
         write(manual / page, (ROOT / page).read_bytes())

@@ -37,6 +37,13 @@ class Chart(unittest.TestCase):
     def test_lint(self):
         self.helm({"image": "localhost/tideline", "podMonitor": {"enabled": True}}, "lint", "--strict", CHART)
 
+    def test_a_new_version_replaces_the_pods_but_keeps_their_selectors(self):
+        objects = self.render()
+        for component, kind in WORKLOADS.items():
+            labels = self.pod(objects, component)["metadata"]["labels"]
+            self.assertEqual(labels["app.kubernetes.io/version"], (ROOT / "VERSION").read_text().strip())
+            self.assertNotIn("app.kubernetes.io/version", objects[kind, f"tideline-{component}"]["spec"]["selector"]["matchLabels"])
+
     def test_each_component_takes_variables_and_volumes(self):
         extra = {"env": [{"name": "https_proxy", "value": "http://proxy.example:3128"}], "envFrom": [{"secretRef": {"name": "a"}}],
                  "volumes": [{"name": "extra", "configMap": {"name": "extra"}}],

@@ -164,6 +164,8 @@ class BareSystem(Case):
         self.install(built(f"tideline_*_{native_architecture()}.deb"), "python3")
         self.inside("for name in cc c++ gcc clang make cmake; do if command -v $name; then exit 1; fi; done")
         self.assertIn("Install", (self.root / "usr/share/doc/tideline/html/docs/start/install.html").read_text())
+        for name in ("deploy/helm/tideline/Chart.yaml", "bench/results/site.json"):
+            self.assertTrue((self.root / "usr/share/doc/tideline" / name).exists(), name)
         said = run(*self.enter("--unshare-net", "--chdir", "/tmp", "--setenv", "HOME", "/tmp"), "setpriv", "--reuid=nobody",
                    "--regid=nogroup", "--clear-groups", "/usr/share/tideline/demo/demo.py")
         self.assertIn("http://127.0.0.1:", said)

@@ -31,13 +31,18 @@ app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
+{{/* The version replaces the pods in an upgrade, also if the image keeps its name. */}}
+{{- define "tideline.labels" -}}
+{{ include "tideline.selector" . }}
+app.kubernetes.io/version: {{ (first .).Chart.AppVersion | quote }}
+{{- end }}
+
 {{- define "tideline.metadata" -}}
 {{- $root := first . -}}
 name: {{ include "tideline.name" $root }}-{{ last . }}
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
-  {{- include "tideline.selector" . | nindent 2 }}
-  app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
+  {{- include "tideline.labels" . | nindent 2 }}
   app.kubernetes.io/managed-by: {{ $root.Release.Service }}
 {{- end }}
 

@@ -5,7 +5,7 @@
 {{- $values := get $root.Values $tier -}}
 metadata:
   labels:
-    {{- include "tideline.selector" . | nindent 4 }}
+    {{- include "tideline.labels" . | nindent 4 }}
     tideline.example/tier: {{ $tier }}
     {{- with $values.podLabels }}
     {{- toYaml . | nindent 4 }}

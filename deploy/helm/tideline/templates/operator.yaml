@@ -10,7 +10,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "tideline.selector" $component | nindent 8 }}
+        {{- include "tideline.labels" $component | nindent 8 }}
         {{- with .Values.operator.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
