@@ -76,6 +76,10 @@ class Installation(WheelCase):
         self.assertIn("SECURITY.md", pages)
         self.assertEqual([page for page in pages if not (manual / page).exists()], [])
 
+    def test_the_programs_do_not_name_the_checkout(self):
+        program = (pathlib.Path(tideline.__file__).parent / "bin/tideline").read_bytes()
+        self.assertEqual(program.count(f"{ROOT}/src/".encode()), 0)
+
     def test_both_import_orders(self):
         for order in ("tideline, onnx, onnxruntime", "onnxruntime, onnx, tideline"):
             said = self.script(f"import sys, {order}\nfor one in {order.replace(' onnx,', '')}:\n"
