@@ -12,6 +12,7 @@
 #include "control/site/invitations.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/platform/local_socket.h"
 #include "fleet_print.h"
@@ -81,10 +82,10 @@ Status invite_machine(const Context& context, const FleetArguments& arguments) {
     fmt::print("On the new machine, run:\n\n  {}\n\nand paste this token, which works once, within an hour:\n\n  {}\n\n",
                invited.command, invited.token);
   if (!site::is_running(*folder))
-    print_note(context, "start the site too: tideline watch --site " + printable(*folder, 400));
+    print_note(context, "start the site too: tideline watch --site " + suggested_word(*folder));
   else if (!invited.is_member)
     print_note(context, fmt::format("the site adds node '{}' as soon as that responds; `tideline doctor {}` checks it",
-                                    invited.name, printable(*folder, 400)));
+                                    invited.name, suggested_word(*folder)));
   if (invited.is_member && !invited.token.empty())
     print_note(context,
                fmt::format("'{}' is already a member. If only this machine's address has changed, nothing needs to be run "

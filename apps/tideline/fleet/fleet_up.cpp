@@ -26,6 +26,7 @@
 #include "core/base/log.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/platform/heap.h"
 #include "core/platform/local_socket.h"
@@ -265,7 +266,7 @@ Result<UpJson> ask(const Context& context, const UpArguments& arguments, const f
   if (!answer && answer.error().code == ErrorCode::kDisconnected)
     return Error{
         ErrorCode::kDisconnected,
-        fmt::format("no coordinator is running for {0}: start one with `tideline fleet up {0}`", printable(arguments.file))};
+        fmt::format("no coordinator is running for {0}: start one with `tideline fleet up {0}`", suggested_word(arguments.file))};
   if (!answer) return answer.error();
   TIDELINE_TRY(const std::string result, fleet::parse_answer(*answer));
   return UpJson::parse(result, nullptr, false);

@@ -32,8 +32,8 @@ Result<std::string> training_program() {
   std::string program = (self.parent_path() / "tideline-train").string();
   if (unresolved || ::access(program.c_str(), X_OK) != 0)
     return Error{ErrorCode::kUnsupported,
-                 "training is not installed: tideline-train was not found next to tideline; install the package "
-                 "tideline-train, or build with -DTIDELINE_TRAIN=ON, which needs libtorch"};
+                 "training is not installed: tideline-train was not found next to tideline; install the packages tideline and "
+                 "tideline-train and run /usr/bin/tideline, or build with -DTIDELINE_TRAIN=ON, which needs libtorch"};
   return program;
 }
 

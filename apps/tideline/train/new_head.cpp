@@ -11,6 +11,7 @@
 #include "core/base/limits.h"
 #include "core/base/module_tags.h"
 #include "core/base/text.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/writable.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
@@ -80,7 +81,7 @@ void print_head_table(const Context& context, const train::NewHead& made, const 
   fmt::print("\naccuracy {:.1f} % on {} {} images; {} has each prediction\n", 100 * made.accuracy, tested,
              held_out ? "held-out" : "test", files.results);
   fmt::print("wrote {} and {}; the new head reads '{}'\n", files.model, files.config, printable(made.features));
-  fmt::print("try it: tideline watch {} VIDEO\n", files.model);
+  fmt::print("try it: tideline watch {} VIDEO\n", suggested_word(files.model));
 }
 
 }  // namespace

@@ -80,8 +80,8 @@ void print_sensor_model(const Context& context, const nlohmann::json& trained, c
   fmt::print("\nAlerts: {}", thresholds_text(made.at("thresholds")));
   if (made.at("thresholds") != made.at("suggested"))
     fmt::print(" (your edit is kept; suggested: {})", thresholds_text(made.at("suggested")));
-  fmt::print(". Change that in {0}/model.yaml.\n\nNext, and after each change:\n  tideline watch {0} {1} --site DIR\n", out,
-             source_to_watch(made.value("readings", "")));
+  fmt::print(". Change that in {0}/model.yaml.\n\nNext, and after each change:\n  tideline watch {1} {2} --site DIR\n", out,
+             suggested_word(out), source_to_watch(made.value("readings", "")));
 }
 
 }  // namespace

@@ -24,6 +24,7 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/sink_options.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "fleet/fleet_up.h"
@@ -197,7 +198,7 @@ Status run_until_ended(Context& context, const OwnedFleet& fleet, site::FolderEd
 }
 
 void print_run_note(const Context& context, const OwnedFleet& fleet) {
-  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(fleet.file, 400));
+  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + suggested_word(fleet.file));
 }
 
 Status print_site_notes(const Context& context, const Result<std::vector<std::string>>& notes) {
@@ -361,7 +362,7 @@ Status save_site(const Context& context, const WatchArguments& arguments, const 
   TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site)));
   if (site.reports_changes) TIDELINE_CHECK_OK(report_changes(context, folder));
   print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
-                                  printable(folder, 400)));
+                                  suggested_word(folder)));
   // With --save this run stays in the draft, and must announce the same entities as later ones.
   std::error_code ignored;
   std::filesystem::copy(site::path_in(folder, answers::kSiteIdFile), site::path_in(draft, answers::kSiteIdFile), ignored);
@@ -370,7 +371,7 @@ Status save_site(const Context& context, const WatchArguments& arguments, const 
   std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
                         profiles_folder(site::path_in(folder, site::kClusterFile)), ignored);
   print_note(context,
-             fmt::format("to add a machine: tideline fleet invite {} --listen ADDRESS_OF_THIS_MACHINE", printable(folder, 400)));
+             fmt::format("to add a machine: tideline fleet invite {} --listen ADDRESS_OF_THIS_MACHINE", suggested_word(folder)));
   return {};
 }
 
@@ -519,7 +520,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   if (!edit->has_changes())
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
-                             printable(folder, 400))};
+                             suggested_word(folder))};
   TIDELINE_CHECK_OK(try_dashboard(context, stored));
   TIDELINE_CHECK_OK(commit_site_edit(context, *edit, site::path_in(folder, site::kFleetFile) + ".sock"));
   TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
@@ -534,7 +535,7 @@ Status run_watch(Context& context, WatchArguments arguments) {
   if (!arguments.site.empty() && site::is_site(arguments.site)) return change_site(context, std::move(arguments));
   if (!arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
     return Error{ErrorCode::kInvalidArgument, fmt::format("{0} has a fleet, but is no site: run it with `tideline fleet up {0}`",
-                                                          printable(arguments.site, 400))};
+                                                          suggested_word(arguments.site))};
   if (arguments.sources.empty())
     CLI::refuse("SOURCE", arguments.site.empty() ? "name a camera, a file or a broker, or resume a site with --site DIR"
                                                  : fmt::format("there is no site in {} yet; name a source to create it",

@@ -16,6 +16,7 @@
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/yaml_edit/yaml_edit.h"
 #include "planning/fleet/fleet_loader.h"
@@ -198,7 +199,7 @@ class SiteEditor {
         !site_.task.cluster.empty() && !fs::equivalent(file, path_in(stored_.folder, site_.task.cluster), ignored))
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("the site in {0} has another cluster: add machines with `tideline fleet invite {0}`, or edit {1}",
-                               printable(stored_.folder, 400), printable(file, 400))};
+                               suggested_word(stored_.folder), printable(file, 400))};
     if (site_.device.empty()) return {};
     const std::size_t node = node_index(stored_.fleet.cluster, settings_.own_node);
     if (std::error_code ignored;

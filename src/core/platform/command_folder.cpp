@@ -155,4 +155,10 @@ std::string shell_word(std::string_view text) {
   return word + "'";
 }
 
+std::string suggested_word(std::string_view text) {
+  constexpr std::size_t kShownBytesMax = 400;
+  const std::string shown = printable(text, kShownBytesMax);
+  return shown.empty() || shown.find_first_of(" !\"#$&'()*;<>?[\\]^`{|}~") != std::string::npos ? shell_word(shown) : shown;
+}
+
 }  // namespace tideline

@@ -17,5 +17,7 @@ std::string command_in_folder(const std::string& command, const std::string& bes
 
 // The text as one word of a shell command.
 std::string shell_word(std::string_view text);
+// A path in a command that a message suggests: printable, and quoted only if a shell would change it.
+std::string suggested_word(std::string_view text);
 
 }  // namespace tideline

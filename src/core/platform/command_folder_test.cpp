@@ -85,5 +85,13 @@ TEST_F(CommandFolder, NeverTakesAFileOfAnotherUser) {
     EXPECT_EQ(command_folder(command, site_), site_) << command;
 }
 
+TEST(SuggestedWord, IsQuotedOnlyIfAShellWouldChangeIt) {
+  EXPECT_EQ(suggested_word("/srv/home-2/fleet.yaml"), "/srv/home-2/fleet.yaml");
+  EXPECT_EQ(suggested_word("my home"), "'my home'");
+  EXPECT_EQ(suggested_word("it's"), R"('it'\''s')");
+  EXPECT_EQ(suggested_word("a\nb"), "'a?b'");
+  EXPECT_EQ(suggested_word(""), "''");
+}
+
 }  // namespace
 }  // namespace tideline
