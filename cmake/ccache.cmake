@@ -8,7 +8,7 @@ if(CCACHE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND PROJECT_SOURCE_DIR MATC
   # CMake's default also names the header's source, by an absolute path that ccache does not rewrite and clang does not need.
   set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
 endif()
-# Neither shared objects nor distributed programs may contain the checkout's path.
+# Neither cached object files nor distributed programs may contain the checkout's path.
 add_compile_options("-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${tideline_ccache_environment} "${CCACHE}")
