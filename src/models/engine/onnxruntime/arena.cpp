@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <new>
 
 #include "core/platform/memory_ceiling.h"
@@ -14,8 +15,20 @@ namespace tideline::ort {
 struct alignas(64) Arena::Block {
   Block* next = nullptr;  // of the idle ones
   std::size_t size_class = 0;
+  void* allocation = nullptr;  // contains this block
   std::byte* data() { return reinterpret_cast<std::byte*>(this + 1); }
   static Block* of(void* data) { return static_cast<Block*>(data) - 1; }
+
+  // `size` includes the header. Returns null without memory. Aligned by hand: before 2.38, glibc's aligned allocation needs a hole
+  // larger than the request, so it does not reuse the one left by a block of the same size and the heap grows with every run.
+  static Block* create(std::size_t size, std::size_t size_class) {
+    std::size_t room = size + alignof(Block);
+    void* const allocation = ::operator new(room, std::nothrow);
+    if (allocation == nullptr) return nullptr;
+    void* start = allocation;
+    return new (std::align(alignof(Block), size, start, room)) Block{.size_class = size_class, .allocation = allocation};
+  }
+  void destroy() const { ::operator delete(allocation); }
 };
 
 namespace {
@@ -77,26 +90,27 @@ void* Arena::take(std::size_t bytes) {
   }
   check_ceiling(size);
   if (!budget_->take(size)) throw std::bad_alloc();
-  void* const memory = ::operator new (size, std::align_val_t{alignof(Block)}, std::nothrow);
-  if (memory == nullptr) {
+  Block* const block = Block::create(size, size_class);
+  if (block == nullptr) {
     budget_->give_back(size);
     throw std::bad_alloc();
   }
   // The ceiling counts only pages that have been written.
-  if (memory_ceiling() > 0) std::memset(memory, 0, size);
+  if (memory_ceiling() > 0) std::memset(block->data(), 0, size_of(size_class));
   const std::lock_guard lock(mutex_);
   used_bytes_ += size;
   used_most_ = std::max(used_most_, used_bytes_);
-  return (new (memory) Block{.size_class = size_class})->data();
+  return block->data();
 }
 
 void* Arena::take_uncounted(std::size_t bytes) {
   if (bytes == 0) return nullptr;
-  if (bytes > SIZE_MAX - sizeof(Block)) throw std::bad_alloc();
+  if (bytes > SIZE_MAX - sizeof(Block) - alignof(Block)) throw std::bad_alloc();
   // Packing a matrix also makes its mapped original resident.
   check_ceiling(2 * std::min(bytes, SIZE_MAX / 2));
-  void* const memory = ::operator new (sizeof(Block) + bytes, std::align_val_t{alignof(Block)});
-  return (new (memory) Block{.size_class = kUncounted})->data();
+  Block* const block = Block::create(sizeof(Block) + bytes, kUncounted);
+  if (block == nullptr) throw std::bad_alloc();
+  return block->data();
 }
 
 void Arena::give_back(void* bytes) {
@@ -114,7 +128,7 @@ void Arena::give_back(void* bytes) {
     }
     budget_->give_back(size);
   }
-  ::operator delete (block, std::align_val_t{alignof(Block)});
+  block->destroy();
 }
 
 void Arena::trim() {
@@ -122,7 +136,7 @@ void Arena::trim() {
   for (Block*& first : idle_)
     while (Block* const block = first) {
       first = block->next;
-      ::operator delete (block, std::align_val_t{alignof(Block)});
+      block->destroy();
     }
   budget_->give_back(idle_bytes_);
   idle_bytes_ = 0;

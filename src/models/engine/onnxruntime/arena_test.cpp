@@ -1,0 +1,46 @@
+#include "models/engine/onnxruntime/arena.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include <gtest/gtest.h>
+#include <malloc.h>
+
+#include "models/engine/onnxruntime/separate_allocations.h"
+
+namespace tideline::ort {
+namespace {
+
+constexpr std::size_t kBlockBytes = std::size_t{4} << 20;
+
+TEST(Arena, AlignsCountedAndUncountedBlocks) {
+  Arena arena(std::make_shared<MemoryBudget>(kBlockBytes));
+  for (std::size_t bytes = 1; bytes < 5000; bytes += 97) {
+    for (void* const data : {arena.Alloc(&arena, bytes), arena.Reserve(&arena, bytes)}) {
+      EXPECT_EQ(reinterpret_cast<std::uintptr_t>(data) % 64, 0U) << bytes;
+      arena.Free(&arena, data);
+    }
+  }
+  arena.trim();
+  EXPECT_EQ(arena.budget()->taken(), 0U);
+}
+
+TEST(Arena, TheHeapDoesNotGrowWhenBlocksAlternateWithSmallAllocations) {
+  // Afterwards, blocks of this size come from the heap.
+  { const SeparateAllocations loading; }
+  Arena arena(std::make_shared<MemoryBudget>(2 * kBlockBytes));
+  const std::size_t before = ::mallinfo2().arena;
+  std::vector<std::vector<std::byte>> results;
+  for (int run = 0; run < 50; ++run) {
+    void* const data = arena.Alloc(&arena, kBlockBytes);
+    for (std::size_t bytes = 16; bytes <= 4096; bytes *= 2) results.emplace_back(bytes);
+    arena.Free(&arena, data);
+    arena.trim();
+  }
+  EXPECT_LE(::mallinfo2().arena, before + (3 * kBlockBytes));
+}
+
+}  // namespace
+}  // namespace tideline::ort
