@@ -14,7 +14,7 @@ class WithoutLibraries(DeviceTest):
         self.assertEqual({name: entry["usable"] for name, entry in devices.items()},
                          {"cpu": True, "openvino:CPU": False, "webgpu": False, "cuda:0": False})
         self.assertIn("ONNX Runtime", devices["cpu"]["engine"])
-        self.assertIn("tools/setup openvino", devices["openvino:CPU"]["fix"])
+        self.assertRegex(devices["openvino:CPU"]["fix"], "tools/setup openvino.* copy build/third_party/devices/openvino into /")
         self.assertIn("tools/setup webgpu", devices["webgpu"]["fix"])
         self.assertIn("NVIDIA", devices["cuda:0"]["reason"])
         text = self.tideline("devices").stdout

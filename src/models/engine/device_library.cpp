@@ -13,6 +13,7 @@ namespace tideline {
 namespace {
 
 constexpr std::string_view kBeforeFix = ". Fix: ";
+constexpr std::string_view kSetupFolder = "third_party/devices";
 constexpr std::size_t kPathBytesShown = 400;
 
 std::filesystem::path devices_folder() {
@@ -22,11 +23,15 @@ std::filesystem::path devices_folder() {
   const std::filesystem::path prefix = std::filesystem::canonical("/proc/self/exe", unknown).parent_path().parent_path();
   // The program is build/PRESET/bin/tideline or PREFIX/bin/tideline.
   const bool is_build_tree = std::filesystem::exists(prefix / "CMakeCache.txt", unknown);
-  return is_build_tree ? prefix.parent_path() / "third_party/devices" : prefix / "lib/tideline";
+  return is_build_tree ? prefix.parent_path() / kSetupFolder : prefix / "lib/tideline";
 }
 
 std::string setup_advice(std::string_view family) {
-  return fmt::format("run `tools/setup {}` in the source tree, and install again if this program is an installed one", family);
+  const std::string folder = devices_folder().string();
+  std::string advice = fmt::format("run `tools/setup {}` in the source tree", family);
+  if (!folder.ends_with(kSetupFolder))
+    advice += fmt::format(", and copy build/{}/{} into {}", kSetupFolder, family, printable(folder, kPathBytesShown));
+  return advice;
 }
 
 }  // namespace
