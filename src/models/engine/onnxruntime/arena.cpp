@@ -19,8 +19,8 @@ struct alignas(64) Arena::Block {
   std::byte* data() { return reinterpret_cast<std::byte*>(this + 1); }
   static Block* of(void* data) { return static_cast<Block*>(data) - 1; }
 
-  // `size` includes the header. Returns null without memory. Aligned by hand: before 2.38, glibc's aligned allocation needs a hole
-  // larger than the request, so it does not reuse the one left by a block of the same size and the heap grows with every run.
+  // `size` includes the header. Returns null without memory. The block is aligned here, because glibc's aligned allocation looks
+  // for a hole larger than the request: it does not reuse the one left by a block of the same size, and the heap keeps growing.
   static Block* create(std::size_t size, std::size_t size_class) {
     std::size_t room = size + alignof(Block);
     void* const allocation = ::operator new(room, std::nothrow);
