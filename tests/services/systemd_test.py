@@ -136,7 +136,7 @@ class ServiceGuide(unittest.TestCase):
         self.assertNotEqual(self.process_of(name), before["MainPID"])
 
     def install(self):
-        self.type(block("docs/start/install.md", "apt install").splitlines()[0].replace("arm64", "amd64"))
+        self.type(block("docs/start/install.md", "apt install ./").splitlines()[0].replace("arm64", "amd64"))
         for name in (NODE, FLEET):
             unit = self.unit(name)
             self.assertEqual((unit["UnitFileState"], unit["ActiveState"]), ("disabled", "inactive"))
