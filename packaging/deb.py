@@ -25,6 +25,8 @@ COMPLETIONS = {
     "fish": "usr/share/fish/vendor_completions.d/tideline.fish",
 }
 MAINTAINER_SCRIPTS = {"postinst", "prerm", "postrm"}
+# The manual links to them.
+SCHEMAS = ["src/control/serve/openapi.json", "src/runtime/events/task.proto"]
 
 
 def output(*command: str | Path, cwd: Path | None = None) -> str:
@@ -53,6 +55,7 @@ class Build:
         # `git archive` fills in the second form (.gitattributes).
         stamp = output("git", "log", "-1", "--format=%ct %H", cwd=ROOT) if (ROOT / ".git").exists() else "$Format:%ct %H$"
         seconds, commit = stamp.split()
+        self.commit = commit if seconds.isdigit() else "unknown"
         if seconds.isdigit():
             self.time = int(seconds)
             self.version += f"+git{time.strftime('%Y%m%d%H%M%S', time.gmtime(self.time))}.{commit[:8]}"
@@ -117,7 +120,9 @@ def stage_tideline(build: Build, root: Path) -> None:
     ignored = shutil.ignore_patterns("*.onnx", "*.profiles", "*-checkpoint", "data", "__pycache__")
     for folder in ("docs", "examples", "deploy/helm", "bench/results"):
         shutil.copytree(ROOT / folder, manual / folder, ignore=ignored, copy_function=shutil.copyfile)
-    for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE"):
+    chart = manual / "deploy/helm/tideline/Chart.yaml"
+    write(chart, re.sub(r'(?m)^  #.*\n  commit: ".*"$', f'  commit: "{build.commit}"', chart.read_text()))
+    for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", *SCHEMAS):
         write(manual / page, (ROOT / page).read_bytes())
     output("/usr/bin/python3", "-B", "-m", "mkdocs", "build", "--site-dir", manual / "html", cwd=ROOT)
     if missing := licences.collect(manual / "third-party", Path(build.cache["TIDELINE_ENGINE_LICENCES"])):

@@ -164,8 +164,10 @@ class BareSystem(Case):
         self.install(built(f"tideline_*_{native_architecture()}.deb"), "python3")
         self.inside("for name in cc c++ gcc clang make cmake; do if command -v $name; then exit 1; fi; done")
         self.assertIn("Install", (self.root / "usr/share/doc/tideline/html/docs/start/install.html").read_text())
-        for name in ("deploy/helm/tideline/Chart.yaml", "bench/results/site.json"):
+        for name in ("bench/results/site.json", "src/control/serve/openapi.json", "src/runtime/events/task.proto"):
             self.assertTrue((self.root / "usr/share/doc/tideline" / name).exists(), name)
+        self.assertRegex((self.root / "usr/share/doc/tideline/deploy/helm/tideline/Chart.yaml").read_text(),
+                         r'commit: "([0-9a-f]{40}|unknown)"')
         said = run(*self.enter("--unshare-net", "--chdir", "/tmp", "--setenv", "HOME", "/tmp"), "setpriv", "--reuid=nobody",
                    "--regid=nogroup", "--clear-groups", "/usr/share/tideline/demo/demo.py")
         self.assertIn("http://127.0.0.1:", said)
