@@ -20,7 +20,7 @@ constexpr std::chrono::days kExpiryNoticeMax{30};
 constexpr std::chrono::days kExpiryNoticeDefault{7};
 
 void check_expiry(Examination& examination, std::string_view subject, std::string_view what,
-                  std::optional<trust::WallTime> not_before, trust::WallTime not_after, std::string fix) {
+                  std::optional<trust::WallTime> not_before, trust::WallTime not_after, std::string_view fix) {
   const std::chrono::seconds left = not_after - trust::wall_now();
   const std::chrono::seconds notice =
       not_before ? std::min<std::chrono::seconds>((not_after - *not_before) / kLifetimeParts, kExpiryNoticeMax)
@@ -30,7 +30,7 @@ void check_expiry(Examination& examination, std::string_view subject, std::strin
   examination.add(is_over ? Severity::kDenied : Severity::kWarning, Check::kCertificate, subject,
                   is_over ? fmt::format("{} expired at {}", what, trust::format_time(not_after))
                           : fmt::format("{} expires in {}, at {}", what, rough_duration(left), trust::format_time(not_after)),
-                  std::move(fix));
+                  fix);
 }
 
 std::string reissue(const std::string& name, trust::Role role, std::string_view folder) {
