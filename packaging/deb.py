@@ -121,7 +121,7 @@ def stage_tideline(build: Build, root: Path) -> None:
     for folder in ("docs", "examples", "deploy/helm", "bench/results"):
         shutil.copytree(ROOT / folder, manual / folder, ignore=ignored, copy_function=shutil.copyfile)
     chart = manual / "deploy/helm/tideline/Chart.yaml"
-    write(chart, re.sub(r'(?m)^  #.*\n  commit: ".*"$', f'  commit: "{build.commit}"', chart.read_text()))
+    write(chart, re.sub(r'(?m)^(  #.*\n)*  commit: ".*"$', f'  commit: "{build.commit}"', chart.read_text()))
     for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", *SCHEMAS):
         write(manual / page, (ROOT / page).read_bytes())
     output("/usr/bin/python3", "-B", "-m", "mkdocs", "build", "--site-dir", manual / "html", cwd=ROOT)
