@@ -212,6 +212,10 @@ class MqttSink : public Sink {
     MqttConnection::Settings plain = settings_;
     plain.will_topic.clear();
     TIDELINE_TRY(auto connection, MqttConnection::open(plain, cancel));
+    // The broker may just have become reachable, so the will gets a second chance.
+    connection->disconnect();
+    if (auto with_will = MqttConnection::open(settings_, cancel)) return with_will;
+    TIDELINE_TRY(connection, MqttConnection::open(plain, cancel));
     give_up_status();
     return connection;
   }

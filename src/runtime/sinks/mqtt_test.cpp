@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <csignal>
 #include <cstdio>
 #include <fstream>
@@ -31,6 +32,12 @@ using std::chrono::milliseconds;
 std::string own_loopback_address() {
   const pid_t id = ::getpid();
   return fmt::format("127.{}.{}.{}", 128 + (id >> 16), (id >> 8) & 255, id & 255);
+}
+
+// How many further lookups of "broker.test" fail.
+std::atomic<int>& failing_lookups() {
+  static std::atomic<int> count = 0;
+  return count;
 }
 
 int unused_port(const std::string& host) {
@@ -264,6 +271,30 @@ TEST_P(MqttTest, OtherProgramsDoNotLeaveASiteOffline) {
   EXPECT_THAT(clash.error().message, testing::HasSubstr("rename the task"));
 }
 
+TEST_P(MqttTest, ARunKeepsItsStatusWhenTheBrokerAppearsBetweenTwoAttempts) {
+  start_broker();
+  {
+    const auto site = open({plain_sink()}, site_);
+    ASSERT_TRUE(stands("home/status", "online"));
+  }
+  ASSERT_TRUE(stands("home/status", "offline"));
+  AnswerSink named = plain_sink();
+  named.target = fmt::format("broker.test:{}", port_);
+  failing_lookups() = 2;  // those of one attempt: ours and libmosquitto's
+  const auto run = open({named});
+  publish(*run, 0, 1);
+  ASSERT_TRUE(delivers(*run, 1));
+  EXPECT_TRUE(stands("home/status", "online"));
+}
+
+TEST_P(MqttTest, ARunDoesWithoutAWillThatTheBrokerRefuses) {
+  start_broker("message_size_limit 3\nlog_type all");
+  const auto run = open({plain_sink()});
+  publish(*run, 0, 1);
+  EXPECT_TRUE(delivers(*run, 1)) << status(*run).error;
+  EXPECT_THAT(slurp("broker.log"), testing::HasSubstr("too large Will"));
+}
+
 TEST(DiscoveryIds, AreDistinctAndKeptWhereTheyAre) {
   DiscoveryIds ids({"home/yard.1", "home/yard_1", "home/door.2"});
   EXPECT_EQ(ids.id_of("home/yard_1"), "tideline_home_yard_1");
@@ -306,6 +337,10 @@ TEST(TaskStates, ATaskIsOnlineWhileOneOfItsCamerasIs) {
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* wanted, addrinfo** found) {
   static const auto resolve = reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
   if (name == nullptr || std::string_view(name) != "broker.test") return resolve(name, service, wanted, found);
+  if (std::atomic<int>& failing = tideline::answers::failing_lookups(); failing > 0) {
+    --failing;
+    return EAI_AGAIN;
+  }
   const std::string second = tideline::answers::own_loopback_address();
   // No process id leads to this range.
   const std::string first = "127.127" + second.substr(second.find('.', 4));
