@@ -13,8 +13,19 @@ namespace {
 
 using Cut = camera::FrameCutter::Cut;
 
+constexpr std::size_t kFrameBytesMax = 1 << 16;
+// After more false starts, the cutter may skip kFrameBytesMax (frame_cutter.h).
+constexpr std::size_t kFalseStartsMax = 16;
+
+std::size_t count_starts(std::string_view stream) {
+  std::size_t count = 0;
+  for (const std::string_view start : {"\xff\xd8\xff", "\x89PNG\r\n\x1a\n", "\x93NUMPY"})
+    for (std::size_t at = stream.find(start); at != std::string_view::npos; at = stream.find(start, at + 1)) ++count;
+  return count;
+}
+
 std::vector<Cut> cut(std::string_view stream, std::size_t piece) {
-  camera::FrameCutter cutter(1 << 16);
+  camera::FrameCutter cutter(kFrameBytesMax);
   std::vector<Cut> cuts;
   const auto take_all = [&] {
     while (auto next = cutter.next()) cuts.push_back(std::move(*next));
@@ -49,6 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   // The bytes stand between pictures: the neighbour may be lost, and nothing else.
   std::string with_others = picture('1') + std::string(stream);
+  if (count_starts(stream) > kFalseStartsMax) with_others.append(kFrameBytesMax, '\0');
   for (const char number : {'2', '3', '4'}) with_others += picture(number);
   const std::vector<Cut> found = cut(with_others, 4096);
   if (found.size() < 3 || found.front().frame != picture('1') || found.back().frame != picture('4') ||

@@ -5,7 +5,8 @@
 //
 // A frame is cut by its structure and not looked into: whether it is a picture its reader finds out, also of a JPEG that lacks
 // its end marker. Damage ends nothing: the cutter says so and goes on at the next start of a frame, so that what is wrong in one
-// place costs that frame and at most its neighbour. Not thread-safe.
+// place costs that frame and at most its neighbour. To keep the work linear, more than 16 overlapping false starts make it skip
+// all bytes that they claim, which costs up to `frame_bytes_max` of the frames that follow. Not thread-safe.
 //
 //   cutter.add(bytes);
 //   while (const auto cut = cutter.next()) if (cut->damage.empty()) use(cut->frame);
