@@ -58,7 +58,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (at == std::string_view::npos) std::abort();
     at += each.frame.size();
   }
-  // The bytes stand between pictures: the neighbour may be lost, and nothing else.
+  // The bytes stand between pictures: the neighbour may be lost, and nothing else. Zeros fill what the cutter may skip.
   std::string with_others = picture('1') + std::string(stream);
   if (count_starts(stream) > kFalseStartsMax) with_others.append(kFrameBytesMax, '\0');
   for (const char number : {'2', '3', '4'}) with_others += picture(number);
