@@ -35,7 +35,7 @@ DETECTOR = "detector.onnx --config model.yaml --input sample.jpg"
 PROFILES = "--profile gateway=gateway.profile.json --profile server=server.profile.json"
 JSON, BOTH = ("json",), ("json", "csv")
 PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423, "frigate": 27424, "detector": 27425,
-         "editor": 27426, "site": 27427, "readings": 27428, "reception": 27429, "invited": 27430}
+         "editor": 27426, "site": 27427, "readings": 27428, "reception": 27429, "invited": 27430, "metered": 27431}
 TRANSPORT_HEADERS = {"connection", "content-length", "date", "transfer-encoding"}
 WHOLE_FRAME = [[0, 0], [1, 0], [1, 1], [0, 1]]
 TASK = {"model": "detector", "source": "gateway", "rate": "4/s", "deadline": "30s"}
@@ -69,6 +69,9 @@ WITHOUT_NODES = [
                                                      "server.profile.json", "sample.jpg")),
     ("fleet plan fleet.yaml", JSON),
     ("fleet instance fleet.yaml", JSON),
+    ("fleet instance fleet.yaml --mean-loads", JSON),
+    ("train --anomaly long.csv --fields x --window 8 --out closed-form", JSON),
+    ("run closed-form/model.onnx --input faulty.csv --events reasons.jsonl", JSON),
     ("evaluate lenet5.onnx --data idx:digits", BOTH),
     ("compress lenet5.onnx --method int8 --data idx:digits --out small.onnx", BOTH),
     ("evaluate detector.onnx --config model.yaml --data boxes:labelled", BOTH),
@@ -279,6 +282,7 @@ class Observer:
 
     def write_data_sets(self):
         (self.folder / "long.csv").write_text("x,fault\n" + "".join(f"{math.sin(n):.3f},{int(n > 150)}\n" for n in range(160)))
+        (self.folder / "faulty.csv").write_text("x\n" + "".join(f"{50 + math.sin(n):.3f}\n" for n in range(8)))
         count = 40
         pixels = random.Random(1).randbytes(count * 32 * 32)
         (self.folder / "digits-images-idx3-ubyte").write_bytes(struct.pack(">4I", 0x803, count, 32, 32) + pixels)
@@ -425,6 +429,25 @@ class Observer:
         self.commands([("fleet status lossy.yaml", JSON), ("fleet plan lossy.yaml", JSON)])
         coordinator.stop(signal.SIGTERM)
 
+    def metered_fleet(self, site):
+        """A monthly budget, and alerts with a picture."""
+        cluster = self.read("site.yaml")
+        cluster["links"][0] |= {"monthly": "5GB"}
+        write_json(self.folder / "uplink.yaml", cluster)
+        alerts = site.sink("http-b") | {"picture": True, "cooldown": "1h"}
+        write_json(self.folder / "metered.yaml", {
+            "version": 1, "cluster": "uplink.yaml", "models": self.read("fleet.yaml")["models"],
+            "tasks": [TASK | {"name": "door", "frames": site.cameras.url(0), "events": [alerts]}]})
+        coordinator = self.start(site, f"fleet up metered.yaml --dashboard {self.address('metered')}", "control at")
+        events = wait_for("no alert", lambda: [each.event for each in list(site.arrivals.all) if each.destination == "http-b"])
+        self.seen["events with a picture"] = keys_of(events[0])
+        self.wait_for_route("metric tideline_link_monthly_used_bytes", "metered", "/metrics")
+        self.commands([("fleet status metered.yaml", JSON)])
+        # The other fleets have the remaining facts.
+        for name in "metered: GET /metrics", "fleet status metered.yaml -o json":
+            self.seen[name] = {fact for fact in self.seen[name] if "monthly" in fact}
+        coordinator.stop(signal.SIGTERM)
+
     def sensor_site(self, site):
         source = shlex.quote(f"pumps={{listen: '{self.address('readings')}', fields: [x]}}")
         watch = self.start(site, f"watch pump.onnx {source} --site plant --rate 1 --deadline 30s --profile-time 0.1 "
@@ -440,7 +463,9 @@ class Observer:
         self.route("site", "/metrics")
         self.commands([("fleet status plant", JSON), ("doctor plant --no-links", JSON), ("fleet invite plant", JSON),
                        (f"fleet invite plant --listen {self.address('reception')}", JSON), ("watch --site plant", ())])
-        self.topics(site, "tideline/pumps/account", "tideline/pumps/sensors/east/state", "tideline/pumps/sensors/east/status",
+        site_id = re.search(r"plant-\w+", (self.folder / "plant/site-id.txt").read_text())[0]
+        ends = "status", "pumps/status", "pumps/account", "pumps/sensors/east/state", "pumps/sensors/east/status"
+        self.topics(site, *(f"{prefix}/{end}" for prefix in ("tideline", site_id) for end in ends),
                     "_pumps/account-lost/config", "_pumps_sensors_east/value_wear/config")
         watch.process.send_signal(signal.SIGINT)
         self.seen["watch --site"] = {f"exit {watch.process.wait(TIMEOUT_S)}",
@@ -471,7 +496,7 @@ def observe(binary, folder):
         site.services["server"].start()
         observer.commands(WITH_NODES)
         observer.wrong_profiles(site)
-        for name in "run", "budget", "crops", "video":
+        for name in "run", "budget", "crops", "video", "reasons":
             observer.first_event(name)
         observer.sensors()
         observer.watch(site)
@@ -480,6 +505,7 @@ def observe(binary, folder):
         observer.fleet(site)
         observer.fleet_features(site)
         observer.lossy_fleet(site)
+        observer.metered_fleet(site)
         observer.sensor_site(site)
         observer.commands([("local fleet fleet.yaml --duration 2s --links none --dashboard off --cameras cameras.yaml", JSON)])
     return observer.seen

@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""Today's program has every option, key, column position, exit code, route, header and topic of the released ones.
+"""Today's program has every option, key, column position, exit code, route, header and topic of the released ones, and reads
+the inputs that they read.
 
     outputs_test.py                    compares $TIDELINE_BINARY with each outputs/COMMIT.json
     outputs_test.py --record COMMIT    writes that file from $TIDELINE_BINARY, the released program
+    outputs_test.py --record-inputs COMMIT    adds to it what that program makes of the files in inputs/
 
 A fact that is lost on purpose needs a line in outputs/corrections.txt. Those of outputs/unreliable.txt are not recorded.
 """
@@ -14,6 +16,7 @@ import sys
 import tempfile
 import unittest
 
+from accepted_inputs import observe_inputs
 from observations import needs_training, observe, observe_training
 from processes import frozen_costs
 
@@ -31,8 +34,16 @@ def observe_once(observer):
 def record(commit):
     runs = [observe_once(observe) | observe_once(observe_training) for _ in range(RECORDED_RUNS)]
     common = {name: set.intersection(*(run.get(name, set()) for run in runs)) for name in sorted(runs[0])}
-    facts = {name: sorted(fact for fact in each if is_reliable(name, fact)) for name, each in common.items()}
-    lines = (f"{json.dumps(name)}: {json.dumps(each)}" for name, each in facts.items() if each)
+    write_record(commit, {name: {fact for fact in each if is_reliable(name, fact)} for name, each in common.items()})
+    record_inputs(commit)
+
+
+def record_inputs(commit):
+    write_record(commit, observe_once(observe_inputs) | json.loads((OUTPUTS / f"{commit}.json").read_text()))
+
+
+def write_record(commit, facts):
+    lines = (f"{json.dumps(name)}: {json.dumps(sorted(each))}" for name, each in sorted(facts.items()) if each)
     (OUTPUTS / f"{commit}.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
@@ -52,9 +63,13 @@ def recorded_facts():
             for name, facts in json.loads(path.read_text()).items() for fact in facts}
 
 
-def assert_nothing_is_lost(test, is_training):
-    today = observe_once(observe_training if is_training else observe)
-    recorded = {text: each for text, each in recorded_facts().items() if needs_training(each[0]) == is_training}
+def observer_of(name):
+    return observe_inputs if name.startswith("input ") else observe_training if needs_training(name) else observe
+
+
+def assert_nothing_is_lost(test, observer):
+    today = observe_once(observer)
+    recorded = {text: each for text, each in recorded_facts().items() if observer_of(each[0]) is observer}
     lost = {text for text, (name, fact) in recorded.items() if fact not in today.get(name, ())}
     corrections = matches("corrections.txt", recorded)
     test.maxDiff = None
@@ -70,21 +85,29 @@ def setUpModule():
 
 class ReleasedOutputs(unittest.TestCase):
     def test_nothing_is_lost(self):
-        assert_nothing_is_lost(self, is_training=False)
+        assert_nothing_is_lost(self, observe)
 
     def test_each_correction_matches_a_recorded_fact(self):
         self.assertEqual([line for line, facts in matches("corrections.txt", recorded_facts()).items() if not facts], [])
 
 
+class AcceptedInputs(unittest.TestCase):
+    def test_nothing_is_lost(self):
+        assert_nothing_is_lost(self, observe_inputs)
+
+
 class Training(unittest.TestCase):
-    """The facts that need tideline-train. ReleasedOutputs checks all others."""
+    """The facts that need tideline-train."""
 
     def test_nothing_is_lost(self):
-        assert_nothing_is_lost(self, is_training=True)
+        assert_nothing_is_lost(self, observe_training)
 
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--record"]:
-        record(sys.argv[2])
+        with frozen_costs():
+            record(sys.argv[2])
+    elif sys.argv[1:2] == ["--record-inputs"]:
+        record_inputs(sys.argv[2])
     else:
         unittest.main()
