@@ -134,22 +134,23 @@ TEST_F(Mixes, AnOldNodeOnTheRouteMeansWholeSegments) {
 }
 
 TEST_F(Mixes, CallersAndNodesOfTheLastReleaseRunASplitInEveryMixWithTodays) {
-  for (unsigned bits = 1; bits < 16; ++bits) {
-    const auto kind = [&](unsigned place) { return (bits >> place & 1U) != 0 ? &kA4bb1722 : kToday; };
-    SCOPED_TRACE(describe({kind(0), kind(1), kind(2)}) + (kind(3) == kToday ? "" : " and an old caller"));
-    mix({kind(0), kind(1), kind(2)});
-    Released old(*transport_, kA4bb1722);
-    {
-      ClusterClient client(kind(3) == kToday ? *transport_ : old.transport(), cluster_);
-      const auto deployed = deploy(client, plan());
-      ASSERT_TRUE(deployed) << deployed.error().message;
-      RunStream stream(client, {.window = 4});
-      for (int i = 0; i < 4; ++i) ASSERT_TRUE(stream.submit(views()));
-      for (int i = 0; i < 4; ++i) expect_right(stream.next());
+  for (const Kind release : {&kA4bb1722, &kA1518c54})
+    for (unsigned bits = 1; bits < 16; ++bits) {
+      const auto kind = [&](unsigned place) { return (bits >> place & 1U) != 0 ? release : kToday; };
+      SCOPED_TRACE(describe({kind(0), kind(1), kind(2)}) + (kind(3) == kToday ? "" : " and an old caller"));
+      mix({kind(0), kind(1), kind(2)});
+      Released old(*transport_, *release);
+      {
+        ClusterClient client(kind(3) == kToday ? *transport_ : old.transport(), cluster_);
+        const auto deployed = deploy(client, plan());
+        ASSERT_TRUE(deployed) << deployed.error().message;
+        RunStream stream(client, {.window = 4});
+        for (int i = 0; i < 4; ++i) ASSERT_TRUE(stream.submit(views()));
+        for (int i = 0; i < 4; ++i) expect_right(stream.next());
+      }
+      EXPECT_THAT(old.record(), IsEmpty());
+      expect_known_frames_only();
     }
-    EXPECT_THAT(old.record(), IsEmpty());
-    expect_known_frames_only();
-  }
 }
 
 TEST_F(Mixes, EveryCallerRunsOverEveryRouteOfThreeAndSeesEachNode) {

@@ -265,12 +265,19 @@ bool knows_a4bb1722(Seat /*seat*/, std::uint16_t type, Fields& /*fields*/, std::
   return std::ranges::any_of(kTypes, [&](const auto& range) { return range.first <= type && type <= range.second; });
 }
 
+bool knows_a1518c54(Seat seat, std::uint16_t type, Fields& fields, std::uint64_t payload_bytes) {
+  // The two frames of uploads in pieces.
+  return type == 27 || type == 28 || knows_a4bb1722(seat, type, fields, payload_bytes);
+}
+
 }  // namespace
 
 // Payload checksums; then also credits, programs and forwarding, codecs, shares, kept answers.
 const Release k443ff72{"443ff72", 0b1, &knows_443ff72};
 const Release k107fa32{"107fa32", 0b11111, &knows_107fa32};
 const Release kA4bb1722{"a4bb1722", 0x3371f1003f13ffff, &knows_a4bb1722};
+// Without compact frames (bit 63), which the guard cannot read.
+const Release kA1518c54{"a1518c54", 0x73f1f1903f13ffff, &knows_a1518c54};
 
 class Released::Guarded final : public WrappedConnection {
  public:
