@@ -54,15 +54,16 @@ setup:
 build: setup
 	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON)
 
-# A first build optimises only numeric loops, to save time. An existing build keeps its setting; other targets restore the preset's.
-DEMO_OPTIMISE = $(or $(shell sed -n 's/^TIDELINE_OPTIMISE:[A-Z]*=//p' build/release/CMakeCache.txt 2>/dev/null),loops)
+# `demo` and `test` keep the setting of an existing build, so each reuses the other's; all other targets restore the preset's.
+# A first `demo` optimises only numeric loops, to save time.
+OPTIMISE = $(shell sed -n 's/^TIDELINE_OPTIMISE:[A-Z]*=//p' build/release/CMakeCache.txt 2>/dev/null)
 demo: setup
-	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON -DTIDELINE_OPTIMISE=$(DEMO_OPTIMISE),tideline tideline-camera)
+	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON -DTIDELINE_OPTIMISE=$(or $(OPTIMISE),loops),tideline tideline-camera)
 	@tools/demo
 
 test:
 	@tools/setup test
-	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_CAMERAS=ON,quick_tests)
+	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_CAMERAS=ON $(OPTIMISE:%=-DTIDELINE_OPTIMISE=%),quick_tests)
 	@tools/test-tier build/release quick -j $(TEST_JOBS) $(CTEST_ARGS)
 
 test-rest:
@@ -70,7 +71,8 @@ test-rest:
 	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON)
 	@tools/test-tier build/release rest -j $(TEST_JOBS) $(CTEST_ARGS)
 
-test-all: test
+test-all:
+	@$(MAKE) --no-print-directory test OPTIMISE=requests
 	@$(MAKE) --no-print-directory test-rest
 
 test-full: test-all
@@ -116,6 +118,7 @@ package-native:
 	@packaging/deb.py build/package build/packages
 
 package-cross:
+	@python3 tools/engine_libraries.py onnxruntime build/third_party/engine/aarch64 aarch64
 	@packaging/arm64/sysroot build/arm64-sysroot $(if $(WITHOUT_TRAINING),,libtorch-dev)
 	$(call compile,arm64,$(PACKAGE_OPTIONS))
 	@packaging/deb.py build/arm64 build/packages

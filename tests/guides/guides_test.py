@@ -164,6 +164,9 @@ class Transcripts(unittest.TestCase):
     def test_numbers_units_plurals_and_further_lines_do_not_count(self):
         self.assertEqual(self.stale(self.TABLE, "a warning\ntask latency upload\ndoor 1.2 s 4.8 kB\n2 tasks on time\n"), [])
 
+    def test_the_version_of_the_demos_build_matches(self):
+        self.assertEqual(self.stale("gateway  1.1.0\n", "gateway  1.1.0 (unoptimised)\n"), [])
+
     def test_a_renamed_column_counts(self):
         self.assertEqual(self.stale(self.TABLE, self.TABLE.replace("upload", "traffic")), ["task  latency  upload"])
 

@@ -98,7 +98,7 @@ def shape(line):
     """Returns the keys of a line of JSON, or the words of any other line."""
     if line.startswith('{"'):
         return keys_of(json.loads(line))
-    line = re.sub(r"^[*=] |\S*/tideline-watch-\S+", "", line)
+    line = re.sub(r"^[*=] |\S*/tideline-watch-\S+| \(unoptimised\)", "", line)
     line = re.sub(rf"\S*\d\S*( {UNIT}(?![a-z])\S*)?|(?<!\S)-(?!\S)", "#", line)
     # Without its last s, a plural equals the singular.
     return re.sub(r"#( #)+", "#", " ".join(re.sub(r"s\b", "", line).split()))
