@@ -28,6 +28,13 @@ class WithoutLibraries(DeviceTest):
         library.write_bytes(b"damaged")
         self.assertIn(f"cannot load {library}", self.devices()["webgpu"]["reason"])
 
+    def test_the_cuda_provider_of_another_release_is_refused(self):
+        versions = self.folder / "devices/cuda/versions.txt"
+        versions.parent.mkdir(parents=True)
+        for version, reason in ("1.23.0", "are not for ONNX Runtime"), (self.devices()["cpu"]["engine"].split()[-1], "NVIDIA"):
+            versions.write_text(f"onnxruntime-gpu=={version} --hash=sha256:0\n")
+            self.assertIn(reason, self.devices()["cuda:0"]["reason"])
+
     def test_no_command_falls_back_to_the_cpu(self):
         for device in ("openvino:GPU", "webgpu", "cuda:1"):
             self.describe({"device": device})

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "control/api/profile_cache.h"
+#include "core/base/device.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "net/client/client.h"
@@ -20,7 +21,8 @@ std::optional<Profile> scale_to_node(const std::string& file, const FleetModel& 
   if (!original.profiles.contains(from.name) || !original.profiles.contains(to.name)) return std::nullopt;
   const auto variant = read_profile_file(file);
   const auto here = read_profile_file(original.profiles.at(from.name)), there = read_profile_file(original.profiles.at(to.name));
-  if (!variant || !here || !there || here->engine != there->engine || std::min(here->whole, there->whole) <= Millis(0))
+  if (!variant || !here || !there || device_of_engine(here->engine) != device_of_engine(there->engine) ||
+      std::min(here->whole, there->whole) <= Millis(0))
     return std::nullopt;
   Profile profile = scaled(*variant, there->whole / here->whole);
   profile.host = there->host;

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/newer_model.h"
+
 namespace tideline {
 namespace {
 
@@ -69,6 +71,7 @@ std::string message_to_send(const Error& error) {
 }
 
 Error received_error(ErrorCode code, std::string message) {
+  if (auto explained = explain_newer_model(message)) message = std::move(*explained);
   const auto row = std::ranges::find_if(
       kReasonPhrases, [&](const ReasonPhrase& each) { return each.code.value_or(code) == code && has_phrases(message, each); });
   return {code, std::move(message), row == kReasonPhrases.end() ? ErrorReason::kNone : row->reason};

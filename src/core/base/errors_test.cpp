@@ -58,6 +58,21 @@ TEST(ErrorPhrases, ARewordedMessageKeepsItsReasonEvenIfItIsCutOff) {
   }
 }
 
+TEST(ErrorPhrases, AReleasedNodesRefusalOfANewerModelGetsItsRemedy) {
+  const std::string loading = "[engine] loading the model: ";
+  const Error format =
+      received_error(ErrorCode::kUnsupported, loading + "Unsupported model IR version: 14, max supported IR version: 13");
+  EXPECT_EQ(format.reason, ErrorReason::kNodeTooOld);
+  EXPECT_EQ(format.message, loading +
+                                "ONNX Runtime is too old for IR version 14: update Tideline on that machine, or export the model "
+                                "with IR version 13 or earlier");
+  const Error opset = received_error(ErrorCode::kInvalidArgument,
+                                     loading + "ONNX Runtime only *guarantees* support for ... Opset 27 is under...");
+  EXPECT_EQ(opset.reason, ErrorReason::kNodeTooOld);
+  EXPECT_TRUE(opset.message.ends_with("opset 27: update Tideline on that machine, or export the model with an earlier opset"));
+  EXPECT_EQ(received_error(opset.code, message_to_send(opset)).message, opset.message);
+}
+
 TEST(ErrorPhrases, OtherMessagesHaveNoReason) {
   EXPECT_EQ(received_error(ErrorCode::kOverloaded, "[node] the queue is full").reason, ErrorReason::kNone);
   EXPECT_EQ(received_error(ErrorCode::kInvalidArgument, "[node] this node is shutting down").reason, ErrorReason::kNone);

@@ -15,6 +15,7 @@
 #include "core/platform/host.h"
 #include "core/platform/linked_file.h"
 #include "models/model/data_files.h"
+#include "models/model/newest_opset.h"
 #include "models/model/stored_tensors.h"
 #include "models/model/streamed.h"
 
@@ -352,6 +353,7 @@ Result<onnx::ModelProto> open_onnx(ByteSource& source, const DataFolders& folder
   TIDELINE_TRY(onnx::ModelProto model, parse_without_weights(source));
   merge_equal_opsets(model);
   TIDELINE_CHECK_OK(check_versions(model));
+  lower_newest_opset(model);
   TIDELINE_CHECK_OK(open_external_data(model, folders, source));
   TIDELINE_CHECK_OK(settle_tensors(model, source, may_stay && source.size() >= kMappedBytesMin));
   return model;

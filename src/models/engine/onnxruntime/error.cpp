@@ -2,6 +2,7 @@
 #include <string>
 
 #include "core/base/error_reason.h"
+#include "core/base/newer_model.h"
 #include "core/base/text.h"
 #include "models/engine/onnxruntime/ort.h"
 
@@ -40,9 +41,8 @@ ErrorCode code_of(OrtErrorCode code, std::string_view message) {
   if (contains_any(message,
                    {"Failed to allocate memory", "Available memory of", "bad_alloc", "SafeIntOnOverflow", "vector::_M_"}))
     return ErrorCode::kOverloaded;
-  if (contains_any(message,
-                   {"NOT_IMPLEMENTED", "is not a registered function/op", "No Op registered", "Could not find an implementation",
-                    "Unsupported model IR version", "only *guarantees* support", "is under development"}))
+  if (contains_any(message, {"NOT_IMPLEMENTED", "is not a registered function/op", "No Op registered",
+                             "Could not find an implementation"}))
     return ErrorCode::kUnsupported;
   switch (code) {
     case ORT_NOT_IMPLEMENTED: return ErrorCode::kUnsupported;
@@ -65,6 +65,9 @@ Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view
   if (contains_any(message, {"Failed to write external initializers", "Protobuf serialization failed"}))
     return Error{ErrorCode::kOverloaded,
                  "[engine] cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
+  if (const auto explained = explain_newer_model(message))
+    return Error{ErrorCode::kUnsupported, "[engine] " + std::string(doing) + " the model: " + trimmed(*explained),
+                 ErrorReason::kNodeTooOld};
   const ErrorCode code = code_of(ort_code, message);
   // What the arena throws (arena.h) says nothing to a user.
   const bool is_ours = message.find("bad_alloc") != std::string_view::npos;

@@ -9,8 +9,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "core/platform/files.h"
 #include "models/engine/device_library.h"
 #include "models/engine/engine_rules.h"
 #include "models/engine/gpu_drivers.h"
@@ -50,7 +52,19 @@ Status check_provider_bridge() {
   const auto bridge = std::filesystem::path(info.dli_fname).parent_path() / "libonnxruntime_providers_shared.so";
   if (std::error_code unknown; std::filesystem::exists(bridge, unknown)) return {};
   return unusable_device(fmt::format("{} is not installed", printable(bridge.string(), 400)),
-                         "copy it there from the folder of the other CUDA libraries, as `tools/setup cuda` does");
+                         "copy it there from the folder of the other CUDA libraries");
+}
+
+// The interface between ONNX Runtime and its CUDA provider changes with each release, and neither checks it. Libraries that
+// tools/setup has fetched have a list of their versions.
+Status check_provider_release() {
+  const auto list = device_file("cuda", "versions.txt");
+  if (!list) return {};
+  TIDELINE_TRY(const std::string versions, read_file(*list, limits::kConfigFileBytesMax));
+  if (versions.find(fmt::format("onnxruntime-gpu=={} ", Ort::GetVersionString())) != std::string::npos) return {};
+  return unusable_device(
+      fmt::format("the libraries of {} are not for ONNX Runtime {}", printable(*list, 400), Ort::GetVersionString()),
+      "replace that folder with the one that this release's `tools/setup cuda` fetches");
 }
 
 }  // namespace
@@ -85,7 +99,8 @@ Status Provider::open_webgpu(ProcessEnvironment& process) {
 }
 
 Status Provider::open_cuda(ProcessEnvironment& process) {
-  // The driver first: without one, the large download is of no use.
+  TIDELINE_CHECK_OK(check_provider_release());
+  // The driver before the libraries: without one, the large download is of no use.
   TIDELINE_TRY(const std::vector<std::string> gpus, cuda_gpus());
   const std::size_t index = std::stoul(device_.unit);
   if (index >= gpus.size())

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Puts the libraries of one kind of accelerator into a folder: device_libraries.py openvino|webgpu|cuda FOLDER.
+"""Puts the libraries of the engine or of an accelerator into a folder: engine_libraries.py KIND FOLDER [x86_64|aarch64].
 
 They come from their makers' wheels, which pip downloads and checks against the hashes below. Only shared libraries and licences
 are unpacked: nothing is installed, and no code of a wheel runs. A second run does nothing.
@@ -14,15 +14,20 @@ import venv
 import zipfile
 from pathlib import Path
 
+# The CUDA provider must be of the same release.
+ENGINE_VERSION = "1.32.0"
 # By kind and processor: (requirement, SHA-256 of its wheel). src/models/engine names the files of these versions.
 WHEELS = {
+    ("onnxruntime", "x86_64"): [
+        (f"onnxruntime=={ENGINE_VERSION}", "5a34fc4dfeb5a7b4a74c95dcba1e773d722abda720b474edf1b0c419dc6d163d")],
+    ("onnxruntime", "aarch64"): [
+        (f"onnxruntime=={ENGINE_VERSION}", "2303372a85299b6757b0e11e1cbf13e410ddf7e10c37f4b37e99d1c90e7daf7c")],
     ("openvino", "x86_64"): [("openvino==2026.5.1", "edbdf0c106b3bd6c303efb890994cb3c9e5d603c0b694aa4b5e18f7205ac99e6")],
     ("openvino", "aarch64"): [("openvino==2026.5.1", "089ae7a6e2a0b934056e2ac89f447b667e07a328e9ba72a7671425794bbc9b4e")],
     ("webgpu", "x86_64"): [("onnxruntime-ep-webgpu==0.4.0", "5d8c961eda91a88961cad1fb7621f389f006b18497d6ea9ecf96f729f066cbfb")],
     ("webgpu", "aarch64"): [("onnxruntime-ep-webgpu==0.4.0", "17f660db53b1a509c63e721ac6784a2daa1c4e91a968523ee9986505ee5b0a55")],
-    # The provider must be of the release of ONNX Runtime in third_party/package.json.
     ("cuda", "x86_64"): [
-        ("onnxruntime-gpu==1.30.0", "4fbf0c5d7b5fb99266c2e8a802e3e64af68bdc383e0f3c7349b985f1087eedaa"),
+        (f"onnxruntime-gpu=={ENGINE_VERSION}", "04d62a0c3df806ece84aa0021b5a5fa7f0ec4a677e96703fb6d7b64c49f12580"),
         ("nvidia-cublas==13.11.0.59", "f174229685d908a1c98313d1ac6c9acb7e5072d6c8c3830c237deb8ea3789ad8"),
         ("nvidia-cuda-nvrtc==13.5.79", "6aa9dc4ff34175ec50027965859672e10adeab03aecf8b1cf67ca37b2764b313"),
         ("nvidia-cuda-runtime==13.5.76", "9b23c3a1cfd00e47ab730c5f74c5ae75521feb803bf4e65b7870e8b6bbff5f13"),
@@ -33,6 +38,7 @@ WHEELS = {
     ],
 }
 WANTED = {
+    "onnxruntime": r"onnxruntime/(capi/libonnxruntime.*|LICENSE|ThirdPartyNotices\.txt)",
     "openvino": r"openvino/libs/(lib(openvino(_c|_onnx_frontend|_ir_frontend|_\w+_[cgn]pu_plugin)?"
                 r"|tbb\w*|hwloc)\.so.*|cache\.json)",
     "webgpu": r".*/libonnxruntime_providers_webgpu\.so",
@@ -50,7 +56,7 @@ def download(requirements: str, machine: str, work: Path) -> list[Path]:
                "--require-hashes", "-r", str(work / "requirements.txt"), "-d", str(work / "wheels"), f"--python-version={PYTHON}",
                *(f"--platform={tag}_{machine}" for tag in PLATFORMS)]
     if subprocess.run(command).returncode != 0:
-        sys.exit("device_libraries: the download failed")
+        sys.exit("engine_libraries: the download failed")
     return sorted((work / "wheels").iterdir())
 
 
@@ -58,23 +64,25 @@ def unpack(wheel: Path, wanted: str, folder: Path) -> None:
     with zipfile.ZipFile(wheel) as archive:
         for member in archive.namelist():
             name = Path(member).name
-            if name == "LICENSE":
+            if re.fullmatch(wanted, member):
+                # The loader looks for the engine under its soname.
+                name = name.replace(f"libonnxruntime.so.{ENGINE_VERSION}", "libonnxruntime.so.1")
+            elif name == "LICENSE":
                 name = f"LICENSE.{wheel.name.split('-')[0]}"
-            elif not re.fullmatch(wanted, member):
+            else:
                 continue
             with archive.open(member) as source, open(folder / name, "wb") as target:
                 shutil.copyfileobj(source, target)
 
 
-def fetch(kind: str, folder: Path) -> None:
-    machine = platform.machine()
+def fetch(kind: str, folder: Path, machine: str) -> None:
     if (kind, machine) not in WHEELS:
-        sys.exit(f"device_libraries: no {kind} libraries are pinned for {machine}")
+        sys.exit(f"engine_libraries: no {kind} libraries are pinned for {machine}")
     requirements = "".join(f"{name} --hash=sha256:{digest}\n" for name, digest in WHEELS[kind, machine])
     stamp = folder / "versions.txt"
     if stamp.exists() and stamp.read_text() == requirements:
         return
-    print(f"setup: fetching the libraries for --device {kind} (pip, pinned)", file=sys.stderr)
+    print(f"setup: fetching the {kind} libraries for {machine} (pip, pinned)", file=sys.stderr)
     folder.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder.parent) as work:
         unpacked = Path(work) / "unpacked"
@@ -87,6 +95,6 @@ def fetch(kind: str, folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3 or sys.argv[1] not in WANTED:
-        sys.exit("usage: device_libraries.py openvino|webgpu|cuda FOLDER")
-    fetch(sys.argv[1], Path(sys.argv[2]))
+    if len(sys.argv) not in (3, 4) or sys.argv[1] not in WANTED:
+        sys.exit(f"usage: engine_libraries.py {'|'.join(WANTED)} FOLDER [x86_64|aarch64]")
+    fetch(sys.argv[1], Path(sys.argv[2]), sys.argv[3] if len(sys.argv) == 4 else platform.machine())
