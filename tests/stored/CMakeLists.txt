@@ -6,10 +6,12 @@ tideline_test(stored_test SOURCES stored_test.cpp
                       nlohmann_json::nlohmann_json)
 tideline_python_test(stored_exits_test exits_test.py LABEL compat TRAINING_CLASSES Checkpoint)
 tideline_python_test(stored_labels_test labels_test.py LABEL compat ONNXRUNTIME)
-tideline_python_test(stored_mqtt_spool_test mqtt_spool_sample_test.py LABEL compat)
+tideline_python_test(stored_mqtt_spool_test mqtt_spool_sample_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_mqtt_spool)
 tideline_python_test(stored_site_trust_test site_trust_sample_test.py LABEL compat)
 tideline_python_test(stored_sensor_model_test sensor_model_sample_test.py LABEL compat TRAINING_CLASSES Training)
 if(TIDELINE_CAMERAS)
+  tideline_python_test(stored_node_budget_test node_budget_sample_test.py LABEL compat)
+  tideline_python_test(stored_whole_site_test whole_site_sample_test.py LABEL compat)
   tideline_python_test(stored_node_filter_test node_filter_sample_test.py LABEL compat)
   # The classes of each script share the address that its sample was written with.
   tideline_python_test(stored_site_test site_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_site)

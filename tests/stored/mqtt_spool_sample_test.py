@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Today's coordinator continues the MQTT session and the join of input-spool-2-mqtt (README.md).
+"""Today's coordinator continues the MQTT session and the join of input-spool-2-mqtt and -3-mqtt (README.md).
 
 `--write FOLDER` writes such a sample.
 """
@@ -98,12 +98,14 @@ def write_sample(target):
 
 
 class StoredMqttSpool(unittest.TestCase):
+    sample = SAMPLE
+
     def setUp(self):
         self.site = self.enterContext(Plant(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))))
         self.site.spools.mkdir(0o700)
-        for path in SAMPLE.glob("*.gz"):
+        for path in self.sample.glob("*.gz"):
             (self.site.spools / path.stem).write_bytes(gzip.decompress(path.read_bytes()))
-        self.session = (SAMPLE / "session.txt").read_text().strip()
+        self.session = (self.sample / "session.txt").read_text().strip()
 
     def assert_results(self, expected):
         events = self.site.wait_for_events(COORDINATOR, "plant", len(expected))
@@ -135,6 +137,10 @@ class StoredMqttSpool(unittest.TestCase):
         for topic in FILTERS:
             # Mosquitto logs an unsubscription so. A subscription has its QoS between the two.
             self.site.wait_for_log(f"{self.session} {topic}")
+
+
+class StoredMqttLog(StoredMqttSpool):
+    sample = SAMPLE.with_name("input-spool-3-mqtt")
 
 
 if __name__ == "__main__":

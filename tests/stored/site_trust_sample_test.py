@@ -30,8 +30,8 @@ def setUpModule():
 
 
 class Home(Site):
-    def __init__(self, folder, now):
-        super().__init__(folder, now, HOST)
+    def __init__(self, folder, now, host=HOST):
+        super().__init__(folder, now, host)
 
     def launch(self, name, ready, *words):
         self.services[name] = Service(name, [*self.clock_prefix, self.binary, *words], ready, self.log, self.folder)
@@ -52,7 +52,7 @@ class Home(Site):
         self.start_node(name, "--join", self.address("issuer"), "--token-file", token_file)
 
     def wait_for(self, what, condition):
-        wait_for(lambda: "\n".join([what, *self.lines[-40:]]), condition)
+        return wait_for(lambda: "\n".join([what, *self.lines[-40:]]), condition)
 
     def wait_for_log(self, pattern):
         self.wait_for(f"no '{pattern}'", lambda: any(re.search(pattern, line) for line in self.lines))

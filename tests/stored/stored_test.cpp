@@ -73,6 +73,15 @@ TEST(StoredLossyOptions, Version1) {
   EXPECT_THAT(within, testing::IsSupersetOf({"jpeg:30", "h264:35", "int8"}));
 }
 
+TEST(StoredLossyOptions, WithFollowingAndStrictAgreement) {
+  const LossyOptions lossy = read_lossy_options(stored("node-budget-1/max-loss"));
+  EXPECT_TRUE(lossy.is_complete);
+  ASSERT_EQ(lossy.following.size(), 10U);
+  EXPECT_EQ(lossy.following[1],
+            (FollowingOption{.option = "h264:qp33", .frames = 4, .run_share = 0.31, .strict = 0.8339483394833949}));
+  EXPECT_EQ(lossy.options.at(0).strict, 0.8384879725085911);
+}
+
 TEST(StoredCluster, Version1) {
   const Cluster cluster = good(load_cluster(stored("cluster-1.yaml")));
   const Cluster expected{
