@@ -452,6 +452,20 @@ class PreviousRelease(unittest.TestCase):
                     self.assertEqual(done.returncode, 0, done.stderr)
                     self.assertEqual(f"'{node}' is too old" in done.stderr, RESULT_TYPES not in site.capabilities(node), done.stderr)
 
+    def test_a_model_of_a_newer_onnx_runs_or_names_the_node_and_the_remedy(self):
+        with self.site("new", "new", "old") as site:
+            site.start_nodes()
+            site.run("zoo", "lenet5")
+            model = onnx.load(site.folder / "lenet5.onnx")
+            for what, model.ir_version, model.opset_import[0].version in ("IR version 14", 14, 13), ("opset 28", 13, 28):
+                onnx.save(model, site.folder / "lenet5.onnx")
+                is_too_new = site.call("inspect lenet5.onnx", "old").returncode != 0
+                done = site.call(SPLIT)
+                self.assertEqual(done.returncode != 0, is_too_new, done.stderr)
+                if is_too_new:
+                    self.assertRegex(done.stderr, f"node '?server.* too old for {what}: update Tideline")
+                self.assertTrue(site.json(f"run lenet5.onnx {RUN} --verify")["verified"])
+
     def test_newer_features_of_a_fleet_work_or_name_the_node(self):
         count = 2 * frames.FPS
         for mix in mixes_for(ZONE_STAYS, ("new", "old", "new"), ("new", "new", "old")):
