@@ -10,6 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/base/text.h"
 #include "core/series/column_notes.h"
 #include "core/series/sensor_column.h"
 
@@ -329,7 +330,7 @@ TEST_F(ReadingParser, OtherRecurringColumnsAreReadWithAHint) {
     EXPECT_EQ(note_of(text),
               "; read as one machine, although times repeat; if 'count' names machines or quantities, set `sensor: count` "
               "(likewise 'state')");
-    EXPECT_THAT(note_of(text, {.fields = {"x", "state"}}), HasSubstr("'state'")) << "although it rarely changes";
+    EXPECT_THAT(note_of(text, {.fields = {"x", "state"}}), testing::Not(HasSubstr("'state'"))) << "a measurement";
     EXPECT_THAT(note_of(text, {.fields = {"x", "state", "count"}}), testing::Not(HasSubstr("count"))) << "a measurement";
   }
 }
@@ -397,7 +398,7 @@ TEST_F(ReadingParser, DatesBeatNumbersAndThenTheMostChangesWin) {
       {"Recorded", dates, "Time", [](int row) { return std::to_string(30.5 + row * 7 % 5); }},
       {"Sample Time", dates, "Batch Start Time", batches(60)},
       {"received", dates, "last_start", batches(10)},
-      {"Logged At", dates, "timestamp", batches(2)},
+      {"Logged At", dates, "timestamp", batches(60)},
       {"ts", seconds, "last_start", batches(10)},
       {"timestamp", dates, "uploaded", [](int row) { return iso_time(7000 + row); }},
       {"measured", dates, "uploaded", [](int row) { return iso_time(7000 + row); }, false},
@@ -420,6 +421,44 @@ TEST_F(ReadingParser, DatesBeatNumbersAndThenTheMostChangesWin) {
         EXPECT_EQ(parsed.readings.back().time.value_or(ReadingTime{}).ms, kMorningMs + 1'990'000);
         EXPECT_EQ(stream_of(text + "\n", 500).readings.at(199).time.value_or(ReadingTime{}).ms, kMorningMs + 1'990'000);
       }
+}
+
+TEST_F(ReadingParser, ACoarseTimeUnderAUsualNameBeatsAFinerArrival) {
+  for (const int per_second : {2, 50}) {
+    const auto texts = both_formats({"received", "time", "x", "y"}, 120, [&](int row) {
+      return std::vector<std::string>{fmt::format(R"("2024-02-13T18:30:00.{:03}Z")", 7 * row), iso_time(row / per_second), "1.5",
+                                      "2.5"};
+    });
+    for (const std::string& text : texts) EXPECT_EQ(columns_of(file_of(text)), "time: 'time'; not read: 'received'");
+    Parsed live;
+    SourceClock clock(kXy);
+    for (const std::string& line : split(texts[1], '\n'))
+      if (!line.empty()) parse_message(line, kXy, clock, {.at = SteadyTime()}, live.take());
+    EXPECT_EQ(columns_of(live), "time: 'time'; not read: 'received'");
+  }
+}
+
+TEST_F(ReadingParser, CountersAndStatesOfOneMachineAreRead) {
+  const auto error_of = [](const std::string& name, int per_second, const std::function<std::string(int)>& cell, int offset = 0) {
+    std::string errors;
+    for (const std::string& text : both_formats({"time", name, "x", "y"}, 120, [&](int row) {
+           return std::vector<std::string>{unix_time(row / per_second), cell(row),
+                                           std::to_string(20.5 + 0.37 * row + row % 4 * offset), "2.5"};
+         }))
+      errors += file_of(text).error;
+    return errors;
+  };
+  const auto counter = [](int row) { return std::to_string(row % 4); };
+  for (const char* name : {"sample", "microseconds", "n", "cavity", "subsecond"}) EXPECT_EQ(error_of(name, 4, counter), "");
+  EXPECT_EQ(error_of("machine", 1, [](int row) { return row % 3 == 0 ? R"("on")" : R"("off")"; }), "");
+  EXPECT_EQ(error_of("tag", 1, [](int row) { return row % 9 == 0 ? R"("fault")" : R"("normal")"; }), "");
+  EXPECT_EQ(error_of("machine", 1, [](int row) { return row % 40 < 30 ? R"("heating")" : R"("cooling")"; }), "");
+  EXPECT_EQ(error_of("meter", 1, [](int row) { return std::to_string(row / 2); }), "");
+  EXPECT_EQ(error_of("sensor", 1, [](int row) { return std::to_string(row * row % 11); }), "");
+
+  EXPECT_THAT(error_of("n", 4, counter, 30), HasSubstr("several sensors")) << "each has its own level";
+  EXPECT_THAT(error_of("kiln", 2, [](int row) { return row % 2 == 0 ? R"("a")" : R"("b")"; }), HasSubstr("several sensors"));
+  EXPECT_THAT(error_of("machine", 1, [](int row) { return row % 20 == 0 ? R"("a")" : R"("b")"; }), HasSubstr("several sensors"));
 }
 
 TEST_F(ReadingParser, ADateThatFewReadingsHaveIsNotTheirTime) {

@@ -4,12 +4,14 @@
 #include <array>
 #include <cmath>
 #include <set>
+#include <span>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
+#include "core/series/cells.h"
 
 namespace tideline::series {
 namespace {
@@ -17,6 +19,17 @@ namespace {
 constexpr std::array<std::string_view, 10> kSourceWords{"asset",   "device", "entity", "equipment", "host",
                                                         "machine", "meter",  "node",   "sensor",    "tag"};
 constexpr std::array<std::string_view, 5> kSourceEndings{"", "id", "name", "no", "number"};
+// These name machines only in rows of equal time, since `pump` may also say whether one runs.
+constexpr auto kMachineWords =
+    std::to_array<std::string_view>({"channel", "compressor", "engine", "fan", "id", "inverter", "line", "motor", "probe", "pump",
+                                     "room", "serial", "site", "station", "tank", "turbine", "unit", "zone"});
+// Exports of home automation and of time-series databases. Their sensors may also follow each other in time.
+constexpr auto kExportColumns =
+    std::to_array<std::string_view>({"entity_id", "_field", "sensor", "sensor_id", "device", "device_id"});
+constexpr auto kStateWords = std::to_array<std::string_view>(
+    {"abnormal", "alarm", "anomaly", "bad", "closed",  "error",   "fail",  "fault", "good",    "idle",    "no",
+     "normal",   "ok",    "open",    "run", "running", "standby", "start", "stop",  "stopped", "warning", "yes"});
+constexpr std::size_t kComparedRowsMax = 1024;
 // A field with more values is a measurement.
 constexpr std::size_t kHintedValuesMax = 1000, kHintedFieldValuesMax = 16;
 constexpr std::size_t kHintedLabelsMax = 20, kHintedNamesMax = 100;
@@ -28,19 +41,21 @@ constexpr std::size_t kWatchedRowsMin = 32, kWatchInterval = 64, kWatchedRowsMax
 
 std::size_t hash_of(std::string_view text) { return std::hash<std::string_view>()(text); }
 
-bool names_a_source(std::string_view name) {
+bool is_named_after(std::span<const std::string_view> nouns, std::string_view name) {
   std::string word = lower_case(name);
   std::erase_if(word, [](char each) { return std::string_view(" _-.").find(each) != std::string_view::npos; });
-  for (const std::string_view source : kSourceWords)
-    if (word.starts_with(source) && std::ranges::count(kSourceEndings, word.substr(source.size())) > 0) return true;
+  for (const std::string_view noun : nouns)
+    if (word.starts_with(noun) && std::ranges::count(kSourceEndings, word.substr(noun.size())) > 0) return true;
   const std::size_t dot = name.find('.');
-  return dot != std::string_view::npos && names_a_source(name.substr(dot + 1));
+  return dot != std::string_view::npos && is_named_after(nouns, name.substr(dot + 1));
 }
 
-// Historians such as FactoryTalk write the milliseconds of a time into a column of their own.
-bool names_milliseconds(std::string_view name) {
+// Historians such as FactoryTalk write the fraction of a second into a column of its own.
+bool names_fraction_of_second(std::string_view name) {
+  constexpr auto kUnits = std::to_array<std::string_view>({"ms", "msec", "us", "usec", "micros", "ns", "nsec", "nanos"});
   const std::string word = lower_case(name);
-  return word.starts_with("milli") || word == "ms" || word == "msec";
+  return word.starts_with("milli") || word.starts_with("microsec") || word.starts_with("nanosec") ||
+         std::ranges::count(kUnits, word) > 0;
 }
 
 }  // namespace
@@ -78,13 +93,33 @@ void SensorColumnCheck::add_time(const std::string& column, const std::string& t
 void SensorColumnCheck::add(const Reading& reading) {
   if (!reading.unused || reading.fault == ReadingFault::kMalformed || bytes() >= kCheckedBytesMax) return;
   sensors_.push_back(hash_of(reading.sensor));
-  row_bytes_ += sizeof(std::size_t);
+  const WrittenTime* const written = reading.written                  ? &*reading.written
+                                     : reading.possible_times.empty() ? nullptr
+                                                                      : reading.possible_times.data();
+  // Most files have no label, and need not parse their times twice.
+  const bool needs_time = written != nullptr && (rows() == 1 || !std::ranges::all_of(labels_, &Label::is_dropped));
+  times_ms_.push_back(needs_time ? position_of(*written).value_or(NAN) : NAN);
+  row_bytes_ += sizeof(std::size_t) + sizeof(double);
+  if (rows() <= kComparedRowsMax) {
+    values_.push_back(reading.values);
+    row_bytes_ += kEntryBytes + reading.values.size() * sizeof(double);
+  }
   has_sensors_ = has_sensors_ || !reading.sensor.empty();
   choice_.observe(reading, {});
   if (reading.written) add_time({}, reading.written->text);
   for (const WrittenTime& time : reading.possible_times) add_time(time.name, time.text);
-  for (const UnusedCell& cell : *reading.unused)
-    if (Label* const label = cell.text.empty() ? nullptr : label_of(cell.name, false)) add_cell(*label, hash_of(cell.text));
+  for (const UnusedCell& cell : *reading.unused) {
+    Label* const label = cell.text.empty() ? nullptr : label_of(cell.name, false);
+    if (label == nullptr) continue;
+    const std::size_t hash = hash_of(cell.text);
+    if (!label->codes.contains(hash)) {
+      const bool is_number = is_number_cell(cell.text);
+      label->has_words |= !is_number;
+      label->has_names |= !is_value_cell(cell.text) && std::ranges::count(kStateWords, lower_case(cell.text)) == 0;
+      label->has_fractions |= is_number && cell.text.find_first_of(".,") != std::string::npos;
+    }
+    add_cell(*label, hash);
+  }
   for (std::size_t field = 0; field < std::min(fields_.size(), reading.values.size()); ++field) {
     const double value = reading.values[field];
     Label* const label = std::isnan(value) ? nullptr : label_of(fields_[field], true);
@@ -100,6 +135,8 @@ void SensorColumnCheck::forget_rows() {
   for (Label& label : labels_) label.cells = std::vector<std::uint16_t>();
   sensors_ = std::vector<std::size_t>();
   times_.clear();
+  times_ms_ = std::vector<double>();
+  values_.clear();
   row_bytes_ = 0;
 }
 
@@ -108,7 +145,7 @@ std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::recurring() cons
   const std::optional<std::string> time = choice_.time();
   std::vector<const Label*> labels;
   for (const Label& label : labels_)
-    if (label.recurs() && label.name != time && !names_milliseconds(label.name)) labels.push_back(&label);
+    if (label.recurs() && label.name != time && !names_fraction_of_second(label.name)) labels.push_back(&label);
   std::ranges::stable_sort(labels, std::greater(), [](const Label* one) { return std::pair(!one->is_field, one->changes); });
   return labels;
 }
@@ -119,9 +156,73 @@ const SensorColumnCheck::Times* SensorColumnCheck::repeated_times() const {
   return found != times_.end() && 4 * found->second.repeats.size() >= rows() ? &found->second : nullptr;
 }
 
+bool SensorColumnCheck::takes_turns(const Label& label) const {
+  std::size_t runs = 0, short_runs = 0;
+  for (std::size_t first = 0, row = 1; first < rows(); ++row) {
+    if (row < rows() && label.at(row) == label.at(first)) continue;
+    runs += label.at(first) != 0 ? 1U : 0U;
+    short_runs += label.at(first) != 0 && row - first <= 2 ? 1U : 0U;
+    first = row;
+  }
+  return label.changes > label.codes.size() && 3 * short_runs >= runs;
+}
+
+bool SensorColumnCheck::rotates(const Label& label) const {
+  const std::size_t period = label.codes.size();
+  std::size_t regular = 0;
+  for (std::size_t row = period; row < rows(); ++row)
+    regular += label.at(row) == label.at(row - period) && label.at(row) != label.at(row - 1) ? 1U : 0U;
+  return rows() > period && 4 * regular >= 3 * (rows() - period);
+}
+
+bool SensorColumnCheck::overlaps(const Label& label) const {
+  // A file may begin with its newest reading.
+  std::ptrdiff_t direction = 0;
+  std::size_t changes = 0, rises = 0, falls = 0;
+  for (std::size_t row = 1; row < rows(); ++row) {
+    const double step = times_ms_[row] - times_ms_[row - 1];
+    if (sensors_[row] != sensors_[row - 1]) continue;
+    direction += (step > 0 ? 1 : 0) - (step < 0 ? 1 : 0);
+    if (label.at(row) == label.at(row - 1)) continue;
+    ++changes;
+    rises += step > 0 ? 1U : 0U;
+    falls += step < 0 ? 1U : 0U;
+  }
+  return 4 * (direction >= 0 ? falls : rises) > changes;
+}
+
+bool SensorColumnCheck::separates(const Label& label) const {
+  std::vector<double> within, between;  // by field: the distances to the last row of the same value, and to the last row
+  std::map<std::pair<std::size_t, std::uint32_t>, std::size_t> last_of_value;
+  std::map<std::size_t, std::size_t> last_of_sensor;
+  for (std::size_t row = 0; row < values_.size(); ++row) {
+    const std::size_t neighbour = std::exchange(last_of_sensor[sensors_[row]], row);
+    const auto [last, is_new] = last_of_value.try_emplace({sensors_[row], label.at(row)}, row);
+    if (is_new) continue;
+    const std::vector<double>&own = values_[row], &same = values_[std::exchange(last->second, row)], &other = values_[neighbour];
+    within.resize(std::max(within.size(), own.size()));
+    between.resize(within.size());
+    for (std::size_t field = 0; field < std::min({own.size(), same.size(), other.size()}); ++field) {
+      if (std::isnan(own[field] + same[field] + other[field])) continue;
+      within[field] += std::abs(own[field] - same[field]);
+      between[field] += std::abs(own[field] - other[field]);
+    }
+  }
+  for (std::size_t field = 0; field < within.size(); ++field)
+    if (2 * within[field] < between[field] && (field >= fields_.size() || fields_[field] != label.name)) return true;
+  return false;
+}
+
 std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::find_by_name() const {
   for (const Label* label : recurring()) {
-    if (!names_a_source(label->name)) continue;
+    const std::string name = lower_case(label->name);
+    const bool is_export =
+        std::ranges::count(kExportColumns, name) > 0 && !label->is_field && (label->has_names || name.ends_with("_id"));
+    if (!is_export) {
+      if (!is_named_after(kSourceWords, name) || (label->has_words && !label->has_names)) continue;
+      const bool may_be_measurement = !label->has_words && (name == "sensor" || name == "meter" || name == "tag");
+      if (!overlaps(*label) && !(takes_turns(*label) && (!may_be_measurement || rotates(*label) || separates(*label)))) continue;
+    }
     std::unordered_map<std::size_t, std::uint32_t> first_of_sensor;
     for (std::size_t row = 0; row < rows(); ++row)
       if (label->at(row) != 0 && first_of_sensor.try_emplace(sensors_[row], label->at(row)).first->second != label->at(row))
@@ -147,12 +248,22 @@ std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::find_by_time() c
     for (std::size_t row = 0; row < rows(); ++row) keys.insert(key(row));
     return 2 * keys.size() <= rows();
   };
+  // One machine may number its rows of equal time.
+  const auto names_machines = [&](const Label& label) {
+    constexpr auto kCounters = std::to_array<std::string_view>({"sample", "seq", "sequence"});
+    if (label.has_names || overlaps(label)) return true;
+    if (label.has_words || is_named_after(kCounters, label.name)) return false;
+    return is_named_after(kMachineWords, label.name) || separates(label);
+  };
   const std::vector<const Label*> labels = recurring();
+  const auto suffices = [&](const Label* label) { return make_unique(*label, *label); };
   for (const Label* label : labels)
-    if (make_unique(*label, *label)) return {label};
+    if (suffices(label) && names_machines(*label)) return {label};
+  if (std::ranges::any_of(labels, suffices)) return {};
   for (std::size_t second = 1; second < std::min(labels.size(), kPairedLabelsMax); ++second)
     for (std::size_t first = 0; first < second; ++first)
-      if (make_unique(*labels[first], *labels[second])) return {labels[second], labels[first]};
+      if (make_unique(*labels[first], *labels[second]) && (names_machines(*labels[first]) || names_machines(*labels[second])))
+        return {labels[second], labels[first]};
   return {};
 }
 
@@ -172,7 +283,10 @@ std::string SensorColumnCheck::refusal() const {
 
 std::vector<std::string> SensorColumnCheck::hinted_names() const {
   std::vector<const Label*> labels = recurring();
-  std::erase_if(labels, [](const Label* label) {
+  std::erase_if(labels, [&](const Label* label) {
+    const bool is_measurement = (label->is_field || (label->has_fractions && !label->has_names)) && !rotates(*label) &&
+                                !overlaps(*label) && !(takes_turns(*label) && separates(*label));
+    if (is_measurement) return true;
     return label->codes.size() > (label->is_field ? kHintedFieldValuesMax : kHintedValuesMax);
   });
   std::vector<std::string> names;

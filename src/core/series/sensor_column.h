@@ -45,6 +45,9 @@ class SensorColumnCheck {
     std::vector<std::uint16_t> cells = {};                      // by row; 0: empty
     std::size_t count = 0, changes = 0;
     std::uint16_t latest = 0;
+    bool has_words = false;  // some value is no number
+    bool has_names = false;  // ... and no state such as "on" or "fault" either
+    bool has_fractions = false;
 
     bool recurs() const { return codes.size() >= 2 && count > codes.size(); }
     std::uint32_t at(std::size_t row) const { return row < cells.size() ? cells[row] : 0; }
@@ -60,6 +63,14 @@ class SensorColumnCheck {
   std::vector<const Label*> recurring() const;
   // Null unless a quarter of the rows repeat a time.
   const Times* repeated_times() const;
+  // Its values come back, and a third of their runs have one or two rows.
+  bool takes_turns(const Label& label) const;
+  // Its values follow each other in a fixed order, row by row.
+  bool rotates(const Label& label) const;
+  // Where it changes, the time turns back.
+  bool overlaps(const Label& label) const;
+  // In some field, the rows of one value are far more alike than neighbouring rows.
+  bool separates(const Label& label) const;
   std::vector<const Label*> find_by_name() const;
   std::vector<const Label*> find_by_time() const;
 
@@ -67,6 +78,8 @@ class SensorColumnCheck {
   std::vector<Label> labels_;
   std::unordered_map<std::string, std::size_t> positions_;  // in `labels_`
   std::vector<std::size_t> sensors_;                        // by row, as hashes
+  std::vector<double> times_ms_;                            // by row; NaN: none
+  std::vector<std::vector<double>> values_;                 // of the first rows
   bool has_sensors_ = false;
   TimeChoice choice_;
   std::map<std::string, Times> times_;  // of each candidate; the presumed time has no name

@@ -27,6 +27,8 @@ constexpr std::size_t kReadingsPerTimeMax = 16;
 constexpr std::size_t kChangesPerStepBack = 5;
 // Counts of changes within this share are equal, so that a few repeated times do not decide.
 constexpr double kEqualChangesShare = 0.9;
+// The step of a clock that drops the seconds.
+constexpr double kCoarseStepMs = 60'000;
 // Between a live time and its arrival.
 constexpr double kNearArrivalMs = 15 * 60'000;
 
@@ -65,6 +67,8 @@ bool has_date(const WrittenTime& time) {
   return cell && cell->kind != TimeCell::Kind::kTimeOfDay;
 }
 
+bool is_full_time(const WrittenTime& time) { return has_date(time) && (time.number || time.text.find(':') != std::string::npos); }
+
 }  // namespace
 
 std::optional<double> position_of(const WrittenTime& time) {
@@ -76,8 +80,7 @@ std::optional<double> position_of(const WrittenTime& time) {
 
 std::size_t presumed_time(std::span<const WrittenTime> candidates) {
   const auto rank = [](const WrittenTime& time) {
-    const bool is_full = has_date(time) && (time.number || time.text.find(':') != std::string::npos);
-    return std::pair(rank_of_name(time.name) > 0, is_full ? 1 + rank_of_name(time.name) : 0);
+    return std::pair(rank_of_name(time.name) > 0, is_full_time(time) ? 1 + rank_of_name(time.name) : 0);
   };
   return static_cast<std::size_t>(std::ranges::max_element(candidates, {}, rank) - candidates.begin());
 }
@@ -95,6 +98,7 @@ std::optional<double> unix_time_of(std::string_view text) {
 
 void TimeChoice::observe(const Reading& reading, const ReadingArrival& arrival) {
   if (latest_.size() > kLatestTimesMax) latest_.clear();
+  is_live_ = arrival.at.has_value();
   presumed_ += reading.written ? 1U : 0U;
   for (const WrittenTime& time : reading.possible_times) {
     auto column = std::ranges::find(columns_, time.name, &Column::name);
@@ -111,6 +115,7 @@ void TimeChoice::observe(const Reading& reading, const ReadingArrival& arrival) 
     ++column->readings;
     // A clock may be set after its first readings.
     column->is_date = column->is_date || has_date(time);
+    column->is_full = column->is_full || (is_full_time(time) && time.text.size() > std::string_view("YYYYMMDD").size());
     column->is_prompt = arrival.wall_ms && *position <= *arrival.wall_ms + kNearArrivalMs &&
                         *position >= *arrival.wall_ms - arrival.waited.value_or(Millis(0)).count() - kNearArrivalMs;
     const std::hash<std::string_view> hash;
@@ -122,6 +127,7 @@ void TimeChoice::observe(const Reading& reading, const ReadingArrival& arrival) 
     const double step = *position - std::exchange(latest->second, *position);
     if (step == 0) continue;
     ++(step > 0 ? column->rises : column->falls);
+    column->distance_ms += std::abs(step);
     column->log_steps += std::log2(std::abs(step));
   }
 }
@@ -131,12 +137,22 @@ bool TimeChoice::Column::advances() const {
 }
 
 std::vector<const TimeChoice::Column*> TimeChoice::best() const {
+  // A coarse clock stands still while the time of arrival moves on, so a live one is given the time for its first step.
+  const bool is_early = is_live_ && std::ranges::all_of(columns_, [](const Column& column) {
+                          return !column.is_date || column.distance_ms <= kCoarseStepMs;
+                        });
+  const auto is_named_clock = [&](const Column& column) {
+    if (!column.is_full || column.name_rank <= 0) return false;
+    if (column.changes() == 0) return is_early;
+    return column.advances() || column.log_steps / static_cast<double>(column.changes()) <= std::log2(2 * kCoarseStepMs);
+  };
   std::vector<const Column*> best;
   for (const Column& column : columns_) {
     const bool may_be_time = column.is_eligible || column.is_prompt || 2 * column.prompt_steps > column.steps;
     // A date that most readings lack is that of something else.
     const bool is_usual = 2 * column.readings >= presumed_;
-    if (may_be_time && is_usual && column.changes() > 0 && (presumed_ > 0 || column.advances())) best.push_back(&column);
+    if (may_be_time && is_usual && (is_named_clock(column) || (column.changes() > 0 && (presumed_ > 0 || column.advances()))))
+      best.push_back(&column);
   }
   if (best.empty()) return best;
   const auto keep_highest = [&](const auto& rank, double share) {
@@ -144,6 +160,7 @@ std::vector<const TimeChoice::Column*> TimeChoice::best() const {
     const double highest = value(std::ranges::max(best, {}, value));
     std::erase_if(best, [&](const Column* column) { return value(column) < share * highest; });
   };
+  keep_highest(is_named_clock, 1);
   keep_highest(&Column::advances, 1);
   keep_highest(&Column::is_date, 1);
   keep_highest(&Column::changes, kEqualChangesShare);

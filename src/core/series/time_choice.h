@@ -1,5 +1,5 @@
 // TimeChoice: the one rule that chooses the time among the candidates of a CSV or JSON source (docs/guides/sensors.md#times).
-// Of those that advance, dates beat numbers; then the one that changes most often wins. Not thread-safe.
+// Of those that advance, dates beat numbers; then a usual name wins, and then the most changes. Not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -42,6 +42,7 @@ class TimeChoice {
     int name_rank = 0;
     bool is_number = false;
     bool is_date = false;      // as text or as a Unix time
+    bool is_full = false;      // a date with a time of day
     bool is_eligible = false;  // otherwise it is a number that may be a meter
     bool is_prompt = false;    // its latest value was near its arrival
     std::size_t readings = 0;
@@ -49,6 +50,7 @@ class TimeChoice {
     std::size_t steps = 0;
     std::size_t rises = 0;
     std::size_t falls = 0;
+    double distance_ms = 0;
     double log_steps = 0;  // the sum over its changes
 
     std::size_t changes() const { return rises + falls; }
@@ -58,6 +60,7 @@ class TimeChoice {
   std::vector<const Column*> best() const;
 
   std::vector<Column> columns_;
+  bool is_live_ = false;
   std::size_t presumed_ = 0;                        // readings that came with a time
   std::unordered_map<std::size_t, double> latest_;  // by the hash of topic, sensor and name
 };
