@@ -39,7 +39,7 @@ def record(commit):
 
 
 def record_inputs(commit):
-    write_record(commit, observe_once(observe_inputs) | json.loads((OUTPUTS / f"{commit}.json").read_text()))
+    write_record(commit, json.loads((OUTPUTS / f"{commit}.json").read_text()) | observe_once(observe_inputs))
 
 
 def write_record(commit, facts):
