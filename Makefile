@@ -84,7 +84,8 @@ test-full: test-all
 	@tools/setup torchvision
 	@/usr/bin/python3 -B tests/zoo/torchvision_test.py
 	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
-	@build/third_party/tritonclient/bin/python -B bench/large/goals.py --only segment trained tight
+	@TIDELINE_BINARY=build/release/bin/tideline build/third_party/tritonclient/bin/python -B bench/large/goals.py \
+	  --only segment trained tight
 	@tests/serve/run_kserve
 	@tools/setup ntfy
 	@/usr/bin/python3 -B tests/alerts/ntfy_test.py

@@ -4,7 +4,8 @@ import json
 import pathlib
 import time
 
-from testbed import Failure, Json, Model, Row, Site, tideline, wait_for
+from harness import Failure, tideline, wait_for
+from testbed import Json, Model, Row, Site
 
 RATE_HZ = 2
 OVERLOAD = 2
@@ -32,13 +33,12 @@ def on_time(tasks: list[Json]) -> int:
 class Coordinator:
     def __init__(self, site: Site, fleet: pathlib.Path) -> None:
         self.fleet = fleet
-        self.service = site.service("coordinator", "", "fleet", "up", fleet, "--dashboard", "off")
+        self.service = site.new_command("fleet up", fleet, "--dashboard", "off", ready="control at")
         self.service.start()
-        wait_for("the coordinator does not start", lambda: self.service.check_alive() or fleet.with_suffix(".yaml.sock").exists())
         wait_for("no results", lambda: (tasks := self.running()) and all(task["requests"] > 1 for task in tasks))
 
     def tasks(self) -> list[Json]:
-        return tideline("fleet", "status", self.fleet, exit_codes=tuple(range(9)))["tasks"]
+        return tideline("fleet", "status", self.fleet, "-o", "json", exit_code=tuple(range(9))).json()["tasks"]
 
     def running(self) -> list[Json]:
         return [task for task in self.tasks() if task["state"] == "running"]
@@ -83,10 +83,11 @@ def goodput(folder: pathlib.Path, model: Model, options: argparse.Namespace) -> 
     with Site(folder / "site", {"gateway": model.slowdown(40)}) as site:
         site.start()
         fleet = write_fleet(site, model, tasks=20, deadline_ms=1500)
-        names = [task["name"] for task in tideline("fleet", "plan", fleet, exit_codes=(0, 4))["tasks"] if task["admitted"]]
+        plan = tideline("fleet plan -o json", fleet, exit_code=(0, 4)).json()
+        names = [task["name"] for task in plan["tasks"] if task["admitted"]]
         write_fleet(site, model, tasks=len(names), deadline_ms=1500)
         flooded = tideline("local", "fleet", fleet, "--duration", f"{seconds}s", "--links", "transport", "--dashboard", "off",
-                           *(f"--overdrive=task-{i + 1}=3" for i in range(len(names))), exit_codes=(0, 8))
+                           *(f"--overdrive=task-{i + 1}=3" for i in range(len(names))), "-o", "json", exit_code=(0, 8)).json()
         coordinator = Coordinator(site, fleet)
         at_capacity = coordinator.goodput(seconds)
         site.set_load("gateway", 3)

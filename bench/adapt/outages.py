@@ -7,7 +7,8 @@ import pathlib
 import re
 import signal
 
-from testbed import Json, Model, Row, Site, wait_for
+from harness import wait_for
+from testbed import Json, Model, Row, Site
 
 DOWNSTREAM = ("server", "gateway")
 
@@ -18,9 +19,9 @@ class Stream:
     def __init__(self, site: Site, model: Model) -> None:
         self.site = site
         site.start()
-        self.run = site.service("run", "", "run", *model.words, "--cluster", site.file, "--verify", "--adapt",
-                                "--switch-interval", "100ms", "--in-flight", 2, "--duration", "10h", "--events", "events.jsonl",
-                                "-o", "json")
+        self.run = site.new_command("run", *model.words, "--cluster", site.file, "--verify", "--adapt",
+                                    "--switch-interval", "100ms", "--in-flight", 2, "--duration", "10h",
+                                    "--events", "events.jsonl", "-o", "json")
         self.run.start()
         self.wait_for_results(on_server=True)
 
@@ -30,12 +31,12 @@ class Stream:
 
     def uses_server(self) -> bool:
         self.run.check_alive()
-        plans = re.findall(r"(?:switching|failing over) to '([^']*)'", "\n".join(self.site.output("run")))
+        plans = re.findall(r"(?:switching|failing over) to '([^']*)'", self.run.output)
         return not plans or "server" in plans[-1]
 
     def wait_for_results(self, on_server: bool) -> None:
         def log() -> str:
-            return "\n".join(self.site.output("run")[-10:])
+            return "\n".join(self.run.lines[-10:])
 
         wait_for(log, lambda: self.uses_server() == on_server)
         before = self.events()
@@ -55,7 +56,7 @@ class Stream:
     def finish(self) -> Json:
         self.run.stop(signal.SIGINT)
         self.run.reader.join()
-        lines = self.site.output("run")
+        lines = self.run.lines
         report = json.loads("\n".join(lines[lines.index("{"):lines.index("}") + 1]))
         return report | {"lost": report["failed"] + report["dropped"] + abs(report["requests"] - self.events())}
 

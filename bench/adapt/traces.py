@@ -9,7 +9,8 @@ import pathlib
 import re
 import statistics
 
-from testbed import ROOT, Failure, Json, Model, Row, tideline
+from harness import ROOT, Failure, tideline
+from testbed import Json, Model, Row
 
 TRACES = ROOT / "examples" / "traces"
 PHASE_INTERVALS = 10
@@ -88,7 +89,7 @@ def replay(trace: pathlib.Path, folder: pathlib.Path, model: Model, interval_s: 
     plans = [*(node["name"] for node in site["nodes"]), *best_splits(folder, model, site, phases)]
     report = tideline("local", "run", folder / "site.yaml", *model.words, "--trace", folder / "trace.csv", "--adapt",
                       "--switch-interval", f"{interval_s}s", "--duration", f"{len(phases) * phase_s}s",
-                      *(f"--compare={plan}" for plan in plans))
+                      *(f"--compare={plan}" for plan in plans), "-o", "json").json()
     # By plan and phase; infinite where a plan has no results.
     static = [[mean_latency(within(plan["timeline"], i * phase_s * 1e3, (i + 1) * phase_s * 1e3)) for i in range(len(phases))]
               for plan in report["compared"]]
@@ -117,7 +118,7 @@ def recovery(folder: pathlib.Path, model: Model, options: argparse.Namespace) ->
                                        for at in kills for after, state in ((0, "down"), (down_ms, "up"))])
     (folder / "site.yaml").write_text(json.dumps(read_site(model, speed=4)))
     report = tideline("local", "run", folder / "site.yaml", *model.words, "--trace", folder / "trace.csv", "--adapt",
-                      "--switch-interval", f"{interval_ms}ms", "--duration", f"{kills[-1] + down_ms}ms")
+                      "--switch-interval", f"{interval_ms}ms", "--duration", f"{kills[-1] + down_ms}ms", "-o", "json").json()
     delays = []
     for kill in kills:
         moves = [move["at_ms"] for move in report["switches"]

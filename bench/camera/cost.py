@@ -10,7 +10,6 @@ import contextlib
 import json
 import os
 import pathlib
-import signal
 import statistics
 import subprocess
 import sys
@@ -21,10 +20,10 @@ from dataclasses import dataclass
 
 import numpy
 import onnx
+from harness import BINARY, Camera, Child, Node
 from onnx import TensorProto, helper, numpy_helper
 
 HERE = pathlib.Path(__file__).resolve().parent
-TIDELINE = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline"))
 HEADER = ("| Camera | Model | Tideline, ms a frame | Baseline | Ratio (range) | PSS, MiB | Baseline's PSS | PSS ratio |\n"
           "|---|---|---|---|---|---|---|---|")
 CLIP_S, KEY_FRAME_S, WARM_UP_S, START_LIMIT_S = 4, 2, 4, 120
@@ -70,24 +69,7 @@ def write_video(options: argparse.Namespace) -> None:
     subprocess.run([*ffmpeg, "-stream_loop", str(loops), "-i", "clip.mp4", "-c", "copy", "video.mp4"], check=True)
 
 
-@contextlib.contextmanager
-def running(*words: str, output: int = subprocess.PIPE) -> Iterator[subprocess.Popen[str]]:
-    with subprocess.Popen(words, stdout=output, text=True, start_new_session=True) as process:
-        try:
-            yield process
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-
-
-def last_word(process: subprocess.Popen[str]) -> str:
-    words = process.stdout.readline().split() if process.stdout else []
-    if not words:
-        sys.exit(f"did not start: {process.args!r}")
-    return words[-1]
-
-
-def with_descendants(processes: list[subprocess.Popen[str]]) -> list[int]:
+def with_descendants(processes: list[Child]) -> list[int]:
     pids = [process.pid for process in processes]
     for pid in pids:
         for children in pathlib.Path(f"/proc/{pid}/task").glob("*/children"):
@@ -106,7 +88,7 @@ def pss_mebibytes(pid: int) -> float:
     return int(words[words.index("Pss:") + 1]) / 1024
 
 
-def await_event(processes: list[subprocess.Popen[str]]) -> int:
+def await_event(processes: list[Child]) -> int:
     """Returns the number of events, right after a new one."""
     size, deadline = EVENTS.stat().st_size, time.monotonic() + START_LIMIT_S
     while EVENTS.stat().st_size == size:
@@ -116,7 +98,7 @@ def await_event(processes: list[subprocess.Popen[str]]) -> int:
     return EVENTS.read_bytes().count(b'"boxes"')
 
 
-def measure(processes: list[subprocess.Popen[str]], seconds: int) -> Cost:
+def measure(processes: list[Child], seconds: int) -> Cost:
     await_event(processes)
     time.sleep(WARM_UP_S)
     pids = with_descendants(processes)
@@ -132,7 +114,7 @@ def write_yaml(name: str, value: object) -> None:
 
 @contextlib.contextmanager
 def running_fleet(options: argparse.Namespace, url: str,
-                  *flags: str) -> Iterator[tuple[list[subprocess.Popen[str]], subprocess.Popen[str], str]]:
+                  *flags: str) -> Iterator[tuple[list[Child], Child, str]]:
     """Yields the nodes, `fleet up` as soon as it is started, and the fleet's file."""
     EVENTS.write_bytes(b"")
     # The video is a loop, which within a shorter timeout would look like a camera that hangs.
@@ -141,11 +123,10 @@ def running_fleet(options: argparse.Namespace, url: str,
     with contextlib.ExitStack() as stack:
         state = stack.enter_context(tempfile.TemporaryDirectory(dir="."))
         tiers = {"gateway": "edge", "server": "cloud"}
-        nodes = [stack.enter_context(running(TIDELINE, "-q", "node", "--name", name, "--listen", "127.0.0.1:0", "--store",
-                                             f"{state}/{name}", "--cameras", "cameras.yaml")) for name in tiers]
+        nodes = [stack.enter_context(Node(name, "--cameras", "cameras.yaml", store=f"{state}/{name}")) for name in tiers]
         write_yaml(f"{state}/site.yaml", {
             "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
-            "nodes": [{"name": name, "tier": tiers[name], "address": last_word(node)}
+            "nodes": [{"name": name, "tier": tiers[name], "address": node.address}
                       for name, node in zip(tiers, nodes, strict=True)]})
         pixels, boxes = FORMATS[options.format]
         write_yaml(f"{state}/model.yaml", {
@@ -156,23 +137,23 @@ def running_fleet(options: argparse.Namespace, url: str,
             "tasks": [{"name": "task", "model": "model", "source": "gateway", "rate": f"{options.rate}/s", "deadline": "5s",
                        "frames": {"camera": "camera"} if options.node_reads else camera}],
             "events": [{"file": str(EVENTS.resolve())}]})
-        fleet = stack.enter_context(running(TIDELINE, "-q", "fleet", "up", f"{state}/fleet.yaml", "--dashboard", "127.0.0.1:0",
-                                            *flags, output=subprocess.DEVNULL))
-        yield nodes, fleet, f"{state}/fleet.yaml"
+        fleet = stack.enter_context(Child(BINARY, "-q", "fleet", "up", f"{state}/fleet.yaml", "--dashboard", "127.0.0.1:0",
+                                          *flags, stdout=subprocess.DEVNULL, start_new_session=True))
+        yield [node.process for node in nodes if node.process], fleet, f"{state}/fleet.yaml"
 
 
 @contextlib.contextmanager
-def running_baseline(options: argparse.Namespace, url: str) -> Iterator[subprocess.Popen[str]]:
+def running_baseline(options: argparse.Namespace, url: str) -> Iterator[Child]:
     arguments = map(str, (options.model, options.side, *options.size, options.rate, url, options.format))
-    with EVENTS.open("wb") as events, running(sys.executable, str(HERE / "baseline.py"), *arguments,
-                                              output=events.fileno()) as script:
+    with EVENTS.open("wb") as events, Child(sys.executable, str(HERE / "baseline.py"), *arguments,
+                                            stdout=events, start_new_session=True) as script:
         yield script
 
 
 @contextlib.contextmanager
 def running_camera() -> Iterator[str]:
-    with running(str(HERE / "../../tests/cameras/rtsp_camera.py"), "--video", "video.mp4", "--seconds", "7200") as server:
-        yield last_word(server)
+    with Camera("rtsp", "--video", "video.mp4", "--seconds", 7200) as camera:
+        yield camera.address
 
 
 def run_tideline(options: argparse.Namespace, url: str) -> Cost:

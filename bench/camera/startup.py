@@ -8,11 +8,9 @@ Planned is the task's predicted time at its rate, plus the decoding. The coordin
 """
 import argparse
 import contextlib
-import json
 import os
 import pathlib
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -20,6 +18,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import cost
+from harness import tideline
 
 HEADER = ("| Camera | Model | First event, s | Baseline | Ratio | PSS, MiB | Baseline's PSS | PSS ratio "
           "| Used over planned (range) |\n"
@@ -36,7 +35,7 @@ class Start:
 def settled_task(fleet_file: str) -> dict[str, Any]:
     deadline = time.monotonic() + 5 * cost.START_LIMIT_S
     while time.monotonic() < deadline:
-        status = json.loads(subprocess.check_output([cost.TIDELINE, "fleet", "status", fleet_file, "-o", "json"]))
+        status = tideline("fleet status", fleet_file, "-o", "json").json()
         task: dict[str, Any] = status["tasks"][0]
         if not status["short_profiles"] and task["camera"] and task["camera"]["decode_cores"] > 0:
             return task

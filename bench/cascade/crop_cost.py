@@ -7,7 +7,6 @@ cancel the cost of starting.
 import json
 import os
 import resource
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -16,9 +15,9 @@ import numpy
 import onnx
 import onnx.helper
 import onnx.numpy_helper
+from harness import THIRD_PARTY, local_cluster, run
 from PIL import Image
 
-THIRD_PARTY = Path(__file__).resolve().parents[2] / "build/third_party"
 SHORT, LONG = 10, 160
 # Each is 384 x 216 pixels.
 BOXES = [[0.05 + 0.22 * n, 0.4, 0.25 + 0.22 * n, 0.6, 0.9, 0] for n in range(4)]
@@ -45,7 +44,7 @@ def write_model(folder: Path, name: str, rows: list[list[float]], output: object
 
 def run_seconds(command: list[str], folder: Path) -> float:
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
+    run(*command, cwd=folder)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
@@ -68,15 +67,8 @@ def main() -> None:
         write_model(folder, "first", BOXES, {"boxes": {"format": "detections", "score": 0.1, "relative": True}})
         write_model(folder, "second", [[0.9, 0.1]], {"topk": {"k": 1}})
         (folder / "site.yaml").write_text(SITE)
-        up = [binary, "local", "up", "site.yaml", "--links", "none", "--out", "up.yaml", "--quiet"]
-        with subprocess.Popen(up, cwd=folder, stdout=subprocess.PIPE) as nodes:
-            try:
-                # It prints the cluster file once it has written it.
-                if nodes.stdout is None or not nodes.stdout.readline():
-                    sys.exit("the nodes did not start")
-                measure(binary, folder)
-            finally:
-                nodes.terminate()
+        with local_cluster("site.yaml", "--links", "none", "--out", "up.yaml", program=binary, cwd=folder):
+            measure(binary, folder)
 
 
 if __name__ == "__main__":

@@ -3,13 +3,11 @@ import json
 import os
 import pathlib
 import struct
-import subprocess
 import zlib
 from collections.abc import Iterable
 
+from harness import tideline
 from scene import Array, Json, Scene, cached
-
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline"))
 
 
 def write_frames(folder: pathlib.Path, frames: Iterable[Array]) -> None:
@@ -45,9 +43,8 @@ class Budget:
                                          for option in self.options if option["variant"]}
 
     def fit(self) -> Json:
-        words = ["plan", self.scene.model, "--config", self.scene.config, "--input", self.sampled, "--max-loss", f"{self.loss}%",
+        words = [self.scene.model, "--config", self.scene.config, "--input", self.sampled, "--max-loss", f"{self.loss}%",
                  "--bandwidth", "1Mbit/s", "--slowdown", 8, "--profile-time", 0.1]
-        subprocess.run([BINARY, *map(str, words)], env=os.environ | {"XDG_CACHE_HOME": str(self.folder)}, stdout=subprocess.PIPE,
-                       check=True)
+        tideline("plan", *words, env=os.environ | {"XDG_CACHE_HOME": str(self.folder)})
         (store,) = (self.folder / "tideline/max-loss").iterdir()
         return json.loads((store.rename(self.folder / "options") / "options.json").read_text())

@@ -1,11 +1,11 @@
 """Tideline's own video encoder and decoder, through the pipe of `tideline-camera --code`."""
-import os
-import pathlib
 import struct
 import subprocess
 from collections.abc import Iterable, Iterator
 
-CAMERA = pathlib.Path(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline")).with_name("tideline-camera")
+from harness import BINARY
+
+CAMERA = BINARY.with_name("tideline-camera")
 # As in src/runtime/camera/scaled_video.h, camera_link.h and src/core/codec/video.h.
 ENCODE, DECODE, CODED, QUANTISER_OFFSET = 2, 3, 13, 64
 

@@ -7,9 +7,9 @@ import argparse
 import json
 import pathlib
 import statistics
-import subprocess
 
-from budget import BINARY, Budget, image_codec, variant_name
+from budget import Budget, image_codec, variant_name
+from harness import BINARY, tideline
 from scene import SCORE_MIN, Box, Json, Scene, agreement, through_h264
 
 BUDGETS = (("yolox_nano", 3), ("yolox_nano", 10), ("ssdlite", 10))
@@ -33,8 +33,7 @@ def record(budget: Budget, option: Json, view: str) -> list[list[list[Box]]]:
 def replay(budget: Budget, option: Json, view: str) -> Json:
     after = record(budget, option, view)
     case = {"max_loss": budget.loss / 100, "threshold": SCORE_MIN, "before": record(budget, option, "later"), "after": after}
-    output = subprocess.check_output([pathlib.Path(BINARY).with_name("drift_bench")], input=json.dumps(case), text=True)
-    runs = json.loads(output)
+    runs = tideline(program=BINARY.with_name("drift_bench"), input=json.dumps(case)).json()
     return {"option": image_codec(option) or option["variant"], "view": view, "agreement": agreement(*after),
             "frames": sorted(run["frames"] for run in runs), "checks": sum(run["checks"] for run in runs),
             "withdrawals": sum(run["is_withdrawn"] for run in runs)}

@@ -21,9 +21,10 @@ import yaml
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tests/kubernetes"))
 from cluster import EXAMPLE, Cluster, Release  # noqa: E402
-from control_plane import ROOT, Failure, enter_namespaces  # noqa: E402
+from control_plane import enter_namespaces  # noqa: E402
 
 import frames  # noqa: E402
+from harness import ROOT, Failure
 
 PERIOD_S = 30
 PODS_S = 500

@@ -16,6 +16,7 @@ from pathlib import Path
 import networks
 import numpy
 import rig
+from harness import BINARY, free_port
 
 Row = tuple[str, float, float]  # what, measured, goal
 STOCK = """import pathlib, sys, time, numpy, onnxruntime
@@ -69,8 +70,8 @@ def write_text(folder: Path, tokens: int) -> Path:
 
 
 def serve_once(repository: Path, sample: Path | None = None) -> rig.Ended:
-    port = rig.free_port()
-    server = rig.Metered(rig.TIDELINE, "serve", "--models", repository, "--listen", f"{rig.HOST}:{port}", "--threads", 1)
+    port = free_port(rig.HOST)
+    server = rig.Metered(BINARY, "serve", "--models", repository, "--listen", f"{rig.HOST}:{port}", "--threads", 1)
     server.wait_until_ready(port, "/v2/models/net/ready")
     if sample:
         values = {file.stem: numpy.load(file) for file in sample.iterdir()}
@@ -94,7 +95,7 @@ def loading(folder: Path, cache: Path) -> Iterator[Row]:
         served = [serve_once(folder / "models") for _ in range(3)]
         with rig.cluster(folder, 2, "2GB"):
             for command in (["inspect"], ["plan", "--cluster", str(folder / "site.yaml"), "--measure-here", "--profile-time", "3"]):
-                ended = rig.tideline(*command, model, "--input", sample, "-o", "json")
+                ended = rig.measure(*command, model, "--input", sample, "-o", "json")
                 ended.json()
                 yield f"{name}: peak memory of `{command[0]}` over Python's", ended.megabytes / stock[0].megabytes, 1.1
         asked = serve_once(folder / "models", sample)
@@ -107,12 +108,12 @@ def lengths(folder: Path, cache: Path) -> Iterator[Row]:
     model, profile = networks.fetch(networks.MINILM, cache), folder / "profile.json"
     for tokens in (6, 20, 60, 130, 250):
         write_text(folder / f"profiled/{tokens}", tokens)
-    rig.tideline("profile", model, "--input", folder / "profiled", "--time", "5s", "--out", profile, "-o", "json").json()
+    rig.measure("profile", model, "--input", folder / "profiled", "--time", "5s", "--out", profile, "-o", "json").json()
     shapes = [f"--shape={name}=1,?" for name in ("input_ids", "attention_mask", "token_type_ids")]
     with rig.cluster(folder, 1, "2GB"):
         for tokens in (6, 12, 40, 90, 180, 250):
-            report = rig.tideline("run", model, "--cluster", folder / "site.yaml", "--profile", profile, *shapes, "--input",
-                                  write_text(folder / str(tokens), tokens), "-n", 30, "-o", "json").json()
+            report = rig.measure("run", model, "--cluster", folder / "site.yaml", "--profile", profile, *shapes, "--input",
+                                 write_text(folder / str(tokens), tokens), "-n", 30, "-o", "json").json()
             error = report["predicted_ms"] / report["latency_ms"]["median"] - 1
             yield f"MiniLM, {tokens} tokens: error of the predicted latency, %", 100 * abs(error), 20
 

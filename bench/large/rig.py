@@ -2,7 +2,6 @@
 import contextlib
 import itertools
 import json
-import os
 import socket
 import subprocess
 import sys
@@ -15,10 +14,10 @@ from typing import Any
 
 import numpy
 import onnxruntime
+from harness import BINARY, Child, free_port, own_loopback_address
 from numpy.typing import NDArray
 
-TIDELINE = Path(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline")).resolve()
-HOST = f"127.65.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
+HOST = own_loopback_address()
 TIMEOUT_S = 1800
 # A child's peak memory starts at its parent's, so a small process stands between them. The peak includes the child's children.
 METER = """import resource, signal, subprocess, sys
@@ -44,8 +43,7 @@ class Ended:
 
 class Metered:
     def __init__(self, *words: object) -> None:
-        self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", sys.executable, "-S", "-c", METER, *map(str, words)],
-                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.process = Child(sys.executable, "-S", "-c", METER, *words, stderr=subprocess.PIPE)
         self.ended: Ended | None = None
 
     def wait(self) -> Ended:
@@ -69,22 +67,17 @@ class Metered:
         raise RuntimeError(f"not ready: {self.stop().errors}")
 
 
-def tideline(*words: object) -> Ended:
-    return Metered(TIDELINE, *words).wait()
-
-
-def free_port() -> int:
-    with socket.create_server((HOST, 0)) as listener:
-        return int(listener.getsockname()[1])
+def measure(*words: object) -> Ended:
+    return Metered(BINARY, *words).wait()
 
 
 @contextlib.contextmanager
-def cluster(folder: Path, count: int, memory: str, *options: str, program: Path = TIDELINE) -> Iterator[list[Metered]]:
+def cluster(folder: Path, count: int, memory: str, *options: str, program: Path = BINARY) -> Iterator[list[Metered]]:
     """A chain of nodes n0, n1 and so on, described in FOLDER/site.yaml."""
     nodes, entries = [], []
     try:
         for i in range(count):
-            port = free_port()
+            port = free_port(HOST)
             nodes.append(Metered(program, "node", "--name", f"n{i}", "--listen", f"{HOST}:{port}", "--threads", 1, "--workers", 1,
                                  "--memory", memory, "--store", folder / f"n{i}", *options))
             nodes[-1].wait_until_ready(port)
@@ -108,8 +101,8 @@ def reference(model: Path, x: NDArray[Any]) -> NDArray[Any]:
 def run(model: Path, x: NDArray[Any], folder: Path, *options: object) -> Ended:
     """One request on the cluster of that folder."""
     numpy.save(folder / "input.npy", x)
-    return tideline("run", model, "--cluster", folder / "site.yaml", "--input", folder / "input.npy", "-n", 1, "--warmup", 0,
-                    "--save-output", folder / "saved", "-o", "json", *options)
+    return measure("run", model, "--cluster", folder / "site.yaml", "--input", folder / "input.npy", "-n", 1, "--warmup", 0,
+                   "--save-output", folder / "saved", "-o", "json", *options)
 
 
 def error_of_run(model: Path, x: NDArray[Any], folder: Path) -> float:

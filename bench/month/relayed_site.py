@@ -1,29 +1,20 @@
 """A gateway with its coordinator and issuer, and a server that joins it through a relay. The working directory is its folder."""
-import contextlib
 import json
 import os
 import pathlib
-import subprocess
-import sys
-from collections.abc import Sequence
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "adapt"))
+from harness import BINARY, Service, Workspace, tideline
+from harness.relay import Relay
 
-from relay import Relay, enter_network_namespace  # noqa: E402
-from testbed import BINARY, wait_for  # noqa: E402
-
-__all__ = ["BINARY", "Site", "enter_network_namespace", "tideline", "wait_for"]
 ISSUER_PORT = 7410
 
 
-def tideline(words: str) -> None:
-    subprocess.run([BINARY, *words.split()], check=True, stdout=subprocess.DEVNULL)
-
-
-class Site(contextlib.ExitStack):
+class Site(Workspace):
     def __init__(self) -> None:
-        super().__init__()
+        super().__init__(pathlib.Path.cwd())
+        self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder)}
+        self.callback(lambda: (self.folder / "site.log").write_text("\n".join(self.lines)))
         self.relay = self.enter_context(Relay())
 
     def start_nodes(self, slowdown: int, **link: str) -> None:
@@ -37,28 +28,17 @@ class Site(contextlib.ExitStack):
                       {"name": "server", "tier": "cloud", "address": far}],
             "links": [{"from": "gateway", "to": "server", "bandwidth": "8Mbit/s", "bandwidth_back": "24Mbit/s", "rtt": "50ms",
                        **link}]}))
-        self.spawn("issuer", [BINARY, "trust", "serve", "ca", "--listen", issuer], "listening")
-        gateway = f"node --name gateway --listen {near} --trust gateway --store gateway.store --slowdown {slowdown}"
-        self.spawn("gateway", [BINARY, *gateway.split()], " is ready")
-        server = f"node --listen {far} --join {issuer} --token-file server.token --store server.store"
-        self.spawn("server", [*self.relay.inside, BINARY, *server.split()], " is ready")
+        self.new_command(f"trust serve ca --listen {issuer}", ready="listening").start()
+        self.new_node("gateway", "--trust", "gateway", "--slowdown", slowdown, listen=near, store="gateway.store").start()
+        self.new_node("server", "--join", issuer, "--token-file", "server.token", listen=far, store="server.store",
+                      program=[*self.relay.inside, BINARY]).start()
 
-    def up(self, **fleet: object) -> subprocess.Popen[bytes]:
+    def up(self, **fleet: object) -> Service:
         pathlib.Path("fleet.yaml").write_text(json.dumps({"version": 1, "cluster": "cluster.yaml", **fleet}))
-        return self.spawn("up", [BINARY, *"fleet up fleet.yaml --trust coordinator --dashboard off".split()], "control at")
-
-    def spawn(self, name: str, command: Sequence[str], ready: str = "") -> subprocess.Popen[bytes]:
-        log = pathlib.Path(f"{name}.log")
-        with log.open("w") as output:
-            process = self.enter_context(subprocess.Popen(command, stdout=output, stderr=output,
-                                                          env=os.environ | {"XDG_CACHE_HOME": os.getcwd()}))
-        self.callback(process.kill)
-        wait_for(log.read_text, lambda: ready in log.read_text(), 300)
-        return process
+        return self.new_command("fleet up fleet.yaml --trust coordinator --dashboard off", ready="control at").start()
 
     def status(self) -> Any:
-        return json.loads(subprocess.run([BINARY, *"fleet status fleet.yaml -o json".split()], capture_output=True,
-                                         check=True).stdout)
+        return tideline("fleet status fleet.yaml -o json").json()
 
     def carried(self) -> int:
         """IP bytes, both ways."""

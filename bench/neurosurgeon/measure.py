@@ -7,9 +7,7 @@ Needs NumPy, onnx and onnxruntime (`tools/setup cases`) and the recordings (`too
 """
 import argparse
 import json
-import os
 import statistics
-import subprocess
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,23 +16,15 @@ from typing import Any
 import numpy
 import workloads
 from export import SOURCES, export
+from harness import tideline
 from workloads import Workload
 
-TIDELINE = os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline")
 # Mbit/s as in `tideline reproduce neurosurgeon`, and an assumed round trip in ms.
 LINKS = {"3G": (1, 200), "LTE": (6, 60), "Wi-Fi": (20, 10)}
 # The blocks after which to cut: where the speech model's convolutions end, and between transformer layers.
 INNER_CUTS = {"speech": ["features", "encoder.layers.5.final_layer_norm"],
               "language": ["transformer.layer.0.output_layer_norm", "transformer.layer.3.output_layer_norm"]}
 TIMED_SECONDS = 2
-
-
-def tideline(*arguments: object) -> Any:
-    command = [TIDELINE, *map(str, arguments), "-o", "json"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
-    if done.returncode != 0:
-        raise SystemExit(f"{' '.join(command)}: exit code {done.returncode}\n{done.stderr}")
-    return json.loads(done.stdout)
 
 
 @dataclass(frozen=True)
@@ -78,12 +68,13 @@ class Experiment:
 
     def run(self, work: Workload, link: str, *options: object) -> Any:
         cluster = self.cluster(link, self.time_scale)
-        return tideline("local", "run", cluster, *self.model_options(work), "--timeout", "600s", *options)
+        return tideline("local", "run", cluster, *self.model_options(work), "--timeout", "600s", *options, "-o", "json",
+                        timeout=1800).json()
 
     def results(self, seconds: float) -> tuple[int, int]:
         """Returns the errors, and the number of words or sentences. Exits if a result differs from a reference."""
         work = self.workload("labelled", seconds)
-        names = [block["name"] for block in tideline("inspect", *self.model_options(work))["blocks"]]
+        names = [block["name"] for block in tideline("inspect", *self.model_options(work), "-o", "json").json()["blocks"]]
         saved = self.scratch / "saved"
         report = self.run(work, "Wi-Fi", "--cuts", names.index(self.inner_cuts[-1]) + 1, "-n", len(work.truths), "--warmup", 0,
                           "--verify", "--save-output", saved)
@@ -133,7 +124,7 @@ class Experiment:
         on_phone = measure(links[0], len(names))
         timings = []
         for link in links:
-            nodes = tideline("plan", "--profile", profile, "--cluster", self.cluster(link, 1))["device"]
+            nodes = tideline("plan", "--profile", profile, "--cluster", self.cluster(link, 1), "-o", "json").json()["device"]
             chosen = nodes.count("phone")
             if "server" in nodes[:chosen]:
                 raise SystemExit(f"{link}: the plan is not a single cut: {nodes}")

@@ -5,29 +5,23 @@ All three links of examples/clusters/private.yaml are shaped. Exit code 1 if a m
 from fixed-point inference in the clear, or the counted bytes differ from the plan's.
 """
 import argparse
-import json
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 from typing import Any
+
+from harness import tideline
 
 CLUSTER = str(Path(__file__).resolve().parents[2] / "examples/clusters/private.yaml")
 NETWORKS = ["lenet5", "lenet5-caffe", "lenet-300-100"]
 GOAL_MS = 1000
 
 
-def output_of(*command: str) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        sys.exit(f"{' '.join(command)} failed:\n{done.stderr}")
-    return done.stdout
-
-
-def measure(tideline: str, model: str, requests: int) -> bool:
+def measure(program: str, model: str, requests: int) -> bool:
     common = [model, "--private", "--cluster", CLUSTER, "-o", "json"]
-    plan: dict[str, Any] = json.loads(output_of(tideline, "plan", *common))["private"]
-    run: dict[str, Any] = json.loads(output_of(tideline, "local", "run", *common, "--verify", "--warmup", "1", "-n", str(requests)))
+    plan: dict[str, Any] = tideline("plan", *common, program=program).json()["private"]
+    run: dict[str, Any] = tideline("local", "run", *common, "--verify", "--warmup", "1", "-n", str(requests),
+                                   program=program).json()
     counted, latency = run["private"]["counted"], run["latency_ms"]
     print(f"| `{Path(model).stem}` | {counted['rounds']} | {(counted['to_server_bytes'] + counted['from_server_bytes']) / 1e6:.2f} MB "
           f"| {(counted['device_material_bytes'] + counted['server_material_bytes']) / 1e6:.2f} MB | {plan['latency_ms']:.0f} ms "
@@ -47,7 +41,7 @@ def main() -> int:
         models: list[str] = list(arguments.models)
         for network in [] if models else NETWORKS:
             models.append(f"{folder}/{network}.onnx")
-            output_of(arguments.tideline, "zoo", network, "-o", models[-1])
+            tideline("zoo", network, "-o", models[-1], program=arguments.tideline)
         results = [measure(arguments.tideline, model, arguments.requests) for model in models]
     return 0 if all(results) else 1
 

@@ -9,9 +9,7 @@ import json
 import os
 import pathlib
 import re
-import socket
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -21,6 +19,7 @@ from collections.abc import Iterator
 import load
 import numpy as np
 import onnxruntime
+from harness import Service, free_port, tideline, wait_for
 
 HERE = pathlib.Path(__file__).resolve().parent
 CORES = len(os.sched_getaffinity(0))
@@ -37,7 +36,7 @@ class Model:
         self.name, self.folder = name, folder / name
         self.folder.mkdir()
         self.file = self.folder / f"{name}.onnx"
-        subprocess.run([binary, "zoo", name, "-o", self.file], check=True, capture_output=True)
+        tideline("zoo", name, "-o", self.file, program=binary)
         session = onnxruntime.InferenceSession(self.file)
         given = session.get_inputs()[0]
         array = np.random.default_rng(1).random(given.shape, np.float32)
@@ -65,30 +64,20 @@ class Server:
         return sum(time.clock_gettime((~pid << 3) | 2) for pid in self.pids)  # as clock_getcpuclockid()
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
-
-
 @contextlib.contextmanager
 def serving(command: list[str], model: Model, port: int) -> Iterator[int]:
     """Yields the process id once the model is ready."""
-    log = model.folder.parent / f"{port}.log"
-    with log.open("w") as output:
-        process = subprocess.Popen(command, cwd=log.parent, stdout=output, stderr=output)
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        deadline = time.monotonic() + 180
-        while True:
-            with contextlib.suppress(OSError), opener.open(f"http://127.0.0.1:{port}/v2/models/{model.name}/ready", timeout=10):
-                break
-            if process.poll() is not None or time.monotonic() > deadline:
-                sys.exit(f"{command[0]} did not start:\n{log.read_text()}")
-            time.sleep(0.2)
-        yield process.pid
-    finally:
-        process.kill()
-        process.wait()
+
+    def is_ready() -> bool:
+        server.check_alive()
+        with contextlib.suppress(OSError), opener.open(f"http://127.0.0.1:{port}/v2/models/{model.name}/ready", timeout=10):
+            return True
+        return False
+
+    with Service(command[0], command, folder=model.folder.parent) as server:
+        wait_for(lambda: server.output, is_ready, 180)
+        yield server.pid
 
 
 def start_tideline(stack: contextlib.ExitStack, binary: str, model: Model) -> Server:

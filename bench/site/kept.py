@@ -10,9 +10,10 @@ import sys
 from pathlib import Path
 
 from clips import FITTED, FRAMES, JUDGED, Clip
+from harness import BINARY
 from report import table
 from setting import Json
-from uplink import ClipRun, enter_own_network, program_path
+from uplink import ClipRun, enter_own_network
 
 KEPT = ("--keep-on-source", "input")
 # As planned, the gateway keeps up with the first layers and their coding, but not with the model.
@@ -39,7 +40,7 @@ def main() -> None:
     parser.add_argument("--work", type=Path, default="build/uplink")
     options = parser.parse_args()
     enter_own_network()
-    clip, program = Clip(options.scene, options.model.resolve(), options.work.resolve()), program_path()
+    clip, program = Clip(options.scene, options.model.resolve(), options.work.resolve()), BINARY
     servers = {"This release": program, "1.0.0": options.previous.resolve()}
     print(table({"Server": name} | measure(program, server, clip) for name, server in servers.items()), end="")
 

@@ -6,18 +6,16 @@ import datetime
 import json
 import os
 import re
-import signal
-import subprocess
 import sys
 import time
-from collections.abc import Iterable
 from pathlib import Path
 
 import yaml
 from cameras import Cameras, Scene, camera_url
+from harness import Child, tideline, wait_for
 from link import Capacity, Lane, relay
 from setting import (CAMERA_HZ, DEADLINE_S, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, SERVER_WORKERS, Json, Options,
-                     background, wait_for)
+                     background)
 
 STILL_PREPARING = re.compile("sampling frames|measuring|waiting for a fit|will be retried|upload(ing|ed|s)")
 
@@ -36,7 +34,7 @@ class Processes(contextlib.ExitStack, abc.ABC):
     def __init__(self, folder: Path, capacity: Capacity, zero: float, congestion: str = "cubic") -> None:
         super().__init__()
         self.folder, self.uplink, self.zero, self.congestion = folder, Lane(capacity), zero, congestion
-        self.processes: dict[str, subprocess.Popen[str]] = {}
+        self.processes: dict[str, Child] = {}
         self.log: list[str] = []
 
     @abc.abstractmethod
@@ -48,26 +46,17 @@ class Processes(contextlib.ExitStack, abc.ABC):
 
     def start(self, name: str, *words: object, ready: str = "") -> None:
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "TMPDIR": str(self.folder)}
-        process = subprocess.Popen([*map(str, words)], cwd=self.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                   stderr=subprocess.STDOUT, text=True, start_new_session=True,
-                                   env=environment | ONE_THREAD)
+        reader, writer = os.pipe()
+        process = self.enter_context(Child(*words, cwd=self.folder, stdout=writer, stderr=writer, start_new_session=True,
+                                           env=environment | ONE_THREAD))
+        os.close(writer)
         self.processes[name] = process
-        self.callback(self.stop, process)
-        background(self.read, name, process.stdout)
+        background(self.read, name, reader)
         if ready:
             wait_for(name, lambda: any(f" {name}: " in line and ready in line for line in self.log))
 
-    @staticmethod
-    def stop(process: subprocess.Popen[str]) -> None:
-        process.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            process.wait(5)
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
-
-    def read(self, name: str, lines: Iterable[str]) -> None:
-        with open(self.folder / "log.txt", "a", buffering=1) as file:
+    def read(self, name: str, pipe: int) -> None:
+        with open(pipe) as lines, open(self.folder / "log.txt", "a", buffering=1) as file:
             for line in lines:
                 if line.startswith("{"):
                     self.add_event(json.loads(line))
@@ -136,8 +125,7 @@ class Run(Processes):
 
     def status(self) -> Json:
         self.check_alive()
-        done = subprocess.run([self.options.program, "fleet", "status", "fleet.yaml", "-o", "json"], cwd=self.folder,
-                              capture_output=True, check=False)
+        done = tideline("fleet status fleet.yaml -o json", program=self.options.program, exit_code=None, cwd=self.folder)
         status: Json = {"at": round(self.now(), 1), **json.loads(done.stdout or "{}")}
         with open(self.folder / "status.jsonl", "a") as file:
             print(json.dumps(status), file=file)

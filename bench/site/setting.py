@@ -1,7 +1,6 @@
 """What all sides of the benchmark share: the constants of the site, and helpers for threads and waits."""
 import argparse
 import hashlib
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -25,14 +24,6 @@ def background(work: Callable[..., object], *arguments: object) -> threading.Thr
 
 def sleep_until(moment: float) -> None:
     time.sleep(max(0, moment - time.time()))
-
-
-def wait_for(what: str, condition: Callable[[], object], seconds: float = 60) -> None:
-    end = time.time() + seconds
-    while not condition():
-        if time.time() > end:
-            sys.exit(f"set-up: no {what} in {seconds} s")
-        time.sleep(seconds / 300)
 
 
 def key_of(*parts: object) -> str:

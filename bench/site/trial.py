@@ -42,6 +42,7 @@ import time
 from pathlib import Path
 
 from cameras import Scene
+from harness import BINARY
 from judge import cropped_model, with_margin
 from link import Capacity
 from processes import Run
@@ -135,7 +136,7 @@ def parse_options() -> Options:
     add("--scene", type=path, required=True, help="a video file")
     add("--model", type=path, required=True)
     add("--work", type=path, default="build/site", help="folder for caches, logs and scores")
-    add("--program", type=path, default=os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline"))
+    add("--program", type=path, default=BINARY)
     add("--trace", nargs="+", default=["constant", *KINDS], help="these names, NAME:SEED, or files (traces.py)")
     add("--repeat", type=int, default=1, help="runs of each side on each trace")
     add("--table", action="store_true", help="print the medians as a Markdown table instead of the JSON lines")

@@ -22,12 +22,13 @@ from pathlib import Path
 import numpy as np
 import yaml
 from clips import FITTED, FRAMES, JUDGED, MARGIN, Clip, Results, cached
+from harness import BINARY, wait_for
 from judge import Pixels, pixels_of
 from link import Capacity
 from PIL import Image
 from processes import Processes
 from report import table
-from setting import CAMERA_HZ, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, Json, Options, wait_for
+from setting import CAMERA_HZ, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, Json, Options
 from tuned_scripts import expert_script, plain_script, stream_mean, with_video
 
 # As planned, the gateway cannot run the model.
@@ -128,7 +129,7 @@ def replay(clip: Clip, events: list[Json], codec: str) -> tuple[int, Results]:
     return arrivals[0][0], results
 
 
-def tideline(program: Path, clip: Clip, follows: bool) -> Json:
+def tideline_side(program: Path, clip: Clip, follows: bool) -> Json:
     """Of the fitted options it keeps the smallest image codec, which a fleet takes for a route to the server."""
     fit = cached(clip.folder / "fit.json", lambda: fitted_options(program, clip))
     passed = [option for option in fit["options"] if option["is_within_budget"] and not option["variant"]]
@@ -158,8 +159,8 @@ def tideline(program: Path, clip: Clip, follows: bool) -> Json:
 SIDES: dict[str, tuple[str, Callable[[Path, Clip], Json]]] = {
     "script": ("Script", lambda _, clip: plain_script(clip)),
     "expert": ("Script with Tideline's encoder and a motion filter", lambda _, clip: expert_script(clip)),
-    "inferred": ("Tideline without following", lambda program, clip: tideline(program, clip, False)),
-    "tideline": ("Tideline", lambda program, clip: tideline(program, clip, True))}
+    "inferred": ("Tideline without following", lambda program, clip: tideline_side(program, clip, False)),
+    "tideline": ("Tideline", lambda program, clip: tideline_side(program, clip, True))}
 
 
 def side_of(program: Path, clip: Clip, side: str) -> Json:
@@ -203,12 +204,8 @@ def enter_own_network() -> None:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
-def program_path() -> Path:
-    return Path(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline")).resolve()
-
-
 def main() -> None:
-    options, program = parse_options(), program_path()
+    options, program = parse_options(), BINARY
     enter_own_network()
     sides, rows, cases = list(dict.fromkeys(["script", *options.side])), [], []
     for model, scene in itertools.product(options.model, options.scene):

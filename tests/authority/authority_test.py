@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import hashlib
 import json
-import os
 import pathlib
 import resource
 import select
@@ -13,9 +12,7 @@ import signal
 import socket
 import ssl
 import struct
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
@@ -24,12 +21,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
 
 from certificates import LIFETIME, connect, due_in, served_serial, shifted_clock, stored_serial
-from deployment import own_loopback_address, write_json
-from processes import Service, wait_for
+from harness import BINARY, Case, own_loopback_address, wait_for, write_json
 from scraping import fetch, samples
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 HOST = own_loopback_address()
 ISSUER, NODE, MOCK = (f"{HOST}:{port}" for port in (27420, 27421, 27422))
 BAD_INPUT, UNREACHABLE, DENIED = 3, 5, 6
@@ -47,54 +42,43 @@ def receive(connection):
         return json.loads(stream.read(struct.unpack(">I", header[4:])[0])) if header else None
 
 
-class Site(unittest.TestCase):
+class Site(Case):
     """An authority in the folder `ca`."""
 
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="tideline-authority-"))
-        self.addCleanup(shutil.rmtree, self.folder)
-        self.output = []
+        self.use_folder()
         self.tideline("trust init ca")
 
-    def run_program(self, command, environment=None):
-        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=120, env=environment, check=False)
-        self.output.append(done.stderr)
-        return done
-
-    def tideline(self, arguments, code=0, environment=None):
-        done = self.run_program([BINARY, *arguments.split()], environment)
-        self.assertEqual(done.returncode, code, f"{arguments}: {done.stdout}{done.stderr}")
-        return done.stderr if code else done.stdout
+    @property
+    def output(self):
+        """All that services have printed, and the messages of commands."""
+        return self.lines + [done.stderr for done in self.completed]
 
     def openssl(self, arguments):
-        done = self.run_program(["openssl", *arguments.split()])
-        return done.stdout + done.stderr
+        return self.call("openssl", *arguments.split(), exit_code=None).output
 
     def verify(self, name, options=""):
         return self.openssl(f"verify -x509_strict -crl_check -CAfile ca/authority.pem -CRLfile ca/revoked.pem {options} "
                             f"{name}/certificate.pem")
 
     def show(self, path):
-        return json.loads(self.tideline(f"trust show {path} -o json"))
+        return self.tideline(f"trust show {path} -o json").json()
 
     def issue(self, name, role="node", options="", environment=None, out=None):
-        self.tideline(f"trust issue ca {name} --role {role} --out {out or name} {options}", environment=environment)
+        self.tideline(f"trust issue ca {name} --role {role} --out {out or name} {options}", env=environment)
         return self.folder / (out or name)
 
     def token(self, name, role="node", options="", environment=None):
-        self.tideline(f"trust token ca {name} --role {role} --out {name}.token {options}", environment=environment)
+        self.tideline(f"trust token ca {name} --role {role} --out {name}.token {options}", env=environment)
         return (self.folder / f"{name}.token").read_text().strip()
 
     def join(self, name, out=None, code=0, issuer=ISSUER, environment=None):
-        return self.tideline(f"trust join {issuer} --token-file {name}.token --out {out or name}", code, environment)
+        done = self.tideline(f"trust join {issuer} --token-file {name}.token --out {out or name}", exit_code=code,
+                             env=environment)
+        return done.stderr if code else done.stdout
 
     def start(self, arguments, ready="listening on", environment=None):
-        variables = [f"{key}={value}" for key, value in (environment or {}).items() if os.environ.get(key) != value]
-        service = Service(arguments, ["env", *variables, BINARY, *arguments.split()], ready,
-                          lambda _, line: self.output.append(line), self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        return service
+        return self.new_command(arguments, ready=ready, env=environment).start()
 
     def serve(self, environment=None):
         return self.start(f"trust serve ca --listen {ISSUER}", environment=environment)
@@ -105,7 +89,8 @@ class Site(unittest.TestCase):
     def status(self, folder, code=0, environment=None):
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "links": [],
                                                "nodes": [{"name": "gateway", "tier": "edge", "address": NODE}]})
-        return self.tideline(f"status site.yaml --trust {folder}", code, environment)
+        done = self.tideline(f"status site.yaml --trust {folder}", exit_code=code, env=environment)
+        return done.stderr if code else done.stdout
 
     def ask(self, request, folder=None):
         with connect(ISSUER, self.folder / "ca/authority.pem", folder) as connection:
@@ -190,7 +175,7 @@ class Commands(Site):
                 ("revoke ca", BAD_INPUT, "NAME or --serial"),
                 ("show ca/revoked.pem", BAD_INPUT, "revoked.pem")):
             with self.subTest(arguments):
-                self.assertIn(cause, self.tideline(f"trust {arguments}", code))
+                self.assertIn(cause, self.tideline(f"trust {arguments}", exit_code=code).stderr)
         self.assertEqual({path.name: path.read_bytes() for path in (self.folder / "ca").iterdir()}, before)
         self.assertFalse((self.folder / "a").exists())
 
@@ -198,7 +183,8 @@ class Commands(Site):
         key = (self.issue("gateway") / "key.pem").read_text()
         self.serve()
         for name, role in (("typo", "node"), ("gateway", "caller")):
-            self.assertIn("node 'gateway'", self.tideline(f"trust issue ca {name} --role {role} --out gateway", BAD_INPUT))
+            self.assertIn("node 'gateway'",
+                          self.tideline(f"trust issue ca {name} --role {role} --out gateway", exit_code=BAD_INPUT).stderr)
             self.token(name, role)
             self.assertIn("node 'gateway'", self.join(name, "gateway", DENIED))
             self.join(name, f"{name}-{role}")
@@ -233,20 +219,20 @@ class Commands(Site):
                       {"name": "server", "tier": "cloud", "address": MOCK}]})
         began = time.monotonic()
         for _ in range(5):
-            self.tideline("status site.yaml --links --trust laptop", DENIED)
+            self.tideline("status site.yaml --links --trust laptop", exit_code=DENIED)
         self.wait_for_log("cannot reach next node")
         lines = [line for line in self.output if "next node 'server'" in line]
         self.assertLessEqual(len(lines), 2 * (1 + (time.monotonic() - began) // 10), lines)
 
     def test_a_lost_ledger_does_not_clear_revocations(self):
         (self.folder / "ca/ledger.sqlite").unlink()
-        self.assertIn("backup", self.tideline(f"trust serve ca --listen {ISSUER}", BAD_INPUT))
+        self.assertIn("backup", self.tideline(f"trust serve ca --listen {ISSUER}", exit_code=BAD_INPUT).stderr)
 
     def test_revoking_a_name_covers_expired_certificates_and_tokens(self):
         expired = self.issue("gateway", options="--valid 1s", environment=shifted_clock(-600), out="expired")
         current, other = self.issue("gateway"), self.issue("server")
         self.token("gateway")
-        self.assertEqual(json.loads(self.tideline("trust revoke ca gateway -o json"))["tokens"], 1)
+        self.assertEqual(self.tideline("trust revoke ca gateway -o json").json()["tokens"], 1)
         listed = self.openssl("crl -noout -text -CAfile ca/authority.pem -in ca/revoked.pem")
         self.assertIn("verify OK", listed)
         self.assertEqual([stored_serial(each) in listed for each in (expired, current, other)], [True, True, False])
@@ -284,8 +270,8 @@ class Commands(Site):
         shutil.copy(self.folder / "ca/revoked.pem", self.folder / "gateway")
         shutil.rmtree(self.folder / "ca")
         (self.folder / "backup").rename(self.folder / "ca")
-        self.assertIn("--serial", self.tideline("trust revoke ca phone", BAD_INPUT))
-        self.assertIn("no such certificate", self.tideline(f"trust revoke ca --serial {stored_serial(phone).lower()}"))
+        self.assertIn("--serial", self.tideline("trust revoke ca phone", exit_code=BAD_INPUT).stderr)
+        self.assertIn("no such certificate", self.tideline(f"trust revoke ca --serial {stored_serial(phone).lower()}").stdout)
         self.assertIn("certificate revoked", self.verify("phone"))
         self.tideline("trust revoke ca laptop")
         self.issue("laptop", "caller", "--valid 10min", out="new-laptop")
@@ -300,7 +286,7 @@ class Commands(Site):
         shutil.copy(self.folder / "gateway/revoked.pem", self.folder / "ca")
         self.serve()
         self.assertIn("certificate revoked", self.verify("thief"))
-        self.assertRegex(self.tideline("trust show ca"), "thief .* revoked")
+        self.assertRegex(self.tideline("trust show ca").stdout, "thief .* revoked")
 
     def test_a_restore_does_not_revive_the_tokens_of_revoked_hosts(self):
         for name in ("used", "unused"):
@@ -381,8 +367,8 @@ class Commands(Site):
                       self.openssl("x509 -noout -fingerprint -sha256 -in ca/authority.pem").replace(":", ""))
         self.tideline("trust revoke ca gateway")
         shutil.copy(self.folder / "ca/revoked.pem", folder)
-        self.assertIn("revoked", self.tideline("trust show gateway"))
-        self.assertRegex(self.tideline("trust show ca"), f"gateway +node +{expected['serial']} .* revoked")
+        self.assertIn("revoked", self.tideline("trust show gateway").stdout)
+        self.assertRegex(self.tideline("trust show ca").stdout, f"gateway +node +{expected['serial']} .* revoked")
 
     def test_a_stored_ledger_opens(self):
         shutil.copy(TESTS / "stored/ledger-1.sqlite", self.folder / "ca/ledger.sqlite")
@@ -416,7 +402,7 @@ class Joining(Site):
         self.join("laptop")
         self.serve()
         self.assertIn("already used", self.join("laptop", "third", DENIED))
-        self.assertNotIn(secret, "".join(self.output) + self.tideline("trust show ca --all"))
+        self.assertNotIn(secret, "".join(self.output) + self.tideline("trust show ca --all").stdout)
         for path in (*self.folder.glob("ca/**/*"), *self.folder.glob("laptop/*")):
             self.assertFalse(path.is_file() and secret.encode() in path.read_bytes(), path)
 
@@ -426,7 +412,7 @@ class Joining(Site):
         commands = [[BINARY, "trust", "join", ISSUER, "--token-file", "gateway.token", "--out", f"host-{n}"] for n in range(6)]
         commands += [[BINARY, "trust", "issue", "ca", f"other-{n}", "--role", "node", "--out", f"other-{n}"] for n in range(2)]
         with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
-            codes = [done.returncode for done in pool.map(self.run_program, commands)]
+            codes = [done.returncode for done in pool.map(lambda command: self.call(*command, exit_code=None), commands)]
         self.assertEqual(sorted(codes[:6]) + codes[6:], [0] + [DENIED] * 5 + [0, 0], self.output)
         self.assertEqual(len(self.show("ca --all")["certificates"]), 3)
 
@@ -444,9 +430,9 @@ class Joining(Site):
         self.tideline("trust init other")
         self.tideline("trust token other foreign --role node --out foreign.token")
         self.assertIn("another authority", self.join("foreign", code=DENIED))
-        self.assertIn("name of a file", self.tideline(f"trust join {ISSUER} --token-file {token} --out x", 2))
-        self.tideline(f"trust join {ISSUER} {token} --token-file gone.token --out x", 2)
-        self.tideline(f"trust join {token} --token-file gone.token --out x", 2)
+        self.assertIn("name of a file", self.tideline(f"trust join {ISSUER} --token-file {token} --out x", exit_code=2).stderr)
+        self.tideline(f"trust join {ISSUER} {token} --token-file gone.token --out x", exit_code=2)
+        self.tideline(f"trust join {token} --token-file gone.token --out x", exit_code=2)
         self.assertNotIn(token[-64:-32], "".join(self.output))
 
     def test_a_node_of_the_same_authority_is_not_sent_the_token(self):
@@ -460,14 +446,14 @@ class Joining(Site):
         self.token("gateway")
         lost = []
         with self.mock(self.folder / "ca/issuer", lambda request: lost.append(self.ask(request))):
-            self.tideline(f"trust join {MOCK} --token-file gateway.token --out gateway --timeout 0", UNREACHABLE)
+            self.tideline(f"trust join {MOCK} --token-file gateway.token --out gateway --timeout 0", exit_code=UNREACHABLE)
         self.join("gateway")
         self.assertEqual((self.folder / "gateway/certificate.pem").read_text(), lost[0]["certificate"])
         self.assertEqual(self.show("gateway")["state"], "valid")
 
     def test_a_new_token_gets_a_new_key(self):
         self.token("gateway")
-        self.tideline(f"trust join {ISSUER} --token-file gateway.token --out gateway --timeout 0", UNREACHABLE)
+        self.tideline(f"trust join {ISSUER} --token-file gateway.token --out gateway --timeout 0", exit_code=UNREACHABLE)
         abandoned = self.openssl("pkey -pubout -in gateway/joining-key.pem")
         self.assertIn("PUBLIC KEY", abandoned)
         self.serve()
@@ -525,11 +511,11 @@ class Joining(Site):
     def test_a_token_for_another_name_or_role_stays_unused(self):
         self.serve()
         self.token("gateway", "caller")
-        self.assertIn("for the caller 'gateway'", self.tideline(self.NODE_COMMAND, DENIED))
+        self.assertIn("for the caller 'gateway'", self.tideline(self.NODE_COMMAND, exit_code=DENIED).stderr)
         self.token("gateway")
-        self.assertIn("not for the node 'server'", self.tideline(f"{self.NODE_COMMAND} --name server", DENIED))
+        self.assertIn("not for the node 'server'", self.tideline(f"{self.NODE_COMMAND} --name server", exit_code=DENIED).stderr)
         self.assertEqual([token["state"] for token in self.show("ca --all")["tokens"]], ["unused"] * 2)
-        self.assertIn("--token-file", self.tideline(f"node --listen {NODE} --join {ISSUER}", BAD_INPUT))
+        self.assertIn("--token-file", self.tideline(f"node --listen {NODE} --join {ISSUER}", exit_code=BAD_INPUT).stderr)
 
     def test_a_node_returns_after_expiry_and_after_revocation(self):
         folder, caller = self.folder / "store/trust", self.issue("laptop", "caller")
@@ -539,7 +525,7 @@ class Joining(Site):
         issuer.stop(signal.SIGTERM)
         self.serve()
         self.issue("gateway", out="replacement")
-        self.assertRegex(self.tideline(self.NODE_COMMAND, DENIED), "expired.*replaced.*new token")
+        self.assertRegex(self.tideline(self.NODE_COMMAND, exit_code=DENIED).stderr, "expired.*replaced.*new token")
         keys = {(folder / "key.pem").read_text()}
         for _ in ("expired", "revoked while it was down"):
             self.token("gateway")
@@ -647,7 +633,7 @@ class Renewal(Site):
         self.status("laptop")
         self.tideline("trust revoke ca laptop")
         wait_for("the caller is still accepted",
-                 lambda: self.run_program([BINARY, "status", "site.yaml", "--trust", "laptop"]).returncode == DENIED)
+                 lambda: self.tideline("status site.yaml --trust laptop", exit_code=None).returncode == DENIED)
         self.tideline("trust revoke ca gateway")
         self.wait_for_log("'gateway' has been revoked")
 
@@ -781,7 +767,7 @@ class LateRenewal(Site):
         self.join("desk", environment=clock)
         command = [BINARY, "status", "site.yaml", "--trust", "laptop"]
         self.status("desk", UNREACHABLE, clock)
-        wait_for("no renewal", lambda: self.run_program(command, clock) and stored_serial(laptop) != old[laptop])
+        wait_for("no renewal", lambda: self.call(*command, env=clock, exit_code=None) and stored_serial(laptop) != old[laptop])
         for folder, serial in old.items():
             self.assertNotEqual(stored_serial(folder), serial)
 
@@ -794,7 +780,7 @@ class LateRenewal(Site):
         self.assertEqual(*(self.openssl(f"x509 -noout -subject -pubkey -in {name}")
                            for name in ("renewed.pem", "screen/certificate.pem")))
         self.assertEqual(len(self.show("ca --all")["certificates"]), 2)
-        self.tideline("trust revoke ca screen", environment=shifted_clock(11 * DAY))
+        self.tideline("trust revoke ca screen", env=shifted_clock(11 * DAY))
         self.assert_refused(self.late_request(folder), "was revoked")
 
     def test_each_refusal(self):

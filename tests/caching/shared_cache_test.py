@@ -4,10 +4,8 @@ import base64
 import contextlib
 import itertools
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -19,13 +17,11 @@ import numpy
 import onnx
 import reference
 import scraping
-from deployment import own_loopback_address, write_json
+from harness import BINARY, Case, own_loopback_address, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
-from processes import TIMEOUT_S, Service, wait_for
 from testbed import Cameras
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve()
 HOST = own_loopback_address()
 PORTS = {"a": 27461, "b": 27462, "gateway": 27463, "server": 27464, "metrics": 27465, "cameras": 27466, "serve": 27467}
 TIERS = {"a": "device", "b": "device", "gateway": "edge", "server": "cloud"}
@@ -64,7 +60,7 @@ def scores_of(event):
     return [one["score"] for one in sorted(event["answer"]["classes"], key=lambda one: one["class"])]
 
 
-class Site(unittest.TestCase):
+class Site(Case):
     @classmethod
     def setUpClass(cls):
         """Images `a/N.png` are three scenes, and `b/N.png` the same with noise, and a fourth."""
@@ -84,7 +80,7 @@ class Site(unittest.TestCase):
         cls.expected = dict(zip(images, reference.infer(cls.files / "net.onnx", tensors)))
 
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.lines, self.nodes = [], {}
         for file in self.files.iterdir():
             (self.folder / file.name).symlink_to(file)
@@ -104,8 +100,7 @@ class Site(unittest.TestCase):
 
     def write_profile(self):
         """All blocks take no time, so without the cache the device alone is best. No load can change a plan."""
-        profile = json.loads(
-            self.tideline("profile net.onnx --config model.yaml --input a/0.png --codecs none --time 0.02s -o json"))
+        profile = self.tideline("profile net.onnx --config model.yaml --input a/0.png --codecs none --time 0.02s -o json").json()
         for block in profile["blocks"]:
             block.update(time_ms=0.005, spread_ms=0)
         for cut in profile["cuts"]:
@@ -114,25 +109,11 @@ class Site(unittest.TestCase):
         write_json(self.folder / "profile.json",
                    profile | {"whole_ms": whole_ms, "whole_wall_ms": whole_ms, "whole_spread_ms": 0, "segment_overhead_ms": 0})
 
-    def start(self, name, arguments, ready=""):
-        service = Service(name, [BINARY, *arguments.split()], ready, lambda who, line: self.lines.append(f"{who}: {line}"),
-                          self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        return service
-
     def start_nodes(self, gateway="", each=""):
         for name in TIERS:
             options = f"--metrics {address('metrics')} {gateway}" if name == "gateway" else ""
-            self.nodes[name] = self.start(name, f"node --name {name} --listen {address(name)} --store store-{name} "
-                                                f"{each.format(name)} {options}", " is ready")
-
-    def tideline(self, arguments, exit_code=0, program=BINARY):
-        done = subprocess.run([program, *arguments.split()], cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=TIMEOUT_S, check=False)
-        self.assertEqual(done.returncode, exit_code, f"{arguments}: {done.stdout}{done.stderr}")
-        self.stderr = done.stderr
-        return done.stdout
+            self.nodes[name] = self.new_node(name, *f"{each.format(name)} {options}".split(), listen=address(name),
+                                             store=f"store-{name}").start()
 
     def events(self, file="events.jsonl"):
         path = self.folder / file
@@ -143,7 +124,7 @@ class Site(unittest.TestCase):
         (self.folder / "events.jsonl").unlink(missing_ok=True)
         count = "" if "-n " in options else f"-n {1 if images else len(list((self.folder / device).iterdir()))}"
         self.output = self.tideline(f"run {model} --config model.yaml --cluster {device}.yaml --input {images or device} {count} "
-                                    f"--warmup 0 --events events.jsonl {options}", exit_code)
+                                    f"--warmup 0 --events events.jsonl {options}", exit_code=exit_code).stdout
         return "".join("s" if event.get("shared") else "o" if event.get("repeated") else "-" for event in self.events())
 
     def assert_results_of(self, events, *images):
@@ -152,9 +133,6 @@ class Site(unittest.TestCase):
 
     def metrics(self):
         return scraping.samples(scraping.fetch(f"http://{address('metrics')}/metrics"))
-
-    def wait_for(self, what, condition):
-        return wait_for(lambda: "\n".join([what, *self.lines[-40:]]), condition)
 
     def wait_until_idle(self):
         """A cache is in use until the gateway has noticed that its run ended."""
@@ -247,7 +225,7 @@ class Runs(Site):
         self.assertEqual(self.metrics()["node_shared_caches"], 2)
         self.configure(size=100_000)
         self.run_on("a", exit_code=7)
-        self.assertIn("--shared-cache-bytes", self.stderr)
+        self.assertIn("--shared-cache-bytes", self.completed[-1].stderr)
         self.configure(shared="three")
         self.assertEqual(self.run_on("b", images="b/0.png"), "s")
         self.configure(size=10, max_age="1ms")
@@ -278,11 +256,11 @@ class Runs(Site):
         for name in (*TIERS, "alice", "bob", "carol"):
             self.tideline(f"trust issue authority {name} --role {'node' if name in TIERS else 'caller'} --out trust-{name}")
         self.tideline("node --trust trust-gateway --shared-cache lobby", exit_code=3)
-        self.assertIn("list the callers", self.stderr)
+        self.assertIn("list the callers", self.completed[-1].stderr)
         self.start_nodes("--shared-cache lobby=alice,bob --shared-cache yard=*", "--trust trust-{}")
         self.assertEqual(self.run_on("a", "--cuts 0,5 --trust trust-alice"), "---")
         self.assertEqual(self.run_on("b", "--cuts 0,5 --trust trust-carol", exit_code=6), "")
-        self.assertIn("'carol' may not use the shared cache 'lobby'", self.stderr)
+        self.assertIn("'carol' may not use the shared cache 'lobby'", self.completed[-1].stderr)
         self.assertEqual(self.run_on("b", "--cuts 0,5 --trust trust-bob"), "sss-")
         self.configure(shared="yard")
         self.assertEqual(self.run_on("b", "--cuts 0,5 --trust trust-carol"), "----")
@@ -303,19 +281,19 @@ class Runs(Site):
             self.assertIn("gateway", holder(options), options)
         for options in ("--limit latency=5ms", "--keep-on-source 6"):
             self.assertEqual(holder(options), ["a"])
-            self.assertIn("does not place the shared cache", self.stderr)
+            self.assertIn("does not place the shared cache", self.completed[-1].stderr)
         self.start_nodes()
         for cuts, note in (("9,9", "is on the device 'a'"), ("0,2", "is on 'server', so its hits save no traffic")):
             self.run_on("a", f"--cuts {cuts}", "a/0.png")
-            self.assertIn(note, self.output + self.stderr)
+            self.assertIn(note, self.output + self.completed[-1].stderr)
         self.configure(shared=None)
         self.assertEqual(holder(), ["a"])
 
     def test_a_device_outlives_the_gateway_and_returns_to_it(self):
         self.write_profile()
         self.start_nodes()
-        run = self.start("run", "run net.onnx --config model.yaml --cluster a.yaml --profile profile.json --input a/0.png "
-                                "--adapt --switch-interval 0.2s --rate 10 --duration 1h --events events.jsonl")
+        run = self.new_command("run net.onnx --config model.yaml --cluster a.yaml --profile profile.json --input a/0.png "
+                               "--adapt --switch-interval 0.2s --rate 10 --duration 1h --events events.jsonl").start()
 
         def hits_at(nodes):
             known = len(self.events())
@@ -339,7 +317,7 @@ class Runs(Site):
                                  ({"config": CONFIG | {"noise": noise}}, "in front of the `noise`")):
             self.configure(**changes)
             self.run_on("a", "--cuts 7,7", exit_code=3)
-            self.assertIn(message, self.stderr)
+            self.assertIn(message, self.completed[-1].stderr)
 
 
 class EntryPoints(Site):
@@ -362,10 +340,10 @@ class EntryPoints(Site):
                       common | {"name": "door", "source": "gateway", "frames": {"camera": "door"}}]})
 
     def tasks_with_hits(self):
-        self.start("coordinator", "fleet up fleet.yaml --page off", "control at")
+        self.new_command("fleet up fleet.yaml --page off", ready="control at").start()
 
         def tasks():
-            found = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"]
+            found = self.tideline("fleet status fleet.yaml -o json").json()["tasks"]
             return all(task["gates"] and task["gates"][0]["answered"] > 0 for task in found) and found
 
         return self.wait_for("a task has no hits", tasks)
@@ -385,14 +363,15 @@ class EntryPoints(Site):
         cluster = json.loads((self.folder / "b.yaml").read_text())
         nodes = [one | {"profile": "profile.json"} for one in cluster["nodes"]]
         write_json(self.folder / "measured.yaml", cluster | {"nodes": nodes})
-        lines = self.tideline("net.onnx model.yaml measured.yaml auto b/1.png b/3.png", program=BINARY.parent / "matrix_driver")
+        lines = self.tideline("net.onnx model.yaml measured.yaml auto b/1.png b/3.png",
+                              program=BINARY.parent / "matrix_driver").stdout
         self.assert_results_of(map(json.loads, lines.splitlines()), "a/1.png", "b/3.png")
 
         entry = self.folder / "repository/net"
         (entry / "1").mkdir(parents=True)
         (entry / "1/model.onnx").write_bytes((self.folder / "net.onnx").read_bytes())
         (entry / "model.yaml").write_text((self.folder / "model.yaml").read_text())
-        self.start("serve", f"serve --models repository --cluster measured.yaml --listen {address('serve')}")
+        self.new_command(f"serve --models repository --cluster measured.yaml --listen {address('serve')}").start()
         image = base64.b64encode((self.folder / "b/2.png").read_bytes()).decode()
         body = json.dumps({"inputs": [{"name": "x", "datatype": "BYTES", "shape": [1], "data": [image]}]}).encode()
 
@@ -408,7 +387,7 @@ class EntryPoints(Site):
         self.start_fleet()
         self.run_on("a", images="a/0.png")
         write_json(self.folder / "model.yaml", CONFIG | {"gates": [FRONT_GATES[1], CACHE]})
-        self.start("coordinator", "fleet up fleet.yaml --page off", "control at")
+        self.new_command("fleet up fleet.yaml --page off", ready="control at").start()
 
         def marks():
             repeats = [event for event in self.events("fleet.jsonl") if event.get("gate") == "filter motion"]

@@ -1,28 +1,24 @@
 #!/usr/bin/python3
 """A second model on a detector's crops: real nodes, PP-OCR's trained networks and a photographed page."""
 import json
-import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import sys
-import tempfile
 import unittest
 
 import numpy
 import onnx
 import onnx.helper
 import onnx.numpy_helper
+from harness import Case, own_loopback_address, wait_for, write_json
 from PIL import Image, ImageOps
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import reference
-from deployment import PORTS, own_loopback_address, write_json
-from processes import Service, wait_for
+from deployment import PORTS
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "examples/models"
 PAGE = Image.open(reference.THIRD_PARTY / "photos/page.png").convert("RGB")
 TITLE = "Region-based segmentation"
@@ -48,16 +44,14 @@ def outcomes(event):
     return [second and (second.get("skipped") or second["classes"][0]["label"]) for second in seconds]
 
 
-class Site(unittest.TestCase):
+class Site(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.lines = []
+        self.use_folder()
         host = own_loopback_address()
         nodes = [{"name": name, "tier": tier, "address": f"{host}:{PORTS[name]}"} for name, tier in (("gateway", "edge"), ("server", "cloud"))]
         links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]
         write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
-        self.gateway, self.server = (self.service(node["name"], "listening", "node", "--name", node["name"], "--listen", node["address"],
-                                                  "--store", node["name"]) for node in nodes)
+        self.gateway, self.server = (self.new_node(node["name"], listen=node["address"]) for node in nodes)
         write_fixed_detector(self.folder / "fixed.onnx")
         write_json(self.folder / "fixed.yaml", {
             "version": 1, "input": {"size": [32, 32], "orientation": "exif"},
@@ -66,16 +60,6 @@ class Site(unittest.TestCase):
         self.both.paste(PAGE)
         self.both.paste(PAGE.transpose(Image.ROTATE_180), (0, PAGE.height))
         self.both.save(self.folder / "both.png")
-
-    def service(self, name, ready, *arguments):
-        service = Service(name, [BINARY, *arguments], ready, lambda who, line: self.lines.append(f"{who}: {line}"), self.folder)
-        self.addCleanup(service.close)
-        return service
-
-    def tideline(self, *arguments, exit_code=0):
-        done = subprocess.run([BINARY, *map(str, arguments)], cwd=self.folder, capture_output=True, text=True, timeout=120)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done
 
     def events(self, task=None):
         path = self.folder / "events.jsonl"
@@ -149,7 +133,7 @@ class Fleet(Site):
     def up(self):
         self.gateway.start()
         self.server.start()
-        self.coordinator = self.service("coordinator", "control at", "fleet", "up", "fleet.yaml", "--page", "off", "--profile-time", 0.2)
+        self.coordinator = self.new_command("fleet up fleet.yaml --page off --profile-time 0.2", ready="control at")
         self.coordinator.start()
 
     def expect(self, wanted, task="page"):
@@ -159,7 +143,7 @@ class Fleet(Site):
                         lambda: next((event for event in self.events(task)[before:] if outcomes(event) == wanted), None))
 
     def tasks(self):
-        done = subprocess.run([BINARY, "fleet", "status", "fleet.yaml", "-o", "json"], cwd=self.folder, capture_output=True, timeout=60)
+        done = self.tideline("fleet status fleet.yaml -o json", exit_code=None)
         return {task["name"]: task for task in json.loads(done.stdout)["tasks"]}
 
     def test_events_outlive_the_node_of_the_second_model(self):

@@ -15,9 +15,10 @@ import tempfile
 
 import faults
 import invariants
-from deployment import Deployment, Fleet, Task, own_loopback_address
+from deployment import Deployment, Fleet, Task
 from frames import FPS
-from processes import Failure, enter_mount_namespace
+from harness import BINARY, Failure, own_loopback_address
+from harness.disks import enter_mount_namespace
 
 FIRST_FLEET = Fleet(sinks=("file", "mqtt-a"),
                     tasks=(Task("door", 0, "gateway"), Task("yard", 1, "gateway", ("http-a", "mqtt-b")),
@@ -131,7 +132,7 @@ def report(run, violations, status, log):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", type=os.path.abspath, default=os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+    parser.add_argument("--binary", type=os.path.abspath, default=BINARY)
     parser.add_argument("--seed", type=int, default=random.randrange(10**9), help="default: a random one")
     parser.add_argument("--rounds", type=int, default=len(faults.FAULTS), help="default: one for each fault")
     parser.add_argument("--longest", type=float, default=3, help="seconds that a fault lasts at most; the least is 2")

@@ -2,13 +2,13 @@
 import contextlib
 import dataclasses
 import json
-import os
-import subprocess
 
 import certificates
 import frames
-from processes import Disk, Failure, Service, wait_for
-from receivers import Arrivals, Broker, FileReceiver, HttpReceiver
+from harness import Node, Service, tideline, wait_for, write_json
+from harness import own_loopback_address  # noqa: F401
+from harness.disks import Disk
+from receivers import Arrivals, FileReceiver, HttpReceiver, MqttReceiver
 
 DESTINATIONS = ("file", "mqtt-a", "mqtt-b", "http-a", "http-b")
 # Below the range of ephemeral ports, so nothing takes one while its service is down.
@@ -38,16 +38,6 @@ class Fleet:
         return set(task.sinks or self.sinks) if task else set()
 
 
-def own_loopback_address():
-    """One for each process, so runs in parallel do not meet."""
-    pid = os.getpid()
-    return f"127.{128 + (pid >> 16)}.{pid >> 8 & 255}.{pid & 255}"
-
-
-def write_json(path, value):
-    path.write_text(json.dumps(value, indent=1) + "\n")
-
-
 class Deployment(contextlib.ExitStack):
     """Leaving it ends every process that it started. Paths in its files are relative to `folder`."""
 
@@ -60,24 +50,31 @@ class Deployment(contextlib.ExitStack):
         self.callback(self.http.close)
         self.disks = {name: Disk(folder / name, can_mount) for name in ("coordinator", "gateway")}
         self.cameras = frames.Cameras((host, PORTS["cameras"]), self.clock)
-        self.broker = Broker((host, PORTS["broker"]), folder, self.arrivals, self.log)
+        self.broker = MqttReceiver((host, PORTS["broker"]), folder, self.arrivals, self.log)
         self.file = FileReceiver(folder / "coordinator/events.jsonl", self.arrivals)
-        commands = {name: ["node", "--name", name, "--listen", f"{host}:{PORTS[name]}", "--store", name]
-                    for name in ("gateway", "server")}
-        commands["gateway"] += ["--cameras", "cameras.yaml"]
-        self.services = {name: Service(name, [binary, *command], " is ready", self.log, folder)
-                         for name, command in commands.items()}
+        for part in (*self.disks.values(), self.cameras, self.broker):
+            self.callback(part.close)
+        self.services = {}
+        self.add_node("gateway", PORTS["gateway"], "--cameras", "cameras.yaml")
+        self.add_node("server", PORTS["server"])
         up = [binary, "fleet", "up", "fleet.yaml", "--state", "coordinator/fleet.state", "--page", "off"]
-        self.services["coordinator"] = Service("coordinator", up, "control at", self.log, folder)
+        self.add(Service("coordinator", up, "control at", self.log, folder))
         self.has_tls, self.first_serials = has_tls, {}
         if has_tls:
             for name in ROLES:
                 self.services[name].command += ["--trust", f"{name}/trust"]
             serve = [binary, "trust", "serve", "authority", "--listen", self.address("issuer")]
-            self.services["issuer"] = Service("issuer", serve, "listening on", self.log, folder)
+            self.add(Service("issuer", serve, "listening on", self.log, folder))
         self.services["broker"] = self.broker.server
-        for part in (*self.disks.values(), self.cameras, self.broker, *self.services.values()):
-            self.callback(part.close)
+
+    def add(self, service):
+        """It is not started yet."""
+        self.services[service.name] = service
+        self.callback(service.close)
+        return service
+
+    def add_node(self, name, port, *options):
+        return self.add(Node(name, *options, listen=f"{self.host}:{port}", program=self.binary, log=self.log, folder=self.folder))
 
     def bind_http(self):
         try:
@@ -92,11 +89,7 @@ class Deployment(contextlib.ExitStack):
         return f"{self.host}:{PORTS[name]}"
 
     def run(self, *arguments, environment=None):
-        done = subprocess.run([self.binary, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              env=environment)
-        if done.returncode != 0:
-            raise Failure(f"tideline {' '.join(arguments)} exited with {done.returncode}: {done.stderr}")
-        return done.stdout
+        return tideline(*arguments, program=self.binary, cwd=self.folder, env=environment).stdout
 
     def status(self):
         return json.loads(self.run("fleet", "status", "fleet.yaml", "-o", "json"))

@@ -11,7 +11,7 @@ import signal
 
 from deployment import DESTINATIONS, Task
 from frames import CAMERAS, FPS
-from processes import Failure
+from harness import Failure
 
 # What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/events.md).
 UNSAVED_FRAMES = 1 * FPS

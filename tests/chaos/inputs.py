@@ -5,7 +5,6 @@ import collections
 import contextlib
 import http.client
 import json
-import os
 import pathlib
 import random
 import signal
@@ -18,9 +17,10 @@ import wave
 
 import numpy
 import onnx
-from deployment import Deployment, own_loopback_address, write_json
+from deployment import Deployment
+from harness import BINARY, Failure, own_loopback_address, wait_for, write_json
+from harness.disks import enter_mount_namespace
 from onnx import helper, numpy_helper
-from processes import Failure, enter_mount_namespace, wait_for
 
 LENGTH, SOUND_LENGTH, LISTEN_PORT = 4, 2000, 27417
 # Batches end inside windows, so that every fault meets a partial one.
@@ -244,8 +244,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=1, help="each has every fault once")
     arguments = parser.parse_args()
     can_mount = enter_mount_namespace()
-    binary = os.environ.get("TIDELINE_BINARY", pathlib.Path(__file__).resolve().parents[2] / "build/release/bin/tideline")
-    with tempfile.TemporaryDirectory() as folder, Site(binary, pathlib.Path(folder), own_loopback_address(), can_mount) as site:
+    with tempfile.TemporaryDirectory() as folder, Site(BINARY, pathlib.Path(folder), own_loopback_address(), can_mount) as site:
         try:
             check(site, arguments.seed, arguments.rounds)
         except Failure as failure:

@@ -1,13 +1,10 @@
 """The far ends of the sinks: mosquitto with a subscriber, an HTTP server and a file. Each records what arrives, in order."""
 import collections
-import getpass
 import json
-import shutil
-import subprocess
 import threading
 
 from frames import QuietHandler, QuietServer, frame_of
-from processes import Service, wait_for
+from harness import Broker, Service
 
 # `event` is None if the text is not a JSON object. `route` is the task that the topic or the URL names.
 Arrival = collections.namedtuple("Arrival", "destination route text event frame")
@@ -33,26 +30,22 @@ class Arrivals:
                 self.newest[key] = max(self.newest[key], frame)
 
 
-class Broker:
+class MqttReceiver:
     """Destinations are topics: DESTINATION/TASK. The subscriber's session persists, so it misses nothing across a restart."""
 
     def __init__(self, address, folder, arrivals, log):
         self.address, self.arrivals = address, arrivals
         self.other_topics = {}  # status, state and discovery: the last payload
-        (folder / "mosquitto.conf").write_text(
-            f"listener {address[1]} {address[0]}\nallow_anonymous true\nuser {getpass.getuser()}\nmax_queued_messages 0\n"
-            f"persistence true\npersistence_location {folder}/\n")
-        program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
-        self.server = Service("broker", [program, "-c", "mosquitto.conf"], " running", log, folder)
-        self.client = ["-h", address[0], "-p", str(address[1]), "-q", "1"]
+        self.server = Broker("persistence true", f"persistence_location {folder}/", listen="{}:{}".format(*address), log=log,
+                             folder=folder)
+        self.client = [*self.server.client, "-q", "1"]
         subscribe = ["mosquitto_sub", *self.client, "-c", "-i", "subscriber", "-t", "#", "-F", "%t %x"]
         self.subscriber = Service("subscriber", subscribe, "test/ready/flag", self.on_line, folder)
         self.log = log
 
     def start(self):
         self.server.start()
-        publish = ["mosquitto_pub", *self.client, "-r", "-t", "test/ready/flag", "-m", "1"]
-        wait_for("the broker accepts no message", lambda: subprocess.run(publish, capture_output=True).returncode == 0)
+        self.server.publish("test/ready/flag", "1", retain=True)
         self.subscriber.start()
 
     def on_line(self, name, line):

@@ -20,9 +20,9 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "serve"))
 
 import onnx
+from harness import Node, own_loopback_address, wait_for
 from onnx import TensorProto, helper
-from processes import wait_for
-from served import Program, Server
+from served import Server
 
 REQUEST = {"inputs": [{"name": "x", "shape": [1, 1], "datatype": "FP32", "data": [1]}]}
 
@@ -99,7 +99,7 @@ class Chaos(unittest.TestCase):
     def test_faults_overlap_edits(self):
         chance = random.Random(int(os.environ.get("SEED", "4")))
         # An address of its own, so that no other test takes the port of a node that is restarted.
-        host = f"127.47.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
+        host = own_loopback_address()
         site = [{"name": "near", "tier": "edge", "address": f"{host}:7411"},
                 {"name": "far", "tier": "cloud", "address": f"{host}:7412"}]
         links = [{"from": "near", "to": "far", "bandwidth": "1Gbit/s", "rtt": "1ms"}]
@@ -108,8 +108,7 @@ class Chaos(unittest.TestCase):
         self.assertEqual(self.server.ask("/v2/health/ready").status, 503)
         nodes = []
         for node in site:
-            nodes.append(Program(self.folder, "listening on", "node", "--name", node["name"], "--listen", node["address"],
-                                 "--store", node["name"]))
+            nodes.append(Node(node["name"], listen=node["address"], folder=self.folder).start())
             self.addCleanup(nodes[-1].close)
             self.wait_for("not ready", lambda: self.server.ask("/v2/health/ready").status == 200)
         self.wait_for("the late node is not profiled", lambda: list(self.folder.glob("site.yaml.profiles/*-far-*")))

@@ -19,7 +19,7 @@ class Bottleneck(StripesCase):
         return json.loads((self.folder / "profile.json").read_text())
 
     def json_of(self, words: str) -> Any:
-        return json.loads(self.tideline(f"{words} -o json").stdout)
+        return self.tideline(f"{words} -o json").json()
 
     def test_other_models_are_not_profiled_with_it(self) -> None:
         self.assertNotIn("raw+range", [codec["name"] for codec in self.profile("model.onnx")["codecs"]])
@@ -35,7 +35,8 @@ class Bottleneck(StripesCase):
         self.assertEqual([dim.dim_param or dim.dim_value for dim in dims], ["n", 1, 16, 16])
         following = (self.folder / "model.yaml").read_text().replace("[16, 16]", "{shortest: 16, longest: 32, multiple: 4}")
         (self.folder / "follow.yaml").write_text(following)
-        self.assertIn("size: [WIDTH, HEIGHT]", self.tideline(f"compress open.onnx --config follow.yaml {words}", 3).stderr)
+        self.assertIn("size: [WIDTH, HEIGHT]",
+                      self.tideline(f"compress open.onnx --config follow.yaml {words}", exit_code=3).stderr)
 
     def test_plans_runs_and_fleets_choose_it(self) -> None:
         self.compress("--method bottleneck --set bytes=120 --data npy:train --test-data npy:test --out neck.onnx")

@@ -6,8 +6,9 @@ import xml.etree.ElementTree
 
 import numpy as np
 import onnx
+from harness import TIMEOUT_S
 from onnx import helper, numpy_helper
-from stripes import BINARY, TIMEOUT_S, StripesCase, scores
+from stripes import StripesCase, scores
 
 LABELLED = "--data npy:train --test-data npy:test"
 
@@ -95,9 +96,7 @@ class Command(StripesCase):
 
     def test_an_interrupt_ends_training_and_writes_nothing(self):
         words = f"compress model.onnx --config model.yaml --method prune,hash --set hash.epochs=1000 {LABELLED} --out g.onnx"
-        with subprocess.Popen([BINARY, *words.split()], cwd=self.folder, env=self.environment(), stderr=subprocess.PIPE,
-                              text=True) as process:
-            self.addCleanup(process.kill)
+        with self.spawn(words, stderr=subprocess.PIPE) as process:
             self.assertTrue(any("tried prune" in line for line in process.stderr))
             process.send_signal(signal.SIGINT)
             self.assertEqual(process.wait(TIMEOUT_S), 130)
@@ -122,7 +121,8 @@ class Command(StripesCase):
                              (f"{LABELLED} --test-input frames --out h.onnx", "one held-out set"),
                              ("--input frames --set svd.error=0.1 --out h.onnx", "not in --method")):
             with self.subTest(words):
-                self.assertIn(cause, self.tideline(f"compress model.onnx --config model.yaml --method int8 {words}", 3).stderr)
+                self.assertIn(cause,
+                              self.tideline(f"compress model.onnx --config model.yaml --method int8 {words}", exit_code=3).stderr)
         self.assertEqual((self.folder / "model.onnx").read_bytes(), before)
         self.assertFalse((self.folder / "h.onnx").exists())
 

@@ -1,29 +1,20 @@
 """Q-CNN's lookup tables against Python's onnxruntime, which expands the same file to float weights."""
-import os
-import pathlib
-import subprocess
-import tempfile
 import unittest
 
 import numpy as np
 import onnx
 import onnxruntime
+from harness import Case
 from onnx import helper, numpy_helper
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 # Neither fills a whole word of codes or group of outputs.
 INPUTS, HIDDEN, OUTPUTS = 78, 333, 301
 
 
-class LookupTables(unittest.TestCase):
+class LookupTables(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.random = np.random.default_rng(1)
-
-    def tideline(self, words, exit_code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stderr)
-        return done.stderr
 
     def write(self, nodes, shape, **shapes):
         weights = [numpy_helper.from_array(self.random.normal(0, 0.1, dims).astype("f"), name) for name, dims in shapes.items()]
@@ -42,7 +33,8 @@ class LookupTables(unittest.TestCase):
 
     def compress(self, *settings, exit_code=0):
         options = " ".join(f"--set {each}" for each in ("correction=off", *settings))
-        return self.tideline(f"compress net.onnx --method q-cnn {options} --input samples --out q.onnx", exit_code)
+        return self.tideline(f"compress net.onnx --method q-cnn {options} --input samples --out q.onnx",
+                             exit_code=exit_code).stderr
 
     def checked_result(self, model=None):
         if model:

@@ -37,7 +37,7 @@ class Methods(StripesCase):
                        for name, words, _ in RECIPES}
 
     def test_every_method_has_a_recipe(self):
-        message = self.tideline("compress model.onnx --method none --data npy:train --out x.onnx", 3).stderr
+        message = self.tideline("compress model.onnx --method none --data npy:train --out x.onnx", exit_code=3).stderr
         self.assertEqual(set(re.search(r"some of (.*)", message)[1].split(", ")) - self.reports.keys(), set())
 
     def test_files_are_standard_smaller_and_as_accurate_as_reported(self):

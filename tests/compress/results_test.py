@@ -3,19 +3,14 @@
 Small untrained models; figures are compared with Python's onnxruntime.
 """
 import json
-import os
-import pathlib
-import subprocess
-import tempfile
 import unittest
 
 import numpy as np
 import onnx
 import onnxruntime
+from harness import Case
 from onnx import TensorProto, helper, numpy_helper
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
-TIMEOUT_S = 300
 WIDTH = 64
 RANDOM = np.random.default_rng(1)
 INPUTS = RANDOM.normal(size=(24, 1, WIDTH)).astype(np.float32)
@@ -45,9 +40,9 @@ class Net:
         return name
 
 
-class Results(unittest.TestCase):
+class Results(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tideline-results-")))
+        self.use_folder()
         (self.folder / "in").mkdir()
 
     def save(self, net, outputs, inputs=INPUTS):
@@ -62,7 +57,7 @@ class Results(unittest.TestCase):
     def compress(self, words, config=None, code=0):
         (self.folder / "m.yaml").write_text(json.dumps(config or {"version": 1}))
         words = f"compress m.onnx --config m.yaml --input in --test-input in --out q.onnx {words}"
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+        done = self.tideline(words, exit_code=None)
         self.assertEqual(done.returncode, code, done.stderr)
         return done
 

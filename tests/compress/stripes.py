@@ -1,20 +1,15 @@
 """A classifier of noisy stripes in four directions, trained by `tideline train`, with its data as arrays and as PNG files."""
 import json
 import os
-import pathlib
 import struct
-import subprocess
-import tempfile
-import unittest
 import zlib
 
 import numpy as np
 import onnx
 import onnxruntime
+from harness import Case
 from onnx import TensorProto, helper, numpy_helper
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
-TIMEOUT_S = 600
 SIDE = 16
 CLASSES = 4
 CONFIG = ("version: 1\ninput: {size: [16, 16], channels: grey, mean: [0.5], std: [0.25]}\n"
@@ -78,12 +73,13 @@ def scores(model, pixels):
     return np.concatenate([session.run(None, {"image": image[None, None]})[0] for image in inputs])
 
 
-class StripesCase(unittest.TestCase):
+class StripesCase(Case):
     """The folder has model.onnx, model.yaml, the data sets train/ and test/, and the images of test/ in frames/."""
 
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tideline-compress-")))
+        cls.use_folder()
+        cls.environment = os.environ | {"TMPDIR": str(cls.folder / "tmp")}
         for name, count, seed in (("train", 1200, 2), ("test", 200, 3)):
             cls.pixels, cls.labels = images(count, seed)
             (cls.folder / name).mkdir()
@@ -101,20 +97,8 @@ class StripesCase(unittest.TestCase):
         cls.tideline("train job.yaml --out trained")
         (cls.folder / "trained/trained.onnx").rename(cls.folder / "model.onnx")
 
-    @classmethod
-    def environment(cls):
-        return os.environ | {"TMPDIR": str(cls.folder / "tmp")}
-
-    @classmethod
-    def tideline(cls, words, code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=cls.folder, env=cls.environment(), stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
-        if done.returncode != code:
-            raise AssertionError(f"tideline {words}: exit code {done.returncode}, not {code}\n{done.stdout}{done.stderr}")
-        return done
-
     def compress(self, words, code=0, model="model.onnx"):
-        return json.loads(self.tideline(f"compress {model} --config model.yaml {words} -o json", code).stdout)
+        return self.tideline(f"compress {model} --config model.yaml {words} -o json", exit_code=code).json()
 
     def classes(self, model):
         return scores(self.folder / model, self.pixels).argmax(axis=1)

@@ -3,7 +3,8 @@ import json
 import re
 import unittest
 
-from device_fixture import MODEL, ROOT, DeviceTest
+from device_fixture import MODEL, DeviceTest
+from harness import ROOT
 
 RUN = ("--verify", "-n", "2", "--warmup", "1", "--timeout", "600s", "--profile-time", "0.1")
 

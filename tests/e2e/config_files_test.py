@@ -3,12 +3,11 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 import tempfile
 import unittest
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import ROOT, tideline
+
 FLEET = {
     "version": 1,
     "cluster": "home-cluster.yaml",
@@ -24,13 +23,12 @@ class ConfigValidate(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
-        shutil.copy(SOURCE / "examples/fleets/home-cluster.yaml", self.folder)
+        shutil.copy(ROOT / "examples/fleets/home-cluster.yaml", self.folder)
 
     def validate(self, text, exit_code=0):
         (self.folder / "file").write_text(text, encoding="utf-8")
         environment = {name: value for name, value in os.environ.items() if name != "HOOK"} | {"TOKEN": "s3cr3t"}
-        done = subprocess.run([BINARY, "config", "validate", "-o", "json", self.folder / "file"], env=environment,
-                              capture_output=True, text=True, timeout=120, check=False)
+        done = tideline("config validate -o json", self.folder / "file", exit_code=None, env=environment)
         self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
         self.assertNotIn("s3cr3t", done.stdout + done.stderr)
         return json.loads(done.stdout) if exit_code == 0 else done.stdout + done.stderr
@@ -60,7 +58,7 @@ class ConfigValidate(unittest.TestCase):
         self.assertIn("file:1:7: door: expected rtsp://", self.validate("door: rtsp:/viewer:s3cr3t@192.0.2.30/live\n", 3))
 
     def test_a_calibration(self):
-        calibration = json.loads((SOURCE / "tests/stored/calibration-1.json").read_text())
+        calibration = json.loads((ROOT / "tests/stored/calibration-1.json").read_text())
         result = self.validate(json.dumps(calibration))
         self.assertEqual((result["kind"], result["config"]["operators"]), ("calibration", len(calibration["operators"])))
         self.assertIn("operators", self.validate(json.dumps(calibration | {"operators": []}), 3))

@@ -3,22 +3,14 @@
 import contextlib
 import glob
 import json
-import os
-import pathlib
-import re
 import socket
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+from harness import BINARY, Case
 
-from processes import Service
-
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
 
 
@@ -28,25 +20,14 @@ def with_clock(offset):
             "FAKETIME_FORCE_MONOTONIC_FIX=0", "ASAN_OPTIONS=verify_asan_link_order=0"]
 
 
-class Doctor(unittest.TestCase):
+class Doctor(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.nodes, self.links, self.services = {}, [], {}
 
-    def tideline(self, *arguments, prefix=(), exit_code=0):
-        done = subprocess.run([*prefix, BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        if exit_code is not None:
-            self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done.stdout
-
     def node(self, name, *options, prefix=(), host="127.0.0.1"):
-        lines = []
-        command = [*prefix, BINARY, "node", "--name", name, "--listen", f"{host}:0", "--store", f"{name}.store", *options]
-        self.services[name] = service = Service(name, command, "listening on ", lambda _, line: lines.append(line), self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        self.declare(name, re.search(r"listening on ([\d.]+:\d+)", "\n".join(lines))[1])
+        self.services[name] = self.new_node(name, *options, listen=f"{host}:0", store=f"{name}.store", program=[*prefix, BINARY])
+        self.declare(name, self.services[name].start().address)
 
     def declare(self, name, address, **keys):
         self.nodes[name] = {"name": name, "tier": "edge", "address": address, **keys}
@@ -62,8 +43,9 @@ class Doctor(unittest.TestCase):
 
     def issue(self, name, role, *options, authority="authority", out=None, prefix=()):
         if not (self.folder / authority).exists():
-            self.tideline("trust", "init", authority, prefix=with_clock("-400d"))
-        self.tideline("trust", "issue", authority, name, "--role", role, "--out", out or name, *options, prefix=prefix)
+            self.tideline("trust", "init", authority, program=[*with_clock("-400d"), BINARY])
+        self.tideline("trust", "issue", authority, name, "--role", role, "--out", out or name, *options,
+                      program=[*prefix, BINARY])
         return ["--trust", out or name]
 
     def write_cluster(self):
@@ -73,7 +55,8 @@ class Doctor(unittest.TestCase):
     def doctor(self, exit_code, *options, prefix=()):
         """The findings by subject and check, as "SEVERITY: MESSAGE; FIX". This machine's own disk may be low."""
         self.write_cluster()
-        self.report = json.loads(self.tideline("doctor", "site.yaml", "-o", "json", *options, prefix=prefix, exit_code=exit_code))
+        self.report = self.tideline("doctor", "site.yaml", "-o", "json", *options, program=[*prefix, BINARY],
+                                    exit_code=exit_code).json()
         self.assertEqual(self.report["ok"], exit_code == 0)
         findings = {}
         for found in self.report["findings"]:
@@ -103,7 +86,7 @@ class Doctor(unittest.TestCase):
                                  cwd=self.folder / node["name"], capture_output=True, text=True, check=True).stdout
             self.assertIn(time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(node["certificate_expiry_unix_s"])), end)
             self.assertGreater(node["disk_free_bytes"], 0)
-        self.assertRegex(self.tideline("doctor", "site.yaml", *observer), r"server +directly")
+        self.assertRegex(self.tideline("doctor", "site.yaml", *observer).stdout, r"server +directly")
         self.assertIn("--trust", self.doctor(6)["server", "certificate"])
 
     def test_certificates_of_nodes(self):
@@ -128,11 +111,8 @@ class Doctor(unittest.TestCase):
     def test_a_server_with_a_callers_certificate(self):
         self.issue("server", "caller")
         address = self.closed_port().replace("127.0.0.1", "127.0.0.2")
-        server = Service("server", ["openssl", "s_server", "-accept", address, "-cert", "server/certificate.pem", "-key",
-                                    "server/key.pem"], "ACCEPT", lambda *_: None, self.folder)
-        self.addCleanup(server.close)
-        server.start(has_input=True)
-        self.addCleanup(server.process.stdin.close)
+        self.new_service("server", ["openssl", "s_server", "-accept", address, "-cert", "server/certificate.pem", "-key",
+                                    "server/key.pem"], "ACCEPT").start(has_input=True)
         self.declare("server", address)
         self.assertRegex(self.doctor(6, *self.issue("admin", "caller"))["server", "certificate"], "TLS server|caller 'server'")
 

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """A site loses its coordinator, its state or its server: real nodes, coordinators and cameras with numbered frames."""
 import json
-import os
 import pathlib
 import shutil
 import signal
@@ -12,10 +11,8 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import Service, frozen_costs, wait_for
-
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
+from deployment import Deployment, Fleet, Task
+from harness import BINARY, Service, frozen_costs, own_loopback_address, wait_for, write_json
 
 
 class FailOver(unittest.TestCase):

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """A fleet follows its site: it leaves a slow gateway and returns, and loses no request when its server dies or freezes."""
 import json
-import os
 import pathlib
 import signal
 import sys
@@ -11,10 +10,8 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import wait_for
-
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
+from deployment import Deployment, Fleet, Task
+from harness import BINARY, own_loopback_address, wait_for, write_json
 
 
 class FleetAdapt(unittest.TestCase):

@@ -4,24 +4,16 @@ import os
 import pathlib
 import shutil
 import socket
-import subprocess
-import sys
 import tempfile
 import unittest
 from unittest import mock
 
 import numpy
 import onnx
+from harness import Case, frozen_costs, own_loopback_address, tideline
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from deployment import own_loopback_address
-from processes import frozen_costs, wait_for
-
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 # Above the time that is waited for.
 PROFILE_TIME = ("--profile-time", "1.1")
 CLASSES = 512
@@ -39,10 +31,10 @@ def classifier(best_class):
     return helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
 
 
-class FleetCosts(unittest.TestCase):
+class FleetCosts(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.host = own_loopback_address()
         self.addresses = {"gateway": f"{self.host}:27431", "server": f"{self.host}:27432"}
         nodes = [{"name": name, "tier": tier, "address": self.addresses[name]}
@@ -68,38 +60,20 @@ class FleetCosts(unittest.TestCase):
         Image.fromarray(noise).resize((width, height)).save(self.folder / name)
         return name
 
-    def spawn(self, *words):
-        """Returns the process and its first line."""
-        with (self.folder / "log").open("a") as log:
-            process = subprocess.Popen(words, cwd=self.folder, stdout=subprocess.PIPE, stderr=log, text=True)
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.terminate)
-        line = process.stdout.readline().strip()
-        self.assertTrue(line, self.log())
-        return process, line
-
     def start_node(self, name, *options):
-        return self.spawn(BINARY, "node", "--name", name, "--listen", self.addresses[name], "--store", name, *options)[0]
+        return self.new_node(name, *options, listen=self.addresses[name]).start()
 
     def start_camera(self, width, height, *options):
-        return self.spawn(sys.executable, TESTS / "cameras/http_camera.py", self.image(width, height), *options)[1] + "/mjpeg"
+        return self.new_camera("http", self.image(width, height), *options).start().address + "/mjpeg"
 
     def start_fleet(self, *options):
-        return self.spawn(BINARY, "fleet", "up", "fleet.yaml", "--page", "off", *options)[1]
-
-    def tideline(self, *words, exit_code=0):
-        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done
+        return self.new_command("fleet up fleet.yaml --page off", *options, ready="control at").start().ready_line
 
     def log(self):
-        return (self.folder / "log").read_text(encoding="utf-8")
-
-    def wait_for(self, what, condition):
-        return wait_for(lambda: f"{what}\n{self.log()}", condition)
+        return "\n".join(self.lines)
 
     def fleet_json(self, command, *options):
-        report = json.loads(self.tideline("fleet", command, "fleet.yaml", "-o", "json", *options).stdout)
+        report = self.tideline("fleet", command, "fleet.yaml", "-o", "json", *options).json()
         return report | {"tasks": {task["name"]: task for task in report["tasks"]}}
 
     def answers(self):
@@ -177,8 +151,7 @@ class FleetCosts(unittest.TestCase):
 
         onnx.save(classifier(7), self.folder / "m.onnx")
         self.tideline("fleet", "remove", "fleet.yaml", "pinned")
-        gateway.kill()
-        gateway.wait()
+        gateway.close()
         shutil.rmtree(self.folder / "gateway")
         before = len(self.answers())
         self.start_node("gateway")
@@ -254,8 +227,7 @@ class FleetCosts(unittest.TestCase):
         refused = self.tideline("plan", "--cluster", "site.yaml", "--profile", "frozen.json", exit_code=3)
         self.assertIn("frozen.json: its times are nominal", refused.stderr)
         for name, node in zip(self.addresses, nodes):
-            node.kill()
-            node.wait()
+            node.close()
             self.start_node(name)
         notes = self.tideline("fleet", "plan", "fleet.yaml", "--profile-time", "0.1").stderr
         self.assertIn("has not yet measured the camera", notes)
@@ -278,7 +250,7 @@ class FleetCosts(unittest.TestCase):
             self.assertIn("TIDELINE_FROZEN_COSTS must be 0 or 1", self.tideline("profile", "m.onnx", exit_code=2).stderr)
 
 
-class ProfileOfInputSteps(unittest.TestCase):
+class ProfileOfInputSteps(Case):
     def test_decoding_is_counted_also_when_the_time_for_measuring_runs_out(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         Image.effect_noise((1920, 1080), 40).convert("RGB").save(folder / "frame.jpg")
@@ -286,7 +258,7 @@ class ProfileOfInputSteps(unittest.TestCase):
         for words in ("zoo shufflenet -o model.onnx",
                       "profile model.onnx --config model.yaml --input frame.jpg --time 0.05s --codecs none --out profile.json"):
             with frozen_costs():
-                subprocess.run([BINARY, *words.split()], cwd=folder, capture_output=True, timeout=300, check=True)
+                tideline(words, cwd=folder)
         profile = json.loads((folder / "profile.json").read_text())
         # Two million pixels of noise take about as long as the network.
         self.assertGreater(profile["blocks"][0]["time_ms"], profile["whole_ms"] / 20)

@@ -3,12 +3,10 @@
 import collections
 import contextlib
 import json
-import os
 import pathlib
 import shutil
 import signal
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
@@ -19,11 +17,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
 
 import frames
-from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import frozen_costs, wait_for
+from deployment import PORTS, Deployment, Fleet, Task
+from harness import BINARY, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 from scraping import fetch, samples
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 HALL, YARD = Task("hall", 1, "coordinator"), Task("yard", 2, "gateway")
 DOOR, GATE = Task("door", 3, "coordinator"), Task("gate", 4, "gateway")
 DASHBOARD_PORT, SPARE_PORT = 27418, 27417
@@ -157,7 +154,7 @@ class FleetReload(unittest.TestCase):
         self.start(HALL, YARD)
         other = frames.detector(True)
         (self.folder / "detector.onnx").write_bytes(other[:len(other) // 2])
-        done = subprocess.run([BINARY, "fleet", "reload", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True)
+        done = tideline("fleet reload fleet.yaml", exit_code=None, cwd=self.folder)
         self.assertEqual(done.returncode, 3, done.stderr)
 
         def run_on(node):
@@ -244,7 +241,7 @@ class FleetReload(unittest.TestCase):
                     del fleet["tasks"][1]
                 lines = (self.folder / "fleet.yaml").read_text().splitlines()
                 line = 1 + next(n for n, text in enumerate(lines) if value in text)
-                done = subprocess.run([BINARY, "fleet", "reload", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True)
+                done = tideline("fleet reload fleet.yaml", exit_code=None, cwd=self.folder)
                 self.assertEqual(done.returncode, 3, done.stderr)
                 self.assertIn(f"fleet.yaml:{line}:", done.stderr)
         self.wait_for_events()
@@ -266,7 +263,7 @@ class FleetReload(unittest.TestCase):
                 caller.sendall(json.dumps(refusal).encode() + b"\n")
 
         threading.Thread(target=refuse, daemon=True).start()
-        done = subprocess.run([BINARY, "fleet", "reload", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True)
+        done = tideline("fleet reload fleet.yaml", exit_code=None, cwd=self.folder)
         self.assertEqual(done.returncode, 3)
         self.assertIn("older than 0.3.0", done.stderr)
 

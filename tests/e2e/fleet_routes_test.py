@@ -1,10 +1,8 @@
 #!/usr/bin/python3
 """Fleets on real nodes without the one path through a gateway to a server: one machine, two servers, replicas and pins."""
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -12,10 +10,9 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import Service, frozen_costs, wait_for
+from deployment import PORTS, Deployment, Fleet, Task
+from harness import BINARY, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 NODE_PORTS = PORTS | {"spare": 27416}
 CAMERA = 5
 # The coordinator multiplies the times of these blocks by the cost of the camera's frames over that of the sample.
@@ -31,9 +28,7 @@ class FleetRoutes(unittest.TestCase):
         site.write_site()
         site.write_model(swapped=False)
         site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", CAMERA, "coordinator"),)))
-        command = [BINARY, "node", "--name", "spare", "--listen", f"{site.host}:{NODE_PORTS['spare']}", "--store", "spare"]
-        site.services["spare"] = Service("spare", command, " is ready", site.log, folder)
-        site.callback(site.services["spare"].close)
+        site.add_node("spare", NODE_PORTS["spare"])
         self.fleet = json.loads((folder / "fleet.yaml").read_text())
         self.fleet["models"][0]["profiles"]["spare"] = "server.profile.json"
         self.door = self.fleet["tasks"][0]
@@ -94,8 +89,7 @@ class FleetRoutes(unittest.TestCase):
         self.check_events()
         self.assertEqual(self.task("hasty")["state"], "refused")
         self.assertIn("fastest placement takes", self.task("hasty")["why"])
-        plan = subprocess.run([BINARY, "fleet", "plan", "fleet.yaml"], cwd=self.folder, capture_output=True, timeout=300,
-                              check=False)
+        plan = tideline("fleet plan fleet.yaml", exit_code=None, cwd=self.folder)
         self.assertEqual(plan.returncode, 4)
 
     def test_a_dead_servers_task_moves_to_the_other_and_a_pinned_one_waits(self):
@@ -104,8 +98,7 @@ class FleetRoutes(unittest.TestCase):
         (first,) = self.wait_for("not running", lambda: self.task("door")["nodes"])
         (second,) = {"server", "spare"} - {first}
         words = "fleet submit fleet.yaml {0} --model detector --source gateway --rate 1/s --deadline 10s --node {0}"
-        detour = subprocess.run([BINARY, *words.format(first).split(), "--via", second], cwd=self.folder, capture_output=True,
-                                text=True, timeout=300, check=False)
+        detour = tideline(words.format(first), "--via", second, exit_code=None, cwd=self.folder)
         self.assertIn(f"through a node '{second}'", detour.stderr)
         self.site.run(*words.format(first).split())
         self.site.run(*words.format(second).split(), "--via", "[]")
@@ -131,8 +124,7 @@ class FleetRoutes(unittest.TestCase):
         self.wait_for_events_on("server")
         self.assertIn("it has no fall-back plan, because node 'gateway' has a `power_budget`", self.task("door")["notes"])
         words = "fleet submit fleet.yaml more --model detector --source gateway --rate 10/s --deadline 10s --node gateway"
-        refused = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                                 check=False)
+        refused = tideline(words, exit_code=None, cwd=self.folder)
         self.assertIn("over the power budget of gateway", refused.stdout + refused.stderr)
 
         def check_plan(budget_w):

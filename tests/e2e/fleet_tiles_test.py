@@ -1,10 +1,8 @@
 #!/usr/bin/python3
 """A task that no cut admits runs in tiles on real nodes, and has the events of the unsplit model while nodes fail and return."""
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -12,10 +10,9 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import Service, frozen_costs, wait_for
+from deployment import PORTS, Deployment, Fleet, Task
+from harness import BINARY, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 BOARD_PORTS = {"left": 27416, "right": 27417}
 CAMERA = 5
 
@@ -29,9 +26,7 @@ class FleetTiles(unittest.TestCase):
         site.write_model(swapped=False)
         site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", CAMERA, "coordinator"),)))
         for name, port in BOARD_PORTS.items():
-            command = [BINARY, "node", "--name", name, "--listen", f"{site.host}:{port}", "--store", name]
-            site.services[name] = Service(name, command, " is ready", site.log, folder)
-            site.callback(site.services[name].close)
+            site.add_node(name, port)
         tiers = {"gateway": "edge", "server": "cloud", "left": "device", "right": "device"}
         nodes = [{"name": name, "tier": tier, "address": f"{site.host}:{(PORTS | BOARD_PORTS)[name]}"}
                  for name, tier in tiers.items()]
@@ -76,8 +71,7 @@ class FleetTiles(unittest.TestCase):
 
         # It would fit on the idle gateway.
         words = "fleet submit fleet.yaml late --model detector --source gateway --rate 1/min --deadline 1s"
-        refused = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                                 check=False)
+        refused = tideline(words, exit_code=None, cwd=self.folder)
         self.assertIn("is used by task 'door' for its tiles", refused.stdout + refused.stderr)
 
         services[first].stop(signal.SIGKILL)

@@ -1,16 +1,14 @@
 """The groups of --help, the aliases of released names, and the generated command reference."""
 import json
 import os
-import pathlib
 import re
 import shutil
 import subprocess
-import tempfile
 import unittest
 from unittest import mock
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import ROOT, Case
+
 # Command, current name, released name.
 OPTION_ALIASES = [
     ("run", "--events", "--answers"),
@@ -26,88 +24,85 @@ OPTION_ALIASES = [
 ]
 
 
-class Help(unittest.TestCase):
+class Help(Case):
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
-
-    def tideline(self, arguments, exit_code=0):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=self.folder, capture_output=True, text=True, timeout=120,
-                              check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done.stdout if exit_code == 0 else done.stderr
+        self.use_folder()
 
     def completed(self, line):
         words = line.split(" ")
-        script = (f"{self.tideline('completion bash')}\nCOMP_WORDS=(tideline {' '.join(map(repr, words))})\n"
+        script = (f"{self.tideline('completion bash').stdout}\nCOMP_WORDS=(tideline {' '.join(map(repr, words))})\n"
                   f'COMP_CWORD={len(words)}\n_tideline\necho "${{COMPREPLY[@]}}"')
         return subprocess.run(["bash"], input=script, capture_output=True, text=True, timeout=120, check=True).stdout.split()
 
     def test_the_command_reference_is_current(self):
-        page = (SOURCE / "docs/reference/commands.md").read_text(encoding="utf-8")
-        self.assertTrue(page == self.tideline("manual --markdown"), "docs/reference/commands.md is stale; rewrite it with\n"
+        page = (ROOT / "docs/reference/commands.md").read_text(encoding="utf-8")
+        self.assertTrue(page == self.tideline("manual --markdown").stdout,
+                        "docs/reference/commands.md is stale; rewrite it with\n"
                         "  build/release/bin/tideline manual --markdown > docs/reference/commands.md")
 
     def test_every_command_is_in_a_group(self):
-        sections = re.findall(r"^([A-Z][a-z ]+):\n((?:  .*\n)+)", self.tideline("--help"), re.M)
+        sections = re.findall(r"^([A-Z][a-z ]+):\n((?:  .*\n)+)", self.tideline("--help").stdout, re.M)
         groups = {title: re.findall(r"^  ([a-z-]+)", body, re.M) for title, body in sections if title != "Options"}
         self.assertEqual(list(groups), ["Get started", "Operate", "Models", "Several devices", "Analyse", "Research", "Shell"])
         self.assertEqual(groups["Get started"], ["watch", "init", "plan", "run", "local"])
         self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completed("")))
-        self.assertIn("Subcommands:", self.tideline("fleet --help"))
+        self.assertIn("Subcommands:", self.tideline("fleet --help").stdout)
 
     def test_without_a_command_the_everyday_ones_are_listed(self):
-        self.assertEqual(self.tideline("", 2), self.tideline("help"))
-        self.assertEqual(len(re.findall(r"^  [a-z]+  ", self.tideline("help"), re.M)), 12)
-        self.assertEqual(self.tideline("help fleet up"), self.tideline("fleet up --help"))
-        self.assertIn("did you mean 'watch'?", self.tideline("help wach", 2))
+        self.assertEqual(self.tideline("", exit_code=2).stderr, self.tideline("help").stdout)
+        self.assertEqual(len(re.findall(r"^  [a-z]+  ", self.tideline("help").stdout, re.M)), 12)
+        self.assertEqual(self.tideline("help fleet up").stdout, self.tideline("fleet up --help").stdout)
+        self.assertIn("did you mean 'watch'?", self.tideline("help wach", exit_code=2).stderr)
 
     def test_common_options_lead(self):
-        table = re.findall(r'{"([a-z ]+)", "(-.*)"}', (SOURCE / "apps/tideline/cli/help.cpp").read_text(encoding="utf-8"))
+        table = re.findall(r'{"([a-z ]+)", "(-.*)"}', (ROOT / "apps/tideline/cli/help.cpp").read_text(encoding="utf-8"))
         self.assertGreater(len(table), 20)
         for command, options in table:
             with self.subTest(command):
-                common = re.search(r"Common options:(.*)Other options:", self.tideline(f"help {command}"), re.S)[1]
+                common = re.search(r"Common options:(.*)Other options:", self.tideline(f"help {command}").stdout, re.S)[1]
                 self.assertEqual(re.findall(r"^  (-[\w-]+)", common, re.M), options.split())
 
     def test_help_wraps_and_loses_no_word(self):
         for arguments in ("help", "--help-all", "help local run", "help train"):
             with mock.patch.dict(os.environ, COLUMNS="80"):
-                wrapped = self.tideline(arguments)
-            self.assertEqual(wrapped.split(), self.tideline(arguments).split())
+                wrapped = self.tideline(arguments).stdout
+            self.assertEqual(wrapped.split(), self.tideline(arguments).stdout.split())
             breakable = [line for line in wrapped.splitlines() if " tideline " not in line and " " in line.strip()]
             self.assertEqual([line for line in breakable if len(line) > 80], [])
 
     def test_both_names_of_an_option_are_one_option(self):
-        manual = self.tideline("manual").replace("\\-", "-")
+        manual = self.tideline("manual").stdout.replace("\\-", "-")
         for command, name, released in OPTION_ALIASES:
             with self.subTest(command=command, name=name):
                 for spelling in (name, released):
-                    self.assertRegex(self.tideline(f"{command} {spelling}", 2), f"^{name}: 1 required")
+                    self.assertRegex(self.tideline(f"{command} {spelling}", exit_code=2).stderr, f"^{name}: 1 required")
                 self.assertLessEqual({name, released}, set(self.completed(f"{command} --")))
                 self.assertIn(f"{name}, {released}", manual)
 
     def test_together_is_multiview(self):
-        self.assertEqual(self.tideline("together --help"), self.tideline("multiview --help"))
-        self.assertIn("Alias: `tideline together`", self.tideline("manual"))
-        self.assertIn("-a together", self.tideline("completion fish"))
-        self.assertIn("did you mean --patience?", self.tideline("together model.onnx --patiense 1s", 2))
+        self.assertEqual(self.tideline("together --help").stdout, self.tideline("multiview --help").stdout)
+        self.assertIn("Alias: `tideline together`", self.tideline("manual").stdout)
+        self.assertIn("-a together", self.tideline("completion fish").stdout)
+        self.assertIn("did you mean --patience?", self.tideline("together model.onnx --patiense 1s", exit_code=2).stderr)
         # The list of devices must leave the last word to the model under either name.
         for command in ("multiview", "together"):
-            self.assertNotIn("model is required", self.tideline(f"{command} --data npy:data --devices a b missing.onnx", 3))
+            self.assertNotIn("model is required",
+                             self.tideline(f"{command} --data npy:data --devices a b missing.onnx", exit_code=3).stderr)
 
     def test_an_unknown_subcommand_is_named(self):
-        self.assertIn("there is no command 'fleet stats'; did you mean 'fleet status'?", self.tideline("fleet stats a.yaml", 2))
+        self.assertIn("there is no command 'fleet stats'; did you mean 'fleet status'?",
+                      self.tideline("fleet stats a.yaml", exit_code=2).stderr)
 
     def test_a_fleet_file_takes_events_for_answers(self):
-        shutil.copy(SOURCE / "examples/fleets/home-cluster.yaml", self.folder)
+        shutil.copy(ROOT / "examples/fleets/home-cluster.yaml", self.folder)
 
         def validate(of_fleet, of_task, exit_code=0):
             task = {"name": "door", "model": "objects", "source": "gateway", "rate": "1/s", "deadline": "1s"}
             fleet = {"version": 1, "cluster": "home-cluster.yaml", "models": [{"name": "objects", "file": "objects.onnx"}],
                      "tasks": [task | of_task]}
             (self.folder / "fleet.yaml").write_text(json.dumps(fleet | of_fleet), encoding="utf-8")
-            return self.tideline("config validate -o json fleet.yaml", exit_code)
+            done = self.tideline("config validate -o json fleet.yaml", exit_code=exit_code)
+            return done.stderr if exit_code else done.stdout
 
         sinks = [{"post": "https://hooks.example/${TIDELINE_UNSET_HOOK}"}]
         released = validate({"answers": sinks}, {})

@@ -7,15 +7,13 @@ import re
 import shutil
 import signal
 import socket
-import subprocess
 import tempfile
-import time
 import unittest
 import urllib.request
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
-PHOTO = os.path.abspath(os.environ.get("TIDELINE_THIRD_PARTY", "build/third_party") + "/photos/china.jpg")
+from harness import THIRD_PARTY, Case, tideline
+
+PHOTO = str(THIRD_PARTY / "photos/china.jpg")
 TIMEOUT_S = 120
 MODEL = "input: {size: [32, 32], channels: grey}\noutput: {steps: [softmax, topk: {k: 2}]}\n"
 # The gateway is too slow to decode, and the link too slow for the photo as JPEG: only video fits.
@@ -37,7 +35,7 @@ def children(pid):
     return found
 
 
-class LocalFleet(unittest.TestCase):
+class LocalFleet(Case):
     @classmethod
     def setUpClass(cls):
         cls.models = pathlib.Path(tempfile.mkdtemp())
@@ -47,7 +45,7 @@ class LocalFleet(unittest.TestCase):
         for words in (["zoo", "lenet5", "-o", "digits.onnx"],
                       ["profile", "digits.onnx", "--config", "digits.yaml", "--input", PHOTO, "--time", "0.2s",
                        "--codecs", "none", "--out", "profile.json"]):
-            subprocess.run([BINARY, *words], cwd=cls.models, check=True, capture_output=True, timeout=TIMEOUT_S)
+            tideline(*words, cwd=cls.models)
         # Fixed times, so that the plans do not depend on this machine.
         profile = json.loads((cls.models / "profile.json").read_text())
         for block in profile["blocks"]:
@@ -55,10 +53,8 @@ class LocalFleet(unittest.TestCase):
         (cls.models / "profile.json").write_text(json.dumps(profile))
 
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
-        for name in ("tmp", "logs"):
-            (self.folder / name).mkdir()
+        self.use_folder()
+        (self.folder / "tmp").mkdir()
         self.environment = os.environ | {"TMPDIR": str(self.folder / "tmp")}
 
     def write_fleet(self, tasks, addresses=("127.0.0.1:1", "127.0.0.1:2")):
@@ -73,34 +69,14 @@ class LocalFleet(unittest.TestCase):
         (self.folder / "fleet.yaml").write_text(json.dumps(
             {"version": 1, "cluster": "site.yaml", "models": models, "events": [{"file": "events.jsonl"}], "tasks": tasks}))
 
-    def tideline(self, words, exit_code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done.stdout if exit_code == 0 else done.stderr
-
-    def start(self, name, words, ready):
+    def start(self, line, ready):
         """The process, and the first group of `ready` in its output."""
-        log = self.folder / "logs" / name
-        with log.open("w") as output:
-            process = subprocess.Popen(words, cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=output,
-                                       stderr=output)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        return process, self.wait_for(lambda: re.search(ready, log.read_text()))[1]
+        service = self.new_command(line).start()
+        return service.process, self.wait_for(f"no {ready}", lambda: re.search(ready, service.output + "\n"))[1]
 
     def start_camera(self):
-        words = [SOURCE / "tests/cameras/rtsp_camera.py", "--fps", "10", "--key-frames", "5", "--seconds", "300"]
-        _, address = self.start("camera", words, r"(rtsp://\S+)\n")
+        address = self.new_camera("rtsp", "--fps", 10, "--key-frames", 5, "--seconds", 300).start().address
         (self.folder / "cameras.yaml").write_text(f"door: {address}\n")
-
-    def wait_for(self, condition):
-        deadline = time.monotonic() + TIMEOUT_S
-        while not (value := condition()):
-            if time.monotonic() > deadline:
-                self.fail("\n".join(f"{log.name}: {log.read_text()}" for log in (self.folder / "logs").iterdir()))
-            time.sleep(0.05)
-        return value
 
     def events(self, name="events.jsonl"):
         file = self.folder / name
@@ -113,10 +89,10 @@ class LocalFleet(unittest.TestCase):
     def test_a_video_task_has_the_plan_of_fleet_plan(self):
         self.start_camera()
         self.write_fleet([VIDEO_TASK, VIDEO_TASK | {"name": "as-jpeg", "frames": {"camera": "door"}}])
-        planned = json.loads(self.tideline("fleet plan fleet.yaml -o json"))
+        planned = self.tideline("fleet plan fleet.yaml -o json").json()
         self.assertEqual([task["admitted"] for task in planned["tasks"]], [True, False])
         self.assertEqual(planned["tasks"][0]["codec"], "video")
-        trial = json.loads(self.tideline("local fleet fleet.yaml --cameras cameras.yaml --duration 1s --page off -o json"))
+        trial = self.tideline("local fleet fleet.yaml --cameras cameras.yaml --duration 1s --page off -o json").json()
         self.assertEqual([task["admitted"] for task in trial["tasks"]], [True, False])
         for key in ("cut", "codec", "predicted_ms", "bound_ms"):
             self.assertEqual(trial["tasks"][0][key], planned["tasks"][0][key], key)
@@ -130,9 +106,9 @@ class LocalFleet(unittest.TestCase):
         self.write_fleet([VIDEO_TASK | {"events": [{"file": "events.jsonl"}, {"node_sink": "alarm"}]}])
         (self.folder / "sinks.yaml").write_text("alarm: {file: alarms.jsonl}\n")
         command = "local fleet fleet.yaml --cameras cameras.yaml --duration 10min --page 127.0.0.1:0"
-        self.assertIn("--sinks sinks.yaml", self.tideline(command, exit_code=3))
-        trial, _ = self.start("trial", [BINARY, *command.split(), "--sinks", "sinks.yaml"], r"page at (\S+)\n")
-        self.wait_for(lambda: len(self.events()) >= 3 and len(self.events("alarms.jsonl")) >= 3)
+        self.assertIn("--sinks sinks.yaml", self.tideline(command, exit_code=3).stderr)
+        trial, _ = self.start(f"{command} --sinks sinks.yaml", r"page at (\S+)\n")
+        self.wait_for("too few events", lambda: len(self.events()) >= 3 and len(self.events("alarms.jsonl")) >= 3)
         self.assertEqual(self.events()[0]["nodes"], ["gw", "server"])
         nodes = {word: pid for pid, words in children(trial.pid).items() for word in words if word.startswith("--name=")}
         self.assertEqual(len(children(trial.pid)), 2, "the command reads no camera itself")
@@ -147,7 +123,7 @@ class LocalFleet(unittest.TestCase):
         self.write_fleet([VIDEO_TASK | {"events": [{"node_sink": "alarm"}]}])
         (self.folder / "sinks.yaml").write_text("alarm: {file: alarms.jsonl}\n")
         command = "local fleet fleet.yaml --cameras cameras.yaml --sinks sinks.yaml --duration 3s --page off"
-        trial, sink = self.start("trial", [BINARY, *command.split()], r"events to (gw/\S+): \d+ delivered")
+        trial, sink = self.start(command, r"events to (gw/\S+): \d+ delivered")
         self.assertEqual(sink, "gw/alarm")
         trial.wait(TIMEOUT_S)
 
@@ -158,8 +134,7 @@ class LocalFleet(unittest.TestCase):
             unused.bind(("127.0.0.1", 0))
             (self.folder / "sinks.yaml").write_text(f"dead: {{mqtt: '127.0.0.1:{unused.getsockname()[1]}'}}\n")
             command = "local fleet fleet.yaml --cameras cameras.yaml --sinks sinks.yaml --duration 3s --page off -o json"
-            done = subprocess.run([BINARY, *command.split()], cwd=self.folder, capture_output=True, text=True,
-                                  timeout=TIMEOUT_S, check=False)
+            done = self.tideline(command, exit_code=None)
         (sink,) = json.loads(done.stdout)["node_sinks"]
         self.assertEqual((sink["name"], sink["delivered"]), ("gw/dead", 0))
         self.assertIn(sink["last_error"], done.stderr)
@@ -169,13 +144,13 @@ class LocalFleet(unittest.TestCase):
             unused.bind(("127.0.0.1", 0))
             (self.folder / "cameras.yaml").write_text(f"door: rtsp://127.0.0.1:{unused.getsockname()[1]}/stream\n")
             self.write_fleet([VIDEO_TASK])
-            said = self.tideline("local fleet fleet.yaml --cameras cameras.yaml --duration 0.2s --page off", exit_code=5)
+            said = self.tideline("local fleet fleet.yaml --cameras cameras.yaml --duration 0.2s --page off", exit_code=5).stderr
         self.assertIn("task 'door' had no frame to send", said)
 
     def test_the_calibration_is_neither_published_nor_counted(self):
         self.write_fleet([PLAIN_TASK, POSTED_TASK])
-        trial = json.loads(self.tideline("local fleet fleet.yaml --links none --duration 1s --simulate --overdrive posted=2 "
-                                         "--page off --report report.html -o json"))
+        trial = self.tideline("local fleet fleet.yaml --links none --duration 1s --simulate --overdrive posted=2 "
+                              "--page off --report report.html -o json").json()
         plain, posted = trial["tasks"]
         self.assertEqual((plain["requests"], posted["requests"]), (1, 0))
         self.assertEqual([event["task"] for event in self.events()], ["plain"])
@@ -188,19 +163,17 @@ class LocalFleet(unittest.TestCase):
         self.assert_nothing_is_left()
 
     def test_a_site_shows_notes_and_is_not_disturbed_by_a_trial(self):
-        addresses = [self.start(name, [BINARY, "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name],
-                                r"listening on (\S+)\n")[1] for name in ("gw", "server")]
+        addresses = [self.new_node(name).start().address for name in ("gw", "server")]
         self.write_fleet([POSTED_TASK], addresses)
-        _, page = self.start("up", [BINARY, "fleet", "up", "fleet.yaml", "--page", "127.0.0.1:0"],
-                             r"(?s)page at (\S+)\n.*control at")
+        _, page = self.start("fleet up fleet.yaml --page 127.0.0.1:0", r"(?s)page at (\S+)\n.*control at")
         files = sorted(self.folder.glob("fleet.yaml.*"))
-        trial = self.tideline("local fleet fleet.yaml --links none --duration 0.2s --page off")
+        trial = self.tideline("local fleet fleet.yaml --links none --duration 0.2s --page off").stdout
         self.assertIn(f"note: posted: {MOTION_NOTE}", trial)
         self.assertEqual(sorted(self.folder.glob("fleet.yaml.*")), files)
-        task = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
+        task = self.tideline("fleet status fleet.yaml -o json").json()["tasks"][0]
         self.assertEqual(task["state"], "running")
         self.assertIn(MOTION_NOTE, task["notes"][0])
-        self.assertIn(f"note: posted: {MOTION_NOTE}", self.tideline("fleet status fleet.yaml"))
+        self.assertIn(f"note: posted: {MOTION_NOTE}", self.tideline("fleet status fleet.yaml").stdout)
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(page + "state", timeout=TIMEOUT_S) as reply:
             self.assertEqual(json.load(reply)["tasks"]["posted"]["notes"], task["notes"])
 

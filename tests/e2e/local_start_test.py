@@ -1,84 +1,59 @@
 """Results begin on the gateway while the model is on its way to the server. A proxy holds the upload, so nothing is timed."""
-import contextlib
 import json
 import os
-import pathlib
-import select
-import socket
-import socketserver
 import subprocess
-import tempfile
 import threading
-import time
 import unittest
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import BINARY, Case, Proxy, wait_for
 
 
-class Proxy(socketserver.ThreadingTCPServer):
-    daemon_threads = True
+class Uplink(Proxy):
     passed_bytes = 150_000  # of one connection: less than the model, and more than a link probe
     message_bytes_max = 65536  # a larger one ends its connection
 
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self):
-            sent = 0
-            with contextlib.suppress(OSError), socket.create_connection(self.server.target) as node:
-                while data := (end := select.select([self.request, node], [], [])[0][0]).recv(65536):
-                    sent += len(data) * (end is self.request)
-                    if len(data) > self.server.message_bytes_max:
-                        return
-                    if sent > self.server.passed_bytes:
-                        self.server.released.wait()
-                    (node if end is self.request else self.request).sendall(data)
-
-    def __init__(self, port):
+    def __init__(self, target):
+        self.released = threading.Event()
         # Another host than the gateway's.
-        super().__init__(("127.0.0.2", 0), self.Handler)
-        self.target, self.released = ("127.0.0.1", port), threading.Event()
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        super().__init__(target, "127.0.0.2")
+
+    def passes(self, data, sent_bytes):
+        if len(data) > self.message_bytes_max:
+            return False
+        return sent_bytes <= self.passed_bytes or self.released.wait()
 
 
-class LocalStart(unittest.TestCase):
+class LocalStart(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.tideline("zoo lenet5 -o m.onnx")
-        self.nodes, self.ports = {}, {}
-        for name in "gateway", "server":
-            self.start_node(name)
-        self.proxy = self.enterContext(Proxy(self.ports["server"]))
-        self.addCleanup(self.proxy.shutdown)
+        self.gateway, self.server = (self.new_node(name).start() for name in ("gateway", "server"))
+        self.proxy = self.enterContext(Uplink(self.server.address))
         self.addCleanup(self.proxy.released.set)
         self.write_site("400kbit/s")
 
-    def start_node(self, name):
-        """With an empty store."""
-        self.nodes[name] = self.spawn(f"node --name {name} --listen 127.0.0.1:0 --store {name}{self.ports.get(name, '')}", name)
-        self.ports[name] = int(self.nodes[name].stdout.readline().split(":")[-1])
-
     def replace_server(self):
         """The next one is up at once, so the plan need not change."""
-        previous = self.nodes["server"]
-        self.start_node("server")
-        self.proxy.target = ("127.0.0.1", self.ports["server"])
-        previous.kill()
+        previous, self.server = self.server, self.new_node("server", store="empty").start()
+        self.proxy.target = self.server.address
+        previous.close()
         # An upload resumes on each new connection.
         self.proxy.passed_bytes = 50_000
         self.proxy.released.clear()
 
     def expect_results_during_upload(self, more):
-        self.wait_for(lambda: "uploading to node 'server'" in json.dumps(self.task()))
+        self.wait_until(lambda: "uploading to node 'server'" in json.dumps(self.task()))
         count = self.text("events.jsonl").count("\n") + more
-        self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
+        self.wait_until(lambda: self.text("events.jsonl").count("\n") > count)
 
     def expect_local_results(self, more):
         self.expect_results_during_upload(more)
-        self.wait_for(lambda: (self.task()["state"], self.task()["nodes"]) == ("running", ["gateway"]))
+        self.wait_until(lambda: (self.task()["state"], self.task()["nodes"]) == ("running", ["gateway"]))
 
     def write_site(self, bandwidth):
         self.write("site.yaml", {"version": 2, "source": "gateway", "nodes": [
-            {"name": "gateway", "tier": "edge", "address": f"127.0.0.1:{self.ports['gateway']}", "workers": 1},
-            {"name": "server", "tier": "cloud", "address": "{}:{}".format(*self.proxy.server_address), "workers": 1}],
+            {"name": "gateway", "tier": "edge", "address": self.gateway.address, "workers": 1},
+            {"name": "server", "tier": "cloud", "address": self.proxy.address, "workers": 1}],
             "links": [{"from": "gateway", "to": "server", "bandwidth": bandwidth, "rtt": "1ms"}]})
 
     def write(self, name, content):
@@ -87,25 +62,12 @@ class LocalStart(unittest.TestCase):
     def text(self, name):
         return (self.folder / name).read_text() if (self.folder / name).exists() else ""
 
-    def tideline(self, arguments):
-        return subprocess.run([BINARY, *arguments.split()], cwd=self.folder, capture_output=True, text=True, timeout=120).stdout
-
-    def spawn(self, arguments, name):
-        with open(self.folder / f"{name}.log", "w") as log:
-            process = self.enterContext(subprocess.Popen([BINARY, *arguments.split()], cwd=self.folder, stdout=subprocess.PIPE,
-                                                         stderr=log, text=True))
-        self.addCleanup(process.kill)
-        return process
-
-    def wait_for(self, condition):
-        deadline = time.monotonic() + 90
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, self.text("caller.log"))
-            time.sleep(0.3)
+    def wait_until(self, condition):
+        wait_for(lambda: self.text("caller.log"), condition, interval_s=0.3)
 
     def write_profiles(self, gateway_ms=600, flags=""):
         """By default the gateway meets the deadline, but not the rate."""
-        profile = json.loads(self.tideline("profile m.onnx --time 0.1s --codecs none -o json" + flags))
+        profile = self.tideline("profile m.onnx --time 0.1s --codecs none -o json" + flags).json()
         for name, block_ms in ("server", 0.1), ("gateway", gateway_ms):
             for block in profile["blocks"]:
                 block.update(time_ms=block_ms, spread_ms=0)
@@ -113,25 +75,25 @@ class LocalStart(unittest.TestCase):
             self.write(f"{name}.json", profile | {"whole_ms": whole_ms, "whole_wall_ms": whole_ms})
 
     def task(self):
-        return json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
+        return self.tideline("fleet status fleet.yaml -o json", exit_code=None).json()["tasks"][0]
 
     def spawn_fleet(self, task=(), **model):
         self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", **model}],
                                   "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "2/s", "deadline": "30s",
                                              **dict(task)}],
                                   "events": [{"file": "events.jsonl"}]})
-        self.spawn("fleet up fleet.yaml --dashboard off", "caller")
+        self.spawn("fleet up fleet.yaml --dashboard off", log="caller.log")
 
     def start_fleet(self, **model):
         self.spawn_fleet(**model)
-        self.wait_for(lambda: self.text("events.jsonl") and "uploading to node 'server'" in json.dumps(self.task()))
+        self.wait_until(lambda: self.text("events.jsonl") and "uploading to node 'server'" in json.dumps(self.task()))
         self.assertEqual(self.task()["nodes"], ["gateway"])
         self.assertNotIn("cannot be reached", self.text("caller.log"))
         self.proxy.released.set()
 
     def test_a_server_is_profiled_in_the_background(self):
         self.start_fleet()
-        self.wait_for(lambda: "node server has measured" in self.text("caller.log"))
+        self.wait_until(lambda: "node server has measured" in self.text("caller.log"))
 
     def test_a_link_that_is_slower_than_declared_does_not_hold_the_start(self):
         self.write_site("1Gbit/s")
@@ -140,14 +102,14 @@ class LocalStart(unittest.TestCase):
     def test_results_and_edits_continue_whenever_the_server_lacks_its_segment(self):
         self.write_profiles()
         self.start_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
-        self.wait_for(lambda: self.task()["nodes"] == ["server"])
+        self.wait_until(lambda: self.task()["nodes"] == ["server"])
         self.replace_server()
         self.expect_local_results(2)
         (self.folder / "fleet.yaml").write_text(self.text("fleet.yaml").replace("2/s", "3/s"))
-        self.assertEqual(json.loads(self.tideline("fleet reload fleet.yaml -o json"))["not_running"], [])
+        self.assertEqual(self.tideline("fleet reload fleet.yaml -o json").json()["not_running"], [])
         self.expect_local_results(2)
         self.proxy.released.set()
-        self.wait_for(lambda: self.task()["nodes"] == ["server"])
+        self.wait_until(lambda: self.task()["nodes"] == ["server"])
         self.assertEqual(self.task()["failed"], 0)
 
     def test_a_task_that_waits_for_its_upload_shares_a_full_gateway(self):
@@ -164,15 +126,15 @@ class LocalStart(unittest.TestCase):
         self.spawn_fleet({"count": 2, "rate": rate}, profiles={"gateway": "gateway.json", "server": "server.json"})
 
         def places():
-            tasks = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"]
+            tasks = self.tideline("fleet status fleet.yaml -o json", exit_code=None).json()["tasks"]
             return sorted((task["nodes"][-1:], "until the uploads have ended" in str(task.get("notes"))) for task in tasks)
 
-        self.wait_for(lambda: self.text("events.jsonl") and places() == [(["gateway"], False), (["gateway"], True)])
-        self.wait_for(lambda: all(self.text("events.jsonl").count(f'"{task}"') > 3 for task in ("t-1", "t-2")))
+        self.wait_until(lambda: self.text("events.jsonl") and places() == [(["gateway"], False), (["gateway"], True)])
+        self.wait_until(lambda: all(self.text("events.jsonl").count(f'"{task}"') > 3 for task in ("t-1", "t-2")))
         self.proxy.released.set()
-        self.wait_for(lambda: places()[1] == (["server"], False) and not places()[0][1])
+        self.wait_until(lambda: places()[1] == (["server"], False) and not places()[0][1])
 
-    @unittest.skipUnless(os.path.exists(BINARY + "-camera"), "video needs tideline-camera")
+    @unittest.skipUnless(os.path.exists(f"{BINARY}-camera"), "video needs tideline-camera")
     def test_a_task_with_a_budget_keeps_its_results_across_the_fit(self):
         (self.folder / "frames").mkdir()
         subprocess.run("ffmpeg -nostdin -v error -f lavfi -i testsrc=s=128x128:r=5:d=12 frames/%02d.png".split(), cwd=self.folder,
@@ -183,13 +145,13 @@ class LocalStart(unittest.TestCase):
         self.write_site("8kbit/s")
         self.spawn_fleet({"rate": "12/s", "deadline": "1s", "max_loss": "20%"}, config="m.yaml", input="frames",
                          profiles={"gateway": "gateway.json", "server": "server.json"})
-        self.wait_for(lambda: "reloaded" in self.text("caller.log"))
+        self.wait_until(lambda: "reloaded" in self.text("caller.log"))
         # It keeps its exact routes, of which one may end on the server.
         self.expect_results_during_upload(15)
         self.assertEqual(self.task()["state"], "running")
         self.assertNotIn("h264", self.text("events.jsonl"))
         self.proxy.released.set()
-        self.wait_for(lambda: "h264" in self.text("events.jsonl"))
+        self.wait_until(lambda: "h264" in self.text("events.jsonl"))
 
     def test_a_move_that_keeps_failing_does_not_stop_the_task(self):
         self.write_site("1Gbit/s")
@@ -198,21 +160,21 @@ class LocalStart(unittest.TestCase):
         self.tideline("run m.onnx --cluster site.yaml --profile server.json --cuts 0 -n 1")
         self.proxy.message_bytes_max = 0
         self.spawn_fleet(profiles={"gateway": "gateway.json", "server": "server.json"})
-        self.wait_for(lambda: self.text("events.jsonl"))
+        self.wait_until(lambda: self.text("events.jsonl"))
         # The server has its segment. Probes pass, and the warm-up does not.
         self.proxy.message_bytes_max = 2000
-        self.wait_for(lambda: "t on server" in self.text("caller.log"))
+        self.wait_until(lambda: "t on server" in self.text("caller.log"))
         count = self.text("events.jsonl").count("\n") + 12
-        self.wait_for(lambda: self.text("events.jsonl").count("\n") > count)
+        self.wait_until(lambda: self.text("events.jsonl").count("\n") > count)
         self.assertEqual(json.loads(self.text("events.jsonl").splitlines()[count])["number"], count)
         self.assertIn("could not be deployed yet", str(self.task()["notes"]))
-        self.proxy.message_bytes_max = Proxy.message_bytes_max
-        self.wait_for(lambda: '"server"' in self.text("events.jsonl"))
+        self.proxy.message_bytes_max = Uplink.message_bytes_max
+        self.wait_until(lambda: '"server"' in self.text("events.jsonl"))
 
     def test_run_adapt_starts_on_the_source(self):
         self.write_profiles()
         run = self.spawn("run m.onnx --cluster site.yaml --profile gateway=gateway.json --profile server=server.json --adapt "
-                         "--requests 5 --verify", "caller")
+                         "--requests 5 --verify", log="caller.log")
         self.assertEqual(run.wait(90), 0, self.text("caller.log"))
         self.assertIn("while the model is uploaded", self.text("caller.log"))
 

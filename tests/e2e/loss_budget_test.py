@@ -14,7 +14,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -22,16 +21,12 @@ import unittest
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
 import numpy
 import onnx
-from deployment import write_json
+from harness import BINARY, Case, frozen_costs, wait_for, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
-from processes import frozen_costs, wait_for
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 SIDE = 32
 WIDE = 96
 PROFILES = {"gateway": "gateway.json", "server": "server.json"}
@@ -109,10 +104,11 @@ class LiveCamera(http.server.ThreadingHTTPServer):
         self.server_close()
 
 
-class BudgetSite(unittest.TestCase):
+class BudgetSite(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
+        self.services = {}
         self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")}
         self.write_model_and_scene()
         self.write_profiles()
@@ -142,34 +138,22 @@ class BudgetSite(unittest.TestCase):
                 pixels[::2, ::2] = pixels[1::2, 1::2] = (20, 54, 200)
             Image.fromarray(numpy.uint8(pixels + random.integers(8, size=pixels.shape))).save(self.folder / f"frames/{number:04}.png")
 
-    def tideline(self, words, exit_code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stderr)
-        return done
-
-    @contextlib.contextmanager
-    def running(self, name, words, program=BINARY):
-        with (self.folder / f"{name}.log").open("w") as log, subprocess.Popen(
-                [program, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=log,
-                stderr=log) as process:
-            try:
-                yield process
-            finally:
-                process.terminate()
-
     def log(self, name="caller"):
-        return (self.folder / f"{name}.log").read_text()
+        return (self.folder / "caller.log").read_text() if name == "caller" else self.services[name].output
+
+    def running(self, line):
+        with (self.folder / "caller.log").open("w") as log:
+            return self.spawn(line, stdout=log, stderr=log)
 
     def wait_for_line(self, pattern, name="caller"):
         return wait_for(lambda: f"no '{pattern}' in {self.log(name)}", lambda: re.search(pattern, self.log(name)))
 
     def start_site(self, server=BINARY, server_host="127.0.0.1", gateway_flags=""):
-        nodes, self.processes = [], {}
+        nodes = []
         for name, tier, program, host in ("gateway", "edge", BINARY, "127.0.0.1"), ("server", "cloud", server, server_host):
-            self.processes[name] = self.enterContext(
-                self.running(name, f"node --name {name} --listen {host}:0 --store {name} " + gateway_flags * (tier == "edge"), program))
-            nodes.append({"name": name, "tier": tier, "workers": 1, "address": self.wait_for_line(rf"{host}:[1-9]\d+", name)[0]})
+            flags = gateway_flags.split() if tier == "edge" else []
+            self.services[name] = node = self.new_node(name, *flags, listen=f"{host}:0", program=program).start()
+            nodes.append({"name": name, "tier": tier, "workers": 1, "address": node.address})
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes,
                                                "links": [{"from": "gateway", "to": "server", "bandwidth": "72kbit/s", "rtt": "1ms"}]})
 
@@ -180,7 +164,7 @@ class BudgetSite(unittest.TestCase):
         return camera
 
     def options_file(self):
-        (task,) = json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"]
+        (task,) = self.tideline("fleet plan fleet.yaml -o json").json()["tasks"]
         return self.folder / task["max_loss_folder"] / "options.json"
 
     def write_fleet(self, **keys):
@@ -190,10 +174,10 @@ class BudgetSite(unittest.TestCase):
 
     def fleet(self):
         (self.folder / "events.jsonl").write_text("")
-        return self.running("caller", "fleet up fleet.yaml --dashboard off --profile-time 0.1")
+        return self.running("fleet up fleet.yaml --dashboard off --profile-time 0.1")
 
     def door(self):
-        return json.loads(self.tideline("fleet status fleet.yaml -o json").stdout)["tasks"][0]
+        return self.tideline("fleet status fleet.yaml -o json").json()["tasks"][0]
 
     def events(self):
         return [json.loads(line) for line in (self.folder / "events.jsonl").read_text().split("\n")[:-1]]
@@ -214,7 +198,7 @@ class LossBudget(BudgetSite):
             self.assertEqual(door["agreement"][0]["overall"], 1)
             wait_for(self.log, lambda: "100.0 % agreement" in self.tideline("fleet status fleet.yaml").stdout)
             wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()))
-        (planned,) = json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"]
+        (planned,) = self.tideline("fleet plan fleet.yaml -o json").json()["tasks"]
         self.assertEqual(planned["codec"], "h264:qp42")
         self.assertTrue((self.folder / planned["max_loss_folder"] / "options.json").exists())
         self.write_scene(night=64)
@@ -231,14 +215,14 @@ class LossBudget(BudgetSite):
     def test_video_is_offered_first_and_an_unfinished_fit_is_repeated(self):
         self.start_site()
         self.write_fleet(profiles=PROFILES)
-        folder = self.folder / json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"][0]["max_loss_folder"]
+        folder = self.folder / self.tideline("fleet plan fleet.yaml -o json").json()["tasks"][0]["max_loss_folder"]
         with self.fleet():
             self.wait_for_line("within the budget")
         stored = json.loads((folder / "options.json").read_text())
         self.assertEqual((stored["options"][0]["codec"], stored["is_complete"]), ("h264:qp33", True))
         video = [option for option in stored["options"] if option["codec"].startswith("h264")]
         write_json(folder / "options.json", stored | {"options": video, "is_complete": False})
-        self.assertEqual(json.loads(self.tideline("fleet plan fleet.yaml -o json").stdout)["tasks"][0]["codec"], "h264:qp42")
+        self.assertEqual(self.tideline("fleet plan fleet.yaml -o json").json()["tasks"][0]["codec"], "h264:qp42")
         with self.fleet():
             self.wait_for_line("within the budget: .*h264:qp42.*jpeg")
 
@@ -336,9 +320,9 @@ class LossBudget(BudgetSite):
         write_json(file, stored)
 
         def is_lowered_after_a_stall():
-            self.processes["server"].send_signal(signal.SIGSTOP)
+            self.services["server"].signal(signal.SIGSTOP)
             time.sleep(1)
-            self.processes["server"].send_signal(signal.SIGCONT)
+            self.services["server"].signal(signal.SIGCONT)
             time.sleep(1)
             return "are sent at a lower quality" in self.log()
 
@@ -358,7 +342,7 @@ class LossBudget(BudgetSite):
         for option in stored["options"]:
             option["is_within_budget"] = option["codec"] == "h264:qp33" and not option.get("variant")
         write_json(file, stored)
-        with self.running("caller", f"run {flags} --duration 600s --events events.jsonl"):
+        with self.running(f"run {flags} --duration 600s --events events.jsonl"):
             self.wait_for_line(r"h264:qp33 has 100.0 % agreement after \d+ checked frames; fitting again for a lower quality")
             self.wait_for_line("the new plan uses h264:qp4")
             self.assertEqual(self.log().count("for a lower quality"), 1)
@@ -386,7 +370,7 @@ class LossBudget(BudgetSite):
     def test_a_run_steps_back(self, flags=""):
         self.write_scene(day=160, night=800)
         self.start_site()
-        with self.running("caller", "run net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --rate 100/s "
+        with self.running("run net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --rate 100/s "
                           "-n 20000 --events events.jsonl --profile gateway=gateway.json --profile server=server.json" + flags):
             self.wait_for_step_back()
         self.assertIn("changed the plan after", self.log())
@@ -415,12 +399,12 @@ class LossBudget(BudgetSite):
             self.assertRaises(urllib.error.HTTPError, variant, image[:100])
             return variant(image)
 
-        with self.running("caller", serve):
+        with self.running(serve):
             self.assertIsNone(after_a_damaged_image())
             self.assertRegex(wait_for(self.log, after_a_damaged_image), "^jpeg")
             self.assertNotRegex(self.log(), "h264|retried|warn.*within the budget")
             self.assertIn("the new plan uses jpeg", self.log())
-        with self.running("caller", serve):
+        with self.running(serve):
             self.assertRegex(wait_for(self.log, after_a_damaged_image), "^jpeg")
             self.assertNotIn("exact until", self.log())
 
@@ -487,17 +471,18 @@ class LossBudget(BudgetSite):
             self.assertEqual(any("h264" in option["option"] for option in json.loads(done.stdout)["options"]), is_kept, scene)
 
     def test_what_cannot_be_checked_is_refused(self):
-        self.assertIn("needs --cluster for this model", self.tideline("run net.onnx --config net.yaml --input frames --max-loss 3%", 3).stderr)
+        self.assertIn("needs --cluster for this model",
+                      self.tideline("run net.onnx --config net.yaml --input frames --max-loss 3%", exit_code=3).stderr)
         self.start_site()
         self.write_fleet(profiles=PROFILES)
-        self.assertIn("a trial keeps one", self.tideline("local fleet fleet.yaml --links none", 3).stderr)
+        self.assertIn("a trial keeps one", self.tideline("local fleet fleet.yaml --links none", exit_code=3).stderr)
         self.task["frames"] = {"camera": "door"}
         task = self.task
         for keys, why in (({"keep_on_source": "input"}, "need frames in the coordinator"), ({"following": "never"}, "on or off"),
                           ({"frames": {"camera": "door", "video": "1Mbit/s"}}, "must decode the frames")):
             self.task = task | keys
             self.write_fleet(profiles=PROFILES)
-            self.assertIn(why, self.tideline("fleet plan fleet.yaml", 3).stderr)
+            self.assertIn(why, self.tideline("fleet plan fleet.yaml", exit_code=3).stderr)
 
 
 class DetectorBudget(BudgetSite):
@@ -596,7 +581,7 @@ class DetectorBudget(BudgetSite):
         self.assertNotIn(b"score_margin", stored)
 
     def test_boxes_are_followed_without_a_cluster(self):
-        report = json.loads(self.tideline(self.RUN + " -n 160 -o json").stdout)
+        report = self.tideline(self.RUN + " -n 160 -o json").json()
         events = self.events()
         self.assert_only_boxes_at_the_threshold(events)
         followed = [event for event in events if event.get("followed")]
@@ -620,7 +605,7 @@ class DetectorBudget(BudgetSite):
         # A square as bright as the ground, which jumps unseen by the flow.
         for number in range(160, 1200):
             self.write_frame(number, number * 29 % 70, numpy.full(24, 176))
-        with self.running("caller", self.RUN + " -n 100000"):
+        with self.running(self.RUN + " -n 100000"):
             self.wait_for_line(r"follow has .* outside the budget")
             wait_for(self.log, lambda: not any("followed" in event for event in self.events()[-50:]))
 
@@ -653,7 +638,7 @@ class DetectorBudget(BudgetSite):
         self.assertEqual(camera.connections, 1)
 
     def test_following_can_be_turned_off(self):
-        self.assertIn("needs --cluster with --following off", self.tideline(self.RUN + " --following off", 3).stderr)
+        self.assertIn("needs --cluster with --following off", self.tideline(self.RUN + " --following off", exit_code=3).stderr)
         self.start_site()
         self.task["following"] = "off"
         self.write_fleet(profiles=PROFILES)
@@ -661,7 +646,7 @@ class DetectorBudget(BudgetSite):
             self.assertNotIn("follow", self.wait_for_line("within the budget: .*h264.*")[0])
         del self.task["max_loss"]
         self.write_fleet(profiles=PROFILES)
-        self.assertIn("`following` needs `max_loss`", self.tideline("fleet plan fleet.yaml", 3).stderr)
+        self.assertIn("`following` needs `max_loss`", self.tideline("fleet plan fleet.yaml", exit_code=3).stderr)
 
     def test_a_node_that_gets_the_results_gets_no_weak_boxes(self):
         self.start_site()

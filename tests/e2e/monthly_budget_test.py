@@ -1,10 +1,8 @@
 #!/usr/bin/python3
 """A link's monthly budget on real nodes: the count outlives the coordinator, a spent budget keeps frames local, edits apply."""
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -12,10 +10,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import frozen_costs, wait_for
-
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
+from deployment import Deployment, Fleet, Task
+from harness import BINARY, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 
 
 class MonthlyBudget(unittest.TestCase):
@@ -52,7 +48,7 @@ class MonthlyBudget(unittest.TestCase):
         wait_for(lambda: "\n".join([f"no events on {node}", *self.site.lines[-30:]]), lambda: newest() == [node] * 5)
 
     def refusal(self, *words):
-        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        done = tideline(*words, exit_code=None, cwd=self.folder)
         self.assertNotEqual(done.returncode, 0, done.stdout)
         return done.stderr
 
@@ -75,8 +71,7 @@ class MonthlyBudget(unittest.TestCase):
         self.assertEqual((self.month()["state"], self.month()["since_unix_s"]), ("spent", count["since_ms"] // 1000))
         self.assertIn("frames stay local until then", self.site.run("fleet", "status", "fleet.yaml"))
         before = self.month()["used_bytes"]
-        doctor = subprocess.run([BINARY, "doctor", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                                check=False)
+        doctor = tideline("doctor fleet.yaml", exit_code=None, cwd=self.folder)
         self.assertIn("its monthly budget is spent", doctor.stdout)
         self.assertLess(self.month()["used_bytes"] - before, 30_000_000)
 

@@ -1,15 +1,14 @@
 """A group survives bad frame sets, and refuses the settings that it cannot follow."""
 import json
 import os
-import pathlib
 import shutil
 import struct
 import subprocess
-import tempfile
 import time
 import unittest
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import BINARY, Case, local_cluster
+
 DEVICES = [f"camera-{number}" for number in range(1, 7)]
 TIERS = {"gateway": "edge", "server": "cloud"} | dict.fromkeys(DEVICES, "device")
 SITE = {
@@ -29,11 +28,10 @@ def npy(seed):
     return b"\x93NUMPY\x01\x00" + struct.pack("<H", len(header)) + header + struct.pack("<256f", *values)
 
 
-class Multiview(unittest.TestCase):
+class Multiview(Case):
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
-        self.tideline("zoo ddnn -o ddnn.onnx", 0)
+        self.use_folder()
+        self.tideline("zoo ddnn -o ddnn.onnx")
         self.write("site.yaml", SITE)
         self.write("ddnn.yaml", {"input": INPUT})
         for number, device in enumerate(DEVICES):
@@ -44,30 +42,16 @@ class Multiview(unittest.TestCase):
     def write(self, name, value):
         (self.folder / name).write_text(json.dumps(value))
 
-    def tideline(self, arguments, exit_code):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done
-
     def refused(self, arguments, reason):
         with self.subTest(arguments=arguments, reason=reason):
-            self.assertIn(reason, self.tideline(arguments, 3).stderr)
+            self.assertIn(reason, self.tideline(arguments, exit_code=3).stderr)
 
     def write_fleet(self, task, model=None):
         models = [{"name": "views", "file": "ddnn.onnx", "config": "ddnn.yaml"} | (model or {})]
         self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": models, "tasks": [TASK | task]})
 
     def start_nodes(self, *options):
-        site = subprocess.Popen([BINARY, "local", "up", "site.yaml", "--links", "none", "--out", "up.yaml", *options],
-                                cwd=self.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self.addCleanup(site.wait)
-        self.addCleanup(site.terminate)
-        deadline = time.monotonic() + 120
-        while not (self.folder / "up.yaml").exists():
-            self.assertIsNone(site.poll())
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.05)
+        self.enterContext(local_cluster("site.yaml", "--links", "none", "--out", "up.yaml", *options, cwd=self.folder))
 
     def test_damaged_files_are_named_and_the_other_results_are_printed(self):
         for damaged in ["camera-2/0.npy", *(f"{device}/2.npy" for device in DEVICES)]:
@@ -75,7 +59,7 @@ class Multiview(unittest.TestCase):
         self.start_nodes()
         began = time.monotonic()
         done = self.tideline("multiview ddnn.onnx --cluster up.yaml --input views --device-timeout 60s --timeout 120s --verify "
-                             "--rate 2 --events seen.jsonl -o json", 3)
+                             "--rate 2 --events seen.jsonl -o json", exit_code=3)
         self.assertGreaterEqual(time.monotonic() - began, 1.5)
         self.assertIn("camera-2/0.npy", done.stderr)
         report = json.loads(done.stdout)
@@ -90,7 +74,7 @@ class Multiview(unittest.TestCase):
         classes = [event["answer"]["classes"][0]["class"] for event in events]
         self.assertEqual(classes, [one["class"] for one in report["answers"]])
 
-    @unittest.skipUnless(shutil.which("ffmpeg") and os.path.exists(BINARY + "-camera"), "needs cameras")
+    @unittest.skipUnless(shutil.which("ffmpeg") and os.path.exists(f"{BINARY}-camera"), "needs cameras")
     def test_the_source_publishes_the_same_events_as_the_coordinator(self):
         subprocess.run("ffmpeg -v error -f lavfi -i testsrc=size=32x32:rate=2 -t 120 door.mp4".split(), cwd=self.folder, check=True)
         self.write("cameras.yaml", {"door": "door.mp4"})
@@ -98,9 +82,7 @@ class Multiview(unittest.TestCase):
         self.start_nodes("--cameras", "cameras.yaml", "--sinks", "sinks.yaml")
         shutil.copy(self.folder / "up.yaml", self.folder / "site.yaml")
         self.write_fleet({"devices": DEVICES, "rate": "4/s", "events": [{"node_sink": "log"}, {"file": "site.jsonl"}]})
-        fleet = subprocess.Popen([BINARY, *"fleet up fleet.yaml --dashboard off --profile-time 0.1".split()], cwd=self.folder)
-        self.addCleanup(fleet.wait)
-        self.addCleanup(fleet.kill)
+        fleet = self.spawn("fleet up fleet.yaml --dashboard off --profile-time 0.1")
         published = self.events("site.jsonl", 3)
         fleet.kill()
         self.assertEqual(self.events("node.jsonl", len(published) + 4)[:len(published)], published)
@@ -147,7 +129,7 @@ class Multiview(unittest.TestCase):
         self.write_fleet({"devices": DEVICES}, {"input": "views"})
         self.refused("fleet plan fleet.yaml", "read their own cameras: remove it")
         self.write_fleet({"devices": DEVICES, "drop": "oldest"})
-        self.tideline("config validate fleet.yaml", 0)
+        self.tideline("config validate fleet.yaml")
         self.write("site.yaml", SITE | {"result_to": "server"})
         self.refused("config validate fleet.yaml", "`result_to: server`")
 

@@ -1,23 +1,15 @@
 """Fully connected layers divided among real nodes give NumPy's result, send the predicted bytes, and outlive a worker."""
 import json
-import os
 import pathlib
 import signal
-import subprocess
-import sys
 import tempfile
 import unittest
 
 import numpy as np
 import onnx
+from harness import Case, own_loopback_address, wait_for
 from onnx import helper, numpy_helper
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from deployment import own_loopback_address
-from processes import Service, wait_for
-
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 PORTS = {"gateway": 27431, "left": 27432, "right": 27433}
 NODES = list(PORTS)
 MLP = "mlp.onnx --input x.npy"
@@ -45,10 +37,10 @@ def make_model(weights):
     return helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)])
 
 
-class Neurons(unittest.TestCase):
+class Neurons(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.use_folder()
         random = np.random.default_rng(1)
         w = make_weights(random)
         onnx.save(make_model(w), cls.folder / "mlp.onnx")
@@ -57,12 +49,7 @@ class Neurons(unittest.TestCase):
         cls.expected = np.tanh(np.maximum(0.5 * x @ w["w1"].T + w["b1"], 0) @ w["w2"] + w["b2"]) @ w["w3"].T
         cls.write_site("site.yaml")
         cls.write_profile(MLP, "slow.json", lambda number, _: number in (SPARSE, DENSE))
-        cls.nodes = {}
-        for name, port in PORTS.items():
-            command = [BINARY, "node", "--name", name, "--listen", f"{own_loopback_address()}:{port}", "--store", name]
-            cls.nodes[name] = Service(name, command, " is ready", lambda *_: None, cls.folder)
-            cls.addClassCleanup(cls.nodes[name].close)
-            cls.nodes[name].start()
+        cls.nodes = {name: cls.new_node(name, listen=f"{own_loopback_address()}:{port}").start() for name, port in PORTS.items()}
 
     @classmethod
     def write(cls, name, value):
@@ -86,15 +73,8 @@ class Neurons(unittest.TestCase):
             cut.update(start_ms=0, end_ms=0)
         cls.write(file, profile | {"segment_overhead_ms": 0, "host": "board"})
 
-    @classmethod
-    def tideline(cls, arguments, exit_code=0):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=cls.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        assert done.returncode == exit_code, f"{arguments}: {done.returncode}: {done.stdout}{done.stderr}"
-        return done
-
     def json(self, arguments):
-        return json.loads(self.tideline(arguments).stdout)
+        return self.tideline(arguments).json()
 
     def expect_numpy_result(self, command):
         with tempfile.TemporaryDirectory() as folder:
@@ -137,14 +117,14 @@ class Neurons(unittest.TestCase):
         # The largest layer has 288 kB.
         self.write_site("small.yaml", rtt="500ms", gateway={"memory": "100kB"}, left={"memory": "250kB"},
                         right={"memory": "250kB"})
-        self.tideline(f"{PLAN} --cluster small.yaml --tiles off", 4)
+        self.tideline(f"{PLAN} --cluster small.yaml --tiles off", exit_code=4)
         plan = self.json(f"{PLAN} --cluster small.yaml")
         self.assertEqual(plan["tiling"]["neurons"]["blocks"], [SPARSE, DENSE])
         report = self.json(plan["tiles"]["command"].replace("tideline tiles MODEL --cluster FILE", TILES))
         held = [sum(layer["parts"][i]["weight_bytes"] for layer in report["layers"]) for i in range(3)]
         self.assertTrue(held[0] < 100_000 - 24_000 and max(held) < 250_000, held)
         self.write_site("tiny.yaml", **{name: {"memory": "70kB"} for name in NODES})
-        self.assertIn("too little memory", self.tideline(f"{PLAN} --cluster tiny.yaml --tiles neurons", 4).stderr)
+        self.assertIn("too little memory", self.tideline(f"{PLAN} --cluster tiny.yaml --tiles neurons", exit_code=4).stderr)
 
     def test_a_caller_away_from_the_source_keeps_its_plan_with_cuts(self):
         self.write_site("away.yaml", gateway={"address": "192.0.2.1:7411"})
@@ -168,7 +148,7 @@ class Neurons(unittest.TestCase):
         self.write_profile("rows.onnx --input rows", "rows.json", lambda _, block: block["name"].startswith("Gemm"))
         run = "run rows.onnx --input rows --cluster site.yaml --profile rows.json -n 2 --verify -o json"
         self.assertTrue(self.json(run)["verified"])
-        self.assertIn("fixed shape", self.tideline(f"{run} --tiles neurons", 3).stderr)
+        self.assertIn("fixed shape", self.tideline(f"{run} --tiles neurons", exit_code=3).stderr)
 
     def test_a_pruned_network_runs_in_strips_and_neurons(self):
         self.tideline("zoo lenet5 -o whole.onnx")
@@ -191,9 +171,7 @@ class Neurons(unittest.TestCase):
     def test_results_go_on_while_a_worker_is_dead_and_it_works_again_afterwards(self):
         events = self.folder / "events.jsonl"
         words = f"tiles {MLP} --cluster site.yaml --neurons --rate 20 -n 6000 --verify --events {events} -o json"
-        run = self.enterContext(subprocess.Popen([BINARY, *words.split()], cwd=self.folder, stdout=subprocess.PIPE,
-                                                 stderr=subprocess.DEVNULL, text=True))
-        self.addCleanup(run.kill)
+        run = self.spawn(words, log="run.log")
 
         def last_event():
             lines = events.read_text().split("\n")[:-1] if events.exists() else []
@@ -226,9 +204,9 @@ class Neurons(unittest.TestCase):
         for more, message in {"--neurons --layers 1": "these are: 0, 2, 5", "--neurons --layers 2,2": "each once",
                               "--neurons --shares 1,2": "2 shares and 3 nodes", "--neurons --shares 0,0,0": "not all 0",
                               "--neurons --shares 1,-1,1": "shares must be", "--neurons --strips": "feature map"}.items():
-            self.assertIn(message, self.tideline(f"{TILES} {more}", 3).stderr)
+            self.assertIn(message, self.tideline(f"{TILES} {more}", exit_code=3).stderr)
         for more in ("--layers 0", "--neurons --grid 2x2", "--neurons --last-block 2", "--neurons --partition rows --outliers 0"):
-            self.assertIn("--", self.tideline(f"{TILES} {more}", 2).stderr)
+            self.assertIn("--", self.tideline(f"{TILES} {more}", exit_code=2).stderr)
 
 
 if __name__ == "__main__":

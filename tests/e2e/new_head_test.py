@@ -1,20 +1,17 @@
 """train --new-head on small models of several kinds. `evaluate`, `local run` and NumPy judge the files that it writes."""
 import csv
 import json
-import os
 import pathlib
 import shutil
-import subprocess
-import tempfile
 import unittest
 from typing import Any
 
 import numpy as np
 import onnx
+from harness import Case
 from onnx import helper, numpy_helper
 from PIL import Image
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 COLOURS = {"cat": (200, 60, 60), "dog, \"big\"": (60, 200, 60), "7": (60, 60, 200)}
 SIDE, CHANNELS = 8, 6
 RANDOM = np.random.default_rng(1)
@@ -55,21 +52,14 @@ def write_images(folder: pathlib.Path, count: int) -> None:
             Image.fromarray(pixels.clip(0, 255).astype(np.uint8)).save(folder / name / f"{i}.png")
 
 
-class NewHead(unittest.TestCase):
+class NewHead(Case):
     def setUp(self) -> None:
-        scratch = tempfile.TemporaryDirectory()
-        self.addCleanup(scratch.cleanup)
-        self.folder = pathlib.Path(scratch.name)
+        self.use_folder()
         write_model(self.folder / "m.onnx", "float")
         write_images(self.folder / "photos", 10)
 
-    def tideline(self, line: str, code: int = 0) -> subprocess.CompletedProcess[str]:
-        done = subprocess.run([BINARY, *line.split()], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, code, f"{line}: {done.stderr}")
-        return done
-
     def result(self, line: str) -> Any:
-        return json.loads(self.tideline(line + " -o json").stdout)
+        return self.tideline(line + " -o json").json()
 
     def test_the_written_model_predicts_what_is_reported(self) -> None:
         (self.folder / "photos/cat/0-cut.png").write_bytes((self.folder / "photos/cat/0.png").read_bytes()[:60])
@@ -131,7 +121,7 @@ class NewHead(unittest.TestCase):
                               ("job.yaml --new-head photos", "takes a trained model"),
                               ("job.yaml --epochs 3", "--epochs needs --new-head")):
             with self.subTest(line):
-                self.assertIn(message, self.tideline("train " + line, 3).stderr)
+                self.assertIn(message, self.tideline("train " + line, exit_code=3).stderr)
         self.assertEqual((self.folder / "model.onnx").read_bytes(), before)
 
 

@@ -1,10 +1,8 @@
 #!/usr/bin/python3
 """A gateway publishes its cameras' events itself, with or without the coordinator: real nodes, mosquitto and an HTTP server."""
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -12,11 +10,10 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
+from deployment import Deployment, Fleet, Task
+from harness import BINARY, Service, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 from PIL import Image
-from processes import Service, frozen_costs, wait_for
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 ALARM = {"node_sink": "alarm"}
 
 
@@ -59,7 +56,7 @@ class NodeSinks(unittest.TestCase):
         return next(task for task in self.site.status()["tasks"] if task["name"] == name)
 
     def refusal(self, *arguments):
-        done = subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        done = tideline(*arguments, exit_code=None, cwd=self.folder)
         self.assertNotEqual(done.returncode, 0, done.stdout)
         return done.stderr
 

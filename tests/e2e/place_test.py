@@ -1,47 +1,39 @@
 """The `place` commands solve or refuse an instance, and the clusters and fleets that they write run."""
 import json
-import os
-import pathlib
 import runpy
-import shlex
 import shutil
-import subprocess
-import tempfile
 import unittest
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import BINARY, ROOT, Case
+
 APP, CITY = "examples/placement/app.yaml", "examples/placement/city.yaml"
 
 
-class Place(unittest.TestCase):
+class Place(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        shutil.copytree(SOURCE / "examples/placement", self.folder / "examples/placement")
-
-    def tideline(self, arguments, exit_code=0, **environment):
-        done = subprocess.run([BINARY, *shlex.split(arguments)], cwd=self.folder, env=os.environ | environment,
-                              capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done.stdout if exit_code == 0 else done.stderr
+        self.use_folder()
+        shutil.copytree(ROOT / "examples/placement", self.folder / "examples/placement")
 
     def test_an_infeasible_instance_names_its_constraint(self):
-        self.assertIn("the limit on response_time is 10.0 ms", self.tideline(f"place {APP} {CITY} --limit response_time=10ms", 4))
+        self.assertIn("the limit on response_time is 10.0 ms",
+                      self.tideline(f"place {APP} {CITY} --limit response_time=10ms", exit_code=4).stderr)
         app = self.folder / APP
         app.write_text(app.read_text().replace("memory: 300MB", "nodes: [north]"))
-        self.assertRegex(self.tideline(f"place {APP} {CITY}", 4), "no placement exists.*the cores of 'north'")
+        self.assertRegex(self.tideline(f"place {APP} {CITY}", exit_code=4).stderr, "no placement exists.*the cores of 'north'")
         self.assertIn("together: delay 19.5 ms, price 0.1/GB",
-                      self.tideline(f"place-path {CITY} cam1 cloud --limit delay=19.5ms --limit price=0.1", 4))
-        self.assertIn("'cam1'", self.tideline(f"place-fog {CITY} --delay 0.5ms", 4))
+                      self.tideline(f"place-path {CITY} cam1 cloud --limit delay=19.5ms --limit price=0.1", exit_code=4).stderr)
+        self.assertIn("'cam1'", self.tideline(f"place-fog {CITY} --delay 0.5ms", exit_code=4).stderr)
 
     def test_without_cbc_the_heuristic_answers(self):
-        exact = json.loads(self.tideline(f"place {APP} {CITY} --objective cost --method exact -o json"))
-        found = json.loads(self.tideline(f"place {APP} {CITY} --objective cost -o json", PATH="/nonexistent"))
+        exact = self.tideline(f"place {APP} {CITY} --objective cost --method exact -o json").json()
+        found = self.tideline(f"place {APP} {CITY} --objective cost -o json",
+                              env=self.environment | {"PATH": "/nonexistent"}).json()
         self.assertAlmostEqual(found["cost_per_hour"], exact["cost_per_hour"])
-        self.assertIn("coinor-cbc", self.tideline(f"place {APP} {CITY} --method exact", 3, PATH="/nonexistent"))
+        self.assertIn("coinor-cbc", self.tideline(f"place {APP} {CITY} --method exact", exit_code=3,
+                                                  env=self.environment | {"PATH": "/nonexistent"}).stderr)
 
     def test_cbc_does_not_round_the_response_time(self):
-        bench = runpy.run_path(str(SOURCE / "bench/placement/compare"))
+        bench = runpy.run_path(str(ROOT / "bench/placement/compare"))
         placed, _ = bench["place"](BINARY, bench["make_instance"](12, 8, 0), "--method", "exact", "--time", "200")
         self.assertAlmostEqual(placed["response_time_ms"], 63.29)
 
@@ -59,7 +51,7 @@ class Place(unittest.TestCase):
         for worse in ({"bandwidth": "1Mbit/s"}, {"availability": 0.9}, {"price": 1}):
             for order in ("abcd", "acbd"):
                 self.write_cluster({name: {} for name in order}, {"ab": worse, "ac": {}, "bd": {}, "cd": {}})
-                placed = json.loads(self.tideline("place app.json site.json -o json"))
+                placed = self.tideline("place app.json site.json -o json").json()
                 self.assertEqual(placed["streams"][0]["route"], ["a", "c", "d"])
 
     def test_a_narrow_link_of_less_delay_is_avoided(self):
@@ -68,7 +60,7 @@ class Place(unittest.TestCase):
             "operators": [{"name": "s", "node": "a"}, {"name": "t", "node": "c"}],
             "streams": [{"from": "s", "to": "t", "rate": rate} for rate in ("8Mbit/s", "1Mbit/s")]}))
         for method in ("auto", "exact", "heuristic"):
-            placed = json.loads(self.tideline(f"place app.json site.json --method {method} -o json"))
+            placed = self.tideline(f"place app.json site.json --method {method} -o json").json()
             self.assertEqual(["".join(stream["route"]) for stream in placed["streams"]], ["abc", "ac"])
 
     def test_a_fixed_price_is_paid_once_for_each_used_node(self):
@@ -77,22 +69,22 @@ class Place(unittest.TestCase):
             app = {"operators": [{"name": f"o{i}", "cores": 1} for i in range(count)], "fixed_prices": {"b": 2.5}}
             (self.folder / "app.json").write_text(json.dumps(app))
             for method in ("exact", "heuristic"):
-                placed = json.loads(self.tideline(f"place app.json site.json --objective cost --method {method} -o json"))
+                placed = self.tideline(f"place app.json site.json --objective cost --method {method} -o json").json()
                 self.assertAlmostEqual(placed["cost_per_hour"], cost)
         for prices, message in (({"c": 1}, "no node 'c'"), ({"a": -1}, "from 0 to")):
             (self.folder / "app.json").write_text(json.dumps(app | {"fixed_prices": prices}))
-            self.assertIn(message, self.tideline("place app.json site.json", 3))
+            self.assertIn(message, self.tideline("place app.json site.json", exit_code=3).stderr)
 
     def test_a_prohibitive_price_does_not_hide_the_optimum(self):
         prices = {"w": 0.03, "x": 0.02, "y": 0.021, "z": 1e9}
         sites = {name: {"price": price} for name, price in prices.items()}
         self.write_cluster({name: {"tier": "device"} for name in "abc"} | sites,
                            {ends: {} for ends in ("aw", "bw", "ax", "cx", "by", "cy", "cz")})
-        self.assertEqual(json.loads(self.tideline("place-fog site.json --delay 1ms -o json"))["optimum"]["sites"], ["x", "y"])
+        self.assertEqual(self.tideline("place-fog site.json --delay 1ms -o json").json()["optimum"]["sites"], ["x", "y"])
         self.write_cluster({name: {"price": price} for name, price in zip("abcd", (0.03, 0.02, 0.01, 1e9))}, {})
         operators = [{"name": f"o{i}", "cores": cores} for i, cores in enumerate((0.5, 0.4, 0.35, 0.3, 0.25, 0.45))]
         (self.folder / "app.json").write_text(json.dumps({"operators": operators}))
-        placed = json.loads(self.tideline("place app.json site.json --objective cost --method exact -o json"))
+        placed = self.tideline("place app.json site.json --objective cost --method exact -o json").json()
         self.assertAlmostEqual(placed["cost_per_hour"], 0.038)
         self.assertTrue(placed["optimal"])
 
@@ -106,7 +98,8 @@ class Place(unittest.TestCase):
                    for ends, rate in (("yx", "5Mbit/s"), ("zx", "10kbit/s"), ("wy", "10kbit/s"))]
         (self.folder / "app.json").write_text(json.dumps({"operators": operators, "streams": streams, "objective": "traffic"}))
         for method in ("exact", "auto"):
-            self.assertRegex(self.tideline(f"place app.json site.json --method {method}", 4), "no placement exists.*bandwidth")
+            self.assertRegex(self.tideline(f"place app.json site.json --method {method}", exit_code=4).stderr,
+                             "no placement exists.*bandwidth")
 
     def write_pinned_model(self):
         self.tideline("zoo lenet5 -o digits.onnx")
@@ -141,7 +134,7 @@ class Place(unittest.TestCase):
                                {ends: {} for ends in links.split()} | {"ad": {"rtt": "50ms"}})
             app["operators"][1]["model"] |= config
             (self.folder / "app.json").write_text(json.dumps(app))
-            note, = json.loads(self.tideline("place app.json site.json --fleet-out fleet.yaml -o json"))["notes"]
+            note, = self.tideline("place app.json site.json --fleet-out fleet.yaml -o json").json()["notes"]
             self.assertRegex(note, f"another route.*{reason}")
             self.assertNotIn("via", (self.folder / "fleet.yaml").read_text())
 
@@ -153,7 +146,8 @@ class Place(unittest.TestCase):
         (self.folder / "app.json").write_text(json.dumps(app))
         for tier, links, reason in (("device", "ab ad", "tier device"), ("edge", "ab bd", "no link leads directly")):
             self.write_cluster({"a": {"tier": tier}, "b": {}, "d": {}}, {ends: {} for ends in links.split()})
-            self.assertRegex(self.tideline("place app.json site.json --fleet-out fleet.yaml", 3), f"no fleet can run.*{reason}")
+            self.assertRegex(self.tideline("place app.json site.json --fleet-out fleet.yaml", exit_code=3).stderr,
+                             f"no fleet can run.*{reason}")
             self.assertFalse((self.folder / "fleet.yaml").exists())
 
     def test_a_fleet_in_a_linked_folder_finds_its_files(self):
@@ -162,7 +156,7 @@ class Place(unittest.TestCase):
         (self.folder / "sites/one").mkdir(parents=True)
         (self.folder / "current").symlink_to("sites/one")
         self.tideline("place app.json site.json --fleet-out current/fleet.yaml")
-        self.assertIn("digits", self.tideline("fleet plan current/fleet.yaml"))
+        self.assertIn("digits", self.tideline("fleet plan current/fleet.yaml").stdout)
 
     def test_a_second_model_keeps_the_route_too(self):
         self.write_pinned_model()
@@ -171,14 +165,14 @@ class Place(unittest.TestCase):
         app["operators"].append(app["operators"][1] | {"name": "second"})
         app["streams"].append({"from": "digits", "to": "second", "rate": "1kbit/s"})
         (self.folder / "app.json").write_text(json.dumps(app))
-        note, = json.loads(self.tideline("place app.json site.json --fleet-out fleet.yaml -o json"))["notes"]
+        note, = self.tideline("place app.json site.json --fleet-out fleet.yaml -o json").json()["notes"]
         self.assertIn("are sent from the source 'a'", note)
         self.assertRegex((self.folder / "fleet.yaml").read_text(), r'then: {.*via: \["b"\]}')
 
     def test_a_fleet_does_not_replace_its_model(self):
         self.write_pinned_model()
         self.write_cluster({"a": {}, "d": {}}, {"ad": {}})
-        self.assertIn("would overwrite", self.tideline("place app.json site.json --fleet-out digits.onnx", 3))
+        self.assertIn("would overwrite", self.tideline("place app.json site.json --fleet-out digits.onnx", exit_code=3).stderr)
 
     def test_a_fleet_runs_as_placed_on_the_fog_nodes(self):
         self.tideline(f"place-fog {CITY} --delay 5ms --out fog.yaml")
@@ -191,8 +185,8 @@ class Place(unittest.TestCase):
         streams = [{"from": "camera", "to": name, "rate": "100kbit/s"} for name in ("quick", "slow")]
         (self.folder / "app.json").write_text(json.dumps({"operators": operators, "streams": streams}))
         (self.folder / "site").mkdir()
-        placed = json.loads(self.tideline("place app.json fog.yaml --objective response_time=1,traffic=0.01 "
-                                          "--fleet-out site/fleet.yaml -o json"))
+        placed = self.tideline("place app.json fog.yaml --objective response_time=1,traffic=0.01 "
+                               "--fleet-out site/fleet.yaml -o json").json()
         nodes = {operator["name"]: operator["node"] for operator in placed["operators"][1:]}
         self.assertEqual(nodes["slow"], "cloud")
         self.assertNotEqual(nodes["quick"], "cloud")

@@ -1,38 +1,26 @@
 """`run --adapt` on real nodes that are killed, frozen, restarted and slowed down: every request gets the unsplit model's result."""
 import json
-import os
 import pathlib
 import shutil
 import signal
-import subprocess
-import tempfile
-import time
 import unittest
 
+from harness import Case, own_loopback_address, wait_for
 from page_text import text_of
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 # An address of its own, so that no other test takes the port of a node that is restarted.
-HOST = f"127.45.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
+HOST = own_loopback_address()
 # The camera is so much slower than the server that no load on this machine changes which plan is best.
 CAMERA_SLOWDOWN = 25
 RUN = "run model.onnx --cluster site.yaml --profile profile.json --verify -o json"
 
 
-class Adapt(unittest.TestCase):
+class Adapt(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(tempfile.mkdtemp())
-        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        cls.use_folder()
         cls.tideline("zoo shufflenet -o model.onnx")
         (cls.folder / "profile.json").write_text(cls.tideline("profile model.onnx --time 0.3s --codecs none -o json").stdout)
-
-    @classmethod
-    def tideline(cls, arguments, exit_code=0):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=cls.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        assert done.returncode == exit_code, (arguments, done.returncode, done.stderr)
-        return done
 
     def setUp(self):
         self.nodes, self.addresses = {}, {}
@@ -46,30 +34,16 @@ class Adapt(unittest.TestCase):
         }
         (self.folder / "site.yaml").write_text(json.dumps(site))
 
-    def spawn(self, arguments, log):
-        with open(self.folder / log, "w") as errors:
-            process = subprocess.Popen([BINARY, *arguments.split()], cwd=self.folder, stdout=subprocess.PIPE, stderr=errors,
-                                       text=True)
-        self.addCleanup(process.stdout.close)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        return process
-
     def start_node(self, name, slowdown=1):
         address = self.addresses.get(name, f"{HOST}:0")
-        self.nodes[name] = self.spawn(f"node --name {name} --listen {address} --store {name} --slowdown {slowdown}", f"{name}.log")
-        self.addresses[name] = self.nodes[name].stdout.readline().split()[-1]
+        self.nodes[name] = self.new_node(name, "--slowdown", slowdown, listen=address).start()
+        self.addresses[name] = self.nodes[name].address
 
     def stop_server(self, how):
-        self.nodes["server"].send_signal(how)
-        self.nodes["server"].wait(120)
+        self.nodes["server"].stop(how)
 
-    def wait_for(self, condition):
-        deadline = time.monotonic() + 200
-        while not condition():
-            self.assertIsNone(self.stream.poll(), self.log())
-            self.assertLess(time.monotonic(), deadline, self.log())
-            time.sleep(0.05)
+    def wait_until(self, condition):
+        wait_for(self.log, lambda: condition() or self.assertIsNone(self.stream.poll(), self.log()), 200)
 
     def log(self):
         return (self.folder / "run.log").read_text()
@@ -84,22 +58,22 @@ class Adapt(unittest.TestCase):
             path = self.folder / "events.jsonl"
             return len(path.read_bytes().splitlines()) if path.exists() else 0
 
-        self.wait_for(is_there)
+        self.wait_until(is_there)
         before = results()
-        self.wait_for(lambda: results() > before + 2)
+        self.wait_until(lambda: results() > before + 2)
 
     def test_no_request_is_lost(self):
         self.stream = self.spawn(f"{RUN} --adapt --switch-interval 200ms -n 1000000 --rate 10 --in-flight 2 --drop oldest "
-                                 "--timeout 120s --answers events.jsonl", "run.log")
+                                 "--timeout 120s --answers events.jsonl", log="run.log")
         self.wait_until_on("server")
         for how in (signal.SIGKILL, signal.SIGTERM):
             self.stop_server(how)
             self.wait_until_on("camera")
             self.start_node("server")
             self.wait_until_on("server")
-        self.nodes["server"].send_signal(signal.SIGSTOP)
+        self.nodes["server"].signal(signal.SIGSTOP)
         self.wait_until_on("camera")
-        self.nodes["server"].send_signal(signal.SIGCONT)
+        self.nodes["server"].signal(signal.SIGCONT)
         self.wait_until_on("server")
         self.stream.send_signal(signal.SIGINT)
         report = json.loads(self.stream.stdout.read())
@@ -111,19 +85,19 @@ class Adapt(unittest.TestCase):
 
     def test_a_dead_source_is_not_named_as_the_new_plan(self) -> None:
         # One request, and then only probes: a retry would find the standby plan dead before the controller takes it.
-        self.stream = self.spawn(f"{RUN} --adapt -n 2 --rate 0.001 --timeout 120s --answers events.jsonl", "run.log")
+        self.stream = self.spawn(f"{RUN} --adapt -n 2 --rate 0.001 --timeout 120s --answers events.jsonl", log="run.log")
         events = self.folder / "events.jsonl"
-        self.wait_for(lambda: events.exists() and events.read_bytes())
-        self.nodes["camera"].kill()
-        self.wait_for(lambda: "source node" in self.log() or "failing over to" in self.log())
+        self.wait_until(lambda: events.exists() and events.read_bytes())
+        self.nodes["camera"].close()
+        self.wait_until(lambda: "source node" in self.log() or "failing over to" in self.log())
         self.assertIn("no plan can run without the source node: cannot reach node 'camera'", self.log())
 
     def test_a_trace_moves_the_split(self):
         (self.folder / "trace.csv").write_text("time,target,bandwidth,state\n0s,server,,down\n0.5s,server,,up\n"
                                                "0.5s,camera->server,100kbit/s,\n4s,camera->server,1Gbit/s,\n")
         self.stream = self.spawn(f"local {RUN} --trace trace.csv --adapt --switch-interval 200ms -n 1000000 --timeout 120s "
-                                 "--answers events.jsonl --report run.html", "run.log")
-        self.wait_for(lambda: "to 'everything on camera'" in self.log())
+                                 "--answers events.jsonl --report run.html", log="run.log")
+        self.wait_until(lambda: "to 'everything on camera'" in self.log())
         self.wait_until_on("server")
         self.stream.send_signal(signal.SIGINT)
         report = json.loads(self.stream.stdout.read())
@@ -136,8 +110,8 @@ class Adapt(unittest.TestCase):
 
     def test_a_comparison_outlasts_the_death_of_its_server(self):
         (self.folder / "trace.csv").write_text("time,target,state\n0s,server,down\n")
-        report = json.loads(self.tideline(f"local {RUN} --trace trace.csv --adapt --duration 1s --warmup 0 "
-                                          "--compare camera --compare server --report run.html").stdout)
+        report = self.tideline(f"local {RUN} --trace trace.csv --adapt --duration 1s --warmup 0 "
+                               "--compare camera --compare server --report run.html").json()
         camera, server = report["compared"]
         self.assertEqual((camera["plan"], server["plan"]), ("everything on camera", "everything on server"))
         self.assertEqual(len(camera["timeline"]), camera["requests"])
@@ -146,8 +120,8 @@ class Adapt(unittest.TestCase):
         self.assertIn("--duration", self.tideline(f"local {RUN} --compare camera", exit_code=3).stderr)
 
     def test_a_comparison_takes_a_codec_and_counts_results_within_the_latency_limit(self):
-        report = json.loads(self.tideline(f"local {RUN} --links none --duration 0.3s --warmup 0 --limit latency=100s "
-                                          "--compare server=fp16 --report run.html").stdout)
+        report = self.tideline(f"local {RUN} --links none --duration 0.3s --warmup 0 --limit latency=100s "
+                               "--compare server=fp16 --report run.html").json()
         self.assertIn(f"{report['requests']} (this run), {report['compared'][0]['requests']} (fp16 to server)",
                       text_of(self.folder / "run.html"))
         self.assertIn("is the source", self.tideline(f"local {RUN} --duration 1s --compare camera=fp16", exit_code=3).stderr)
@@ -165,12 +139,12 @@ class Adapt(unittest.TestCase):
     def test_it_starts_without_the_server(self):
         self.stop_server(signal.SIGKILL)
         self.tideline(f"{RUN} -n 1 --warmup 0", exit_code=5)
-        report = json.loads(self.tideline(f"{RUN} -n 1 --warmup 0 --adapt").stdout)
+        report = self.tideline(f"{RUN} -n 1 --warmup 0 --adapt").json()
         self.assertEqual([stage["node"] for stage in report["stages"]], ["camera"])
         self.assertEqual([switch["to"] for switch in report["switches"]], ["everything on camera"])
 
     def test_kept_blocks_stay_on_the_source(self):
-        report = json.loads(self.tideline(f"{RUN} -n 1 --warmup 0 --adapt --keep-on-source 3").stdout)
+        report = self.tideline(f"{RUN} -n 1 --warmup 0 --adapt --keep-on-source 3").json()
         self.assertGreaterEqual(report["stages"][0]["blocks"][1], 2)
 
     def test_settings_that_cannot_work_are_refused(self):
@@ -178,10 +152,10 @@ class Adapt(unittest.TestCase):
                                           ("--adapt --switch-interval 1ms", 3, "100ms to 1h"),
                                           ("--adapt --deadline 1s", 2, "--deadline"),
                                           ("--adapt --plan plan.json", 2, "--plan")]:
-            self.assertIn(cause, self.tideline(f"{RUN} {options}", exit_code).stderr)
+            self.assertIn(cause, self.tideline(f"{RUN} {options}", exit_code=exit_code).stderr)
 
     def test_the_simulator_reports_its_seeds(self):
-        report = json.loads(self.tideline("simulate-cluster --seeds 7:10 -o json").stdout)
+        report = self.tideline("simulate-cluster --seeds 7:10 -o json").json()
         self.assertEqual((report["seeds"], report["violations"]), (3, []))
         for seeds in ("5", "5:5", "a:9", "0:99999999999"):
             self.tideline(f"simulate-cluster --seeds {seeds}", exit_code=3)

@@ -8,24 +8,16 @@ import json
 import os
 import pathlib
 import signal
-import subprocess
-import sys
-import tempfile
 import time
 import unittest
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
 import numpy
 import onnx
-from deployment import own_loopback_address, write_json
+from harness import Case, own_loopback_address, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
-from processes import wait_for
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 SIZE, SQUARE, CENTRE = (640, 360), (360, 80, 440, 160), (400, 120)
 SIDE = 64
 NO_DEVICE = "vaapi:/nonexistent"
@@ -48,9 +40,9 @@ def write_model(path):
     onnx.save(helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]), path)
 
 
-class ScaledFrames(unittest.TestCase):
+class ScaledFrames(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         scene = Image.new("RGB", SIZE, (90, 110, 120))
         scene.paste((230, 20, 20), SQUARE)
         scene.save(self.folder / "scene.jpg", quality=95)
@@ -60,33 +52,16 @@ class ScaledFrames(unittest.TestCase):
                                   ("gated", {"resize": "letterbox"}, [{"filter": "motion", "least": 0.5}])):
             write_json(self.folder / f"{name}.yaml", {"version": 1, "input": {"size": [SIDE, SIDE], "resize": name, **keys},
                                                       "output": {"steps": steps}} | ({"gates": gates} if gates else {}))
-        self.camera = self.start("camera", TESTS / "cameras/rtsp_camera.py", "--image", "scene.jpg", "--size", "640x360",
-                                 "--fps", "5", "--key-frames", "5").stdout.readline().strip()
+        self.camera = self.new_camera("rtsp", "--image", "scene.jpg", "--size", "640x360", "--fps", 5,
+                                      "--key-frames", 5).start().address
         write_json(self.folder / "cameras.yaml", {"door": {"address": self.camera, "hwaccel": NO_DEVICE}})
-        nodes = [{"name": name, "tier": tier,
-                  "address": self.start(name, BINARY, "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name,
-                                        "--cameras", "cameras.yaml").stdout.readline().split()[-1]}
+        nodes = [{"name": name, "tier": tier, "address": self.new_node(name, "--cameras", "cameras.yaml").start().address}
                  for name, tier in (("gateway", "edge"), ("server", "cloud"))]
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes, "links": [
             {"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
 
-    def start(self, name, *words):
-        log = self.enterContext(open(self.folder / f"{name}.log", "w", encoding="utf-8"))
-        process = subprocess.Popen(words, cwd=self.folder, stdout=subprocess.PIPE, stderr=log, text=True)
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.terminate)
-        return process
-
-    def tideline(self, *words, exit_code=0):
-        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done
-
     def log(self, name):
-        return (self.folder / f"{name}.log").read_text(encoding="utf-8")
-
-    def wait_for(self, what, condition):
-        return wait_for(lambda: f"{what}\n{self.log('fleet')}\n{self.log('gateway')}", condition)
+        return "\n".join(line for line in self.lines if line.startswith(f"{name}: "))
 
     def events(self, task=None):
         path = self.folder / "events.jsonl"
@@ -124,7 +99,7 @@ class ScaledFrames(unittest.TestCase):
                        "answers": [*sinks, {"pictures": "snapshots"}] if name == "d" else sinks}
                       for name, model, frames in tasks]})
         page = f"{own_loopback_address()}:27451"
-        fleet = self.start("fleet", BINARY, "fleet", "up", "fleet.yaml", "--page", page, "--profile-time", "0.1")
+        fleet = self.new_command(f"fleet up fleet.yaml --page {page} --profile-time 0.1").start().process
         for name, _, _ in tasks:
             self.wait_for(f"no events of {name}", lambda task=name: len(self.events(task)) >= 2)
         for name in ("c", "e"):
@@ -146,7 +121,7 @@ class ScaledFrames(unittest.TestCase):
             self.assertEqual(Image.open(io.BytesIO(self.wait_for("the dashboard shows no image", shown_image))).size, SIZE)
 
         def dropped():
-            status = json.loads(self.tideline("fleet", "status", "fleet.yaml", "-o", "json").stdout)
+            status = self.tideline("fleet", "status", "fleet.yaml", "-o", "json").json()
             return next(task["dropped"] for task in status["tasks"] if task["name"] == "a")
 
         before = dropped()

@@ -10,8 +10,8 @@ import unittest
 
 import numpy
 import onnx.numpy_helper
+from harness import BINARY, Case
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 DIGITS = {"input": {"size": [32, 32], "channels": "grey"}, "output": {"steps": ["softmax"]}}
 MODEL = "digits.onnx --config digits.yaml"
 PLAN = f"plan {MODEL} --profile-time 0.1"
@@ -32,10 +32,11 @@ def children(pid):
     return [int(path.split(b"/")[2]) for path in found.stdout.split()]
 
 
-class ScaledVideo(unittest.TestCase):
+class ScaledVideo(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.use_folder()
+        cls.environment = os.environ | {"XDG_CACHE_HOME": str(cls.folder / "cache")}
         for name, value in {"digits": DIGITS, "two": site("gateway", "server"), "three": site("gateway", "relay", "server")}.items():
             (cls.folder / f"{name}.yaml").write_text(json.dumps(value))
         (cls.folder / "frames").mkdir()
@@ -43,15 +44,8 @@ class ScaledVideo(unittest.TestCase):
                        cwd=cls.folder, check=True)
         cls.tideline("zoo lenet5 -o digits.onnx")
 
-    @classmethod
-    def tideline(cls, words, exit_code=0, program=BINARY):
-        done = subprocess.run([program, *words.split()], cwd=cls.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              env=os.environ | {"XDG_CACHE_HOME": str(cls.folder / "cache")}, timeout=300, check=False)
-        assert done.returncode == exit_code, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
-        return done
-
     def json_of(self, words):
-        return json.loads(self.tideline(words).stdout)
+        return self.tideline(words).json()
 
     def test_overlapping_requests_cross_one_hop_or_two_as_video(self):
         for cluster, cuts, quality in ("two", "2", "20"), ("three", "2,2", "20"), ("three", "2,2", "qp24"):
@@ -62,8 +56,7 @@ class ScaledVideo(unittest.TestCase):
 
     def test_no_request_is_lost_with_a_decoder(self):
         words = f"local run two.yaml --links none {MODEL} --input frames --cuts 2 --codec h264:20 --rate 20 --duration 200s --events -"
-        run = self.enterContext(subprocess.Popen([BINARY, *words.split()], cwd=self.folder, stdout=subprocess.PIPE))
-        self.addCleanup(run.terminate)
+        run = self.spawn(words)
         first = json.loads(run.stdout.readline())
         decoder, = (coder for node in children(run.pid) for coder in children(node)
                     if b"name\0server" in pathlib.Path(f"/proc/{node}/cmdline").read_bytes().replace(b"=", b"\0"))
@@ -79,18 +72,16 @@ class ScaledVideo(unittest.TestCase):
         (self.folder / "trace.csv").write_text("time,target,state\n0.5s,server,down\n2s,server,up\n")
         words = (f"local run weak.yaml {MODEL} --profile-time 0.1 --input small.jpg --codec h264:20 --adapt --switch-interval 200ms "
                  "--trace trace.csv --warmup 0 --duration 200s -o json")
-        run = self.enterContext(subprocess.Popen([BINARY, *words.split()], cwd=self.folder, stdout=subprocess.PIPE, text=True,
-                                                 stderr=subprocess.PIPE, env=os.environ | {"XDG_CACHE_HOME": str(self.folder)}))
-        self.addCleanup(run.terminate)
+        run = self.spawn(words, stderr=subprocess.PIPE, env=os.environ | {"XDG_CACHE_HOME": str(self.folder)})
         for route in "to 'everything on gateway'", " in h264:20': ":
             self.assertTrue(any(route in line for line in run.stderr), route)
         run.send_signal(signal.SIGINT)
         self.assertEqual(json.loads(run.communicate()[0])["failed"], 0)
 
     def test_video_needs_an_image_and_a_rate_factor(self):
-        self.assertIn("holds no image", self.tideline(f"local run two.yaml {RUN} --cuts 4 --codec h264:20", 3).stderr)
-        self.assertIn("h264:CRF", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:52", 2).stderr)
-        self.assertIn("h264:qpN", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:qp9", 2).stderr)
+        self.assertIn("holds no image", self.tideline(f"local run two.yaml {RUN} --cuts 4 --codec h264:20", exit_code=3).stderr)
+        self.assertIn("h264:CRF", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:52", exit_code=2).stderr)
+        self.assertIn("h264:qpN", self.tideline(f"local run two.yaml {RUN} --cuts 2 --codec h264:qp9", exit_code=2).stderr)
 
     def test_plan_needs_no_cluster_file_and_stays_exact(self):
         done = self.tideline(f"{PLAN} --input clip.mp4 --bandwidth 1kbit/s")
@@ -150,15 +141,15 @@ class ScaledVideo(unittest.TestCase):
                                      (f"{plan} frames --bandwidth 1Mbit/s", 2, "replaces --cluster"),
                                      ("serve digits.onnx --max-loss 3%", 3, "needs --cluster")):
             with self.subTest(words):
-                self.assertIn(message, self.tideline(words, code).stderr)
+                self.assertIn(message, self.tideline(words, exit_code=code).stderr)
 
     def test_a_bottleneck_is_fitted_without_the_training_program(self):
         # Beside `bin`, so that the copy finds the same libraries.
         alone = self.enterContext(tempfile.TemporaryDirectory(dir=pathlib.Path(BINARY).parents[1]))
         program = shutil.copy(BINARY, alone)
         words = f"compress {MODEL} --input frames --method bottleneck --out neck.onnx -o json"
-        self.assertIn("is not installed", self.tideline(f"{words} --set epochs=1", 3, program).stderr)
-        self.assertIn("principal components", self.tideline(words, 0, program).stdout)
+        self.assertIn("is not installed", self.tideline(f"{words} --set epochs=1", exit_code=3, program=program).stderr)
+        self.assertIn("principal components", self.tideline(words, exit_code=0, program=program).stdout)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,6 @@ import signal
 import socket
 import sqlite3
 import subprocess
-import sys
 import time
 import unittest
 import urllib.error
@@ -18,24 +17,20 @@ import urllib.request
 import wave
 
 import onnx.parser
-from watch_test import BINARY, PASSWORD, QUICK, TESTS, TIMEOUT_S, Commands, MockHub, reader_files
+from harness import BINARY, own_loopback_address
+from watch_test import PASSWORD, QUICK, TESTS, TIMEOUT_S, Commands, MockHub, reader_files
 
 # isort: split
 from certificates import shifted_clock  # watch_test puts tests/chaos on the path
-from deployment import own_loopback_address
 
 OFF = ("--dashboard", "off", *QUICK)
 ZONE = ("--zone", "all=0,0,1,0,1,1,0,1")
 
 
 class Sites(Commands):
-    def tideline(self, *words, exit_code=0, **variables):
-        return self.finish(self.start(BINARY, *words, **variables), exit_code)
-
     def refused(self, message, *words, exit_code=3, **variables):
         self.log.write_text("")
-        self.tideline(*words, exit_code=exit_code, **variables)
-        self.assertIn(message, self.log.read_text())
+        self.assertIn(message, self.tideline(*words, exit_code=exit_code, env=self.environment | variables).stderr)
 
     def stop(self, process):
         process.send_signal(signal.SIGINT)
@@ -54,7 +49,7 @@ class Sites(Commands):
         return holder.getsockname()[1]
 
     def errors(self, site, exit_code):
-        report = json.loads(self.tideline("doctor", site, "--no-links", "-o", "json", exit_code=exit_code))
+        report = self.tideline("doctor", site, "--no-links", "-o", "json", exit_code=exit_code).json()
         return sorted(finding["check"] for finding in report["findings"] if finding["severity"] == "error")
 
     def open_dashboard(self, *words):
@@ -74,7 +69,7 @@ class Sites(Commands):
     def visits(self, *words):
         """Runs the command until its dashboard has a visit."""
         process, ask = self.open_dashboard(*words)
-        found = self.wait_for(process, lambda: {visit["id"] for visit in ask("visits")["visits"]})
+        found = self.wait_until(process, lambda: {visit["id"] for visit in ask("visits")["visits"]})
         process.send_signal(signal.SIGINT)
         # Stored visits are listed before the tasks have started.
         self.assertIn(process.wait(TIMEOUT_S), (0, 130))
@@ -115,7 +110,7 @@ class Sites(Commands):
 
         for old, new in (("bgr", "rgb"), ("rgb", "bgr")):
             self.edit("home/model.yaml", f"channels: {old}", f"channels: {new}")
-            self.assertEqual("trained on BGR" in self.tideline("doctor", "home", "--no-links", "-o", "json"), new == "rgb")
+            self.assertEqual("trained on BGR" in self.tideline("doctor", "home", "--no-links", "-o", "json").stdout, new == "rgb")
 
         shutil.rmtree(self.folder / "cache")
         self.environment["HF_HUB_OFFLINE"] = "1"
@@ -147,12 +142,12 @@ class Sites(Commands):
 
         def draw(zone, *command):
             process, ask = self.open_dashboard(*command)
-            self.wait_for(process, lambda: ask("state", **login).get("editable"))
+            self.wait_until(process, lambda: ask("state", **login).get("editable"))
             edit = {"task": "door", "zone": zone, "before": [], "points": [[0, 0], [1, 0], [1, 1], [0, 1]]}
             with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
                 ask("zones", edit)
             ask("zones", edit, **login)
-            self.wait_for(process, lambda: zone in {visit["zone"] for visit in ask("visits", **login)["visits"]})
+            self.wait_until(process, lambda: zone in {visit["zone"] for visit in ask("visits", **login)["visits"]})
             self.stop(process)
 
         draw("lawn", *proxied, "--login-file", "home/logins")
@@ -165,13 +160,13 @@ class Sites(Commands):
         readings.write_text('{"v": 7}\n' * 2)
         watch, ask = self.open_dashboard("watch", "pump", "pump={command: tail -f readings, fields: [v]}", "--site", "plant",
                                          "--dashboard", "127.0.0.1:0")
-        rows = self.wait_for(watch, lambda: ask("sensors")["sensors"])
+        rows = self.wait_until(watch, lambda: ask("sensors")["sensors"])
         self.assertEqual(rows[0]["state"], "alert")
         self.stop(watch)
         readings.write_text('{"v": 1}\n')
         shutil.rmtree(self.folder / "plant/fleet.yaml.state.inputs")
         watch, ask = self.open_dashboard("watch", "--site", "plant")
-        self.wait_for(watch, lambda: ask("state")["tasks"].get("pump", {}).get("waiting_readings") == 1)
+        self.wait_until(watch, lambda: ask("state")["tasks"].get("pump", {}).get("waiting_readings") == 1)
         self.assertEqual(ask("sensors")["sensors"], rows)
 
     def test_a_site_from_a_faster_machine_lowers_its_rate(self):
@@ -193,16 +188,16 @@ class Sites(Commands):
         site = ("--site", "home", *QUICK)
         watch, ask = self.open_dashboard("watch", "yolov8n.onnx", "door=" + door.replace("://", f"://viewer:{PASSWORD}@"), "--site",
                                          "home", "--rate", "1", "--events", "events.jsonl", "--dashboard", "127.0.0.1:0")
-        (visit, *_) = self.wait_for(watch, lambda: ask("visits")["visits"])
+        (visit, *_) = self.wait_until(watch, lambda: ask("visits")["visits"])
         self.assertEqual((visit["label"], bool(visit["snapshot_ms"])), ("person", True))
         self.assertTrue((self.folder / "home/node/gateway.log").exists())
 
         def tasks():
-            return {task["name"]: task for task in json.loads(self.tideline("fleet", "status", "home", "-o", "json"))["tasks"]}
+            return {task["name"]: task for task in self.tideline("fleet", "status", "home", "-o", "json").json()["tasks"]}
 
         def wait_for_results(*names):
             before = len(self.events("events.jsonl"))
-            self.wait_for(watch, lambda: set(names) <= {event["task"] for event in self.events("events.jsonl")[before:]})
+            self.wait_until(watch, lambda: set(names) <= {event["task"] for event in self.events("events.jsonl")[before:]})
 
         self.write_model("1, 1, 1", "input: {window: {length: 1, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
         self.tideline("watch", "pump", """well={command: 'while echo {\\"v\\":7}; do sleep 1; done', fields: [v]}""", *site)
@@ -220,12 +215,12 @@ class Sites(Commands):
         self.assertEqual(self.files("home"), before)
 
         self.tideline("watch", door.replace("://", "://viewer:wrong@"), *site)
-        self.wait_for(watch, lambda: tasks()["door"]["state"] == "away")
+        self.wait_until(watch, lambda: tasks()["door"]["state"] == "away")
         self.edit("home/secrets.env", "=wrong", "=" + PASSWORD)
-        self.assertIn("restarted tasks: door\n", self.tideline("fleet", "reload", "home"))
+        self.assertIn("restarted tasks: door\n", self.tideline("fleet", "reload", "home").stdout)
         wait_for_results("door")
 
-        self.assertEqual(self.tideline("fleet", "remove", "home", "yard"), "yard removed\n")
+        self.assertEqual(self.tideline("fleet", "remove", "home", "yard").stdout, "yard removed\n")
         port = self.reserve_port()
         self.tideline("watch", "--dashboard", f"127.0.0.1:{port}", *site)
         self.logged(watch, f"(dashboard page at http://127.0.0.1:{port})")
@@ -234,14 +229,13 @@ class Sites(Commands):
 
     def test_changes_cost_few_messages(self):
         port = self.reserve_port()
-        (self.folder / "broker.conf").write_text(f"listener {port} 127.0.0.1\nallow_anonymous true\nuser root\n")
-        broker = self.start(shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-c", "broker.conf")
-        self.logged(broker, "(mosquitto version .* running)")
+        broker = self.new_broker(listen=f"127.0.0.1:{port}").start()
         (self.folder / "seen").touch()
-        self.start("sh", "-c", f'exec mosquitto_sub -h 127.0.0.1 -p {port} -t "tideline/#" -F "%t %l" > seen')
+        self.start("sh", "-c", f'exec mosquitto_sub -h {broker.host} -p {port} -t "tideline/#" -F "%t %l" > seen')
         watch = self.start(BINARY, "watch", "yolov8n.onnx", "door=" + self.camera() + "/mjpeg", "--site", "home", "--changes",
                            "--home-assistant", f"127.0.0.1:{port}", "--events", "events.jsonl", *OFF)
-        self.wait_for(watch, lambda: "/picture" in (self.folder / "seen").read_text() and len(self.events("events.jsonl")) >= 30)
+        self.wait_until(watch,
+                        lambda: "/picture" in (self.folder / "seen").read_text() and len(self.events("events.jsonl")) >= 30)
         self.assertRegex("".join(file.read_text() for file in (self.folder / "home").rglob("*.yaml")), "motion, max_age: 60s")
         self.assertGreater(sum("gate" in event or "repeated" in event for event in self.events("events.jsonl")), 15)
         messages = [line.split() for line in (self.folder / "seen").read_text().split("\n")[:-1]]
@@ -278,7 +272,7 @@ class Sites(Commands):
         self.refused("cannot name", "fleet", "invite", "home", "gateway", "--listen", "127.0.0.1:0")
 
         def invite(*options):
-            invited = json.loads(self.tideline("fleet", "invite", "home", *options, "-o", "json"))
+            invited = self.tideline("fleet", "invite", "home", *options, "-o", "json").json()
             (self.folder / "token").write_text(f"{invited['token']}\n")
             return shlex.split(invited["command"])[1:]
 
@@ -286,7 +280,7 @@ class Sites(Commands):
             return self.enterContext((self.folder / "token").open())
 
         def budget():
-            return json.loads(self.tideline("fleet", "status", "home", "-o", "json"))["monthly"]["budget_bytes"]
+            return self.tideline("fleet", "status", "home", "-o", "json").json()["monthly"]["budget_bytes"]
 
         self.refused("at least 500 MB", "fleet", "invite", "home", "--listen", "127.0.0.1:0", "--monthly", "5")
         join = invite("--listen", f"127.0.0.1:{self.reserve_port()}", "--address", f":{self.reserve_port()}", "--monthly", "5GB")
@@ -299,7 +293,7 @@ class Sites(Commands):
         self.edit("home/cluster.yaml", ", monthly: 1500MB", "")
         self.tideline(*join, "--store", "other", stdin=token(), exit_code=6)
         self.stop(server)
-        self.assertIn("with its --trust or --join", self.tideline("doctor", "home", "--no-links", exit_code=5))
+        self.assertIn("with its --trust or --join", self.tideline("doctor", "home", "--no-links", exit_code=5).stdout)
         self.assertIn("listening", self.start(BINARY, *join).stdout.readline())
         self.start(BINARY, *invite("far", "--address", f"127.0.0.1:{self.reserve_port()}", "--out", "far-trust"), "--store", "far")
         self.logged(watch, r"(added node 'far')[\s\S]*reloaded.*far")
@@ -307,7 +301,7 @@ class Sites(Commands):
 
         self.edit("home/fleet.yaml", "    source:", "    node: server\n    source:")
         self.tideline("fleet", "reload", "home")
-        self.wait_for(watch, lambda: "server" in self.events("events.jsonl")[-1]["nodes"])
+        self.wait_until(watch, lambda: "server" in self.events("events.jsonl")[-1]["nodes"])
         self.assert_person(self.events("events.jsonl"))
         self.stop(watch)
         self.assertEqual(self.errors("home", 0), [])
@@ -322,7 +316,7 @@ class Sites(Commands):
         # Connections to any loopback address come from `usual`.
         usual, other, port, issuer_port = "127.0.0.1", own_loopback_address(), self.reserve_port(), self.reserve_port()
         invited = self.tideline("fleet", "invite", "home", "--listen", f"{other}:{issuer_port}", "--address", f":{port}",
-                                "-o", "json")
+                                "-o", "json").stdout
         (self.folder / "token").write_text(json.loads(invited)["token"])
         join = ("--join", f"{other}:{issuer_port}", "--token-file", "token", "--store", "server")
         cluster = self.folder / "home/cluster.yaml"
@@ -334,10 +328,10 @@ class Sites(Commands):
 
         def assert_server_works():
             before = len(self.events("events.jsonl"))
-            self.wait_for(watch, lambda: any("server" in event["nodes"] for event in self.events("events.jsonl")[before:]))
+            self.wait_until(watch, lambda: any("server" in event["nodes"] for event in self.events("events.jsonl")[before:]))
 
         def advised(exit_code, address):
-            report = self.tideline("doctor", "home", "--no-links", exit_code=exit_code)
+            report = self.tideline("doctor", "home", "--no-links", exit_code=exit_code).stdout
             (advice,) = re.findall("`tideline (fleet invite [^`]*)`", report)
             return shlex.split(advice.replace("NEW_ADDRESS", address))
 
@@ -380,17 +374,14 @@ class Sites(Commands):
         self.assertEqual(self.errors("home", 0), [])
 
         self.tideline("trust", "issue", "home/trust/authority", "removed", "--role", "node", "--valid", "1min",
-                      "--out", "removed", **shifted_clock(-600))
+                      "--out", "removed", env=self.environment | shifted_clock(-600))
         self.refused("'removed' is not a node of this site", "node", "--listen", f"{usual}:0", "--join", f"{usual}:{issuer_port}",
                      "--token-file", "missing", "--trust", "removed", exit_code=6)
 
     def test_two_sites_share_a_broker(self):
         port = self.reserve_port()
-        (self.folder / "broker.conf").write_text(f"listener {port} 127.0.0.1\nallow_anonymous true\nuser root\n")
-        broker = self.start(shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-c", "broker.conf")
-        self.logged(broker, "(mosquitto version .* running)")
-        client = ("-h", "127.0.0.1", "-p", str(port))
-        self.start("sh", "-c", 'exec mosquitto_sub "$@" -t "#" -v > seen', "sh", *client)
+        broker = self.new_broker(listen=f"127.0.0.1:{port}").start()
+        self.start("sh", "-c", 'exec mosquitto_sub "$@" -t "#" -v > seen', "sh", *broker.client)
         self.write_model("1, 1, 1", "input: {window: {length: 1, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
 
         def last():
@@ -402,11 +393,11 @@ class Sites(Commands):
                                "--home-assistant", f"127.0.0.1:{port}", *OFF)
 
             def alert():
-                self.finish(self.start("mosquitto_pub", *client, "-t", f"in/{value}", "-m", str(value)))
+                broker.publish(f"in/{value}", str(value))
                 alerts = [json.loads(text) for topic, text in last().items() if topic.endswith("/alert_level/config")]
                 return next((each for each in alerts if f'"level":{value}' in last().get(each["state_topic"], "")), None)
 
-            return watch, self.wait_for(watch, alert)
+            return watch, self.wait_until(watch, alert)
 
         def is_available(alert):
             return all(last().get(each["topic"]) == "online" for each in alert["availability"])
@@ -419,14 +410,14 @@ class Sites(Commands):
         self.assertEqual(barn_alert["state_topic"], f"tideline/sites/{site_id}/pump/state")
         self.assertEqual(house_alert["unique_id"], "tideline_tideline_sites_home-3f2a9c_pump_alert_level")
         self.assertNotEqual(house_alert["unique_id"], barn_alert["unique_id"])
-        self.wait_for(barn, lambda: is_available(house_alert) and is_available(barn_alert)
+        self.wait_until(barn, lambda: is_available(house_alert) and is_available(barn_alert)
                       and {"tideline/pump", "tideline/pump/state", "tideline/pump/status", "tideline/status"} <= set(last()))
         self.assertEqual(sum(topic.endswith("/alert_level/config") for topic in last()), 2)
         barn.kill()
-        self.wait_for(house, lambda: not is_available(barn_alert) and last()["tideline/status"] == "online")
+        self.wait_until(house, lambda: not is_available(barn_alert) and last()["tideline/status"] == "online")
         self.assertTrue(is_available(house_alert))
         house.kill()
-        self.wait_for(broker, lambda: not is_available(house_alert) and last()["tideline/status"] == "offline")
+        self.wait_until(broker.process, lambda: not is_available(house_alert) and last()["tideline/status"] == "offline")
 
         (self.folder / "barn/home/site-id.txt").write_text("a/#\n")
         self.refused("expected the site's id", "watch", "--site", "barn/home", *OFF)
@@ -434,29 +425,27 @@ class Sites(Commands):
         (self.folder / "barn/home/site-id.txt").unlink()
         self.start(BINARY, "watch", "--site", "barn/home", *OFF)
         released = "homeassistant/binary_sensor/tideline_tideline_pump/alert_level/config"
-        publish = ("mosquitto_pub", *client, "-t", "in/3", "-m", "3")
-        self.wait_for(broker, lambda: self.finish(self.start(*publish)) or released in last())
+        self.wait_until(broker.process, lambda: broker.publish("in/3", "3") or released in last())
         self.assertEqual(json.loads(last()[released])["availability"],
                          [{"topic": "tideline/status"}, {"topic": "tideline/pump/status"}])
 
     def test_a_withdrawn_invitation_is_worthless(self):
         command = (BINARY, "watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "1", *OFF)
         watch = self.start(*command, "--events", "events.jsonl")
-        self.wait_for(watch, lambda: self.events("events.jsonl"))
+        self.wait_until(watch, lambda: self.events("events.jsonl"))
         self.stop(watch)
         issuer, invited = f"127.0.0.1:{self.reserve_port()}", self.folder / "home/trust/invited"
 
         def invite(name, *options):
-            return json.loads(self.tideline("fleet", "invite", "home", name, "--address", f"127.0.0.1:{self.reserve_port()}",
-                                            *(options or ("--listen", issuer)), "-o", "json"))["token"]
+            return self.tideline("fleet", "invite", "home", name, "--address", f"127.0.0.1:{self.reserve_port()}",
+                                 *(options or ("--listen", issuer)), "-o", "json").json()["token"]
 
         def join(token, exit_code):
             (self.folder / "token").write_text(token)
             self.tideline("trust", "join", issuer, "--token-file", "token", "--out", token[-8:], exit_code=exit_code)
 
         def warnings():
-            done = subprocess.run([BINARY, "doctor", "home", "--no-links", "-o", "json"], cwd=self.folder, capture_output=True,
-                                  text=True, timeout=120, check=False)
+            done = self.tideline("doctor home --no-links -o json", exit_code=None)
             return [each["fix"] for each in json.loads(done.stdout)["findings"] if "nor invited" in each["message"]]
 
         def in_ledger(statement):
@@ -469,8 +458,8 @@ class Sites(Commands):
             (invited / f"{name}.txt").unlink()
         # Times of tokens are whole seconds.
         time.sleep(1.1)
-        manual = json.loads(self.tideline("trust", "token", "home/trust/authority", "manual", "--role", "node",
-                                          "-o", "json"))["token"]
+        manual = self.tideline("trust", "token", "home/trust/authority", "manual", "--role", "node",
+                               "-o", "json").json()["token"]
         # As 1.0.0 leaves it.
         in_ledger("DROP TABLE invitations")
         (fix,) = warnings()
@@ -506,7 +495,7 @@ class Sites(Commands):
         node = self.start(*prefix, BINARY, "node", "--name", "gateway", "--store", "store")
         self.assertIn("listening", node.stdout.readline())
         inside = ("nsenter", f"--net=/proc/{node.pid}/ns/net")
-        camera = self.start(*inside, sys.executable, TESTS / "cameras/http_camera.py", "photo.jpg").stdout.readline().strip()
+        camera = self.new_camera("http", "photo.jpg", prefix=inside).start().address
 
         def requests_after(*words):
             (self.folder / "events.jsonl").unlink(missing_ok=True)
@@ -524,11 +513,7 @@ class Sites(Commands):
 
     def test_readings_from_a_broker_with_a_login(self):
         port = self.reserve_port()
-        subprocess.run(["mosquitto_passwd", "-b", "-c", "logins", "plant", PASSWORD], cwd=self.folder, check=True)
-        (self.folder / "broker.conf").write_text(f"listener {port} 127.0.0.1\npassword_file logins\nuser root\n")
-        broker = self.start(shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-c", "broker.conf")
-        self.logged(broker, "(mosquitto version .* running)")
-        client = ("-h", "127.0.0.1", "-p", str(port), "-u", "plant", "-P", PASSWORD)
+        broker = self.new_broker(listen=f"127.0.0.1:{port}", login=("plant", PASSWORD)).start()
         self.write_model("1, 2, 1", "input: {window: {length: 2, hop: 1}, fields: [v]}\nvalues: [{name: level, above: 5}]\n")
         address = f"plant:{PASSWORD}@127.0.0.1:{port}"
         source = f"pumps=mqtt://{address}/plant/+/pump"
@@ -539,11 +524,11 @@ class Sites(Commands):
                                "--events", "events.jsonl", *OFF)
 
             def has_result():
-                self.finish(self.start("mosquitto_pub", *client, "-t", "plant/a/pump", "-m", '{"v": 7}'))
+                broker.publish("plant/a/pump", '{"v": 7}')
                 return any(bool(event["answer"]["alerts"]) == is_alert for event in self.events("events.jsonl"))
 
-            self.wait_for(watch, has_result)
-            self.assertIn("pumps", self.finish(self.start("mosquitto_sub", *client, "-t", "homeassistant/#", "-C", "1")))
+            self.wait_until(watch, has_result)
+            self.assertIn("pumps", self.finish(self.start("mosquitto_sub", *broker.client, "-t", "homeassistant/#", "-C", "1")))
             self.stop(watch)
 
         run_until(is_alert=True)
@@ -552,6 +537,7 @@ class Sites(Commands):
         run_until(is_alert=False)
         self.assertIn("above: 6", (self.folder / "plant/models/model.yaml.previous").read_text())
         self.assertNotIn("s3cr", (self.folder / "plant/fleet.yaml").read_text() + self.log.read_text())
+        self.assertNotIn("s3cr", "".join(self.lines + [done.stderr for done in self.completed]))
 
         self.assertEqual(self.errors("plant", 0), [])
         (password,) = (self.folder / "plant/secrets").iterdir()
@@ -569,7 +555,7 @@ class Sites(Commands):
             file.setparams((1, 2, 8000, 0, "NONE", ""))
             file.writeframes(b"\0\x20" * 4000)
         self.refused("hall.wav has sound: give --config", "watch", "yolov8n.onnx", "hall.wav")
-        self.assertIn('"hum"', self.tideline("watch", "pump", "hall.wav", "--site", "plant", "--events", "-", *OFF))
+        self.assertIn('"hum"', self.tideline("watch", "pump", "hall.wav", "--site", "plant", "--events", "-", *OFF).stdout)
         shutil.rmtree(self.folder / "pump")
         (self.folder / "labels.txt").unlink()
         self.assertEqual(self.errors("plant", 0), [])

@@ -1,17 +1,12 @@
 """Tiles are planned, saved and run like any plan, and are not chosen where they cannot hold."""
 import json
-import os
-import pathlib
 import random
-import shutil
 import struct
-import subprocess
-import tempfile
-import time
 import unittest
 import zlib
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import Case, local_cluster
+
 NODES = ["gateway", "left", "right"]
 SITE = {
     "version": 2,
@@ -35,11 +30,10 @@ def png(seed):
     return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", header) + chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b"")
 
 
-class TiledPlans(unittest.TestCase):
+class TiledPlans(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(tempfile.mkdtemp())
-        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        cls.use_folder()
         cls.tideline("zoo lenet5 -o lenet5.onnx")
         cls.write("site.yaml", SITE)
         cls.write("model.yaml", CONFIG)
@@ -55,15 +49,7 @@ class TiledPlans(unittest.TestCase):
         for cut in profile["cuts"]:
             cut.update(start_ms=0, end_ms=0)
         cls.write("slow.json", profile | {"segment_overhead_ms": 0, "host": "board"})
-        site = subprocess.Popen([BINARY, "local", "up", "site.yaml", "--links", "none", "--out", "up.yaml"], cwd=cls.folder,
-                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        cls.addClassCleanup(site.wait)
-        cls.addClassCleanup(site.terminate)
-        deadline = time.monotonic() + 120
-        while not (cls.folder / "up.yaml").exists():
-            assert site.poll() is None
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
+        cls.enterClassContext(local_cluster("site.yaml", "--links", "none", "--out", "up.yaml", cwd=cls.folder))
         cls.tideline(f"{RUN} --profile slow.json --tiles off --save-output whole")
 
     @classmethod
@@ -74,15 +60,8 @@ class TiledPlans(unittest.TestCase):
     def read(cls, name):
         return json.loads((cls.folder / name).read_text())
 
-    @classmethod
-    def tideline(cls, arguments, exit_code=0):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=cls.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        assert done.returncode == exit_code, f"{arguments}: {done.returncode}: {done.stdout}{done.stderr}"
-        return done
-
     def json(self, arguments):
-        return json.loads(self.tideline(arguments).stdout)
+        return self.tideline(arguments).json()
 
     def expect_results_of_the_whole(self, folder):
         for number in range(3):
@@ -132,14 +111,14 @@ class TiledPlans(unittest.TestCase):
         self.assertEqual((run["tiling"], run["verified"]), (plan["tiling"], True))
         self.assertAlmostEqual(run["predicted_ms"], plan["latency_ms"], places=3)
         self.expect_results_of_the_whole("saved")
-        self.assertIn("leave out --tiles off", self.tideline(f"{RUN} --plan tiled.json --tiles off", 3).stderr)
-        self.assertIn("cannot be used here", self.tideline(f"{PLAN} --compare tiled.json", 3).stderr)
+        self.assertIn("leave out --tiles off", self.tideline(f"{RUN} --plan tiled.json --tiles off", exit_code=3).stderr)
+        self.assertIn("cannot be used here", self.tideline(f"{PLAN} --compare tiled.json", exit_code=3).stderr)
 
     def test_tiles_keep_a_limit_that_no_cut_keeps(self):
         self.assertIn("tiling", self.json(f"{PLAN} --limit latency=200ms -o json"))
-        self.tideline(f"{PLAN} --limit latency=200ms --tiles off", 4)
-        self.tideline(f"{PLAN} --limit latency=50ms", 4)
-        self.tideline(f"{PLAN} --limit latency=50ms --tiles 2x2", 4)
+        self.tideline(f"{PLAN} --limit latency=200ms --tiles off", exit_code=4)
+        self.tideline(f"{PLAN} --limit latency=50ms", exit_code=4)
+        self.tideline(f"{PLAN} --limit latency=50ms --tiles 2x2", exit_code=4)
 
     def test_tiles_may_replace_the_plan_for_a_rate(self):
         done = self.tideline(f"{RUN} --profile slow.json --rate 5")
@@ -155,8 +134,8 @@ class TiledPlans(unittest.TestCase):
         for command in planned + run:
             with self.subTest(command):
                 self.assertNotIn("tiling", self.json(command))
-                self.assertIn("cannot be used with", self.tideline(f"{command} --tiles 2x2", 3).stderr)
-        self.assertIn("--tiles takes auto, off", self.tideline(f"{PLAN} --tiles 0x2", 3).stderr)
+                self.assertIn("cannot be used with", self.tideline(f"{command} --tiles 2x2", exit_code=3).stderr)
+        self.assertIn("--tiles takes auto, off", self.tideline(f"{PLAN} --tiles 0x2", exit_code=3).stderr)
 
     def test_every_mode_returns_results_and_events(self):
         commands = [f"{RUN} --profile slow.json --tiles {mode}" for mode in ("auto", "2x1", "strips")]

@@ -1,20 +1,16 @@
 """Real nodes with certificates of another authority than `tideline trust`: the openssl program, which is also the peer."""
 import json
 import os
-import pathlib
 import random
-import socket
 import struct
 import subprocess
-import tempfile
-import threading
 import unittest
 
 import numpy
 import onnx
+from harness import Case, Proxy
 from onnx import numpy_helper
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 EC_KEY = "ec -pkeyopt ec_paramgen_curve:P-256"
 CA_SETTINGS = """[ca]
 default_ca = own
@@ -47,47 +43,10 @@ def hello():
     return body + struct.pack("<I", crc ^ 0xFFFFFFFF)
 
 
-class RecordingRelay:
-    """Passes connections on to `target`, and keeps the bytes of each direction of each."""
-
-    def __init__(self, target):
-        self.target, self.streams = target, []
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        host, port = self.target.split(":")
-        while True:
-            try:
-                near = self.listener.accept()[0]
-                far = socket.create_connection((host, int(port)))
-            except OSError:
-                return
-            for ends in ((near, far), (far, near)):
-                self.streams.append(bytearray())
-                threading.Thread(target=self.copy, args=(*ends, self.streams[-1]), daemon=True).start()
-
-    @staticmethod
-    def copy(source, sink, record):
-        with source:
-            try:
-                while data := source.recv(65536):
-                    record += data
-                    sink.sendall(data)
-                sink.shutdown(socket.SHUT_WR)
-            except OSError:
-                pass
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
-
-
-class Tls(unittest.TestCase):
+class Tls(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.use_folder()
         for name in ("root", "branch", "foreign"):
             (cls.folder / f"{name}.conf").write_text(CA_SETTINGS.format(name=name))
             (cls.folder / f"{name}.index").touch()
@@ -107,10 +66,12 @@ class Tls(unittest.TestCase):
         cls.issue("website", "-subj /CN=website/OU=caller -addext extendedKeyUsage=serverAuth")
         cls.openssl("ca -config branch.conf -revoke revoked.crt")
         cls.openssl("ca -config branch.conf -gencrl -out gateway/ca.crl")
-        cls.nodes = {name: cls.start_node(f"--trust {name} --store {name}.store") for name in ("gateway", "server")}
-        cls.plain = {name: cls.start_node(f"--name {name} --store {name}.plain") for name in ("gateway", "server")}
+        cls.nodes = {name: cls.new_node(name, "--threads", 1, "--trust", name, store=f"{name}.store",
+                                        is_named=False).start().address for name in ("gateway", "server")}
+        cls.plain = {name: cls.new_node(name, "--threads", 1, store=f"{name}.plain").start().address
+                     for name in ("gateway", "server")}
         cls.write_cluster("site.yaml", cls.nodes)
-        subprocess.run([BINARY, *"-q zoo lenet5 -o m.onnx".split()], cwd=cls.folder, check=True, capture_output=True)
+        cls.tideline("-q zoo lenet5 -o m.onnx")
         cls.model = onnx.load(cls.folder / "m.onnx")
         shape = [size.dim_value or 1 for size in cls.model.graph.input[0].type.tensor_type.shape.dim]
         cls.input = numpy.random.default_rng(1).random(shape, dtype=numpy.float32)
@@ -118,8 +79,7 @@ class Tls(unittest.TestCase):
 
     @classmethod
     def openssl(cls, words):
-        done = subprocess.run(["openssl", *words.split()], cwd=cls.folder, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stderr
+        cls.call("openssl", *words.split())
 
     @classmethod
     def sign(cls, name, authority, request, key=EC_KEY, dates=""):
@@ -135,24 +95,11 @@ class Tls(unittest.TestCase):
             (cls.folder / name / file).write_text("".join((cls.folder / part).read_text() for part in parts))
 
     @classmethod
-    def start_node(cls, words):
-        node = subprocess.Popen([BINARY, *f"-q node --listen 127.0.0.1:0 --threads 1 {words}".split()], cwd=cls.folder,
-                                stdout=subprocess.PIPE, text=True)
-        cls.addClassCleanup(node.communicate)
-        cls.addClassCleanup(node.terminate)
-        return node.stdout.readline().split()[-1]
-
-    @classmethod
     def write_cluster(cls, file, addresses):
         nodes = [{"name": name, "tier": tier, "address": address}
                  for (name, address), tier in zip(addresses.items(), ("edge", "cloud"), strict=True)]
         link = {"from": nodes[0]["name"], "to": nodes[1]["name"], "bandwidth": "100Mbit/s", "rtt": "1ms"}
         (cls.folder / file).write_text(json.dumps({"version": 2, "nodes": nodes, "links": [link]}))
-
-    def tideline(self, words, exit_code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=120, check=False)
-        self.assertEqual(done.returncode, exit_code, f"{words}\n{done.stdout}{done.stderr}")
-        return done.stdout + done.stderr
 
     def s_client(self, holder, options=""):
         """The gateway's reply to HELLO, and what OpenSSL has printed."""
@@ -191,10 +138,11 @@ class Tls(unittest.TestCase):
                         "fleet up fleet.yaml --page off"):
             for trust, reason in (("", "requires TLS"), ("--trust revoked", "has been revoked")):
                 with self.subTest(command=command, trust=trust):
-                    printed = self.tideline(f"{command} {trust}", exit_code=6)
+                    printed = self.tideline(f"{command} {trust}", exit_code=6).output
                     self.assertIn(reason, printed)
                     self.assertNotIn("unreachable: start it", printed)
-        self.assertIn("needs role caller", self.tideline("run m.onnx --cluster site.yaml --cuts 2 --trust watcher", exit_code=6))
+        self.assertIn("needs role caller",
+                      self.tideline("run m.onnx --cluster site.yaml --cuts 2 --trust watcher", exit_code=6).output)
 
     def test_a_node_must_prove_its_planned_name_on_every_hop(self):
         for addresses, reason in (({"gateway": self.nodes["server"], "server": self.nodes["gateway"]}, "found that of node"),
@@ -203,26 +151,25 @@ class Tls(unittest.TestCase):
                                   ({"gateway": self.nodes["gateway"], "server": self.plain["server"]}, "'server'")):
             with self.subTest(addresses=addresses):
                 self.write_cluster("wrong.yaml", addresses)
-                self.assertIn(reason, self.tideline("run m.onnx --cluster wrong.yaml --cuts 2 --trust alice", exit_code=6))
+                self.assertIn(reason, self.tideline("run m.onnx --cluster wrong.yaml --cuts 2 --trust alice", exit_code=6).output)
 
     def test_a_node_does_not_start_with_the_wrong_certificate(self):
         for words, exit_code, reason in (("--trust alice", 6, "--role node"), ("--trust server --name other", 6, "is for 'server'"),
                                          ("--trust roleless", 3, "no role"), ("--trust nowhere", 3, "does not exist")):
-            self.assertIn(reason, self.tideline(f"node --listen 127.0.0.1:0 {words}", exit_code))
+            self.assertIn(reason, self.tideline(f"node --listen 127.0.0.1:0 {words}", exit_code=exit_code).output)
 
     def test_a_relay_sees_weights_and_tensors_only_without_tls(self):
         weights = max((numpy_helper.to_array(each).tobytes() for each in self.model.graph.initializer), key=len)
         secrets = [data[at:at + 32] for data in (weights, self.input.tobytes())
                    for at in random.Random(1).sample(range(len(data) - 32), 20)]
         for nodes, trust in ((self.plain, ""), (self.nodes, "--trust alice")):
-            relay = RecordingRelay(nodes["server"])
-            self.addCleanup(relay.close)
+            relay = self.enterContext(Proxy(nodes["server"]))
             self.write_cluster("relayed.yaml", {"gateway": nodes["gateway"], "server": relay.address})
             # The gateway forwards the input itself, and then the tensors of a cut.
             for cut in (0, 2):
                 self.tideline(f"run m.onnx --cluster relayed.yaml --cuts {cut} --input input.npy --requests 3 --verify {trust}")
-            seen = [any(secret in stream for stream in relay.streams) for secret in secrets]
-            self.assertGreater(sum(map(len, relay.streams)), len(weights))
+            seen = [any(secret in stream for stream in relay.sent + relay.received) for secret in secrets]
+            self.assertGreater(sum(map(len, relay.sent + relay.received)), len(weights))
             self.assertEqual(set(seen), {not trust})
 
 

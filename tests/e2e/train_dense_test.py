@@ -5,15 +5,14 @@ import os
 import pathlib
 import signal
 import subprocess
-import tempfile
 import time
 import unittest
 
 import numpy as np
 import onnx
+from harness import BINARY, Case
 from onnx import helper, numpy_helper
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 RATE, MOMENTUM, DECAY = 0.05, 0.9, 0.01
 OWN = {"train": "npy:part{worker}"}
 
@@ -35,9 +34,9 @@ def descend(weights, x, output_gradient, steps):
     return weights
 
 
-class DenseTest(unittest.TestCase):
+class DenseTest(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.random = np.random.default_rng(1)
         self.x, self.y = self.random.normal(size=(50, 9)).astype("f"), self.random.normal(size=(50, 3)).astype("f")
         self.weights = self.write_model("m", [9, 6, 3])
@@ -64,10 +63,7 @@ class DenseTest(unittest.TestCase):
         job = {"version": 1, "model": "m.onnx", "data": {"train": "npy:all"}, "loss": "mse", "workers": 3, "rounds": 4,
                "optimiser": {"name": "sgd", "rate": RATE, "momentum": MOMENTUM, "weight_decay": DECAY}, **keys}
         (self.folder / "job.yaml").write_text(json.dumps(job))
-        process = subprocess.Popen([BINARY + "-train", "run", "job.yaml", "--out", "out", *options.split()], cwd=self.folder,
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        self.addCleanup(process.kill)
-        return process
+        return self.spawn(f"run job.yaml --out out {options}", program=f"{BINARY}-train", stderr=subprocess.STDOUT)
 
     def finish(self, process):
         self.output = process.communicate(timeout=300)[0]
@@ -183,12 +179,8 @@ class StageMemory(DenseTest):
 
     def test_a_run_waits_for_a_worker_whose_memory_it_needs(self):
         self.write_model("m", [9, 100, 100, 100, 3])
-        nodes = []
-        for name in ("n0", "n1"):
-            words = f"-q node --name {name} --listen 127.0.0.1:0 --store {name} --train .".split()
-            nodes.append(self.enterContext(subprocess.Popen([BINARY, *words], cwd=self.folder, stdout=subprocess.PIPE, text=True)))
-            self.addCleanup(nodes[-1].terminate)
-        self.describe("600kB", "600kB", addresses=[node.stdout.readline().split()[-1] for node in nodes])
+        nodes = [self.new_node(name, "--train", ".").start() for name in ("n0", "n1")]
+        self.describe("600kB", "600kB", addresses=[node.address for node in nodes])
         self.train_and_kill_a_worker("--cluster site.yaml", nodes[1], workers=2, rounds=40,
                                      strategy={"name": "model-parallel", "batch": 8, "cuts": [4]})
         report = json.loads((self.folder / "out/report.json").read_text())

@@ -3,17 +3,16 @@ import contextlib
 import itertools
 import json
 import os
-import pathlib
 import signal
 import subprocess
-import tempfile
 import time
 import unittest
 
 import numpy
 import onnx
 import onnx.numpy_helper
-from train_trust_test import BINARY, write_model
+from harness import BINARY, Case
+from train_trust_test import write_model
 
 ENDLESS = 1_000_000
 # Steps that depend only on the weights, so that one job can continue another.
@@ -24,9 +23,9 @@ def on(servers, namespace, **keys):
     return {"name": "parameter-server", "servers": [server.address for server in servers], "namespace": namespace, **keys}
 
 
-class Namespaces(unittest.TestCase):
+class Namespaces(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.numbers = itertools.count()
         random = numpy.random.default_rng(1)
         write_model(self.folder / "m.onnx", random)
@@ -34,25 +33,19 @@ class Namespaces(unittest.TestCase):
         numpy.save(self.folder / "data/x.npy", random.normal(0, 1, (120, 6)).astype("float32"))
         numpy.save(self.folder / "data/y.npy", numpy.arange(120, dtype="int64") % 3)
 
-    def spawn(self, *words):
-        process = self.enterContext(subprocess.Popen(words, cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                                     text=True, start_new_session=True))
-        self.addCleanup(self.kill, process)
-        return process
-
     def kill(self, process):
         if process.poll() is None:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
         process.wait()
 
-    def listening(self, *words):
-        process = self.spawn(*words)
+    def worker(self, *options):
+        process = self.spawn("worker", *options, program=f"{BINARY}-train", stderr=subprocess.PIPE, start_new_session=True)
         process.address = process.stdout.readline().split()[-1]
         return process
 
     def server(self, *options):
-        return self.listening(BINARY + "-train", "worker", "--serve", "127.0.0.1:0", *options)
+        return self.worker("--serve", "127.0.0.1:0", *options)
 
     def start(self, exchange, *options, **keys):
         name = f"job{next(self.numbers)}"
@@ -60,7 +53,7 @@ class Namespaces(unittest.TestCase):
                "optimiser": {"name": "sgd", "rate": 0.1}, "rounds": 4, "seed": 1, "exchange": exchange,
                "checkpoint": {"folder": f"{name}-kept", "every": 50}, **keys}
         (self.folder / f"{name}.yaml").write_text(json.dumps(job), encoding="utf-8")
-        process = self.spawn(BINARY, "-q", "train", f"{name}.yaml", "--out", name, *options)
+        process = self.spawn(f"-q train {name}.yaml --out {name}", *options, stderr=subprocess.PIPE, start_new_session=True)
         process.name = name
         return process
 
@@ -139,14 +132,14 @@ class Namespaces(unittest.TestCase):
         self.assertIn("is lost", job.communicate(timeout=200)[1])
 
     def test_a_plain_worker_is_refused_as_a_server(self):
-        worker = self.listening(BINARY + "-train", "worker", "--data", "npy:data")
+        worker = self.worker("--data", "npy:data")
         self.refuses("does not support `namespace`", on([worker], "a"))
 
     def test_callers_have_separate_namespaces(self):
-        self.assertEqual(self.spawn(BINARY, "trust", "init", "authority").wait(), 0)
+        self.tideline("trust init authority")
         for name, role in {"store": "node", "gw": "node", "alice": "caller", "bob": "caller"}.items():
-            self.assertEqual(self.spawn(BINARY, "trust", "issue", "authority", name, "--role", role, "--out", name).wait(), 0)
-        node = self.listening(BINARY, "-q", "node", "--trust", "gw", "--listen", "127.0.0.1:0", "--store", "s", "--train", ".")
+            self.tideline(f"trust issue authority {name} --role {role} --out {name}")
+        node = self.new_node("gw", "--trust", "gw", "--train", ".", store="s", is_named=False).start()
         site = {"version": 2, "nodes": [{"name": "gw", "tier": "edge", "address": node.address}], "links": []}
         (self.folder / "site.yaml").write_text(json.dumps(site), encoding="utf-8")
         server = self.server("--trust", "store")

@@ -1,23 +1,22 @@
 """Training on recordings. NumPy cuts the windows again, and Python's onnxruntime runs the written models on them."""
 import json
 import os
-import pathlib
 import re
-import subprocess
 import sys
-import tempfile
 import unittest
+
+from harness import THIRD_PARTY, Case
+
 
 try:
     import onnxruntime
 except ImportError:
-    PYTHON = os.path.join(os.environ["TIDELINE_THIRD_PARTY"], "tritonclient/bin/python")
+    PYTHON = str(THIRD_PARTY / "tritonclient/bin/python")
     assert sys.executable != PYTHON, "tools/setup test installs onnxruntime"
     os.execv(PYTHON, [PYTHON, "-B", *sys.argv])
 
 import numpy as np
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 LENGTH, HOP = 16, 4
 WINDOW = {"window": {"length": LENGTH, "hop": HOP}}
 SERVED = "out/model.onnx --config out/model.yaml"
@@ -27,21 +26,17 @@ def windows(rows, length=LENGTH):
     return np.stack([rows[start:start + length] for start in range(0, len(rows) - length + 1, HOP)])
 
 
-class TrainSeries(unittest.TestCase):
+class TrainSeries(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.random = np.random.default_rng(1)
-
-    def tideline(self, words, exit_code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return json.loads(done.stdout) if "-o json" in words and exit_code == 0 else done.stdout + done.stderr
 
     def train(self, data, options="", exit_code=0, **keys):
         job = {"version": 1, "model": "m.onnx", "data": data, "strategy": {"name": "fedavg", "batch": 16},
                "optimiser": {"name": "adam", "rate": 0.01}, "rounds": 8, **keys}
         (self.folder / "job.yaml").write_text(json.dumps(job))
-        return self.tideline(f"train job.yaml --out out -o json {options}", exit_code)
+        done = self.tideline(f"train job.yaml --out out -o json {options}", exit_code=exit_code)
+        return done.output if exit_code else done.json()
 
     def wave(self, count, period=10):
         """Two fields on very different scales."""
@@ -87,9 +82,10 @@ class TrainSeries(unittest.TestCase):
              np.abs(truth - test[:, LENGTH - 1:LENGTH, 0]).mean(), np.sqrt(truth.var(0).mean())], 1e-3)
         self.assertLess(final["mae"], final["baselines"]["last_value"]["mae"] / 5)
         self.assertIsNone(final["accuracy"])
-        evaluated = self.tideline(f"evaluate {SERVED} --data csv:test --target power --horizon 3 -o json")
+        evaluated = self.tideline(f"evaluate {SERVED} --data csv:test --target power --horizon 3 -o json").json()
         self.assertEqual(evaluated, {key: final[key] for key in evaluated})
-        self.assertIn("returns 3 values", self.tideline(f"evaluate {SERVED} --data csv:test --target power --horizon 2", 3))
+        self.assertIn("returns 3 values",
+                      self.tideline(f"evaluate {SERVED} --data csv:test --target power --horizon 2", exit_code=3).output)
         self.assertTrue((self.folder / "out/mae-rounds.svg").exists())
 
     def test_an_autoencoder_scores_its_error_and_alerts_above_the_held_out_threshold(self):
@@ -104,14 +100,14 @@ class TrainSeries(unittest.TestCase):
         np.testing.assert_allclose(scores[:, 0], ((self.run_model("trained.onnx", inputs) - inputs) ** 2).mean((1, 2)), 1e-3)
         self.assertAlmostEqual(report["final"]["anomaly"]["suggested_threshold"] / scores.max(), 1, 3)
 
-        result = self.tideline(f"evaluate {SERVED} --data csv:faulty.csv --anomaly --label fault -o json")
+        result = self.tideline(f"evaluate {SERVED} --data csv:faulty.csv --anomaly --label fault -o json").json()
         self.assertTrue(scores.max() < result["threshold"] < 1.01 * scores.max())
         self.assertEqual((result["anomalous"], result["detected"], result["auc"]), (4, 4, 1))
         self.assertEqual(result["false_alerts"] + 4, (self.run_served(windows(faulty))[0] > result["threshold"]).sum())
 
     def test_an_autoencoder_needs_no_job_and_retraining_keeps_edits(self):
         rows = self.write("pump.csv", self.wave(300, 10.3), "power,flow,hours", range(300))
-        report = self.tideline(f"train --anomaly --autoencoder pump.csv --window {LENGTH} --out out -o json")
+        report = self.tideline(f"train --anomaly --autoencoder pump.csv --window {LENGTH} --out out -o json").json()
         self.assertEqual(report["sensor_model"]["fields"], ["power", "flow"])
         threshold = report["sensor_model"]["thresholds"]["above"]
         held_out = np.stack([rows[k:k + LENGTH] for k in range(240, 301 - LENGTH)])
@@ -122,14 +118,14 @@ class TrainSeries(unittest.TestCase):
         config = self.folder / "out/model.yaml"
         config.write_text(re.sub(r"above: .*", "above: 0.5}  # agreed", config.read_text()).replace("hop: 1", "hop: 3"))
         self.write("pump.csv", self.wave(200, 10.3) + [1000, 0])
-        self.assertIn("above 0.5 (your edit is kept", self.tideline("train --anomaly pump.csv --out out"))
+        self.assertIn("above 0.5 (your edit is kept", self.tideline("train --anomaly pump.csv --out out").output)
         self.assertRegex(config.read_text(), r"(?s)mean: \[1[45]\d\d.*length: 16, hop: 3.*above: 0.5}  # agreed")
-        self.assertIn("another kind of model", self.tideline("train --forecast power pump.csv --out out", 3))
+        self.assertIn("another kind of model", self.tideline("train --forecast power pump.csv --out out", exit_code=3).output)
 
     def test_a_forecast_needs_no_job_and_its_thresholds_follow_the_data(self):
         for shift, options in ((0, f"--horizon 2 --window {LENGTH}"), (1000, "")):
             rows = self.write("meter.csv", self.wave(200) + [shift, 0])
-            final = self.tideline(f"train --forecast power meter.csv --out out -o json {options}")["final"]
+            final = self.tideline(f"train --forecast power meter.csv --out out -o json {options}").json()["final"]
             held_out = np.stack([rows[k:k + LENGTH + 2] for k in range(160, 199 - LENGTH)])
             self.assertAlmostEqual(final["mae"], np.abs(self.run_served(held_out[:, :LENGTH])[0] - held_out[:, LENGTH:, 0]).mean(), 2)
             self.assertLess(final["mae"], final["baselines"]["last_value"]["mae"] / 5)
@@ -137,26 +133,23 @@ class TrainSeries(unittest.TestCase):
             self.assertAlmostEqual(above, rows[:, 0].max() + np.ptp(rows[:, 0]) / 10, 1)
         for words, message in {"--forecast watts": "power, flow", "--anomaly --window 100": "too short", "": "--anomaly",
                                "--anomaly --horizon 2": "needs --forecast"}.items():
-            self.assertIn(message, self.tideline(f"train meter.csv {words}", 3))
+            self.assertIn(message, self.tideline(f"train meter.csv {words}", exit_code=3).output)
         np.savetxt(self.folder / "bare.csv", rows, "%.3f", ",")
-        self.assertIn("needs a header row", self.tideline("train --anomaly bare.csv", 3))
+        self.assertIn("needs a header row", self.tideline("train --anomaly bare.csv", exit_code=3).output)
 
     def test_a_classifier_trains_on_nodes_with_the_classes_of_the_test_data(self):
         for wearer in ("train/0", "train/1", "test"):
             recordings = {name: self.write(f"{wearer}/{name}/a.csv", self.wave(200, period))
                           for name, period in (("run", 5), ("walk", 14))}
         self.tideline(f"zoo series-classifier --fields 2 --length {LENGTH} --outputs 2 --width 4 -o m.onnx")
-        node = subprocess.Popen([BINARY, "-q", "node", "--name", "gw", "--listen", "127.0.0.1:0", "--store", "store", "--train", "."],
-                                cwd=self.folder, stdout=subprocess.PIPE, text=True)
-        self.addCleanup(node.communicate)
-        self.addCleanup(node.terminate)
-        nodes = [{"name": "gw", "tier": "edge", "address": node.stdout.readline().split()[-1]}]
+        node = self.new_node("gw", "--train", ".").start()
+        nodes = [{"name": "gw", "tier": "edge", "address": node.address}]
         (self.folder / "site.yaml").write_text(json.dumps({"version": 2, "nodes": nodes, "links": []}))
         data = {"train": "csv:train/{worker}", "input": WINDOW}
         self.assertIn("give input.fields, input.mean, input.std, classes", self.train(data, "--cluster site.yaml", 3, workers=2))
         report = self.train({**data, "test": "csv:test"}, "--cluster site.yaml", workers=2)
         right = np.concatenate([self.run_served(windows(rows))[0].argmax(1) == label for label, rows in enumerate(recordings.values())])
-        evaluated = self.tideline(f"evaluate {SERVED} --data csv:test -o json")
+        evaluated = self.tideline(f"evaluate {SERVED} --data csv:test -o json").json()
         self.assertEqual(evaluated["classes"], ["run", "walk"])
         self.assertEqual([report["final"]["accuracy"], evaluated["accuracy"]], [right.mean()] * 2)
         self.assertGreater(right.mean(), 0.95)
@@ -198,7 +191,7 @@ class TrainSeries(unittest.TestCase):
             job = {"version": 1, "model": "m.onnx", "loss": "mse", "data": data, "workers": 2, "strategy": {"name": "fedavg"},
                    "optimiser": {"name": "sgd", "rate": 0.1}, "rounds": 1, **keys}
             (self.folder / "job.yaml").write_text(json.dumps(job))
-            self.assertIn(word, self.tideline("config validate job.yaml", 3))
+            self.assertIn(word, self.tideline("config validate job.yaml", exit_code=3).output)
 
 
 if __name__ == "__main__":

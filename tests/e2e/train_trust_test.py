@@ -1,20 +1,16 @@
 """Training over TLS gives the weights of plain training, and a worker obeys only the identity that hired it."""
 import json
-import os
-import pathlib
 import socket
 import ssl
 import struct
-import subprocess
-import tempfile
 import unittest
 
 import numpy
 import onnx
 import onnx.helper
 import onnx.numpy_helper
+from harness import Case
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 HOLDERS = {"gw1": "node", "gw2": "node", "alice": "caller", "bob": "caller", "watcher": "observer"}
 PERMISSION_DENIED = 12
 HIRE_WORKERS, WORKERS_HIRED = 50, 51
@@ -43,12 +39,10 @@ def write_model(path, random):
     onnx.save(onnx.helper.make_model(graph, opset_imports=[onnx.helper.make_opsetid("", 13)]), str(path))
 
 
-class TrainOverTls(unittest.TestCase):
+class TrainOverTls(Case):
     @classmethod
     def setUpClass(cls):
-        scratch = tempfile.TemporaryDirectory()
-        cls.addClassCleanup(scratch.cleanup)
-        cls.folder = pathlib.Path(scratch.name)
+        cls.use_folder()
         random = numpy.random.default_rng(1)
         write_model(cls.folder / "m.onnx", random)
         (cls.folder / "data").mkdir()
@@ -61,18 +55,8 @@ class TrainOverTls(unittest.TestCase):
         cls.write_cluster("site.yaml", cls.addresses)
 
     @classmethod
-    def tideline(cls, *words, exit_code=0):
-        done = subprocess.run([BINARY, *words], cwd=cls.folder, capture_output=True, text=True, timeout=300, check=False)
-        assert done.returncode == exit_code, f"exit code {done.returncode}: {done.stdout}{done.stderr}"
-        return done
-
-    @classmethod
     def start_node(cls, name):
-        node = subprocess.Popen([BINARY, "-q", "node", "--trust", name, "--listen", "127.0.0.1:0", "--store", f"store-{name}",
-                                 "--train", "."], cwd=cls.folder, stdout=subprocess.PIPE, text=True)
-        cls.addClassCleanup(node.communicate)
-        cls.addClassCleanup(node.terminate)
-        return node.stdout.readline().split()[-1]
+        return cls.new_node(name, "--trust", name, "--train", ".", store=f"store-{name}", is_named=False).start().address
 
     @classmethod
     def write_cluster(cls, file, addresses):

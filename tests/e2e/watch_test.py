@@ -14,23 +14,23 @@ import unittest
 import urllib.error
 import urllib.request
 
+from harness import BINARY, Case, frozen_costs, wait_for
+
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / name) for name in ("chaos", "guides", "hub")]
 
 import reader_files  # noqa: E402
 from mock_hub import MockHub  # noqa: E402
-from processes import frozen_costs, wait_for  # noqa: E402
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 TIMEOUT_S = 120
 PASSWORD = "s3cr@t"
 QUICK = ("--profile-time", "0.2")
 
 
-class Commands(unittest.TestCase):
+class Commands(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.temporary = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.log = pathlib.Path(self.enterContext(tempfile.NamedTemporaryFile()).name)
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("HF_")}
@@ -40,11 +40,7 @@ class Commands(unittest.TestCase):
 
     def start(self, *words, stdin=subprocess.DEVNULL, **variables):
         with self.log.open("a") as log:
-            process = subprocess.Popen(words, cwd=self.folder, env=self.environment | variables, stdin=stdin,
-                                       stdout=subprocess.PIPE, stderr=log, text=True)
-        self.enterContext(process)
-        self.addCleanup(process.terminate)
-        return process
+            return self.spawn(program=words, env=self.environment | variables, stdin=stdin, stderr=log)
 
     def finish(self, process, exit_code=0):
         output, _ = process.communicate(timeout=TIMEOUT_S)
@@ -52,9 +48,9 @@ class Commands(unittest.TestCase):
         return output
 
     def camera(self, *options):
-        return self.start(sys.executable, TESTS / "cameras/http_camera.py", *options, "photo.jpg").stdout.readline().strip()
+        return self.new_camera("http", *options, "photo.jpg").start().address
 
-    def wait_for(self, process, condition):
+    def wait_until(self, process, condition):
         def holds():
             self.assertIsNone(process.poll(), self.log.read_text())
             return condition()
@@ -62,7 +58,7 @@ class Commands(unittest.TestCase):
         return wait_for(self.log.read_text, holds, TIMEOUT_S)
 
     def logged(self, process, pattern):
-        return self.wait_for(process, lambda: re.search(pattern, self.log.read_text()))[1]
+        return self.wait_until(process, lambda: re.search(pattern, self.log.read_text()))[1]
 
     def events(self, name):
         path = self.folder / name
@@ -70,7 +66,7 @@ class Commands(unittest.TestCase):
 
     def wait_for_person(self, process, tasks, name="events.jsonl"):
         """From each of the tasks."""
-        self.wait_for(process, lambda: {event["task"] for event in self.events(name)} == tasks)
+        self.wait_until(process, lambda: {event["task"] for event in self.events(name)} == tasks)
         self.assert_person(self.events(name))
 
     def assert_person(self, events):
@@ -130,7 +126,7 @@ class Watch(Commands):
         self.assertEqual({path.name: path.read_bytes() for path in files}, saved)
 
         # As in earlier releases: with a node and variables of the user's.
-        address = self.start(BINARY, "node", "--name", "gateway", "--listen", "127.0.0.1:0").stdout.readline().split()[-1]
+        address = self.new_node("gateway").start().address
         (self.folder / "site/cluster.yaml").write_text(saved["cluster.yaml"].decode().replace("127.0.0.1:7411", address))
         (self.folder / "site/secrets.env").write_text("CAMERA1_PASSWORD=outdated\n")
         (self.folder / "events.jsonl").unlink()
@@ -198,7 +194,8 @@ class Watch(Commands):
         os.kill(int(node.name), signal.SIGKILL)
         self.logged(watch, "(node 'gateway' exited).*restarted")
         before = len(self.events("events.jsonl"))
-        self.wait_for(watch, lambda: len({event["task"] for event in self.events("events.jsonl")[before + 50:]}) == len(sources))
+        self.wait_until(watch,
+                        lambda: len({event["task"] for event in self.events("events.jsonl")[before + 50:]}) == len(sources))
         watch.send_signal(signal.SIGINT)
         self.finish(watch)
         self.assertEqual(list(self.temporary.iterdir()), [])

@@ -1,31 +1,21 @@
 #!/usr/bin/python3
 """Several sources share real nodes by work stealing: results, bytes on links, faults, and edits of a running fleet."""
 import json
-import os
-import pathlib
 import signal
-import subprocess
-import sys
-import tempfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+from harness import Case, frozen_costs, own_loopback_address, write_json
 
-from deployment import own_loopback_address, write_json
-from processes import Service, frozen_costs, wait_for
-
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve()
 CAMERAS = ["cam1", "cam2", "cam3"]
 NODES = [*CAMERAS, "gateway"]
 TILES = "tiles lenet5.onnx --cluster site.yaml --grid 2x3 --last-block 3 --gateway gateway --verify -o json"
 FRAME_BYTES = 32 * 32 * 4
 
 
-class WorkStealing(unittest.TestCase):
+class WorkStealing(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.lines = []
+        self.use_folder()
         host = own_loopback_address()
         addresses = {name: f"{host}:{port}" for port, name in enumerate(NODES, 27451)}
         nodes = [{"name": name, "tier": "device" if name in CAMERAS else "edge", "address": addresses[name]} for name in NODES]
@@ -33,26 +23,14 @@ class WorkStealing(unittest.TestCase):
                  for camera in CAMERAS for a, b in ((camera, "gateway"), ("gateway", camera))]
         write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links})
         self.tideline("zoo lenet5 -o lenet5.onnx")
-        self.nodes = {name: self.service(name, f"node --name {name} --listen {addresses[name]} --store {name}", " is ready")
-                      for name in NODES}
-
-    def service(self, name, words, ready):
-        service = Service(name, [BINARY, *words.split()], ready, lambda *line: self.lines.append(": ".join(line)), self.folder)
-        self.addCleanup(service.close)
-        return service
+        self.nodes = {name: self.new_node(name, listen=addresses[name]) for name in NODES}
 
     def start_nodes(self):
         for node in self.nodes.values():
             node.start()
 
-    def tideline(self, words, *more, code=0):
-        done = subprocess.run([BINARY, *words.split(), *more], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout + (done.stderr if code else "")
-
     def tiles(self, words):
-        run = json.loads(self.tideline(f"{TILES} {words}"))
+        run = self.tideline(f"{TILES} {words}").json()
         self.assertTrue(run["bit_identical"], run)
         for source in run["sources"]:
             self.assertEqual(source["own_tiles"] + source["stolen_tiles"], source["frames"] * run["tiles"])
@@ -85,7 +63,7 @@ class WorkStealing(unittest.TestCase):
                                     ("--sources cam9", 3, "no node 'cam9'"), ("--sources cam1 --strips", 2, "only tiles"),
                                     ("--sources cam1 --distribution sharing", 3, "--gateway"),
                                     ("--sources cam1,cam2 --save-output out", 2, "work_stealing")]:
-            self.assertIn(reason, self.tideline(f"{plain} {words}", code=code))
+            self.assertIn(reason, self.tideline(f"{plain} {words}", exit_code=code).output)
 
     def write_fleet(self, *sources):
         if not (self.folder / "profile.json").exists():
@@ -105,7 +83,7 @@ class WorkStealing(unittest.TestCase):
     def test_local_fleet_verifies_counts_and_simulates(self):
         self.write_fleet("cam1", "cam2")
         words = "local fleet fleet.yaml --duration 1s --links none --verify --simulate --page off -o json"
-        trial = json.loads(self.tideline(words))
+        trial = self.tideline(words).json()
         for task in trial["tasks"]:
             self.assertEqual((task["verified"], task["failed"]), (True, 0))
             self.assertEqual(task["work_stealing"]["own_tiles"] + task["work_stealing"]["stolen_tiles"], 6 * task["requests"])
@@ -113,10 +91,10 @@ class WorkStealing(unittest.TestCase):
 
     def wait_for_tasks(self, what, condition):
         def tasks():
-            found = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"]
+            found = self.tideline("fleet status fleet.yaml -o json").json()["tasks"]
             return all(task["state"] == "running" and condition(task) for task in found) and found
 
-        return wait_for(lambda: "\n".join([what, *self.lines[-40:]]), tasks)
+        return self.wait_for(what, tasks)
 
     def wait_for_results(self, what, nodes):
         before = {task["name"]: task["requests"] for task in self.wait_for_tasks(what, lambda task: set(task["nodes"]) == nodes)}
@@ -125,14 +103,14 @@ class WorkStealing(unittest.TestCase):
     def test_a_fleet_loses_no_frame_while_a_thief_freezes_and_dies(self):
         self.write_fleet("cam1")
         self.start_nodes()
-        self.service("coordinator", "fleet up fleet.yaml --page off", "control at").start()
+        self.new_command("fleet up fleet.yaml --page off", ready="control at").start()
         self.wait_for_tasks("nothing is stolen", lambda task: task["work_stealing"]["stolen_tiles"] > 0)
         self.write_fleet("cam1", "cam2")
         self.tideline("fleet reload fleet.yaml")
         self.tideline("fleet submit fleet.yaml extra --model net --source cam2 --rate 5/s --deadline 30s --tiles 2x2",
                       "--work-stealing", "{nodes: [cam1, cam3], gateway: gateway}")
         self.assertEqual(len(self.wait_for_results("not all run", set(NODES))), 3)
-        self.assertRegex(self.tideline("fleet status fleet.yaml"), r"at-cam1: \d+ of \d+ tiles were stolen")
+        self.assertRegex(self.tideline("fleet status fleet.yaml").stdout, r"at-cam1: \d+ of \d+ tiles were stolen")
 
         self.nodes["cam3"].signal(signal.SIGSTOP)
         self.wait_for_results("frozen", set(NODES) - {"cam3"})

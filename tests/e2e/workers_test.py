@@ -1,33 +1,20 @@
 """A node's workers: the default, the flags, and how they reach status, profiles and plans."""
 import json
 import os
-import pathlib
-import shutil
-import subprocess
 import tempfile
 import unittest
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import BINARY, Case
 
 
-class Workers(unittest.TestCase):
+class Workers(Case):
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
+        self.use_folder()
         self.address = "127.0.0.1:1"
-
-    def tideline(self, *words, exit_code=0):
-        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done
 
     def start(self, *options, before=()):
         store = tempfile.mkdtemp(dir=self.folder)
-        node = subprocess.Popen([*before, BINARY, "-q", "node", "--listen", "127.0.0.1:0", "--store", store, *options],
-                                stdout=subprocess.PIPE, text=True)
-        self.addCleanup(node.communicate)
-        self.addCleanup(node.terminate)
-        self.address = node.stdout.readline().split()[-1]
+        self.address = self.new_node("node", *options, store=store, is_named=False, program=[*before, BINARY]).start().address
         self.describe()
 
     def describe(self, **keys):
@@ -35,7 +22,7 @@ class Workers(unittest.TestCase):
         (self.folder / "site.yaml").write_text(json.dumps({"version": 2, "nodes": nodes}), encoding="utf-8")
 
     def status(self):
-        return json.loads(self.tideline("status", "site.yaml", "-o", "json").stdout)["nodes"][0]
+        return self.tideline("status", "site.yaml", "-o", "json").json()["nodes"][0]
 
     def planned_workers(self):
         done = self.tideline("plan", "m.onnx", "--cluster", "site.yaml", "--profile-time", "0.1", "-o", "json")

@@ -1,27 +1,21 @@
 """`tideline detector` with ZeroMQ REQ clients that send what Frigate sends."""
 import concurrent.futures
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
-import tempfile
 import unittest
 
 import numpy
 import onnx
 import zmq
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
 
-from deployment import own_loopback_address, write_json
 from detector_models import HEIGHT, KINDS, ROW, THREE_HEADS, WIDTH, image, model
-from processes import TIMEOUT_S, Service, wait_for
+from harness import TIMEOUT_S, Case, own_loopback_address, write_json
 from scraping import check_with_promtool, fetch, samples
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 LAYOUTS = {"nhwc": (0, 1, 2, 3), "nchw": (0, 3, 1, 2), "hwnc": (1, 2, 0, 3), "hwcn": (1, 2, 3, 0)}
 FLOATS = (image() / 255).astype(numpy.float32)
 YOLO = model(KINDS["yolo"][1])
@@ -55,31 +49,21 @@ class Client:
         return self.ask(header, tensor.tobytes())
 
 
-class Detector(unittest.TestCase):
+class Detector(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tideline-frigate-")))
-        self.host, self.log = own_loopback_address(), []
+        self.use_folder()
+        self.host = own_loopback_address()
         self.endpoint = f"tcp://{self.host}:5555"
         self.models = self.folder / "models"
         self.models.mkdir()
         (self.folder / "yolo.onnx").write_bytes(YOLO)
 
-    def start(self, *arguments):
-        def log(_, line):
-            print(line)
-            self.log.append(line)
-
-        service = Service(arguments[0], [BINARY, *arguments], "listening on", log, self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        return service
-
     def start_detector(self, *arguments):
-        return self.start("detector", *arguments, "--listen", self.endpoint, "--threads", "1", "--metrics", f"{self.host}:9555")
+        return self.new_command("detector", *arguments, "--listen", self.endpoint, "--threads", "1", "--metrics",
+                                f"{self.host}:9555", ready="listening on").start()
 
     def refusal(self, *arguments):
-        done = subprocess.run([BINARY, "detector", *arguments], cwd=self.folder, capture_output=True, text=True,
-                              timeout=TIMEOUT_S)
+        done = self.tideline("detector", *arguments, exit_code=None)
         self.assertNotEqual(done.returncode, 0)
         return done.stderr
 
@@ -191,7 +175,7 @@ class Detector(unittest.TestCase):
                 reply = first.upload(name, content)
                 self.assertFalse(reply["model_saved"] or reply["model_loaded"])
                 self.assertIn(reason, reply["error"])
-                wait_for("the reason is not logged", lambda reason=reason: any(reason in line for line in self.log))
+                self.wait_for("the reason is not logged", lambda reason=reason: any(reason in line for line in self.lines))
         self.assertEqual(sorted(path.name for path in self.models.iterdir()), ["0a1b2c", "new.onnx"])
         self.assertFalse((self.folder / "escape.onnx").exists())
 
@@ -209,7 +193,7 @@ class Detector(unittest.TestCase):
         detector = self.start_detector("--models", "models")
         stranger, client = self.client(), self.client()
         stranger.send({"shape": FLOATS.shape, "dtype": "float32"}, FLOATS.tobytes())
-        wait_for("no warning", lambda: any("without a handshake" in line for line in self.log))
+        self.wait_for("no warning", lambda: any("without a handshake" in line for line in self.lines))
         for name, reason in (("missing.onnx", "--allow-uploads"), ("../yolo.onnx", "a name is")):
             reply = client.handshake(name)
             self.assertFalse(reply["model_loaded"])
@@ -253,8 +237,8 @@ class Detector(unittest.TestCase):
         self.assert_found(client.detect())
         lower = [(name, constant, 0.75 * score) for name, constant, score in KINDS["yolo"][1]]
         (self.folder / "yolo.onnx").write_bytes(model(lower))
-        server = self.start("node", "--name", "server", "--listen", f"{self.host}:7411", "--store", "store")
-        wait_for("the server is not used", lambda: samples(self.scrape())["detector_offloaded_models"])
+        server = self.new_node("server", listen=f"{self.host}:7411").start()
+        self.wait_for("the server is not used", lambda: samples(self.scrape())["detector_offloaded_models"])
         self.assertAlmostEqual(client.detect()[0, 1], 0.75 * ROW[1], 2)
         server.stop(signal.SIGKILL)
         self.assertAlmostEqual(client.detect()[0, 1], 0.75 * ROW[1], 2)
@@ -272,13 +256,13 @@ class Detector(unittest.TestCase):
             return samples(self.scrape())["detector_fallbacks_total"] > before
 
         self.assertTrue(runs_locally())
-        server = self.start("node", "--name", "server", "--listen", f"{self.host}:7411", "--store", "store")
-        wait_for("the server is not used", lambda: not runs_locally())
+        server = self.new_node("server", listen=f"{self.host}:7411").start()
+        self.wait_for("the server is not used", lambda: not runs_locally())
         server.signal(signal.SIGSTOP)
-        wait_for("no fallback", runs_locally)
+        self.wait_for("no fallback", runs_locally)
         self.assertEqual(samples(self.scrape())["detector_offloaded_models"], 0)
         server.signal(signal.SIGCONT)
-        wait_for("the server is not used again", lambda: not runs_locally())
+        self.wait_for("the server is not used again", lambda: not runs_locally())
         server.stop(signal.SIGKILL)
         self.assertTrue(runs_locally())
 

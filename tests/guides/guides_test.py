@@ -14,11 +14,9 @@ import unittest
 
 import reader_files
 import transcripts
+from harness import ROOT, frozen_costs
 from PIL import Image
-from reader import PROGRAMS, ROOT, Reader, code_blocks
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
-from processes import frozen_costs  # noqa: E402
+from reader import PROGRAMS, Reader, code_blocks
 
 FIRST_MODEL = "docs/start/first-model.md"
 FIRST_CAMERA = "docs/start/first-camera.md"

@@ -30,10 +30,10 @@ import reader_files
 import transcripts
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "hub"))
+from harness import BINARY, ROOT, Broker, Camera, Child
 from mock_hub import MockHub  # noqa: E402
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROGRAMS = pathlib.Path(os.environ.get("TIDELINE_BINARY", ROOT / "build/release/bin/tideline")).resolve().parent
+PROGRAMS = BINARY.parent
 CAMERA = "192.0.2.31:554"
 # For anything that must happen eventually; no measure of speed.
 TIMEOUT_S = 120
@@ -96,9 +96,9 @@ class Reader(contextlib.ExitStack):
     def start_camera(self, user, password):
         """It shows the photo."""
         size = "x".join(map(str, reader_files.PHOTO_SIZE))
-        camera = self.start(f"'{ROOT}/tests/cameras/rtsp_camera.py' --image photo.jpg --still --size {size} --fps 5 "
-                            f"--key-frames 5 --user '{user}' --password '{password}'")
-        self.camera = self.wait_for("the camera's address", camera.lines)[0].split("/")[2]
+        camera = Camera("rtsp", "--image", "photo.jpg", "--still", "--size", size, "--fps", 5, "--key-frames", 5, "--user", user,
+                        "--password", password, folder=self.folder)
+        self.camera = self.enter_context(camera).address.split("/")[2]
 
     def start_hub(self):
         self.environment = {name: value for name, value in self.environment.items() if not name.startswith("HF_")}
@@ -106,11 +106,8 @@ class Reader(contextlib.ExitStack):
         self.environment["XDG_CACHE_HOME"] = str(self.logs / "cache")
 
     def start_broker(self, address):
-        host = self.localise(address)
-        settings = self.logs / "mosquitto.conf"
-        settings.write_text(f"listener 1883 {host}\nallow_anonymous true\nlog_dest stderr\nlog_type error\nlog_type subscribe\n")
-        self.broker = self.start(f"mosquitto -c '{settings}'")
-        self.wait_for("the broker", lambda: accepts_connections(host, 1883))
+        logged = (f"log_type {kind}" for kind in ("error", "information", "subscribe"))
+        self.broker = self.enter_context(Broker(*logged, listen=f"{self.localise(address)}:1883", folder=self.logs))
 
     def localise(self, text):
         return (text.replace(CAMERA, self.camera) if self.camera else text).replace("192.0.2.", self.network)
@@ -200,7 +197,7 @@ class Reader(contextlib.ExitStack):
             self.wait_for("running tasks", lambda: all(task["state"] == "running" for task in self.status(fleet[1])["tasks"]))
             self.wait_for("a result", lambda: self.status(fleet[1])["tasks"][0]["requests"] >= self.frames)
         elif topic := re.match(r"mosquitto_sub .*-t (\S+)", line):
-            self.wait_for(line, lambda: f" {topic[1]}\n" in self.broker.stderr.read_text())
+            self.wait_for(line, lambda: any(each.endswith(f" {topic[1]}") for each in self.broker.lines))
         else:
             raise AssertionError(f"no rule says when this command is ready: {line}")
 
@@ -212,9 +209,8 @@ class Reader(contextlib.ExitStack):
         stderr = stdout if with_stderr else stderr
         with stdout.open("a") as out, stderr.open("a") as err:
             # bash replaces itself with a simple command, which therefore dies with the test.
-            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bash", "-e", "-o", "pipefail", "-c", text],
-                                       cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=out, stderr=err,
-                                       start_new_session=True)
+            process = Child("bash", "-e", "-o", "pipefail", "-c", text, cwd=self.folder, env=self.environment, stdout=out,
+                            stderr=err, start_new_session=True)
         self.callback(self.end, process)
         self.commands.append(Command(text, process, stdout, stderr))
         return self.commands[-1]

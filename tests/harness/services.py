@@ -14,6 +14,9 @@ from .commands import Child, Program, command_line, run, system_program
 from .paths import BINARY, ROOT
 from .waiting import Failure, wait_for
 
+# A coordinator may profile its models first.
+START_TIMEOUT_S = 300
+
 # Takes the name of a service and a line of its output, on that service's reader thread.
 Log = Callable[[str, str], object]
 
@@ -70,7 +73,7 @@ class Service:
 
         try:
             if self.ready:
-                wait_for(lambda: f"{self.name} does not start: {self._tail()}", has_started, interval_s=0)
+                wait_for(lambda: f"{self.name} does not start: {self._tail()}", has_started, START_TIMEOUT_S, interval_s=0)
         except BaseException:
             self.close()
             raise

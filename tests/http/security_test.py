@@ -2,45 +2,28 @@
 import contextlib
 import http.client
 import json
-import os
-import pathlib
 import re
 import shutil
 import signal
 import socket
 import ssl
-import subprocess
-import sys
-import tempfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+from harness import ROOT, THIRD_PARTY, TIMEOUT_S, Case, own_loopback_address, wait_for, write_json
 
-from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service, wait_for
-
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
-SOURCE = pathlib.Path(os.environ["TIDELINE_SOURCE_DIR"])
-PHOTO = pathlib.Path(os.environ["TIDELINE_THIRD_PARTY"]) / "photos/page.png"
+PHOTO = THIRD_PARTY / "photos/page.png"
 KEY, PASSWORD = "0123456789abcdef+key/=", "correct: h\u00f6rse"
 NAME = "gateway.test"
 PROTECTED = ["--api-key-file", "keys", "--login-file", "logins", "--https-certificate", "chain.pem", "--https-key", "key.pem"]
 
 
-class ProtectedFleet(unittest.TestCase):
-    @classmethod
-    def run_in_folder(cls, *command, check=True):
-        done = subprocess.run(command, cwd=cls.folder, capture_output=True, text=True, errors="replace", timeout=TIMEOUT_S,
-                              stdin=subprocess.DEVNULL)
-        assert not check or done.returncode == 0, done.stderr
-        return done
-
+class ProtectedFleet(Case):
     @classmethod
     def issue(cls, name, issuer, *extensions):
         signer = ["-CA", f"{issuer}.crt", "-CAkey", f"{issuer}.key"] if issuer else []
-        cls.run_in_folder("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                          "-days", "2", "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.crt", *signer,
-                          *(word for extension in extensions for word in ("-addext", extension)))
+        cls.call("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                 "-days", "2", "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.crt", *signer,
+                 *(word for extension in extensions for word in ("-addext", extension)))
 
     @classmethod
     def save(cls, name, text):
@@ -53,16 +36,9 @@ class ProtectedFleet(unittest.TestCase):
         return (cls.folder / name).read_text()
 
     @classmethod
-    def start(cls, name, ready, *arguments):
-        service = Service(name, [BINARY, *arguments], ready, lambda _, line: cls.log.append(line), cls.folder)
-        cls.addClassCleanup(service.close)
-        service.start()
-        return service
-
-    @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tideline-https-")))
-        cls.log, cls.host = [], own_loopback_address()
+        cls.use_folder()
+        cls.host = own_loopback_address()
         for name, issuer in (("root", None), ("intermediate", "root")):
             cls.issue(name, issuer, "keyUsage=keyCertSign")
         for name in ("first", "second"):
@@ -70,17 +46,17 @@ class ProtectedFleet(unittest.TestCase):
         cls.save("chain.pem", cls.read("first.crt") + cls.read("intermediate.crt"))
         cls.save("key.pem", cls.read("first.key"))
         cls.save("keys", f"# Frigate\n{KEY}\n")
-        cls.login = "admin:" + cls.run_in_folder("openssl", "passwd", "-6", PASSWORD).stdout
+        cls.login = "admin:" + cls.call("openssl", "passwd", "-6", PASSWORD).stdout
         cls.save("logins", cls.login)
         cls.tls = ssl.create_default_context(cafile=cls.folder / "root.crt")
 
         shutil.copy(PHOTO, cls.folder)
-        cls.run_in_folder(BINARY, "zoo", "lenet5", "-o", "lenet5.onnx")
+        cls.tideline("zoo", "lenet5", "-o", "lenet5.onnx")
         output = "output:\n  steps:\n    - softmax\n    - topk: {k: 2}\n"
-        (cls.folder / "digits.yaml").write_text((SOURCE / "examples/models/lenet5.yaml").read_text() + output)
-        cls.run_in_folder(BINARY, "profile", "lenet5.onnx", "--config", "digits.yaml", "--input", "page.png", "--time", "0.1s",
-                          "--codecs", "none", "--out", "profile.json")
-        cls.start("node", " is ready", "node", "--name", "gateway", "--listen", f"{cls.host}:7411", "--store", "store")
+        (cls.folder / "digits.yaml").write_text((ROOT / "examples/models/lenet5.yaml").read_text() + output)
+        cls.tideline("profile", "lenet5.onnx", "--config", "digits.yaml", "--input", "page.png", "--time", "0.1s",
+                     "--codecs", "none", "--out", "profile.json")
+        cls.new_node("gateway", listen=f"{cls.host}:7411").start()
         write_json(cls.folder / "site.yaml", {"version": 2, "source": "gateway",
                                               "nodes": [{"name": "gateway", "tier": "edge", "address": f"{cls.host}:7411"}]})
         model = {"name": "digits", "file": "lenet5.onnx", "config": "digits.yaml", "input": "page.png",
@@ -88,23 +64,24 @@ class ProtectedFleet(unittest.TestCase):
         task = {"name": "door", "model": "digits", "source": "gateway", "rate": "5/s", "deadline": "20s"}
         for file, frames in (("fleet.yaml", {"frames": {"listen": f"{cls.host}:5000"}}), ("other.yaml", {})):
             write_json(cls.folder / file, {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [task | frames]})
-        cls.start("fleet", "1 of 1 tasks run", "fleet", "up", "fleet.yaml", "--dashboard", f"{cls.host}:7300", *PROTECTED)
+        cls.new_command("fleet up fleet.yaml --dashboard", f"{cls.host}:7300", *PROTECTED, ready="1 of 1 tasks run").start()
         cls.dashboard, cls.recorder = f"https://{cls.host}:7300", f"https://{cls.host}:5000/v1/vision"
 
     def tearDown(self):
         for secret in (KEY, PASSWORD, "hunter2", self.login.strip()[-40:]):
-            self.assertNotIn(secret, "\n".join(self.log))
+            self.assertNotIn(secret, "\n".join(self.lines))
 
     def curl(self, url, *options):
         """The status and the body."""
-        done = self.run_in_folder("curl", "-sS", "--noproxy", "*", "--cacert", "root.crt", "-w", "%{http_code}", *options, url)
+        done = self.call("curl", "-sS", "--noproxy", "*", "--cacert", "root.crt", "-w", "%{http_code}", *options, url,
+                         errors="replace")
         return int(done.stdout[-3:]), done.stdout[:-3]
 
     def status(self, *options, path="/state"):
         return self.curl(self.dashboard + path, *options)[0]
 
     def wait_for_log(self, text):
-        wait_for(lambda: f"no '{text}' in {self.log}", lambda: any(text in line for line in self.log))
+        wait_for(lambda: f"no '{text}' in {self.lines}", lambda: any(text in line for line in self.lines))
 
     def connect(self):
         connection = http.client.HTTPSConnection(self.host, 7300, context=self.tls, timeout=TIMEOUT_S)
@@ -150,8 +127,8 @@ class ProtectedFleet(unittest.TestCase):
     def test_protocol_versions(self):
         for options in (["--tlsv1.3"], ["--tls-max", "1.2"]):
             self.assertEqual(self.status("--oauth2-bearer", KEY, *options), 200)
-        old = self.run_in_folder("openssl", "s_client", "-connect", f"{self.host}:7300", "-tls1_1", "-cipher", "ALL:@SECLEVEL=0",
-                                 check=False)
+        old = self.call("openssl", "s_client", "-connect", f"{self.host}:7300", "-tls1_1", "-cipher", "ALL:@SECLEVEL=0",
+                        exit_code=None)
         self.assertIn("alert protocol version", old.stderr)
         self.assertEqual(self.curl(f"http://{self.host}:7300/state", "--oauth2-bearer", KEY),
                          (400, "this port serves HTTPS: use https:// in the address\n"))
@@ -192,7 +169,8 @@ class ProtectedFleet(unittest.TestCase):
 
         earlier = self.connect()
         self.save("chain.pem", self.read("second.crt") + self.read("intermediate.crt"))
-        wait_for("the mismatch is logged", lambda: served() == "first" and any("is not the key of" in line for line in self.log))
+        wait_for("the mismatch is logged",
+                 lambda: served() == "first" and any("is not the key of" in line for line in self.lines))
         self.save("key.pem", self.read("second.key"))
         wait_for("the new certificate is served", lambda: served() == "second")
         earlier.request("GET", "/state", headers={"X-API-Key": KEY})
@@ -200,9 +178,9 @@ class ProtectedFleet(unittest.TestCase):
 
     def test_https_alone_accepts_the_names_of_its_certificate(self):
         (self.folder / "both.pem").write_text(self.read("first.key") + self.read("first.crt") + self.read("intermediate.crt"))
-        trial = self.start("trial", "dashboard page at https://", "local", "fleet", "other.yaml", "--links", "none", "--duration",
-                           "80s", "--dashboard", f"{self.host}:7301",
-                           "--https-certificate", "both.pem", "--https-key", "both.pem")
+        trial = self.new_command("local fleet other.yaml --links none --duration 80s --dashboard", f"{self.host}:7301",
+                                 "--https-certificate", "both.pem", "--https-key", "both.pem",
+                                 ready="dashboard page at https://").start()
         for host, status in ((NAME, 200), ("other.test", 403)):
             self.assertEqual(self.curl(f"https://{self.host}:7301/", "-H", f"Host: {host}:7301")[0], status, host)
         trial.stop(signal.SIGINT)
@@ -217,7 +195,7 @@ class ProtectedFleet(unittest.TestCase):
                                  (["--api-key-file", "first.key"], "first.key:1: "),
                                  (["--login-file", "plain"], "plain:1: .*htpasswd -B"),
                                  (["--login-file", "logins", "--dashboard", "off"], "--login-file needs the dashboard")):
-            done = self.run_in_folder(BINARY, "local", "fleet", "other.yaml", "--duration", "1s", *options, check=False)
+            done = self.tideline("local", "fleet", "other.yaml", "--duration", "1s", *options, exit_code=None)
             self.assertNotEqual(done.returncode, 0, options)
             self.assertTrue(re.search(message, done.stderr), done.stderr)
             self.assertNotIn("hunter2", done.stderr)

@@ -10,9 +10,9 @@ import subprocess
 import tempfile
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", ROOT / "build/release/bin/tideline"))
-PORTRAIT = pathlib.Path(os.environ.get("TIDELINE_THIRD_PARTY", ROOT / "build/third_party"), "portrait/astronaut.png")
+from harness import THIRD_PARTY, tideline
+
+PORTRAIT = THIRD_PARTY / "portrait/astronaut.png"
 # The person's extent in that photograph of 512 x 512 pixels.
 PERSON = {"x1": 20, "y1": 15, "x2": 365, "y2": 512}
 
@@ -22,9 +22,8 @@ class DefaultDetector(unittest.TestCase):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         subprocess.run(["ffmpeg", "-nostdin", "-loglevel", "error", "-loop", "1", "-framerate", "1", "-i", PORTRAIT, "-t", "2",
                         "-pix_fmt", "yuv420p", folder / "clip.mp4"], check=True)
-        done = subprocess.run([BINARY, "watch", "clip.mp4", "--site", "home", "--drop", "none", "--dashboard", "off",
-                               "--profile-time", "1s", "--events", "-"], cwd=folder, capture_output=True, text=True, timeout=900,
-                              env=os.environ | {"XDG_CACHE_HOME": str(folder / "cache")}, check=False)
+        done = tideline("watch clip.mp4 --site home --drop none --dashboard off --profile-time 1s --events -", exit_code=None,
+                        cwd=folder, timeout=900, env=os.environ | {"XDG_CACHE_HOME": str(folder / "cache")})
         refusal = re.search(r"cannot get the default detector: .*(HTTP status 40[134])", done.stderr)
         if refusal and not os.environ.get("TIDELINE_REQUIRE_DETECTOR"):
             self.skipTest(f"the hub does not serve the default detector to this machine ({refusal[1]}), so it was not run")

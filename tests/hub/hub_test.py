@@ -2,22 +2,20 @@
 import hashlib
 import json
 import os
-import pathlib
 import pty
 import signal
 import subprocess
-import tempfile
 import threading
 import time
 import unittest
 
 import numpy
+from harness import BINARY, Case
 from http2_server import http2_server
 from mock_hub import SIGNATURE, MockHub
 from onnx import TensorProto, external_data_helper, helper, numpy_helper
 from PIL import Image
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve()
 TIMEOUT_S = 120
 TOKEN = "hf_t0ken"
 LABELS = ["red", "green", "blue"]
@@ -47,9 +45,9 @@ def send_half(request, content):
     request.reply(200, content[:len(content) // 2], **{"Content-Length": len(content)})
 
 
-class Hub(unittest.TestCase):
+class Hub(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.hub = self.enterContext(MockHub())
         self.cache = self.folder / "cache"
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("HF_")}
@@ -59,19 +57,12 @@ class Hub(unittest.TestCase):
         Image.new("RGB", (48, 32), (10, 240, 10)).save(self.folder / "green.jpg")
 
     def start(self, line, stderr=subprocess.PIPE, program=BINARY, **variables):
-        process = subprocess.Popen([program, *line.split()], cwd=self.folder, env=self.environment | variables, text=True,
-                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr)
-        self.enterContext(process)
-        self.addCleanup(process.kill)
-        return process
+        return self.spawn(line, program=program, env=self.environment | variables, stderr=stderr)
 
     def finish(self, process, exit_code=0):
         output, errors = process.communicate(timeout=TIMEOUT_S)
         self.assertEqual(process.returncode, exit_code, f"{output}{errors}")
         return output, errors
-
-    def tideline(self, line, exit_code=0, **variables):
-        return "".join(self.finish(self.start(line, **variables), exit_code))
 
     def assert_model(self, name, content, **variables):
         """Returns the messages."""
@@ -86,35 +77,36 @@ class Hub(unittest.TestCase):
         self.hub.publish("acme/export", {
             "README.md": b"text", "model.safetensors": b"other", "onnx/model_int8.onnx": classifier(2), **CONFIGURATION,
             "onnx/model.onnx": classifier(location="./data/w #1.bin"), "onnx/data/w #1.bin": weights().tobytes()})
-        self.assertIn("in green.jpg: green", self.tideline("init hf:acme/export --input green.jpg"))
+        self.assertIn("in green.jpg: green", self.tideline("init hf:acme/export --input green.jpg").output)
         self.assertIn("mean: 0.25", (self.folder / "export.yaml").read_text())
         self.assertEqual(sorted(path.name for path in self.cache.glob("tideline/hub/acme/export/*/**/*") if path.is_file()),
                          ["config.json", "model.onnx", "preprocessor_config.json", "w #1.bin"])
 
     def test_the_file_of_init_is_used_unless_it_belongs_to_a_local_model(self):
         self.tideline("init hf:acme/colours --input green.jpg")
-        self.assertIn("using colours.yaml", self.tideline("run hf:acme/colours --input green.jpg -n 1"))
+        self.assertIn("using colours.yaml", self.tideline("run hf:acme/colours --input green.jpg -n 1").output)
         (self.folder / "fleet.yaml").write_text("""{version: 1, models: [{name: m, file: "hf:acme/colours", input: green.jpg}],
                                                     tasks: [{name: t, model: m, rate: 1, deadline: 30s}]}""")
         self.tideline("fleet plan fleet.yaml --profile-time 0.1")
         (self.folder / "colours.onnx").write_bytes(classifier(2))
-        self.assertIn("no model.yaml given", self.tideline("inspect hf:acme/colours --input green.jpg"))
+        self.assertIn("no model.yaml given", self.tideline("inspect hf:acme/colours --input green.jpg").output)
 
     def test_a_fleet_finds_the_leakage_file_beside_the_cached_model(self):
         fleet = {"version": 1, "models": [{"name": "m", "file": "hf:acme/colours", "input": "green.jpg"}],
                  "tasks": [{"name": "t", "model": "m", "rate": 1, "deadline": "30s", "limit": "leakage=0.5"}]}
         (self.folder / "fleet.yaml").write_text(json.dumps(fleet))
-        self.assertIn("tideline privacy hf:acme/colours", self.tideline("fleet plan fleet.yaml", 3))
+        self.assertIn("tideline privacy hf:acme/colours", self.tideline("fleet plan fleet.yaml", exit_code=3).output)
         self.tideline("profile hf:acme/colours --input green.jpg --time 0.05s --codecs none --out p.json")
         profile = json.loads((self.folder / "p.json").read_text())
         next(self.cache.rglob("model.onnx")).with_suffix(".leakage.json").write_text(json.dumps({
             "format": "tideline-leakage", "version": 1, **{key: profile[key] for key in profile if "sha256" in key},
             "cuts": [{"cut": cut, "leakage": int(cut < 4)} for cut in range(len(profile["cuts"]))]}))
-        self.assertRegex(self.tideline("config validate fleet.yaml -o json"), r'"keep_on_source": ?4')
+        self.assertRegex(self.tideline("config validate fleet.yaml -o json").output, r'"keep_on_source": ?4')
         self.tideline("local fleet fleet.yaml --profile-time 0.1 --duration 1s --dashboard off --links none")
 
     def test_a_cached_model_needs_no_hub_under_any_of_its_names(self):
-        self.assertIn("HF_HUB_OFFLINE", self.tideline("inspect hf:acme/colours", 3, HF_HUB_OFFLINE="1"))
+        self.assertIn("HF_HUB_OFFLINE", self.tideline("inspect hf:acme/colours", exit_code=3,
+                                                      env=self.environment | {"HF_HUB_OFFLINE": "1"}).output)
         self.assertEqual(self.hub.api.requests, [])
         self.assertIn("Downloading model.onnx", self.assert_model("hf:acme/colours", classifier()))
         self.hub.api.requests.clear()
@@ -137,12 +129,14 @@ class Hub(unittest.TestCase):
 
     def test_the_token_stays_with_the_hub(self):
         self.hub.token = TOKEN
-        self.assertIn("needs HF_TOKEN", self.tideline("inspect hf:acme/colours", 6))
-        self.assertNotIn("hf_wrong", self.tideline("inspect hf:acme/colours", 6, HF_TOKEN="hf_wrong"))
-        self.assertIn("HF_TOKEN contains", self.tideline("inspect hf:acme/colours", 3, HF_TOKEN="a\r\nHost: b"))
+        self.assertIn("needs HF_TOKEN", self.tideline("inspect hf:acme/colours", exit_code=6).output)
+        self.assertNotIn("hf_wrong", self.tideline("inspect hf:acme/colours", exit_code=6,
+                                                   env=self.environment | {"HF_TOKEN": "hf_wrong"}).output)
+        self.assertIn("HF_TOKEN contains", self.tideline("inspect hf:acme/colours", exit_code=3,
+                                                         env=self.environment | {"HF_TOKEN": "a\r\nHost: b"}).output)
         # Back to the hub, from a server that is not trusted with the token.
         self.hub.deliver = lambda request, _: request.reply(302, Location=f"{self.hub.url}/small/{self.commit}/model.onnx")
-        messages = self.tideline("inspect hf:acme/colours", 6, HF_TOKEN=TOKEN)
+        messages = self.tideline("inspect hf:acme/colours", exit_code=6, env=self.environment | {"HF_TOKEN": TOKEN}).output
         self.hub.deliver = lambda request, content: request.reply(200, content)
         messages += self.assert_model("hf:acme/colours", classifier(), HF_TOKEN=TOKEN + "\n")
         self.assertEqual(len(self.hub.storage.requests), 2)
@@ -159,13 +153,14 @@ class Hub(unittest.TestCase):
                 (lambda request, _: request.reply(302, Location=f"file://{self.folder}/green.jpg"), "invalid or unencrypted")):
             with self.subTest(message):
                 self.hub.deliver = deliver
-                self.assertIn(message, self.tideline("inspect hf:acme/colours", 3))
+                self.assertIn(message, self.tideline("inspect hf:acme/colours", exit_code=3).output)
                 self.assertEqual(self.cached_files(), [])
 
     def test_a_damaged_cache_is_repaired(self):
         self.assert_model("hf:acme/colours", classifier())
         next(self.cache.rglob("model.onnx")).write_bytes(classifier(2))
-        self.assertIn("no intact copy", self.tideline("inspect hf:acme/colours", 3, HF_HUB_OFFLINE="true"))
+        self.assertIn("no intact copy", self.tideline("inspect hf:acme/colours", exit_code=3,
+                                                      env=self.environment | {"HF_HUB_OFFLINE": "true"}).output)
         self.assert_model("hf:acme/colours", classifier())
 
     def test_a_broken_transfer_is_resumed(self):
@@ -201,7 +196,7 @@ class Hub(unittest.TestCase):
             name = "hf:acme/colours@" + self.hub.publish("acme/colours", {"model.onnx": classifier(scale)})
             script = [send_half, lambda request, _: request.reply(429, **{"Retry-After": 3000})]
             self.hub.deliver = lambda request, content, script=script: script.pop(0)(request, content)
-            self.assertIn("asks to wait 3000 s", self.tideline(f"inspect {name}", 5))
+            self.assertIn("asks to wait 3000 s", self.tideline(f"inspect {name}", exit_code=5).output)
             (partial,) = self.cache.rglob("*.partial")
             self.assertEqual(partial.read_bytes(), classifier(scale)[:half])
             if is_damaged:
@@ -217,9 +212,12 @@ class Hub(unittest.TestCase):
     def test_the_token_of_a_login_is_used(self):
         self.hub.token = TOKEN
         (self.folder / "token").write_text("hf_wrong")
-        self.assertIn(f"the token in {self.folder}/token", self.tideline("inspect hf:acme/colours", 6, HF_HOME=str(self.folder)))
+        self.assertIn(f"the token in {self.folder}/token",
+                      self.tideline("inspect hf:acme/colours", exit_code=6,
+                                    env=self.environment | {"HF_HOME": str(self.folder)}).output)
         (self.folder / "token").write_text(TOKEN + "\n")
-        self.tideline("inspect hf:acme/colours", 6, HF_HOME=str(self.folder), HF_HUB_DISABLE_IMPLICIT_TOKEN="1")
+        self.tideline("inspect hf:acme/colours", exit_code=6,
+                      env=self.environment | {"HF_HOME": str(self.folder), "HF_HUB_DISABLE_IMPLICIT_TOKEN": "1"})
         self.assert_model("hf:acme/colours", classifier(), HF_HOME=str(self.folder))
         # A public model, with a token that the hub no longer accepts.
         self.hub.token, route = None, self.hub.api.route
@@ -231,7 +229,7 @@ class Hub(unittest.TestCase):
             self.assert_model(f"hf:acme/public{status}", classifier(2), **stored)
         # A gated model whose terms are not accepted.
         self.hub.api.route = lambda request, _: request.reply(403 if request.headers["Authorization"] else 401)
-        self.assertIn("terms accepted", self.tideline("inspect hf:acme/gated", 6, **stored))
+        self.assertIn("terms accepted", self.tideline("inspect hf:acme/gated", exit_code=6, env=self.environment | stored).output)
         self.hub.api.route = route
         self.hub.api.requests.clear()
         self.assert_model("hf:acme/colours@main", classifier(), HF_ENDPOINT=self.hub.url.replace("//", "//u:p@"), **stored)
@@ -246,7 +244,8 @@ class Hub(unittest.TestCase):
         # An unusable file leaves the system's authorities, which do not know this server.
         (self.folder / "empty.pem").touch()
         for name in ("empty.pem", "."):
-            self.assertIn("peer certificate", self.tideline("inspect hf:acme/colours", 5, SSL_CERT_FILE=name))
+            self.assertIn("peer certificate", self.tideline("inspect hf:acme/colours", exit_code=5,
+                                                            env=self.environment | {"SSL_CERT_FILE": name}).output)
         self.assert_model("hf:acme/colours", classifier(), SSL_CERT_FILE="server.pem", HF_HUB_DOWNLOAD_TIMEOUT="1")
 
     def test_the_refusal_of_a_proxy_is_named(self):
@@ -279,7 +278,7 @@ class Hub(unittest.TestCase):
         killed = start_download()
         killed.kill()
         self.finish(killed, -signal.SIGKILL)
-        self.tideline("inspect hf:acme/colours", 3, HF_HUB_OFFLINE="1")
+        self.tideline("inspect hf:acme/colours", exit_code=3, env=self.environment | {"HF_HUB_OFFLINE": "1"})
         concurrent = [start_download() for _ in range(3)]
         release.set()
         for process in concurrent:
@@ -289,25 +288,27 @@ class Hub(unittest.TestCase):
 
     def test_no_name_leaves_the_cache(self):
         self.hub.publish("acme/up", {"../../../../../up.onnx": classifier(), f"{self.folder}/up.onnx": classifier()})
-        self.assertIn("no ONNX file", self.tideline("inspect hf:acme/up", 3))
+        self.assertIn("no ONNX file", self.tideline("inspect hf:acme/up", exit_code=3).output)
         self.hub.publish("acme/data", {"model.onnx": classifier(location="../up.bin"), "../up.bin": weights().tobytes()})
-        self.assertIn("outside its folder", self.tideline("inspect hf:acme/data", 3))
+        self.assertIn("outside its folder", self.tideline("inspect hf:acme/data", exit_code=3).output)
         self.hub.revisions["acme/commit", "main"] = "../" * 13 + "x"
-        self.assertIn("not the description of a model", self.tideline("inspect hf:acme/commit", 3))
+        self.assertIn("not the description of a model", self.tideline("inspect hf:acme/commit", exit_code=3).output)
         for name in ("hf:acme", "hf:../up", "hf:acme/colours/../up.onnx", "hf:acme/colours@", "hf:acme/colours@main/model.onnx"):
-            self.assertIn("hf:OWNER/NAME[/FILE][@REVISION]", self.tideline(f"inspect {name}", 3))
+            self.assertIn("hf:OWNER/NAME[/FILE][@REVISION]", self.tideline(f"inspect {name}", exit_code=3).output)
         self.assertEqual(list(self.folder.rglob("up.*")), [])
 
     def test_errors_say_what_to_do(self):
         self.hub.publish("acme/two", {"small.onnx": classifier(), "large.onnx": classifier(2)})
-        self.assertIn("hf:acme/two/small.onnx (it has small.onnx, large.onnx)", self.tideline("inspect hf:acme/two", 3))
-        self.assertIn("it has small.onnx, large.onnx", self.tideline("inspect hf:acme/two/tiny.onnx", 3))
+        self.assertIn("hf:acme/two/small.onnx (it has small.onnx, large.onnx)",
+                      self.tideline("inspect hf:acme/two", exit_code=3).output)
+        self.assertIn("it has small.onnx, large.onnx", self.tideline("inspect hf:acme/two/tiny.onnx", exit_code=3).output)
         self.assert_model("hf:acme/two/large.onnx", classifier(2))
         self.hub.publish("acme/torch", {"model.safetensors": b"weights"})
-        self.assertRegex(self.tideline("inspect hf:acme/torch", 3), "only safetensors.*export onnx --model acme/torch")
+        self.assertRegex(self.tideline("inspect hf:acme/torch", exit_code=3).output,
+                         "only safetensors.*export onnx --model acme/torch")
         self.hub.publish("acme/half", {"model.onnx": classifier(location="w.bin")})
-        self.assertIn("lacks the model's external data 'w.bin'", self.tideline("inspect hf:acme/half", 3))
-        self.assertIn("check the owner, the name and the revision", self.tideline("inspect hf:acme/missing", 3))
+        self.assertIn("lacks the model's external data 'w.bin'", self.tideline("inspect hf:acme/half", exit_code=3).output)
+        self.assertIn("check the owner, the name and the revision", self.tideline("inspect hf:acme/missing", exit_code=3).output)
 
     def test_a_terminal_shows_a_progress_bar(self):
         terminal, device = pty.openpty()
@@ -334,10 +335,10 @@ class Hub(unittest.TestCase):
         for line in lines:
             with self.subTest(line):
                 self.assertIn(f"hf:acme/missing: {self.hub.url} replied with HTTP status 404",
-                              self.tideline(line.replace(" M", " hf:acme/missing"), 3))
+                              self.tideline(line.replace(" M", " hf:acme/missing"), exit_code=3).output)
 
     def test_the_library_and_a_filter_gate_use_the_hub(self):
-        address = self.start("node --name a --listen 127.0.0.1:0").stdout.readline().split()[-1]
+        address = self.new_node("a").start().address
         (self.folder / "cluster.yaml").write_text(f"nodes: [{{name: a, tier: edge, address: '{address}'}}]")
         self.hub.publish("acme/filter", {"model.onnx": classifier(2)})
         (self.folder / "site").mkdir()

@@ -2,11 +2,11 @@
 import json
 import os
 import pathlib
-import subprocess
 import tempfile
 import unittest
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import tideline
+
 COMMIT = "751bff37182d3f1213fa05d7196b954e230abad9"
 MODEL = f"hf:Xenova/all-MiniLM-L6-v2/onnx/model_quantized.onnx@{COMMIT}"
 SHA256 = "afdb6f1a0e45b715d0bb9b11772f032c399babd23bfc31fed1c170afc848bdb1"
@@ -18,8 +18,8 @@ class RealHub(unittest.TestCase):
         cache = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
         def inspect(model, **variables):
-            done = subprocess.run([BINARY, "inspect", model, *SHAPES, "-o", "json"], capture_output=True, text=True, timeout=900,
-                                  env=os.environ | {"XDG_CACHE_HOME": str(cache), **variables}, check=False)
+            done = tideline("inspect", model, *SHAPES, "-o", "json", exit_code=None, timeout=900,
+                            env=os.environ | {"XDG_CACHE_HOME": str(cache), **variables})
             self.assertEqual(done.returncode, 0, done.stderr)
             return done.stdout
 

@@ -9,12 +9,12 @@ import tempfile
 import time
 
 from container import Image
-from control_plane import ROOT, ApiError, ControlPlane, Failure, run, wait_for, write_json
+from control_plane import ApiError, ControlPlane
+from harness import ROOT, TIMEOUT_S, Failure, run, wait_for, write_json
 from kubelet import Kubelet
 from surroundings import BROKER_PASSWORD, CAMERA_PASSWORD, HOSTS, TlsBroker, Web
 
 import frames
-from processes import TIMEOUT_S
 from receivers import Arrivals
 
 CHART = ROOT / "deploy/helm/tideline"

@@ -7,13 +7,11 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import threading
 
-from control_plane import HOST, ROOT, Failure, run
-
-sys.path.append(str(ROOT / "tests/nat"))
-from network import Host  # noqa: E402
+from control_plane import HOST
+from harness.network import Host
+from harness import ROOT, Failure, run
 
 # Reserved for benchmarks (RFC 2544).
 POD_ADDRESSES = ipaddress.ip_network("198.18.0.0/16")

@@ -3,16 +3,14 @@ import contextlib
 import http.client
 import json
 import os
-import pathlib
 import secrets
 import signal
 import ssl
-import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from harness import ROOT, Service, run, wait_for, write_json
+
 sys.path.append(str(ROOT / "tests/chaos"))
-from processes import Failure, Service, wait_for  # noqa: E402
 
 PROGRAMS = ROOT / "build/third_party/kubernetes/bin"
 # An address of the namespace's loopback interface. Unlike 127.0.0.1, pods can reach it. The Service `kubernetes` has the same
@@ -33,14 +31,6 @@ def enter_namespaces():
         os.execvpe("unshare", ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", *sys.orig_argv],
                    environment)
     run("ip", "-batch", "-", input=f"link set lo up\naddress add {HOST}/24 dev lo\n")
-
-
-def run(*command, **options):
-    """Returns standard output; fails with all output."""
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, timeout=600, **options)
-    if done.returncode != 0:
-        raise Failure(f"{' '.join(map(str, command))}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
-    return done.stdout
 
 
 class ApiError(Exception):
@@ -123,11 +113,7 @@ class ControlPlane(contextlib.ExitStack):
         return authority, token
 
     def start(self, name, *options):
-        variables = [f"{key}={value}" for key, value in self.environment.items()]
-        service = Service(name, ["env", "-i", *variables, PROGRAMS / name, *options], "", self.log, self.folder)
-        self.callback(service.close)
-        service.start()
-        return service
+        return self.enter_context(Service(name, [PROGRAMS / name, *options], "", self.log, self.folder, self.environment))
 
     def wait_until_ready(self):
         def is_ready():
@@ -147,16 +133,12 @@ class ControlPlane(contextlib.ExitStack):
             self.wait_until_ready()
 
     def kubectl(self, *arguments, **options):
-        return run(PROGRAMS / "kubectl", *arguments, env=self.environment, **options)
+        return run(PROGRAMS / "kubectl", *arguments, env=self.environment, **options).stdout
 
     def helm(self, *arguments):
-        return run(PROGRAMS / "helm", *arguments, env=self.environment)
+        return run(PROGRAMS / "helm", *arguments, env=self.environment).stdout
 
     def audit(self):
         """The API server's own record of all requests by service accounts, each once."""
         entries = map(json.loads, (self.folder / "audit.log").read_text().split("\n")[:-1])
         return list({entry["auditID"]: entry for entry in entries}.values())
-
-
-def write_json(path, value):
-    path.write_text(json.dumps(value, indent=1) + "\n")

@@ -17,7 +17,8 @@ import time
 import traceback
 
 from container import Container, Network
-from control_plane import HOST, PORT, UNAVAILABLE, ApiError, Failure
+from control_plane import HOST, PORT, UNAVAILABLE, ApiError
+from harness import Failure
 
 CONTAINER_KEYS = {"name", "image", "imagePullPolicy", "command", "args", "env", "envFrom", "ports", "volumeMounts", "resources",
                   "securityContext", "startupProbe", "readinessProbe", "livenessProbe", "lifecycle", "terminationMessagePath",

@@ -3,7 +3,8 @@ kernel settings. Its only link is a tap device in the test's network namespace."
 import shutil
 import sys
 
-from control_plane import PROGRAMS, ROOT, run, write_json
+from control_plane import PROGRAMS
+from harness import ROOT, run, write_json
 from surroundings import HOSTS
 
 sys.path.append(str(ROOT / "tests/services"))

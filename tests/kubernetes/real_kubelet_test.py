@@ -10,7 +10,8 @@ import unittest
 
 import machine
 from cluster import API_VERSION, TIDELINE, EmptyCluster, metric
-from control_plane import PROGRAMS, ROOT, enter_namespaces, run, write_json
+from control_plane import PROGRAMS, enter_namespaces
+from harness import ROOT, run, write_json
 from surroundings import BROKER_PASSWORD, CAMERA_PASSWORD, CAMERAS
 
 import frames
@@ -53,7 +54,7 @@ class Guide(unittest.TestCase):
 
     def type(self, commands):
         environment = {**self.cluster.control.environment, "PATH": f"{TIDELINE.resolve().parent}:{PROGRAMS}:/usr/bin:/bin"}
-        return run("bash", "-e", "-o", "pipefail", "-c", commands, env=environment, cwd=self.cluster.folder)
+        return run("bash", "-e", "-o", "pipefail", "-c", commands, env=environment, cwd=self.cluster.folder).stdout
 
     def follow(self, words):
         """The guide's one block of commands that has these words."""

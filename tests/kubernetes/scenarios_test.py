@@ -1,14 +1,14 @@
 """The chart and the operator on a real control plane, from `helm install` to events at a broker. See README.md."""
 import collections
 import itertools
-import json
 import signal
 import time
 import unittest
 
 import yaml
 from cluster import EXAMPLE, TIDELINE, Cluster, Release, metric
-from control_plane import ROOT, Api, ApiError, Failure, enter_namespaces, run, write_json
+from control_plane import Api, ApiError, enter_namespaces
+from harness import ROOT, Failure, run, write_json
 from surroundings import CAMERA_PASSWORD, CAMERAS, large_detector
 
 import frames
@@ -123,7 +123,7 @@ class Install(Scenario):
         pod = next(pod for pod in self.release.pods("edge") if pod.spec["nodeName"] == machine)
         path = cluster.folder / "node.json"
         write_json(path, {"version": 2, "nodes": [{"name": machine, "tier": "edge", "address": f"{pod.address}:7411"}]})
-        return json.loads(run(TIDELINE, "status", path, "-o", "json", *options))["nodes"][0]
+        return run(TIDELINE, "status", path, "-o", "json", *options).json()["nodes"][0]
 
     def cameras_in_use(self, machine):
         streams = self.status(machine, "--trust", cluster.folder / "node").get("stream_list", [])

@@ -5,11 +5,12 @@ import hashlib
 
 import numpy
 import onnx
-from control_plane import HOST, run
+from control_plane import HOST
+from harness import run
 from onnx import helper, numpy_helper
 
 import frames
-from receivers import Broker
+from receivers import MqttReceiver
 
 HOSTS = dict.fromkeys(("cameras.example", "models.example", "broker.example"), HOST)
 # The last one needs no password.
@@ -75,7 +76,7 @@ class Web(frames.QuietServer):
         return {"url": f"http://models.example/{name}", "sha256": hashlib.sha256(content).hexdigest()}
 
 
-class TlsBroker(Broker):
+class TlsBroker(MqttReceiver):
     """Pods need TLS and a password. The test's subscriber has a plain listener that they cannot reach."""
 
     def __init__(self, folder, arrivals, log):
@@ -85,7 +86,7 @@ class TlsBroker(Broker):
             "-out", "ca.crt", "-subj", "/CN=broker.example", "-addext", "subjectAltName=DNS:broker.example", cwd=folder)
         run("mosquitto_passwd", "-c", "-b", "passwords", "tideline", BROKER_PASSWORD, cwd=folder)
         self.authority = folder / "ca.crt"
-        (folder / "mosquitto.conf").write_text(
+        self.server.config_file.write_text(
             f"per_listener_settings true\nuser {getpass.getuser()}\nmax_queued_messages 0\n"
             f"persistence true\npersistence_location {folder}/\n"
             "listener 1883 127.0.0.1\nallow_anonymous true\n"

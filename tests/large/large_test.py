@@ -1,13 +1,9 @@
 """Mapped weights, piecewise profiles, decoders, input sizes and uploads, on small models. Python's onnxruntime is the judge."""
-import contextlib
 import json
 import os
 import pathlib
-import select
-import socket
 import sys
 import tempfile
-import threading
 import time
 import unittest
 import urllib.request
@@ -18,6 +14,7 @@ import networks
 import numpy
 import onnx
 import rig
+from harness import BINARY, Proxy, free_port
 from onnx import helper, numpy_helper
 
 node = helper.make_node
@@ -35,37 +32,21 @@ def graph(nodes, inputs, outputs, weights=(), kind=1):
     return helper.make_graph(nodes, "net", *ends, weights)
 
 
-class CuttingRelay(threading.Thread):
-    """After `cut_at` bytes towards the node, it closes all connections, and for a second every new one."""
+class CuttingProxy(Proxy):
+    """After `cut_at` bytes it closes all connections, and for a second every new one."""
 
-    def __init__(self, port, cut_at):
-        super().__init__(daemon=True)
-        self.listener = socket.create_server((rig.HOST, 0))
-        self.port, self.cut_at, self.sent, self.was_cut, self.stops = port, cut_at, 0, False, False
-        self.start()
+    def __init__(self, target, cut_at):
+        self.cut_at, self.was_cut, self.down_until = cut_at, False, 0
+        super().__init__(target, rig.HOST)
 
-    def run(self):
-        others, down_until = {}, 0
-        while not self.stops:
-            for ready in select.select([self.listener, *others], [], [], 0.1)[0]:
-                if ready is self.listener:
-                    near, far = ready.accept()[0], socket.create_connection((rig.HOST, self.port))
-                    others |= {near: far, far: near}
-                elif ready in others and not self.forward(ready, others[ready]):
-                    with ready, others.pop(ready) as other:
-                        del others[other]
-            if self.sent > self.cut_at and not self.was_cut:
-                self.was_cut, down_until = True, time.monotonic() + 1
-            while others and (self.stops or time.monotonic() < down_until):
-                others.popitem()[0].close()
-        self.listener.close()
+    def carried(self):
+        return sum(map(len, self.sent + self.received))
 
-    def forward(self, source, target):
-        with contextlib.suppress(OSError):
-            target.sendall(data := source.recv(1 << 16))
-            self.sent += len(data)
-            return bool(data)
-        return False
+    def passes(self, data, sent_bytes):
+        if not self.was_cut and self.carried() > self.cut_at:
+            self.was_cut, self.down_until = True, time.monotonic() + 1
+            self.cut()
+        return time.monotonic() >= self.down_until
 
 
 class Large(unittest.TestCase):
@@ -84,7 +65,7 @@ class Large(unittest.TestCase):
     def test_nodes_measure_one_layer_and_run_their_part(self):
         model = networks.transformer(self.folder, 12, 256)
         with rig.cluster(self.folder, 3, "20MB"):
-            rig.tideline("profile", model, "--cluster", self.site, "--shape", "x=1,8,256", "-o", "json").json()
+            rig.measure("profile", model, "--cluster", self.site, "--shape", "x=1,8,256", "-o", "json").json()
             self.assertTrue(3e6 < self.stored("n0") < 3.5e6, self.stored("n0"))
             report = rig.run(model, X, self.folder, "--verify").json()
         self.assertEqual({stage["node"] for stage in report["stages"]}, {"n0", "n1", "n2"})
@@ -119,7 +100,7 @@ class Large(unittest.TestCase):
         with rig.cluster(self.folder, 2, "1GB") as (first, _):
             meter = first.process.pid
             maps = pathlib.Path("/proc", pathlib.Path(f"/proc/{meter}/task/{meter}/children").read_text().strip(), "maps")
-            caller = rig.Metered(rig.TIDELINE, "run", model, "--cluster", self.site, "--cuts", 2, "--rate", 1, "-n", 60)
+            caller = rig.Metered(BINARY, "run", model, "--cluster", self.site, "--cuts", 2, "--rate", 1, "-n", 60)
             while ".segment" not in maps.read_text():
                 self.assertIsNone(caller.process.poll())
                 time.sleep(0.05)
@@ -133,7 +114,7 @@ class Large(unittest.TestCase):
                 node("Gemm", [f"t{i}", f"t{i}"], [f"s{i}"], transB=1), node("Softmax", [f"s{i}"], [f"p{i}"]),
                 node("SequenceConstruct", [f"p{i}"], [f"l{i}"]), node("ConcatFromSequence", [f"l{i}"], [f"c{i}"], axis=0),
                 node("MatMul", [f"c{i}", f"t{i}"], [f"t{i + 1}"]))]
-            ended = rig.tideline("inspect", self.save(nodes, {"t0": [1500, 8]}, {f"t{layers}": None}), "-o", "json")
+            ended = rig.measure("inspect", self.save(nodes, {"t0": [1500, 8]}, {f"t{layers}": None}), "-o", "json")
             self.assertEqual(len(ended.json()["blocks"]), layers)
             return ended.megabytes
         self.assertLess(peak(16), peak(2) + 100)  # a layer has 36 MB
@@ -149,7 +130,7 @@ class Large(unittest.TestCase):
         return self.save(nodes, {"t0": x.shape}, {f"t{count}": None}, weights, kind)
 
     def planned_bytes(self, model):
-        blocks = rig.tideline("profile", model, "--time", "1ms", "--memory", "128MB", "-o", "json").json()["blocks"]
+        blocks = rig.measure("profile", model, "--time", "1ms", "--memory", "128MB", "-o", "json").json()["blocks"]
         return sum(block["parameter_bytes"] for block in blocks) + max(block["activation_bytes"] for block in blocks)
 
     def test_a_node_with_exactly_the_planned_memory_runs(self):
@@ -186,9 +167,9 @@ class Large(unittest.TestCase):
     def test_a_refusal_reads_no_weights_that_tiles_cannot_divide(self):
         x = numpy.ones((1, 8200, 1), "f4")
         words = [self.layers("Conv", 1, [8200, 8200, 1], x), "--cluster", self.site, "--profile", self.folder / "profile.json"]
-        rig.tideline("profile", words[0], "--time", "1ms", "--out", words[-1], "-o", "json").json()
+        rig.measure("profile", words[0], "--time", "1ms", "--out", words[-1], "-o", "json").json()
         with rig.cluster(self.folder, 1, "128MB"):
-            ended = rig.tideline("plan", *words)
+            ended = rig.measure("plan", *words)
         self.assertIn("memory limits", ended.errors)
         self.assertLess(ended.megabytes, 256)
 
@@ -213,7 +194,7 @@ class Large(unittest.TestCase):
 
     def test_profiling_writes_no_weights(self):
         model = self.layers("MatMul", 16, [256, 256], X)
-        ended = rig.Metered("prlimit", "--fsize=2000000", rig.TIDELINE, "profile", model, "--time", "1ms", "-o", "json").wait()
+        ended = rig.Metered("prlimit", "--fsize=2000000", BINARY, "profile", model, "--time", "1ms", "-o", "json").wait()
         self.assertEqual(len(ended.json()["blocks"]), 16)
 
     def test_a_decoder_with_a_cache_is_split(self):
@@ -226,12 +207,12 @@ class Large(unittest.TestCase):
         model = self.save(nodes, inputs, outputs, [weight(f"w{i}", 512, 512) for i in range(6)])
         words = ["run", model, "--cluster", self.site, "--profile-time", 0.1, "--tiles", "off", "-n", 1, "--verify", "-o", "json"]
         with rig.cluster(self.folder, 2, "5MB"):
-            self.assertEqual({stage["node"] for stage in rig.tideline(*words).json()["stages"]}, {"n0", "n1"})
+            self.assertEqual({stage["node"] for stage in rig.measure(*words).json()["stages"]}, {"n0", "n1"})
             self.site.write_text(self.site.read_text().replace("5MB", "1MB"))
-            self.assertRegex(rig.tideline(*words).errors, r"block \d+ \('.+'\) has no cut inside")
+            self.assertRegex(rig.measure(*words).errors, r"block \d+ \('.+'\) has no cut inside")
 
     def flops(self, *parts):
-        return sum(block["flops"] for block in rig.tideline("inspect", self.save(*parts), "-o", "json").json()["blocks"])
+        return sum(block["flops"] for block in rig.measure("inspect", self.save(*parts), "-o", "json").json()["blocks"])
 
     def test_fused_attention_is_counted(self):
         nodes = [node("Attention", ["x", "w", "b"], ["y"], domain="com.microsoft", num_heads=2)]
@@ -254,14 +235,14 @@ class Large(unittest.TestCase):
                 numpy.save(folder / str(i), numpy.ones((length, 1), "f4"))
             return ["--input", folder, "-o", "json"]
 
-        profile = rig.tideline("profile", model, "--time", "1ms", *inputs(10, 100, 300)).json()
+        profile = rig.measure("profile", model, "--time", "1ms", *inputs(10, 100, 300)).json()
         self.assertEqual([size["input_bytes"] for size in profile["sizes"]], [40, 1200])
         profile["sizes"][0]["blocks_ms"], profile["blocks"][0]["time_ms"], profile["sizes"][1]["blocks_ms"] = [500], 1000, [5000]
         (self.folder / "profile.json").write_text(json.dumps(profile))
         with rig.cluster(self.folder, 1, "1GB"):
             words = ["run", model, "--cluster", self.site, "--profile", self.folder / "profile.json", "--warmup", 0, "-n", 1]
             for lengths, expected in (((2, 200, 290), 3000), ((200, 290, 2), 3000), ((10, 55, 90), 750)):
-                ended = rig.tideline(*words, *inputs(*lengths))
+                ended = rig.measure(*words, *inputs(*lengths))
                 self.assertAlmostEqual(ended.json()["predicted_ms"], expected, delta=5)
                 # Only a request of the planned length says how fast the node is.
                 self.assertEqual("than in the profile" in ended.out + ended.errors, lengths[0] == 200)
@@ -272,13 +253,12 @@ class Large(unittest.TestCase):
             site = json.loads(self.site.read_text())
             for index, cuts in ((0, 8), (1, 0)):
                 entry = site["nodes"][index]
-                relay = CuttingRelay(int(entry["address"].split(":")[1]), 8e6)
-                self.addCleanup(setattr, relay, "stops", True)
-                entry["address"] = f"{rig.HOST}:{relay.listener.getsockname()[1]}"
+                relay = self.enterContext(CuttingProxy(entry["address"], 8e6))
+                entry["address"] = relay.address
                 self.site.write_text(json.dumps(site))
                 rig.run(model, X, self.folder, "--cuts", cuts).json()
                 self.assertTrue(relay.was_cut)
-                self.assertLess(relay.sent, self.stored(entry["name"]) + 4e6)
+                self.assertLess(relay.carried(), self.stored(entry["name"]) + 4e6)
                 self.assertLess(rig.error_of_run(model, X, self.folder), ROUNDING)
 
     def test_a_full_store_and_a_truncated_file_are_named(self):
@@ -293,8 +273,8 @@ class Large(unittest.TestCase):
         version.mkdir(parents=True)
         model = self.save([node("Add", ["x", "w"], ["t"]), node("ReduceMax", ["t"], ["y"])], {"x": [1]}, {"y": [1]},
                           [weight("w", 3_000_000)]).rename(version / "model.onnx")
-        expected, port = rig.reference(model, numpy.zeros(1, "f4")), rig.free_port()
-        server = rig.Metered(rig.TIDELINE, "serve", "--models", self.folder, "--listen", f"{rig.HOST}:{port}")
+        expected, port = rig.reference(model, numpy.zeros(1, "f4")), free_port(rig.HOST)
+        server = rig.Metered(BINARY, "serve", "--models", self.folder, "--listen", f"{rig.HOST}:{port}")
         self.addCleanup(server.stop)
         server.wait_until_ready(port, "/v2/models/net/ready")
         os.truncate(model, 100)

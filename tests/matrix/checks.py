@@ -3,8 +3,8 @@ import itertools
 import json
 import re
 
+from harness import Failure
 from models import DEVICES, EXIT, FRAMES, FRONT_END, TOLERANCE, confidence, score_of
-from processes import Failure
 from table import NOTED, TILED
 from testbed import GATE_MARKS, TILES_OPTION
 

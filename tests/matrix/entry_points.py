@@ -6,9 +6,8 @@ import shutil
 import signal
 
 from checks import Results, check_refusal, require
-from deployment import write_json
+from harness import TIMEOUT_S, Failure, wait_for, write_json
 from models import DEVICES, FRAMES, TOLERANCE
-from processes import TIMEOUT_S, Failure, wait_for
 from table import FLEETS, REFUSED, TILED
 from testbed import DEADLINE_S, PORTS, RATE, TILES_OPTION, model_of, nodes_of
 
@@ -141,9 +140,9 @@ def run_command(testbed, cells):
     else:
         arguments += ["--input", testbed.cameras.url(cell.name), "--rate", RATE, "--camera-timeout", f"{TIMEOUT_S}s"]
     if cell.outcome == REFUSED:
-        return check_refusal(cell, testbed.call([testbed.binary, *arguments]))
+        return check_refusal(cell, testbed.tideline(*arguments, exit_code=None))
     if cell.source == "folder":
-        results, report = Results(cell, testbed), json.loads(testbed.tideline(*arguments))
+        results, report = Results(cell, testbed), testbed.tideline(*arguments).json()
         Feed(results).advance(None)
     else:
         with fed(testbed, cells, arguments) as ((results,), interrupt):
@@ -158,7 +157,7 @@ def run_multiview(testbed, cells):
                  "--events", f"{cell.name}.jsonl", "--device-timeout", "40s", "--timeout", "80s"]
     arguments += ["--input", "views"] if cell.source == "folder" else ["--cameras", cell.name, "--rate", RATE]
     if cell.outcome == REFUSED:
-        return check_refusal(cell, testbed.call([testbed.binary, *arguments]))
+        return check_refusal(cell, testbed.tideline(*arguments, exit_code=None))
     if cell.source == "folder":
         testbed.tideline(*arguments)
         results = Results(cell, testbed)
@@ -173,9 +172,9 @@ def run_multiview(testbed, cells):
 def run_library(testbed, cells):
     (cell,) = cells
     settings = ["--set", f"exit_deadline={DEADLINE_S}s"] if cell.executor == "deadline" else []
-    done = testbed.call([testbed.binary.with_name("matrix_driver"), *settings, f"{model_of(cell)}.onnx", testbed.write_config(cell),
-                         testbed.write_cluster_of(cell), TILES_OPTION.get(cell.executor, "auto"),
-                         *(f"twice/{number}.jpg" for number in range(FILES))])
+    done = testbed.call(testbed.program.with_name("matrix_driver"), *settings, f"{model_of(cell)}.onnx",
+                        testbed.write_config(cell), testbed.write_cluster_of(cell), TILES_OPTION.get(cell.executor, "auto"),
+                        *(f"twice/{number}.jpg" for number in range(FILES)), exit_code=None)
     if cell.outcome == REFUSED:
         return check_refusal(cell, done)
     require(done.returncode == 0 and "note: " not in done.stderr, f"exit code {done.returncode}: {done.stderr}")
@@ -215,8 +214,8 @@ def write_fleet(testbed, cells):
 
 def cache_group_profiles(testbed, cell, file):
     """Nodes measure at the lowest priority, which takes minutes on a busy machine. They get the profiles of `local fleet`."""
-    testbed.call([testbed.binary, "local", "fleet", file, *LOCAL_FLEET_OPTIONS, "--profile-time", "0.1", "--duration", "0.1s",
-                  "--dashboard", "off"])
+    testbed.tideline("local fleet", file, *LOCAL_FLEET_OPTIONS, "--profile-time", "0.1", "--duration", "0.1s", "--dashboard",
+                     "off", exit_code=None)
     (testbed.folder / f"{cell.name}.jsonl").unlink(missing_ok=True)
     for profile in list(testbed.folder.glob(f"{cell.name}.cluster.yaml.profiles/*.profile.json")):
         for node in nodes_of(cell):
@@ -224,7 +223,7 @@ def cache_group_profiles(testbed, cell, file):
 
 
 def tasks_in_status(testbed, file):
-    status = json.loads(testbed.tideline("fleet", "status", file, "--socket", "fleet.sock", "-o", "json"))
+    status = testbed.tideline("fleet", "status", file, "--socket", "fleet.sock", "-o", "json").json()
     return {task["name"]: task for task in status["tasks"]}
 
 
@@ -246,7 +245,7 @@ def run_fleet(testbed, cells):
     else:
         arguments += ["--socket", "fleet.sock", "--dashboard", "off"]
     if cells[0].outcome == REFUSED:
-        return check_refusal(cells[0], testbed.call([testbed.binary, *arguments]))
+        return check_refusal(cells[0], testbed.tideline(*arguments, exit_code=None))
     if cells[0].executor == "group" and not is_local:
         cache_group_profiles(testbed, cells[0], file)
 

@@ -13,15 +13,11 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
 import table
 from entry_points import RUNNERS, batches
-from processes import Failure
+from harness import BINARY, ROOT, Failure
 from testbed import Testbed
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BINARY = pathlib.Path(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline")).resolve()
 PAGE = "docs/reference/feature-support.md"
 
 

@@ -8,9 +8,8 @@ import signal
 import numpy
 import zmq
 from checks import require
-from deployment import write_json
+from harness import TIMEOUT_S, wait_for, write_json
 from option_site import PIXELS, SIZE
-from processes import TIMEOUT_S, wait_for
 
 ENTRIES = RUN, SERVE, DETECTOR, LIBRARY, WATCH, FLEET = "run", "serve", "detector", "library", "watch", "fleet"
 EVENTS = "out/events.jsonl"
@@ -80,10 +79,10 @@ def command(site, entry, task):
     if entry == LIBRARY:
         settings = [word for name, value in pairs(task.options)
                     for word in ("--set", f"{name.replace('-', '_')}={'true' if value is True else value}")]
-        return [site.binary.with_name("matrix_driver"), *settings, model, f"{task.model}.yaml", cluster, "auto",
+        return [site.program.with_name("matrix_driver"), *settings, model, f"{task.model}.yaml", cluster, "auto",
                 *["frame.jpg"] * task.results]
     if entry == FLEET:
-        return [site.binary, "fleet", "up", write_fleet(site, task, source), "--socket", "fleet.sock", "--dashboard", "off",
+        return [site.program, "fleet", "up", write_fleet(site, task, source), "--socket", "fleet.sock", "--dashboard", "off",
                 "--profile-time", "0.1"]
     own = {RUN: ["--input", source or "frame.jpg", "-n", task.results, "-o", "json"],
            SERVE: ["--listen", site.address("service")],
@@ -93,7 +92,7 @@ def command(site, entry, task):
     flags = [f"--{name}" if value is True else f"--{name}={value}" for name, value in pairs(task.options)]
     if entry == WATCH and task.options.get("codec") == "fp16":
         flags.append("--tolerance=0.01")
-    return [site.binary, entry, model, *own, *(["--cluster", cluster] if cluster else []), *flags]
+    return [site.program, entry, model, *own, *(["--cluster", cluster] if cluster else []), *flags]
 
 
 def read_events(site):
@@ -130,7 +129,7 @@ def observe(site, entry, task, lines):
     old_files = set(site.folder.glob("*/*"))
     words, before, boxes, report = command(site, entry, task), counters(), None, {}
     if entry in (RUN, LIBRARY):
-        done = site.call(words)
+        done = site.call(*words, exit_code=None)
         lines += done.stderr.splitlines()
         require(done.returncode == 0, f"exit code {done.returncode}")
         report = json.loads(done.stdout) if entry == RUN else {}

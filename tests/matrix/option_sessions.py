@@ -4,9 +4,9 @@ import shutil
 import signal
 
 from checks import require
+from harness import wait_for
 from option_runs import EVENTS, Task, read_events, write_fleet
 from option_site import Site
-from processes import wait_for
 
 
 def clear_events(site: Site) -> None:
@@ -21,7 +21,7 @@ def submit_to_a_node_camera(site: Site) -> None:
     submit = "fleet submit fleet.yaml more --model exits --source gateway --camera door --rate 5 --deadline 30s".split()
     with site.service("fleet", "fleet up fleet.yaml --state out/state --dashboard off".split(), "control at") as fleet:
         fleet.start()
-        require("need the same `exit`" in site.call([site.binary, *submit]).stderr, "the whole model was admitted")
+        require("need the same `exit`" in site.tideline(*submit, exit_code=None).stderr, "the whole model was admitted")
         site.tideline(*submit, "--exit", "early", "--zone", "middle=0.3,0.3,0.7,0.3,0.7,0.7,0.3,0.7")
         events = wait_for("no box in the zone",
                           lambda: [each for each in read_events(site) if each["answer"]["boxes"][0].get("zones") == ["middle"]])

@@ -9,9 +9,8 @@ import time
 import numpy
 import onnx
 import onnx.parser
-from deployment import write_json
+from harness import TIMEOUT_S, wait_for, write_json
 from PIL import Image
-from processes import TIMEOUT_S, wait_for
 from testbed import Cameras, Testbed
 
 NODES = {"gateway": "edge", "server": "cloud", "helper": "cloud"}
@@ -101,16 +100,14 @@ class Site(Testbed):
         roles = {"gateway": ["--link", "helper=rtt:400ms", "--cameras", "cameras.yaml"], "server": ["--results", "results"],
                  "helper": ["--dealer"]}
         for name in NODES:
-            self.enter_context(self.service(name, ["node", "--name", name, "--listen", self.address(name), "--store", name,
-                                                   "--workers", 1, "--metrics", self.address(f"{name} metrics"),
-                                                   *roles[name]], "listening")).start()
+            self.new_node(name, "--workers", 1, "--metrics", self.address(f"{name} metrics"), *roles[name],
+                          listen=self.address(name)).start()
         Image.fromarray(PIXELS).save(self.folder / "frame.jpg", quality=100)
         self.image = (self.folder / "frame.jpg").read_bytes()
         self.cameras = self.enter_context(contextlib.closing(LateCameras((self.host, PORTS["cameras"]), self.image)))
         (self.folder / "net.sample.jpg").write_bytes(self.image)
         for name, frames in (("short", VIDEO_FRAMES), ("long", 10 * TIMEOUT_S)):
-            self.call(f"ffmpeg -loop 1 -r 10 -i frame.jpg -frames {frames} -crf 5 -pix_fmt yuv420p {name}.mp4".split()
-                      ).check_returncode()
+            self.call(*f"ffmpeg -loop 1 -r 10 -i frame.jpg -frames {frames} -crf 5 -pix_fmt yuv420p {name}.mp4".split())
         # Blocks with the names of the full model's would get their times.
         save_detector(self.folder / "small.onnx", OFFSETS["variant"], prefix="small_")
         for model in MODELS:
@@ -152,7 +149,7 @@ class Site(Testbed):
         save_detector(self.folder / f"{model}.onnx", has_exit=model == "exits")
         write_json(self.folder / f"{model}.yaml", CONFIG | MODELS[model])
         words = f"profile {model}.onnx --input frame.jpg --codecs fp16{',raw+zstd' * (model == 'exits')} --time 0.02s -o json"
-        profile = json.loads(self.tideline(*words.split()))
+        profile = self.tideline(*words.split()).json()
         for name, times in PROFILES.items():
             set_times(profile, times)
             write_json(self.folder / f"{model}-{name}.json", profile)

@@ -8,7 +8,6 @@ import collections
 import dataclasses
 import functools
 import json
-import os
 import pathlib
 import re
 import subprocess
@@ -17,15 +16,13 @@ import tempfile
 from collections.abc import Callable
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
 import numpy
 from checks import require
-from matrix import BINARY, PAGE, ROOT
+from harness import BINARY, ROOT, Failure
+from matrix import PAGE
 from option_runs import DETECTOR, ENTRIES, EVENTS, FLEET, LIBRARY, RUN, SERVE, WATCH, Outcome, Task, command, observe, pairs
 from option_sessions import SESSIONS
 from option_site import BOXES, CUT_BYTES, OFFSETS, PIXELS, SIZE, VIDEO_FRAMES, Site
-from processes import Failure
 
 COLUMNS = dict(zip(("run", "serve", "detector", "C++, Python", "watch", "Fleet"), ENTRIES, strict=True))
 # Flags of the command itself, which have the name of an option.
@@ -188,7 +185,7 @@ NOT_COVERED = {"via", "a source of tier device", "the crops of a first model", "
 
 def table(title):
     """Its rows by column, without backticks."""
-    text = (pathlib.Path(os.environ.get("TIDELINE_SOURCE_DIR", ROOT)) / PAGE).read_text().replace("`", "")
+    text = (ROOT / PAGE).read_text().replace("`", "")
     lines = text[text.index(f"| {title} |"):].split("\n\n")[0].splitlines()
     head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines)
     return [dict(zip(head, row, strict=True)) for row in rows]
@@ -232,7 +229,7 @@ def check_refusal(entry, task, messages, site):
     config = file.read_text()
     file.write_text(json.dumps(task.config if "input" in task.config else json.loads(config) | task.config))
     try:
-        done = site.call(command(site, entry, task))
+        done = site.call(*command(site, entry, task), exit_code=None)
     finally:
         file.write_text(config)
     require(any(done.returncode == code and text in done.stderr.replace("`", "") for code, text in messages),

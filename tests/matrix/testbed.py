@@ -2,14 +2,12 @@
 import collections
 import contextlib
 import json
-import subprocess
 import time
 
 import models
-from deployment import own_loopback_address, write_json
 from frames import QuietHandler, QuietServer
+from harness import Service, Workspace, own_loopback_address, write_json
 from models import DEVICES
-from processes import TIMEOUT_S, Failure, Service
 from table import ABSENT, CELLS, TILED
 
 PORTS = {"gateway": 27431, "server": 27432, "device-1": 27433, "device-2": 27434, "cameras": 27435,
@@ -60,12 +58,12 @@ class Cameras(QuietServer):
         return "http://{}:{}/{}".format(*self.server_address, name)
 
 
-class Testbed(contextlib.ExitStack):
+class Testbed(Workspace):
     """All commands run in `folder`. Leaving it ends the nodes."""
 
     def __init__(self, binary, folder):
-        super().__init__()
-        self.binary, self.folder, self.host = binary, folder, own_loopback_address()
+        super().__init__(folder, binary)
+        self.host = own_loopback_address()
 
     def start(self):
         models.write_frames(self.folder)
@@ -75,8 +73,7 @@ class Testbed(contextlib.ExitStack):
                    {cell.name: self.cameras.url(cell.name) for cell in CELLS
                     if cell.source == "node camera" and cell.outcome != ABSENT})
         for name in TIERS:
-            self.enter_context(self.service(name, ["node", "--name", name, "--listen", self.address(name), "--store", name,
-                                                   "--cameras", "cameras.yaml"], " is ready")).start()
+            self.new_node(name, "--cameras", "cameras.yaml", listen=self.address(name)).start()
         models.write_single_view_models(self.folder)
         models.write_multi_view_models(self.folder)
         self.write_input_folders()
@@ -91,17 +88,7 @@ class Testbed(contextlib.ExitStack):
     def service(self, name, arguments, ready="", lines=None):
         """Not started yet. Its output is appended to `lines`."""
         log = (lambda *_: None) if lines is None else (lambda _, line: lines.append(line))
-        return contextlib.closing(Service(name, [self.binary, *arguments], ready, log, self.folder))
-
-    def call(self, command):
-        return subprocess.run(list(map(str, command)), cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=TIMEOUT_S)
-
-    def tideline(self, *arguments):
-        done = self.call([self.binary, *arguments])
-        if done.returncode != 0:
-            raise Failure(f"tideline {' '.join(map(str, arguments))} exited with {done.returncode}: {done.stderr}")
-        return done.stdout
+        return contextlib.closing(Service(name, [self.program, *arguments], ready, log, self.folder))
 
     def write_input_folders(self):
         """`twice` has each frame twice in a row, for the gates that repeat. In `views` the second device is one frame ahead."""

@@ -7,31 +7,22 @@ fixed times: on the gateway only the variants keep up with the rate.
 import base64
 import contextlib
 import json
-import os
 import pathlib
 import signal
-import subprocess
-import sys
-import tempfile
 import unittest
 import urllib.error
 import urllib.request
-from collections.abc import Callable
 from typing import Any
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import numpy
 import onnx
-from deployment import own_loopback_address, write_json
+from harness import BINARY, TIMEOUT_S, Case, own_loopback_address, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
-from processes import TIMEOUT_S, Service, wait_for
 from testbed import Cameras
 
 Json = dict[str, Any]
 
-BINARY = pathlib.Path(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline")).resolve()
 HOST = own_loopback_address()
 PORTS = {"gateway": 27441, "server": 27442, "cameras": 27443, "serve": 27444}
 CLASSES = {None: 0, "half": 1, "tiny": 2}
@@ -63,16 +54,15 @@ def set_times(profile: Json, head_ms: float) -> None:
     profile.update(whole_ms=whole_ms, whole_wall_ms=whole_ms, whole_spread_ms=0, segment_overhead_ms=0)
 
 
-class Variants(unittest.TestCase):
+class Variants(Case):
     def setUp(self) -> None:
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.lines: list[str] = []
+        self.use_folder()
         (self.folder / "models").mkdir()
         for name, best, layers in (("full", 0, 3), ("half", 1, 6), ("tiny", 2, 0)):
             write_model(self.folder / f"models/{name}.onnx", best, layers)
         write_json(self.folder / "models/model.yaml", CONFIG)
         Image.new("RGB", (32, 32), "teal").save(self.folder / "frame.jpg")
-        profile = json.loads(self.tideline(f"profile {MODEL} --codecs none --time 0.02s -o json").stdout)
+        profile = self.tideline(f"profile {MODEL} --codecs none --time 0.02s -o json").json()
         for variant in profile["variants"]:
             set_times(variant["profile"], FAST_MS)
         for node, head_ms in (("gateway", SLOW_MS), ("server", FAST_MS)):
@@ -87,27 +77,14 @@ class Variants(unittest.TestCase):
         write_json(self.folder / "site.yaml", site | {"nodes": measured})
         write_json(self.folder / "alone.yaml", site | {"nodes": measured[:1], "links": []})
 
-    def tideline(self, arguments: str, exit_code: int = 0, program: pathlib.Path = BINARY) -> subprocess.CompletedProcess[str]:
-        done = subprocess.run([program, *arguments.split()], cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=TIMEOUT_S, check=False)
-        self.assertEqual(done.returncode, exit_code, f"{arguments}: {done.stdout}{done.stderr}")
-        return done
-
-    def start(self, name: str, arguments: str, ready: str = "") -> Service:
-        service = Service(name, [BINARY, *arguments.split()], ready, lambda who, line: self.lines.append(f"{who}: {line}"),
-                          self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        return service
-
     def start_nodes(self) -> None:
         image = (self.folder / "frame.jpg").read_bytes()
         cameras = self.enterContext(contextlib.closing(Cameras((HOST, PORTS["cameras"]), image)))
         write_json(self.folder / "cameras.yaml", {"door": cameras.url("door")})
         write_json(self.folder / "sinks.yaml", {"local": {"file": "node.jsonl"}})
         self.gateway, self.server = (
-            self.start(name, f"node --name {name} --listen {HOST}:{PORTS[name]} --store {name} --cameras cameras.yaml {more}",
-                       " is ready") for name, more in (("gateway", "--sinks sinks.yaml"), ("server", "")))
+            self.new_node(name, "--cameras", "cameras.yaml", *more.split(), listen=f"{HOST}:{PORTS[name]}").start()
+            for name, more in (("gateway", "--sinks sinks.yaml"), ("server", "")))
 
     def write_fleet(self, *tasks: Json, cluster: str = "site.yaml") -> None:
         model = {"name": "net", "file": "models/full.onnx", "config": "models/model.yaml", "input": "frame.jpg"}
@@ -116,9 +93,6 @@ class Variants(unittest.TestCase):
         write_json(self.folder / "fleet.yaml", {
             "version": 1, "cluster": cluster, "events": [{"file": "events.jsonl"}], "tasks": [common | task for task in tasks],
             "models": [model | ({} if cluster == "unmeasured.yaml" else {"profiles": profiles})]})
-
-    def wait_for(self, what: str, condition: Callable[[], object]) -> None:
-        wait_for(lambda: "\n".join([what, *self.lines[-40:]]), condition)
 
     def events(self, task: str | None = None, file: str = "events.jsonl") -> list[Json]:
         """Checks that each names the file that computed it."""
@@ -139,8 +113,7 @@ class Variants(unittest.TestCase):
         self.assertEqual(numbers, list(range(numbers[0], numbers[-1] + 1)))
 
     def status(self) -> dict[str, Json]:
-        done = subprocess.run([BINARY, "fleet", "status", "fleet.yaml", "-o", "json"], cwd=self.folder, capture_output=True,
-                              text=True, timeout=TIMEOUT_S, check=False)
+        done = self.tideline("fleet status fleet.yaml -o json", exit_code=None)
         return {task["name"]: task for task in json.loads(done.stdout)["tasks"]}
 
     def test_plan_uses_a_variant_only_within_a_stated_limit(self) -> None:
@@ -174,7 +147,7 @@ class Variants(unittest.TestCase):
                                  ("run --cluster alone.yaml --plan plan.json", "half"),
                                  ("local run --cluster alone.yaml --limit accuracy=0.9", "tiny")):
             (self.folder / "events.jsonl").unlink(missing_ok=True)
-            report = json.loads(self.tideline(f"{command} {MODEL} -n 2 --verify --answers events.jsonl -o json").stdout)
+            report = self.tideline(f"{command} {MODEL} -n 2 --verify --answers events.jsonl -o json").json()
             self.assertEqual([event.get("variant") for event in self.events()], [variant] * 2, command)
             self.assertEqual((report["verified"], report.get("variants")), (True, variant and {variant: 2}))
         # A result that a gate repeats keeps its variant.
@@ -195,13 +168,13 @@ class Variants(unittest.TestCase):
             onnx.save(model, self.folder / f"models/{name}.onnx")
         exits = {"accuracy": 0.99, "exits": [{"output": "early", "accuracy": 0.7}]}
         write_json(self.folder / "models/model.yaml", CONFIG | exits)
-        profile = json.loads(self.tideline(f"profile {MODEL} --codecs none --time 0.02s -o json").stdout)
+        profile = self.tideline(f"profile {MODEL} --codecs none --time 0.02s -o json").json()
         for each in (profile, *(variant["profile"] for variant in profile["variants"])):
             set_times(each, SLOW_MS if each is profile else SLOW_MS / 2)
         write_json(self.folder / "gateway.json", profile)
         for options, expected in (("0.95", (None, {"half": 1})), ("0.5", ("early", None)), ("0.5 --adapt", (None, None))):
             run = f"run {MODEL} --cluster alone.yaml -n 1 --verify -o json --limit accuracy={options}"
-            report = json.loads(self.tideline(run).stdout)
+            report = self.tideline(run).json()
             self.assertEqual((report["exit"], report.get("variants")), expected, options)
 
     def test_nodes_profile_variants(self) -> None:
@@ -216,8 +189,8 @@ class Variants(unittest.TestCase):
 
     def test_run_falls_back_and_returns(self) -> None:
         self.start_nodes()
-        run = self.start("run", f"run {MODEL} --cluster site.yaml --adapt --switch-interval 0.5s --limit accuracy=0.9 --rate 10 "
-                                "--duration 1h --verify --answers events.jsonl")
+        run = self.new_command(f"run {MODEL} --cluster site.yaml --adapt --switch-interval 0.5s --limit accuracy=0.9 --rate 10 "
+                               "--duration 1h --verify --answers events.jsonl").start()
         self.wait_for_variant(None)
         self.server.stop(signal.SIGKILL)
         self.wait_for_variant("half")
@@ -233,8 +206,8 @@ class Variants(unittest.TestCase):
         (entry / "1").mkdir(parents=True)
         (entry / "1/model.onnx").write_bytes((self.folder / "models/full.onnx").read_bytes())
         write_json(entry / "model.yaml", CONFIG | {"variants": [VARIANTS[0] | {"model": "../../models/half.onnx"}]})
-        self.start("serve", f"serve --models repository --cluster site.yaml --listen {HOST}:{PORTS['serve']} "
-                            "--switch-interval 0.5s --min-accuracy 0.9 --deadline 1s")
+        self.new_command(f"serve --models repository --cluster site.yaml --listen {HOST}:{PORTS['serve']} "
+                         "--switch-interval 0.5s --min-accuracy 0.9 --deadline 1s").start()
         image = base64.b64encode((self.folder / "frame.jpg").read_bytes()).decode()
         body = json.dumps({"inputs": [{"name": "x", "datatype": "BYTES", "shape": [1], "data": [image]}]}).encode()
         client = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -265,7 +238,7 @@ class Variants(unittest.TestCase):
         self.assertIn("no variant with an accuracy of at least 0.99", self.tideline("fleet plan fleet.yaml", exit_code=4).stderr)
         self.write_fleet({"name": "hall", "min_accuracy": 0.9}, cluster="alone.yaml")
         self.assertIn("variant half", self.tideline("fleet plan fleet.yaml").stdout)
-        task = json.loads(self.tideline("local fleet fleet.yaml --duration 1s --verify --page off -o json").stdout)["tasks"][0]
+        task = self.tideline("local fleet fleet.yaml --duration 1s --verify --page off -o json").json()["tasks"][0]
         self.assertEqual((task["variant"], task["verified"]), ("half", True))
         self.assertEqual({event["variant"] for event in self.events()}, {"half"})
 
@@ -273,7 +246,7 @@ class Variants(unittest.TestCase):
         self.start_nodes()
         self.write_fleet({"name": "hall", "min_accuracy": 0.9},
                          {"name": "door", "min_accuracy": 0.9, "frames": {"camera": "door"}})
-        self.start("coordinator", "fleet up fleet.yaml --page off --switch-interval 0.5s", "control at")
+        self.new_command("fleet up fleet.yaml --page off --switch-interval 0.5s", ready="control at").start()
 
         def expect(variant: str | None, *names: str) -> None:
             self.wait_for("the status", lambda: {name: (task["state"], task["variant"]) for name, task in self.status().items()}
@@ -298,7 +271,7 @@ class Variants(unittest.TestCase):
         self.start_nodes()
         self.write_fleet({"name": "door", "min_accuracy": 0.9, "frames": {"camera": "door"},
                           "events": [{"file": "events.jsonl"}, {"node_sink": "local"}]})
-        coordinator = self.start("coordinator", "fleet up fleet.yaml --page off", "control at")
+        coordinator = self.new_command("fleet up fleet.yaml --page off", ready="control at").start()
         self.wait_for_variant(None)
         coordinator.stop(signal.SIGKILL)
         self.server.stop(signal.SIGKILL)

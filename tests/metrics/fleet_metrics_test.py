@@ -1,48 +1,27 @@
 """/metrics of a real fleet and its nodes: the counts equal what was sent, through a reload and a fail-over."""
 import http.server
 import json
-import os
-import pathlib
 import re
 import shutil
 import signal
-import subprocess
-import sys
-import tempfile
 import threading
 import unittest
 import urllib.error
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service, frozen_costs, wait_for
+from harness import BINARY, ROOT, THIRD_PARTY, Case, frozen_costs, own_loopback_address, wait_for, write_json
 from scraping import check_with_promtool, fetch, samples
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
-SOURCE = pathlib.Path(os.environ["TIDELINE_SOURCE_DIR"])
-PHOTO = pathlib.Path(os.environ["TIDELINE_THIRD_PARTY"]) / "photos/page.png"
+PHOTO = THIRD_PARTY / "photos/page.png"
 KEY = "0123456789abcdef0123"
 OK = 'requests_total{task="door",outcome="ok"}'
 SINK_FILE = 'a "quoted" name.jsonl'
 
 
-class FleetMetrics(unittest.TestCase):
+class FleetMetrics(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tideline-metrics-")))
+        self.use_folder()
         self.host, self.counters = own_loopback_address(), {}
-
-    def tideline(self, *arguments, code=0):
-        done = subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
-        self.assertEqual(done.returncode, code, done.stderr)
-        return done
-
-    def start(self, ready, *arguments):
-        service = Service(arguments[0], [BINARY, *arguments], ready, lambda _, line: print(line), self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        return service
 
     def scrape(self, port):
         return fetch(f"http://{self.host}:{port}/metrics", headers={"Authorization": f"Bearer {KEY}"})
@@ -71,7 +50,7 @@ class FleetMetrics(unittest.TestCase):
         shutil.copy(PHOTO, self.folder)
         self.tideline("zoo", "lenet5", "-o", "lenet5.onnx")
         output = "output:\n  steps:\n    - softmax\n    - topk: {k: 2}\n"
-        (self.folder / "digits.yaml").write_text((SOURCE / "examples/models/lenet5.yaml").read_text() + output)
+        (self.folder / "digits.yaml").write_text((ROOT / "examples/models/lenet5.yaml").read_text() + output)
         self.tideline("profile", "lenet5.onnx", "--config", "digits.yaml", "--input", "page.png", "--time", "0.1s", "--codecs",
                       "none", "--out", "measured.json")
         profile = json.loads((self.folder / "measured.json").read_text())
@@ -98,11 +77,10 @@ class FleetMetrics(unittest.TestCase):
         self.write_site()
         self.write_fleet("lenet5.onnx")
         (self.folder / "keys").write_text(KEY + "\n")
-        self.start(" is ready", "node", "--name", "gateway", "--listen", f"{self.host}:7411", "--store", "gateway")
-        server = self.start(" is ready", "node", "--name", "server", "--listen", f"{self.host}:7412", "--store", "server",
-                            "--metrics", f"{self.host}:9412", "--api-key-file", "keys")
-        up = ("1 of 1 tasks run", "fleet", "up", "fleet.yaml", "--dashboard", f"{self.host}:7300")
-        coordinator = self.start(*up)
+        self.new_node("gateway", listen=f"{self.host}:7411").start()
+        server = self.new_node("server", "--metrics", f"{self.host}:9412", "--api-key-file", "keys",
+                               listen=f"{self.host}:7412").start()
+        coordinator = self.new_command(f"fleet up fleet.yaml --dashboard {self.host}:7300", ready="1 of 1 tasks run").start()
         self.wait_for_fleet(lambda now: now['task_state{task="door",state="running"}'] == 1)
         with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
             fetch(f"http://{self.host}:9412/metrics")
@@ -140,7 +118,7 @@ class FleetMetrics(unittest.TestCase):
         self.wait_for_fleet(lambda now: now[OK] == now[delivered] == 10)
 
         coordinator.stop(signal.SIGTERM)
-        self.start(*up)
+        coordinator.start()
         now = samples(self.scrape(7300))
         self.assertEqual((now[OK], now[delivered], now[link]), (0, 0, 0))
 
@@ -154,11 +132,9 @@ class FleetMetrics(unittest.TestCase):
         fleet["answers"] = [{"post": f"http://{self.host}:8080/"}]
         write_json(self.folder / "fleet.yaml", fleet)
         for name, port in (("gateway", 7411), ("server", 7412)):
-            self.start(" is ready", "node", "--name", name, "--listen", f"{self.host}:{port}", "--store", name)
-        up = Service("up", ["prlimit", "--nofile=32:128", BINARY, "fleet", "up", "fleet.yaml", "--page", "off"],
-                     "the limit of 128 open files", lambda _, line: print(line), self.folder)
-        self.addCleanup(up.close)
-        up.start()
+            self.new_node(name, listen=f"{self.host}:{port}").start()
+        self.new_command("fleet up fleet.yaml --page off", ready="the limit of 128 open files",
+                         program=["prlimit", "--nofile=32:128", BINARY]).start()
 
         class Webhook(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
@@ -171,13 +147,13 @@ class FleetMetrics(unittest.TestCase):
         self.addCleanup(server.shutdown)
 
         def status():
-            return json.loads(self.tideline("fleet", "status", "fleet.yaml", "-o", "json").stdout)
+            return self.tideline("fleet", "status", "fleet.yaml", "-o", "json").json()
 
         wait_for(status, lambda: (now := status())["sinks"][0]["delivered"] >= 3
                  and any(task["state"] == "down" and "limit of 128 open files" in task["why"] for task in now["tasks"]))
 
     def test_a_key_without_an_endpoint_is_refused(self):
-        done = self.tideline("node", "--listen", f"{self.host}:7411", "--api-key-file", "keys", code=3)
+        done = self.tideline("node", "--listen", f"{self.host}:7411", "--api-key-file", "keys", exit_code=3)
         self.assertIn("--api-key-file needs --metrics", done.stderr)
 
 

@@ -1,10 +1,10 @@
 """Reads Prometheus' text format, and has promtool check it."""
-import os
-import pathlib
 import subprocess
 import urllib.request
 
-PROMTOOL = pathlib.Path(os.environ["TIDELINE_THIRD_PARTY"]) / "promtool"
+from harness import THIRD_PARTY
+
+PROMTOOL = THIRD_PARTY / "promtool"
 TIMEOUT_S = 90
 
 

@@ -18,12 +18,11 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-import network
+from harness import network
 import numpy
 import onnx
-from processes import Service, wait_for
+from harness import BINARY, Node, Service, tideline, wait_for, write_json
 
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 PORT = 7411
 LOG = []
 thorough = unittest.skipUnless("TIDELINE_THOROUGH" in os.environ, "needs TIDELINE_THOROUGH=1")
@@ -37,10 +36,6 @@ def eventually(what, condition):
     return wait_for(lambda: "\n".join([what, *LOG[-50:]]), condition)
 
 
-def write_json(path, value):
-    path.write_text(json.dumps(value))
-
-
 class Machine:
     """A namespace with a folder and a node."""
 
@@ -48,8 +43,9 @@ class Machine:
         self.stack, self.name, self.host, self.folder = stack, name, host, root / name
         self.folder.mkdir()
         self.run("trust", "issue", "../authority", name, "--role", "node", "--out", "node")
-        self.node = self.service("node", " is ready", "node", "--name", name, "--listen", f"{listen}:{PORT}", "--trust", "node",
-                                 "--workers", "1", "--train", root / "data", *options)
+        self.node = Node(name, "--trust", "node", "--workers", 1, "--train", root / "data", *options, listen=f"{listen}:{PORT}",
+                         log=log, folder=self.folder)
+        stack.callback(self.node.close)
 
     def service(self, name, ready, *arguments):
         service = Service(f"{self.name} {name}", [BINARY, *arguments], ready, log, self.folder)
@@ -62,10 +58,7 @@ class Machine:
 
     def run(self, *arguments, exit_code=0):
         with self.host.entered():
-            done = subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        if exit_code is not None and done.returncode != exit_code:
-            raise AssertionError(f"{arguments} exited with {done.returncode}: {done.stdout}{done.stderr}")
-        return done
+            return tideline(*arguments, cwd=self.folder, exit_code=exit_code)
 
 
 class Site(Machine):
@@ -129,7 +122,7 @@ class Nat(unittest.TestCase):
         internet.server.run(f"ip route add {network.GATEWAY} via {routers[1].address}")
         stack = cls.enterClassContext(contextlib.ExitStack())
         cls.root = root = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        subprocess.run([BINARY, "trust", "init", root / "authority"], capture_output=True, check=True)
+        tideline("trust init", root / "authority")
         (root / "data").mkdir()
         clock = frames.Clock()
         cls.server = Machine(stack, root, "server", internet.server, "0.0.0.0")

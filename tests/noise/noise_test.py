@@ -3,25 +3,18 @@
 The noise cannot be seeded, so each statistical bound is at least 7 standard deviations from the expected value.
 """
 import json
-import os
-import pathlib
 import shutil
 import signal
-import socket
-import subprocess
-import tempfile
-import threading
-import time
 import unittest
 import urllib.error
 import urllib.request
 
 import numpy
 import onnx
+from harness import Case, Proxy, wait_for
 from onnx import helper, numpy_helper
 from PIL import Image
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 RANDOM = numpy.random.default_rng(1)
 SECRET = RANDOM.uniform(1, 2, (1, 64)).astype(numpy.float32)
 NOISE = {"after": "front", "mechanism": "gaussian", "epsilon": 100, "delta": 1e-5, "clip": 10}
@@ -41,93 +34,25 @@ def write_model(path, nodes, shape, weights, outputs=("y",)):
     onnx.save(helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8), path)
 
 
-class Relay:
-    """Passes connections on to a node, and keeps what is sent to it."""
-
-    def __init__(self, address):
-        host, port = address.split(":")
-        self.target, self.streams = (host, int(port)), []
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            try:
-                near = self.listener.accept()[0]
-            except OSError:
-                return
-            threading.Thread(target=self.serve, args=(near,), daemon=True).start()
-
-    def serve(self, near):
-        with near, socket.socket() as far:
-            if not (target := self.target) or far.connect_ex(target) != 0:
-                return
-            self.streams.append(sent := bytearray())
-            back = threading.Thread(target=self.copy, args=(far, near, bytearray()), daemon=True)
-            back.start()
-            self.copy(near, far, sent)
-            back.join()
-
-    @staticmethod
-    def copy(source, sink, kept):
-        try:
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 16):
-                kept += data
-                sink.sendall(data)
-        except OSError:
-            pass
-        try:
-            sink.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
-
-    def has_seen(self, data):
-        return any(data in stream for stream in self.streams)
-
-
-class Case(unittest.TestCase):
+class NoiseTest(Case):
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
+        self.use_folder()
         self.nodes, self.relays = {}, {}
 
     def write(self, name, value):
         (self.folder / name).write_text(json.dumps(value))
 
-    def tideline(self, arguments, exit_code=0):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              check=False)
-        self.assertEqual(done.returncode, exit_code, (arguments, done.stderr))
-        return done
-
     def refused(self, arguments, reason):
-        self.assertIn(reason, self.tideline(arguments, 3).stderr)
-
-    def spawn(self, arguments, log):
-        with open(self.folder / log, "w") as errors:
-            process = subprocess.Popen([BINARY, *arguments.split()], cwd=self.folder, stdout=subprocess.PIPE, stderr=errors,
-                                       text=True)
-        self.addCleanup(process.stdout.close)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        return process
+        self.assertIn(reason, self.tideline(arguments, exit_code=3).stderr)
 
     def start_site(self, sources, servers, slowdown=SLOWDOWN):
         nodes = []
         for name in (*sources, *servers):
             factor = slowdown if name in sources else 1
-            self.nodes[name] = self.spawn(f"node --name {name} --listen 127.0.0.1:0 --store {name} --slowdown {factor}",
-                                          f"{name}.log")
-            address = self.nodes[name].stdout.readline().split()[-1]
+            self.nodes[name] = self.new_node(name, "--slowdown", factor).start()
+            address = self.nodes[name].address
             if name in servers:
-                self.relays[name] = Relay(address)
-                self.addCleanup(self.relays[name].close)
+                self.relays[name] = self.enterContext(Proxy(address))
                 address = self.relays[name].address
             nodes.append({"name": name, "tier": "edge" if name in sources else "cloud", "address": address, "slowdown": factor})
         self.write("site.yaml", {"version": 2, "source": sources[0], "nodes": nodes, "links": [
@@ -136,18 +61,14 @@ class Case(unittest.TestCase):
     def kill_server(self, name):
         # Another test may get its port.
         self.relays[name].target = None
-        self.nodes[name].kill()
+        self.nodes[name].close()
 
-    def wait_for(self, process, condition):
-        deadline = time.monotonic() + 200
-        while not (found := condition()):
-            self.assertIsNone(process.poll(), (self.folder / "run.log").read_text())
-            self.assertLess(time.monotonic(), deadline, (self.folder / "run.log").read_text())
-            time.sleep(0.05)
-        return found
+    def wait_until(self, process, condition):
+        log = self.folder / "run.log"
+        return wait_for(log.read_text, lambda: condition() or self.assertIsNone(process.poll(), log.read_text()), 200)
 
 
-class Outputs(Case):
+class Outputs(NoiseTest):
     """The layers behind the noise only negate it, so the result shows what crossed the cut."""
 
     def setUp(self):
@@ -160,7 +81,7 @@ class Outputs(Case):
     def test_two_tensors_are_clipped_as_one_and_get_fresh_noise(self):
         self.start_site(["camera"], ["server"], slowdown=1)
         self.write("m.yaml", {"noise": {"after": ["left", "right"], "mechanism": "laplace", "epsilon": 20000, "clip": 15000}})
-        cut = json.loads(self.tideline("inspect m.onnx --config m.yaml --cut-width 2 -o json").stdout)["noise"]["cut"]
+        cut = self.tideline("inspect m.onnx --config m.yaml --cut-width 2 -o json").json()["noise"]["cut"]
         results = []
         for _ in range(2):
             self.tideline(f"run m.onnx --config m.yaml --cut-width 2 --cluster site.yaml --input x.npy --cuts {cut} -n 1 "
@@ -193,7 +114,7 @@ class Outputs(Case):
         write_model(self.folder / "models/m.onnx", [("Relu", ["x"], "front"), ("Neg", ["front"], "y")], [1, 1, 2, 2], {})
         self.write("models/m.yaml", {"input": {"size": [2, 2], "channels": "grey"}, "noise": NOISE})
         Image.new("L", (2, 2)).save(self.folder / "black.png")
-        server = self.spawn("serve --models models --listen 127.0.0.1:0", "run.log")
+        server = self.spawn("serve --models models --listen 127.0.0.1:0", log="run.log")
         address = server.stdout.readline().split()[-1].removeprefix("http://")
 
         def post(body, kind):
@@ -205,13 +126,13 @@ class Outputs(Case):
                 with error:
                     return None if error.code == 503 else error.code
 
-        values = self.wait_for(server, lambda: post((self.folder / "black.png").read_bytes(), "image/png"))
+        values = self.wait_until(server, lambda: post((self.folder / "black.png").read_bytes(), "image/png"))
         self.assertNotEqual(values, [0] * 4)
         tensor = {"inputs": [{"name": "x", "shape": [1, 1, 2, 2], "datatype": "FP32", "data": [0] * 4}]}
         self.assertEqual(post(json.dumps(tensor).encode(), "application/json"), 400)
 
 
-class Plans(Case):
+class Plans(NoiseTest):
     """Without noise the best plan sends the input itself: it is the smallest cut, and the source is slow."""
 
     def setUp(self):
@@ -236,7 +157,8 @@ class Plans(Case):
 
     def wait_for_results(self, process, condition, start=0):
         """The nodes of the first result from `start` on that meets the condition."""
-        return self.wait_for(process, lambda: next(filter(condition, (event["nodes"] for event in self.events()[start:])), None))
+        return self.wait_until(process,
+                               lambda: next(filter(condition, (event["nodes"] for event in self.events()[start:])), None))
 
     def test_no_plan_cuts_in_front_of_the_noise(self):
         self.start_site(["camera"], ["server"])
@@ -327,7 +249,7 @@ class Plans(Case):
         self.start_site(["camera"], ["one", "two"])
         # Without --profile, so that the nodes measure the model.
         run = self.spawn(f"run {self.model} --cluster site.yaml --profile-time 0.1 --adapt --switch-interval 200ms -n 1000000 "
-                         "--rate 5 --timeout 120s --answers events.jsonl -o json", "run.log")
+                         "--rate 5 --timeout 120s --answers events.jsonl -o json", log="run.log")
         alive = {"one", "two"}
         while alive:
             server = self.wait_for_results(run, lambda nodes: nodes[-1] in alive)[-1]
@@ -357,18 +279,18 @@ class Plans(Case):
             self.refused("fleet plan fleet.yaml", reason)
         del fleet["models"][1:]
         self.write("fleet.yaml", fleet)
-        run = self.spawn("fleet up fleet.yaml --switch-interval 200ms", "run.log")
+        run = self.spawn("fleet up fleet.yaml --switch-interval 200ms", log="run.log")
         for source in ("left", "right"):
             self.wait_for_results(run, lambda nodes, source=source: nodes == [source, "server"])
         self.kill_server("server")
         self.wait_for_results(run, lambda nodes: nodes == ["left"], len(self.events()))
-        self.nodes["left"].kill()
-        self.wait_for(run, lambda: "'left' is down" in (self.folder / "run.log").read_text())
+        self.nodes["left"].close()
+        self.wait_until(run, lambda: "'left' is down" in (self.folder / "run.log").read_text())
         self.assertTrue(all(event["nodes"][0] == event["source"] for event in self.events()))
         self.assert_secret_stayed()
 
 
-class Training(Case):
+class Training(NoiseTest):
     def test_training_with_noise_beats_the_clean_model_and_freezes_the_front(self):
         # A faint feature separates the classes perfectly, and a strong one nearly. Noise drowns the faint one.
         random = numpy.random.default_rng(1)
@@ -388,7 +310,7 @@ class Training(Case):
         self.tideline("train job.yaml --out noisy")
 
         def accuracy(arguments):
-            return json.loads(self.tideline(f"evaluate {arguments} --data npy:test -o json").stdout)["accuracy"]
+            return self.tideline(f"evaluate {arguments} --data npy:test -o json").json()["accuracy"]
 
         self.assertEqual(accuracy("m.onnx"), 1)
         # Expected: 0.55 +- 0.016, and 0.96 +- 0.006.

@@ -10,7 +10,7 @@ import urllib.request
 
 import numpy
 import onnx
-from noise_test import NOISE, RANDOM, SECRET, Case, write_model
+from noise_test import NOISE, RANDOM, SECRET, NoiseTest, write_model
 from onnx import helper
 from PIL import Image
 
@@ -20,7 +20,7 @@ QUICK = "--profile-time 0.1"
 WEIGHTS = {"w": RANDOM.normal(size=(64, 64))}
 
 
-class Site(Case):
+class Site(NoiseTest):
     def setUp(self):
         super().setUp()
         self.start_site(["camera"], ["server"], slowdown=1)
@@ -58,7 +58,7 @@ class Arrays(Site):
         self.write_fleet({"input": "x.npy"}, keep_on_source=1)
         for command in (f"run {model} {QUICK} -n 1 --split --keep-on-source 1", f"plan {model} {QUICK} --keep-on-source front",
                         f"profile {model} --time 0.1s --keep-on-source input", f"fleet plan fleet.yaml {QUICK}"):
-            self.relays["server"].streams.clear()
+            self.relays["server"].sent.clear()
             shutil.rmtree(self.folder / "site.yaml.profiles", ignore_errors=True)
             self.tideline(command)
             self.assertTrue(list(self.folder.glob("site.yaml.profiles/*-server-*")), command)
@@ -81,7 +81,7 @@ class Arrays(Site):
         numpy.save(self.folder / "ones.npy", numpy.ones_like(SECRET))
 
     def kept_blocks(self, options):
-        plan = json.loads(self.tideline(f"plan m.onnx --cluster site.yaml --measure-here {QUICK} {options} -o json").stdout)
+        plan = self.tideline(f"plan m.onnx --cluster site.yaml --measure-here {QUICK} {options} -o json").json()
         return int(re.search(r"the first (\d*) ?blocks? must stay", plan["candidates"][1]["infeasible"])[1] or 1)
 
     def test_only_features_cross_the_cut_behind_the_kept_blocks(self):
@@ -96,7 +96,7 @@ class Arrays(Site):
         self.assertEqual(self.kept_blocks("--cut-width 2 --keep-on-source 5"), 5)
         write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "y")], [1, 64], {})
         self.assertEqual(self.kept_blocks("--keep-on-source front"), 2)
-        done = self.tideline(f"run m.onnx --cluster site.yaml {QUICK} -n 1 --split --keep-on-source input", 4)
+        done = self.tideline(f"run m.onnx --cluster site.yaml {QUICK} -n 1 --split --keep-on-source input", exit_code=4)
         self.assertIn("no cut is left for a split", done.stderr)
 
     def test_a_convolution_with_a_fixed_filter_is_no_learned_layer(self):
@@ -139,11 +139,11 @@ class Arrays(Site):
         write_model(self.folder / "m.onnx", [("Abs", ["x"], "same"), ("MatMul", ["same", "w"], "front"), ("Neg", ["front"], "y")],
                     [1, 64], WEIGHTS)
         self.write_fleet({"input": "x.npy"}, keep_on_source="input", node="server")
-        fleet = self.spawn(f"fleet up fleet.yaml {QUICK} --dashboard off", "run.log")
-        self.wait_for(fleet, self.events)
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK} --dashboard off", log="run.log")
+        self.wait_until(fleet, self.events)
         self.tideline("fleet submit fleet.yaml yard --model m --source camera --rate 20/s --deadline 60s --node server "
                       "--keep-on-source input")
-        self.wait_for(fleet, lambda: any(event["task"] == "yard" for event in self.events()))
+        self.wait_until(fleet, lambda: any(event["task"] == "yard" for event in self.events()))
         self.assertEqual({tuple(event["nodes"]) for event in self.events()}, {("camera", "server")})
         self.assertFalse(self.has_leaked())
 
@@ -200,7 +200,7 @@ class Arrays(Site):
             self.refused(f"run models/{model} --cluster site.yaml --input x.npy --cuts 0", "`noise: off`")
         self.assertFalse(self.has_leaked())
         self.tideline("run models/off/1/model.onnx --cluster site.yaml --cuts 0 -n 1")
-        server = self.spawn("serve --models models --cluster site.yaml --listen 127.0.0.1:0 --profile-time 0.1s", "run.log")
+        server = self.spawn("serve --models models --cluster site.yaml --listen 127.0.0.1:0 --profile-time 0.1s", log="run.log")
         address = server.stdout.readline().split()[-1].removeprefix("http://")
 
         def reply(model):
@@ -216,7 +216,7 @@ class Arrays(Site):
 
         expected = {"flat": "refused", "top": "refused", "own": "refused", "other/versions/2": "refused",
                     "other/versions/1": "served", "off": "served", "all": "served"}
-        self.assertEqual({model: self.wait_for(server, lambda model=model: reply(model)) for model in expected}, expected)
+        self.assertEqual({model: self.wait_until(server, lambda model=model: reply(model)) for model in expected}, expected)
         self.assertEqual((self.folder / "run.log").read_text().count("no noise is added"), 4)
 
 
@@ -242,9 +242,9 @@ class Recordings(Site):
 
     def test_a_split_run_has_every_frame_and_the_server_sees_none(self):
         self.make_the_server_profile()
-        report = json.loads(self.tideline(
+        report = self.tideline(
             f"run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 {QUICK} --keep-on-source input --split --drop none "
-            "--in-flight 2 --verify --events events.jsonl -o json").stdout)
+            "--in-flight 2 --verify --events events.jsonl -o json").json()
         self.assertEqual((report["requests"], report["dropped"]), (FRAMES, 0))
         self.assertEqual({tuple(event["nodes"]) for event in self.events()}, {("camera", "server")})
         self.assert_every_frame_in_order()
@@ -302,18 +302,18 @@ class Recordings(Site):
         self.assertFalse(self.relays["server"].has_seen((self.folder / "00.png").read_bytes()))
 
     def images_sent(self):
-        return sum(stream.count(start) for stream in self.relays["server"].streams
+        return sum(stream.count(start) for stream in self.relays["server"].sent
                    for start in (b"\xff\xd8\xff\xe0", b"\xff\xd8\xff\xdb", b"\xff\xd8\xff\xfe", b"\x89PNG"))
 
     def test_frames_that_real_time_skips_are_counted(self):
-        report = json.loads(self.tideline("run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 --cuts 4 -o json").stdout)
+        report = self.tideline("run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 --cuts 4 -o json").json()
         # A frame that arrives while the previous one is being counted may be counted too.
         self.assertIn(report["requests"] + report["dropped"], (FRAMES, FRAMES + 1))
 
     def run_fleet(self, frames):
         self.write_fleet({"config": "m.yaml"}, frames=frames, drop="none", keep_on_source=4)
-        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", "run.log")
-        self.wait_for(fleet, lambda: len(self.events()) >= FRAMES)
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", log="run.log")
+        self.wait_until(fleet, lambda: len(self.events()) >= FRAMES)
         fleet.send_signal(signal.SIGINT)
         fleet.wait()
         self.assert_every_frame_in_order()
@@ -323,8 +323,8 @@ class Recordings(Site):
 
     def start_reader(self, video, options=""):
         self.write("cameras.yaml", {"door": video})
-        node = self.spawn(f"node --name camera --listen 127.0.0.1:0 --store reader --cameras cameras.yaml {options}", "reader.log")
-        self.site["nodes"][0]["address"] = node.stdout.readline().split()[-1]
+        node = self.new_node("camera", "--cameras", "cameras.yaml", *options.split(), store="reader").start()
+        self.site["nodes"][0]["address"] = node.address
         self.write("site.yaml", self.site)
 
     def test_a_node_reads_every_frame(self):
@@ -338,11 +338,11 @@ class Recordings(Site):
         self.start_reader("paused.mkv", "--sinks sinks.yaml")
         self.write_fleet({"file": "d.onnx", "config": "d.yaml"}, frames={"camera": "door"}, drop="none",
                          events=[{"file": "events.jsonl"}, {"file": "visits.jsonl", "visits": True}, {"node_sink": "own"}])
-        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", "run.log")
-        self.wait_for(fleet, lambda: len(self.events()) >= FRAMES)
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", log="run.log")
+        self.wait_until(fleet, lambda: len(self.events()) >= FRAMES)
         self.tideline("fleet remove fleet.yaml door")
         for name in ("visits.jsonl", "own.jsonl"):
-            self.wait_for(fleet, lambda name=name: len(self.events(name)) >= 2)
+            self.wait_until(fleet, lambda name=name: len(self.events(name)) >= 2)
             self.assertEqual([event["visit"].get("duration_ms") for event in self.events(name)], [None, PAUSED_MS[-1]])
         self.assertEqual([event["position_ms"] for event in self.events()], PAUSED_MS)
 

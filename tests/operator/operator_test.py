@@ -2,13 +2,10 @@
 """`tideline operator` with a real node and a mock API server: faulty resources, takeovers and a deleted Lease."""
 import hashlib
 import json
-import os
 import pathlib
 import re
 import signal
-import subprocess
 import sys
-import tempfile
 import threading
 import unittest
 import unittest.mock
@@ -19,10 +16,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 
 import frames
 import onnx.parser
+from harness import TIMEOUT_S, Case, wait_for
 from mock_api import MockApi
-from processes import TIMEOUT_S, Service, wait_for
 
-BINARY = os.environ["TIDELINE_BINARY"]
 FILES = {"/detector": frames.detector(False), "/junk": b"not a model"}
 TASK = {"fleet": "site", "model": "detector", "source": "gw1", "rate": "5/s", "deadline": "20s"}
 LEASE = "tideline-fleet-site"
@@ -58,10 +54,10 @@ class Web(frames.QuietServer):
         self.url = f"http://{address[0]}:{self.server_port}"
 
 
-class Site(unittest.TestCase):
+class Site(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.lines = []
+        self.use_folder()
+        self.services = {}
         self.api, self.web, cameras = MockApi(), Web(), frames.Cameras(("127.0.0.1", 0), frames.Clock())
         for server in (self.api, self.web, cameras):
             self.addCleanup(server.close)
@@ -77,9 +73,8 @@ class Site(unittest.TestCase):
         self.api.apply("fleets", "site", self.fleet)
 
     def add_node(self, name, tier, annotations, *options):
-        self.start(name, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", f"{name}.store",
-                   "--cameras", "cameras.yaml", *options)
-        port = int(next(line for line in self.lines if line.startswith(f"{name}: listening on")).rpartition(":")[2])
+        self.services[name] = node = self.new_node(name, "--cameras", "cameras.yaml", *options, store=f"{name}.store").start()
+        port = int(node.address.rpartition(":")[2])
         pod = name if tier == "cloud" else "edge-a"
         ports = [{"name": "tideline", "containerPort": port}]
         self.api.store("pods", {"metadata": {"name": pod, "labels": {"tideline.example/tier": tier}, "annotations": annotations},
@@ -93,18 +88,13 @@ class Site(unittest.TestCase):
     def sinks(self, path):
         return [{"post": self.web.url + path, "token_file": "hook/token"}]
 
-    def start(self, name, ready, *arguments):
-        service = Service(name, [BINARY, *arguments], ready, lambda name, line: self.lines.append(f"{name}: {line}"), self.folder)
-        self.addCleanup(service.close)
-        service.start()
-        return service
-
     def operator(self, name, lease="1h", *options):
         (self.folder / name / "hook").mkdir(parents=True)
         (self.folder / name / "hook/token").write_text(name)
-        return self.start(name, "namespace", "operator", "--kubeconfig", "kubeconfig", "--namespace", "test", "--identity", name,
-                          "--cache", f"{name}.cache", "--secrets", name, "--lease-duration", lease, "--profile-time", "0.1",
-                          *options)
+        line = (f"operator --kubeconfig kubeconfig --namespace test --identity {name} --cache {name}.cache --secrets {name} "
+                f"--lease-duration {lease} --profile-time 0.1")
+        self.services[name] = self.new_command(line, *options, ready="namespace", name=name)
+        return self.services[name].start()
 
     def wait_for(self, what, condition):
         return wait_for(lambda: "\n".join([what, *self.lines[-40:], *(
@@ -131,7 +121,7 @@ class Site(unittest.TestCase):
         self.wait_for(f"no events of {task} from {sender}", lambda: len(self.events(task, sender)) >= target)
 
     def streams(self):
-        done = subprocess.run([BINARY, "status", "cluster.yaml", "-o", "json"], cwd=self.folder, capture_output=True, check=True)
+        done = self.tideline("status cluster.yaml -o json")
         return {stream["task"]: stream for stream in json.loads(done.stdout)["nodes"][0].get("stream_list", [])}
 
     def assert_complete(self, task):

@@ -8,7 +8,8 @@ import os
 import re
 import unittest
 
-from support import PATH, ROOT, Case, bare_debian, built, native_architecture, run
+from harness import ROOT, run
+from support import PATH, PackageTest, bare_debian, built, native_architecture
 
 NOBODY = 65534
 AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
@@ -22,7 +23,7 @@ class Archive:
     def shell(self, script):
         user = AS_NOBODY if os.geteuid() == 0 else []
         return run(*self.enter(), *user, "env", "-i", f"PATH={PATH}", "sh", "-ec",
-                   f'export HOME="$PWD" PATH="$PWD/bin:$PATH"\n{script}', cwd=self.folder)
+                   f'export HOME="$PWD" PATH="$PWD/bin:$PATH"\n{script}', cwd=self.folder).stdout
 
     def unpack(self):
         if os.geteuid() == 0:
@@ -82,15 +83,15 @@ class BareDebian(Archive):
                 "--unshare-pid", "--unshare-net", "--die-with-parent"]
 
 
-class Debian12(BareDebian, Case):
+class Debian12(BareDebian, PackageTest):
     suite = "bookworm"
 
 
-class Debian13(BareDebian, Case):
+class Debian13(BareDebian, PackageTest):
     suite = "trixie"
 
 
-class ThisSystem(Archive, Case):
+class ThisSystem(Archive, PackageTest):
     def enter(self):
         return []
 

@@ -7,26 +7,27 @@ import math
 import shutil
 import unittest
 
-from support import DETECTOR, DETECTOR_CONFIG, PHOTO, PROGRAM, ROOT, Case, built, run, write_cluster
+from harness import BINARY, ROOT, run
+from support import DETECTOR, DETECTOR_CONFIG, PHOTO, PackageTest, built, write_cluster
 
 
-class Arm64(Case):
+class Arm64(PackageTest):
     def test_a_split_between_architectures(self):
         work = ROOT / "build/arm64-runtime"
         run(ROOT / "packaging/unpack", "arm64", work, built("tideline_*_arm64.deb"), "base-files")
         root = work / "root"
         shutil.copy(ROOT / "packaging/arm64/cpuinfo", root / "proc")
         emulator = ["qemu-aarch64", "-cpu", "cortex-a72", "-L", root]
-        self.assertIn("tideline-camera", run(*emulator, root / "usr/bin/tideline-camera", "--version"))
+        self.assertIn("tideline-camera", run(*emulator, root / "usr/bin/tideline-camera", "--version").stdout)
 
-        run(PROGRAM, "trust", "init", "ca", cwd=self.folder)
+        run(BINARY, "trust", "init", "ca", cwd=self.folder)
         for name, role in (("board", "node"), ("server", "node"), ("laptop", "caller")):
-            run(PROGRAM, "trust", "issue", "ca", name, "--role", role, "--out", name, cwd=self.folder)
+            run(BINARY, "trust", "issue", "ca", name, "--role", role, "--out", name, cwd=self.folder)
         nodes = {"board": self.start_node([*emulator, root / "usr/bin/tideline"], "board", "--trust", "board").address,
-                 "server": self.start_node([PROGRAM], "server", "--trust", "server").address}
+                 "server": self.start_node([BINARY], "server", "--trust", "server").address}
 
         def boxes(cluster, *options):
-            run(PROGRAM, "run", DETECTOR, "--config", DETECTOR_CONFIG, "--input", PHOTO, "--trust", "laptop", "-n", "1",
+            run(BINARY, "run", DETECTOR, "--config", DETECTOR_CONFIG, "--input", PHOTO, "--trust", "laptop", "-n", "1",
                 "--cluster", write_cluster(self.folder / "cluster.yaml", **cluster), "--timeout", "300s", "--save-output", "out",
                 *options, cwd=self.folder)
             found = json.loads((self.folder / "out/answer.json").read_text())

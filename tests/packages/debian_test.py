@@ -10,33 +10,34 @@ import shutil
 import signal
 import unittest
 
-from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PATH, PHOTO, ROOT, Case, assignments, bare_debian, built, free_port,
-                     native_architecture, next_version, run, wait_for, write_cluster)
+from harness import ROOT, free_port, run, wait_for
+from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PATH, PHOTO, PackageTest, assignments, bare_debian, built,
+                     native_architecture, next_version, write_cluster)
 
 NODE, FLEET = "tideline-node", "tideline-fleet"
 
 
-class Checks(Case):
+class Checks(PackageTest):
     def test_lintian_reports_no_errors(self):
         built(f"tideline_*_{native_architecture()}.deb")
         run("lintian", "--fail-on", "error", *PACKAGES.glob("*.deb"))
 
     def test_the_engine_is_the_only_bundled_library(self):
         package = built(f"tideline_*_{native_architecture()}.deb")
-        files = run("dpkg-deb", "--contents", package)
+        files = run("dpkg-deb", "--contents", package).stdout
         self.assertEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1"])
         for name in ("third-party/onnxruntime/ThirdPartyNotices.txt", "third-party/fonts-dejavu-core/copyright", "tideline.1.gz",
                      "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera", "doc/tideline/SECURITY.md",
                      "doc/tideline/LICENSE", "doc/tideline/html/index.html", "doc/tideline/html/search_index.js",
                      "share/tideline/demo/demo.py", "share/tideline/demo/models/ch_PP-OCRv4_rec_infer.onnx"):
             self.assertIn(name, files)
-        self.assertNotIn("torch", run("dpkg-deb", "--field", package, "Depends"))
-        self.assertIn("libavdevice", run("dpkg-deb", "--field", package, "Recommends"))
+        self.assertNotIn("torch", run("dpkg-deb", "--field", package, "Depends").stdout)
+        self.assertIn("libavdevice", run("dpkg-deb", "--field", package, "Recommends").stdout)
 
     def test_an_installed_folder_has_no_glibc_and_a_licence_for_each_library(self):
         run("cmake", "--install", ROOT / "build/release", "--prefix", self.folder)
         bundled = {path.name for path in self.folder.glob("lib/*.so*") if "onnxruntime_providers" not in path.name}
-        glibc = {path.rpartition("/")[2] for path in run("dpkg-query", "--listfiles", "libc6").split()}
+        glibc = {path.rpartition("/")[2] for path in run("dpkg-query", "--listfiles", "libc6").stdout.split()}
         self.assertEqual(bundled & glibc, set())
         licences = self.folder / "share/doc/tideline/third-party"
         index = dict(re.findall(r"^(\S+): (\S+)/", (licences / "INDEX").read_text(), re.M))
@@ -45,7 +46,7 @@ class Checks(Case):
         self.assertTrue(all(any((licences / project).iterdir()) for project in index.values()))
 
 
-class BareSystem(Case):
+class BareSystem(PackageTest):
     def setUp(self):
         super().setUp()
         self.bare = bare_debian()
@@ -57,16 +58,16 @@ class BareSystem(Case):
                 "--die-with-parent", "--clearenv", "--setenv", "PATH", PATH, *options]
 
     def inside(self, script):
-        return run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive"), "sh", "-ec", script)
+        return run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive"), "sh", "-ec", script, timeout=1800).stdout
 
     def install(self, package, *others):
         """The host's apt downloads what the root lacks. `others`: names of Debian's packages."""
         archives = self.bare / "archives"
         apt = ["apt-get", "-o", f"Dir::State::status={self.root}/var/lib/dpkg/status", "-o", "Dir::Cache::pkgcache=",
                "-o", "Debug::NoLocking=true", "-qq", "--no-install-recommends", "install", package, *others]
-        run(*apt, "-o", f"Dir::Cache::archives={archives}", "--download-only")
+        run(*apt, "-o", f"Dir::Cache::archives={archives}", "--download-only", timeout=1800)
         (self.folder / "empty/partial").mkdir(parents=True, exist_ok=True)
-        listing = run(*apt, "-o", f"Dir::Cache::archives={self.folder}/empty", "--print-uris")
+        listing = run(*apt, "-o", f"Dir::Cache::archives={self.folder}/empty", "--print-uris").stdout
         needed = [f"/mnt/{line.split()[1]}" for line in listing.splitlines() if not line.startswith("'file:")]
         shutil.copy(package, self.root / "tmp")
         run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive", "--ro-bind", archives, "/mnt"), "apt-get", "-qq",
@@ -110,8 +111,8 @@ class BareSystem(Case):
 
     def run_services(self):
         before = len(self.events())
-        node = self.start(NODE, self.command_of(NODE, "ExecStart"), "listening on")
-        fleet = self.start(FLEET, self.command_of(FLEET, "ExecStart"), "")
+        node = self.new_service(NODE, self.command_of(NODE, "ExecStart"), "listening on").start()
+        fleet = self.new_service(FLEET, self.command_of(FLEET, "ExecStart")).start()
         wait_for(lambda: f"no events: {fleet.lines}", lambda: fleet.check_alive() or len(self.events()) >= before + 3, 300)
         self.assertGreaterEqual(len(self.events()[-1]["answer"]["boxes"]), 5, "the page has more lines of text")
         run(*self.command_of(FLEET, "ExecReload"))
@@ -169,7 +170,7 @@ class BareSystem(Case):
         self.assertRegex((self.root / "usr/share/doc/tideline/deploy/helm/tideline/Chart.yaml").read_text(),
                          r'commit: "([0-9a-f]{40}|unknown)"')
         said = run(*self.enter("--unshare-net", "--chdir", "/tmp", "--setenv", "HOME", "/tmp"), "setpriv", "--reuid=nobody",
-                   "--regid=nogroup", "--clear-groups", "/usr/share/tideline/demo/demo.py")
+                   "--regid=nogroup", "--clear-groups", "/usr/share/tideline/demo/demo.py").stdout
         self.assertIn("http://127.0.0.1:", said)
         self.assertRegex(said, r"tasks admitted +\d+ +[1-9]")
         self.assertIn("resized JPEG to the server", (self.root / "tmp/tideline-demo.html").read_text())

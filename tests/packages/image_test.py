@@ -3,10 +3,11 @@ import json
 import os
 import unittest
 
-from support import DETECTOR, DETECTOR_CONFIG, PHOTO, Case, built, native_architecture, run, write_cluster
+from harness import run
+from support import DETECTOR, DETECTOR_CONFIG, PHOTO, PackageTest, built, native_architecture, write_cluster
 
 
-class Image(Case):
+class Image(PackageTest):
     def test_a_split_runs_without_root(self):
         layout, bundle = self.folder / "layout", self.folder / "bundle"
         layout.mkdir()
@@ -18,7 +19,7 @@ class Image(Case):
         user, home, root = process["user"], process["cwd"], bundle / "rootfs"
         self.assertNotIn(0, (user["uid"], user["gid"]))
         self.assertEqual(os.stat(f"{root}{home}").st_uid, user["uid"])
-        self.assertEqual(run("find", root, "-type", "f", "-perm", "/6000"), "")
+        self.assertEqual(run("find", root, "-type", "f", "-perm", "/6000").stdout, "")
 
         inputs = [word for file in (DETECTOR, DETECTOR_CONFIG, PHOTO) for word in ("--ro-bind", file, f"/tmp/{file.name}")]
         environment = [word for variable in process["env"] for word in ("--setenv", *variable.split("=", 1))]
@@ -31,10 +32,10 @@ class Image(Case):
         nodes = {name: self.start_node(program, name).address for name in ("gateway", "server")}
         write_cluster(root / home[1:] / "cluster.yaml", **nodes)
         said = run(*program, "run", f"/tmp/{DETECTOR.name}", "--config", f"/tmp/{DETECTOR_CONFIG.name}", "--input",
-                   f"/tmp/{PHOTO.name}", "--cluster", "cluster.yaml", "--cuts", "5", "-n", "2", "--verify")
+                   f"/tmp/{PHOTO.name}", "--cluster", "cluster.yaml", "--cuts", "5", "-n", "2", "--verify").stdout
         self.assertIn("identical", said)
-        self.assertIn("tideline-camera", run(*container, "tideline-camera", "--version"))
-        self.assertEqual(run(*container, "sh", "-c", "id -un; test -s /etc/ssl/certs/ca-certificates.crt"), "tideline\n")
+        self.assertIn("tideline-camera", run(*container, "tideline-camera", "--version").stdout)
+        self.assertEqual(run(*container, "sh", "-c", "id -un; test -s /etc/ssl/certs/ca-certificates.crt").stdout, "tideline\n")
 
 
 if __name__ == "__main__":

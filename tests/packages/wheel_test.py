@@ -20,7 +20,8 @@ import onnx
 import onnx.parser
 import onnxruntime
 import tideline
-from support import DETECTOR, DETECTOR_CONFIG, PHOTO, ROOT, Case, run, wait_for, write_cluster
+from harness import ROOT, run, wait_for
+from support import DETECTOR, DETECTOR_CONFIG, PHOTO, PackageTest, write_cluster
 
 COMMAND = pathlib.Path(sys.executable).with_name("tideline")
 TWO_OUTPUTS = """(float[batch, 4] x, int64[batch] k) => (float[batch, 4] y, int64[batch] j) {
@@ -37,7 +38,7 @@ def feed(rows, seed=0):
     return {"x": np.random.default_rng(seed).normal(size=(rows, 4)).astype(np.float32), "k": np.arange(rows) + seed}
 
 
-class WheelCase(Case):
+class WheelCase(PackageTest):
     def model(self, graph, name="model"):
         model = onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["": 17], producer_name: "test"> {name} {graph}')
         model.model_version = 3
@@ -55,7 +56,7 @@ class WheelCase(Case):
             np.testing.assert_array_equal(array, wanted, strict=True)
 
     def script(self, text, *arguments):
-        return run(sys.executable, "-c", text, *arguments, cwd=self.folder)
+        return run(sys.executable, "-c", text, *arguments, cwd=self.folder).stdout
 
 
 class Installation(WheelCase):
@@ -63,10 +64,10 @@ class Installation(WheelCase):
         package = pathlib.Path(tideline.__file__).parent
         self.assertFalse(package.is_relative_to(ROOT))
         for binary in (package / "bin/tideline", tideline._native.__file__):
-            self.assertRegex(run("ldd", binary), rf"libonnxruntime.so.1 => {package}/")
+            self.assertRegex(run("ldd", binary).stdout, rf"libonnxruntime.so.1 => {package}/")
         version = (ROOT / "VERSION").read_text().strip()
         self.assertEqual((importlib.metadata.version("tideline"), tideline.__version__.partition("+")[0]), (version, version))
-        self.assertEqual(run(COMMAND, "--version"), f"tideline {tideline.__version__}\n")
+        self.assertEqual(run(COMMAND, "--version").stdout, f"tideline {tideline.__version__}\n")
         for name in ("onnxruntime/LICENSE", "nanobind/LICENSE"):
             self.assertTrue((package / "share/doc/tideline/third-party" / name).exists(), name)
 
@@ -362,10 +363,10 @@ class Clusters(WheelCase):
             "version": 1, "cluster": "cluster.yaml",
             "models": [{"name": "m", "file": self.model("(float[4] x) => (float[4] y) { y = Neg(x) }").name}],
             "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "1/s", "deadline": "20s"}]}))
-        self.start("fleet", [COMMAND, "fleet", "up", "fleet.yaml", *options["fleet"].split(), "--dashboard", "off",
-                             "--profile-time", "1"], "1 of 1 tasks run")
+        self.new_command(f"fleet up fleet.yaml {options['fleet']} --dashboard off --profile-time 1", ready="1 of 1 tasks run",
+                         program=COMMAND).start()
         status = re.search(r"tideline (status .*)", page)[1].replace("/var/lib/tideline-fleet", str(self.folder))
-        self.assertIn("gateway", run(COMMAND, *status.split()))
+        self.assertIn("gateway", run(COMMAND, *status.split()).stdout)
 
     def test_plan_takes_open_dimensions_and_images(self):
         path = self.model("(float[batch, 4] x) => (float[batch, 4] y) { a = Relu(x)  y = Neg(a) }")
@@ -391,7 +392,7 @@ class Clusters(WheelCase):
     def test_plan_agrees_with_the_command(self):
         table = ROOT / "examples/tables/site.json"
         plan = tideline.plan(table=table, objective="energy", limits=["latency=200ms"])
-        printed = run(COMMAND, "plan", "--table", table, "--objective", "energy", "--limit", "latency=200ms")
+        printed = run(COMMAND, "plan", "--table", table, "--objective", "energy", "--limit", "latency=200ms").stdout
         self.assertIn(plan.verdict[:20], printed)
         self.assertLessEqual(plan.best.latency_ms, 200)
         with self.assertRaises(tideline.InfeasibleError):

@@ -7,8 +7,9 @@ import subprocess
 import tempfile
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROGRAMS = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve().parent
+from harness import BINARY, ROOT
+
+PROGRAMS = BINARY.parent
 ENVIRONMENT = {**os.environ, "PATH": f"{PROGRAMS}:{os.environ['PATH']}:/usr/sbin", "no_proxy": "*"}
 # Both workers of a job send all 266,610 weights in each of its 30 rounds.
 UNCOMPRESSED_BYTES = 2 * 30 * 266_610 * 4

@@ -2,11 +2,12 @@
 import json
 import os
 import pathlib
-import subprocess
 import sys
-import tempfile
 import unittest
 from xml.etree import ElementTree
+
+from harness import ROOT, Case
+
 
 os.environ["OPENBLAS_NUM_THREADS"] = "1"
 sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "compress"))
@@ -15,7 +16,7 @@ import numpy as np
 import onnx
 import onnxruntime
 from onnx import TensorProto, helper, numpy_helper
-from stripes import BINARY, write_png
+from stripes import write_png
 
 SIDE = 16
 RANDOM = np.random.default_rng(1)
@@ -82,22 +83,14 @@ def reseed():
     RANDOM.bit_generator.state = np.random.default_rng(1).bit_generator.state
 
 
-class Case(unittest.TestCase):
+class Case(Case):
     def setUp(self):
         reseed()
 
     @classmethod
     def setUpClass(cls):
         reseed()
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tideline-leakage-")))
-
-    @classmethod
-    def tideline(cls, words, code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=cls.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=600, check=False)
-        if done.returncode != code:
-            raise AssertionError(f"tideline {words}: exit code {done.returncode}, not {code}\n{done.stdout}{done.stderr}")
-        return done
+        cls.use_folder()
 
     @classmethod
     def save(cls, name, images):
@@ -107,7 +100,7 @@ class Case(unittest.TestCase):
     @classmethod
     def measure(cls, model, words):
         onnx.save(model, cls.folder / "net.onnx")
-        found = json.loads(cls.tideline(f"privacy net.onnx {words} -o json").stdout)
+        found = cls.tideline(f"privacy net.onnx {words} -o json").json()
         return {cut["after"]: cut for cut in found["cuts"]}
 
 
@@ -244,7 +237,7 @@ links:
         cls.limit = f"--limit leakage={cls.cuts[4]['leakage']}"
 
     def kept(self, words):
-        plan = json.loads(self.tideline(f"plan {self.MODEL} --cluster site.yaml {words} -o json").stdout)
+        plan = self.tideline(f"plan {self.MODEL} --cluster site.yaml {words} -o json").json()
         first = plan["segments"][0]
         return first["last_block"] + 1 if first["node"] == "camera" else 0
 
@@ -262,10 +255,10 @@ links:
         # The exit has four blocks, and its third would send scores that nobody measured.
         self.assertEqual(self.kept(f"{self.limit} --limit accuracy=0.7"), 4)
         plan = f"plan {self.MODEL} --cluster site.yaml"
-        self.assertIn("leakage", self.tideline(f"{plan} {self.limit} --tiles 2x2", 3).stderr)
-        self.assertIn("the result itself", self.tideline(f"{plan} --limit leakage=0 --result-to server", 4).stderr)
-        table = pathlib.Path(os.environ["TIDELINE_SOURCE_DIR"]) / "examples/tables/site.json"
-        self.assertIn("needs a MODEL", self.tideline(f"plan --table {table} {self.limit}", 3).stderr)
+        self.assertIn("leakage", self.tideline(f"{plan} {self.limit} --tiles 2x2", exit_code=3).stderr)
+        self.assertIn("the result itself", self.tideline(f"{plan} --limit leakage=0 --result-to server", exit_code=4).stderr)
+        table = ROOT / "examples/tables/site.json"
+        self.assertIn("needs a MODEL", self.tideline(f"plan --table {table} {self.limit}", exit_code=3).stderr)
         sweep = self.tideline(f"sweep {self.MODEL} --cluster site.yaml {self.limit} "
                               "--vary links:bandwidth=1..10Gbit/s -o csv").stdout
         self.assertTrue(all("camera 0-3" in line for line in sweep.splitlines()[1:]), sweep)
@@ -283,7 +276,7 @@ links:
             gates = [{"cache": "features", "at": at, "shared": at} for at in places]
             (self.folder / "shared.yaml").write_text((self.folder / "net.yaml").read_text() + f"gates: {json.dumps(gates)}\n")
             model = self.MODEL.replace("net.yaml", "shared.yaml")
-            return self.tideline(f"plan {model} --cluster site.yaml {self.limit}", code).stderr
+            return self.tideline(f"plan {model} --cluster site.yaml {self.limit}", exit_code=code).stderr
 
         plan(["hidden"], 0)
         self.assertIn("shared cache after flat", plan(["hidden", "flat"], 3))
@@ -294,7 +287,7 @@ links:
             task = {"name": "door", "model": "net", "source": "camera", "node": "server", "rate": "1/s", "deadline": "1s"}
             (self.folder / "fleet.yaml").write_text(json.dumps(
                 {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [task | keys]}))
-            done = self.tideline(f"{command} fleet.yaml -o json", code)
+            done = self.tideline(f"{command} fleet.yaml -o json", exit_code=code)
             return done.stderr if code else json.loads(done.stdout)["tasks"][0]["cut"]
 
         limit = self.limit.split()[1]
@@ -307,12 +300,12 @@ links:
         self.assertIn("measured with other settings", fleet("local fleet --profile-time 0.1", 3, "other.yaml", limit=limit))
 
     def test_a_deadline_refuses_the_limits_that_it_cannot_keep(self):
-        done = self.tideline(f"local run {self.MODEL} --cluster site.yaml --deadline 10s --limit upload=1B", 3)
+        done = self.tideline(f"local run {self.MODEL} --cluster site.yaml --deadline 10s --limit upload=1B", exit_code=3)
         self.assertIn("any --limit but leakage", done.stderr)
 
     def test_an_infeasible_limit_is_named(self):
         for words in ("--cluster small.yaml", "--cluster site.yaml --limit latency=5ms"):
-            found = json.loads(self.tideline(f"plan {self.MODEL} {words} {self.limit} -o json", 4).stdout)
+            found = self.tideline(f"plan {self.MODEL} {words} {self.limit} -o json", exit_code=4).json()
             self.assertIn("leakage <= ", found["message"])
             self.assertIn(("leakage", True), [(limit["quantity"], limit["clashes"]) for limit in found["limits"]])
 
@@ -324,7 +317,8 @@ links:
                             ({"cuts": good["cuts"][:-1]}, "other settings"), ({"format": "profile"}, "format")):
             if change:
                 (self.folder / "other.json").write_text(json.dumps(good | change))
-            message = self.tideline(f"plan {self.MODEL} --cluster site.yaml {self.limit} --leakage-file other.json", 3).stderr
+            message = self.tideline(f"plan {self.MODEL} --cluster site.yaml {self.limit} --leakage-file other.json",
+                                    exit_code=3).stderr
             self.assertIn(why, message)
             self.assertIn("tideline privacy net.onnx --config net.yaml --data SET --out other.json", message)
 

@@ -4,30 +4,22 @@ import concurrent.futures
 import contextlib
 import itertools
 import json
-import os
 import pathlib
 import re
 import shutil
 import signal
 import struct
-import subprocess
-import sys
-import tempfile
 import threading
 import unittest
 
 import numpy as np
 import onnx
+from harness import BINARY, TIMEOUT_S, Case, Node, Service, own_loopback_address, wait_for, write_json
 from onnx import helper, numpy_helper
 from PIL import Image
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
 import tap
-from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service, wait_for
 
-BINARY = os.environ["TIDELINE_BINARY"]
 HOST = own_loopback_address()
 PORTS = dict(zip(("device", "server", "dealer", "server_tap", "dealer_tap", "other", "other_dealer"), itertools.count(27561)))
 INPUTS = 8
@@ -77,10 +69,10 @@ def traces_of(values):
     return [first.tobytes(), *(np.round(first.astype(np.float64) * 2**bits).astype("<i8").tobytes() for bits in (16, 24))]
 
 
-class Private(unittest.TestCase):
+class Private(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        folder = cls.use_folder()
         for name in ("arrays", "images", "weights"):
             (folder / name).mkdir()
         for i in range(INPUTS):
@@ -108,17 +100,10 @@ class Private(unittest.TestCase):
 
     @classmethod
     def node(cls, name, port, *options):
-        command = [BINARY, "node", "--name", name, "--listen", address(port), "--store", f"store-{port}", *options]
-        return Service(name, command, " is ready", lambda *_: None, cls.folder)
+        return Node(name, *options, listen=address(port), store=f"store-{port}", folder=cls.folder)
 
     def start_node(self, *arguments):
-        self.enterContext(contextlib.closing(self.node(*arguments))).start()
-
-    @classmethod
-    def tideline(cls, *arguments, code=0):
-        done = subprocess.run([BINARY, *arguments], cwd=cls.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
-        assert done.returncode == code, f"{arguments} exited with {done.returncode}: {done.stderr}"
-        return done
+        self.enterContext(self.node(*arguments))
 
     @classmethod
     def export(cls, name, *options):
@@ -132,10 +117,10 @@ class Private(unittest.TestCase):
                 "--save-output", "out", "-o", "json"]
 
     def run_private(self, *options, **keys):
-        return json.loads(self.tideline(*self.run_arguments(**keys), *options).stdout)
+        return self.tideline(*self.run_arguments(**keys), *options).json()
 
     def refused(self, text, *arguments, code=3):
-        self.assertIn(text, self.tideline(*arguments, code=code).stderr)
+        self.assertIn(text, self.tideline(*arguments, exit_code=code).stderr)
 
     def check_results(self):
         for i in range(INPUTS):
@@ -249,7 +234,7 @@ class Private(unittest.TestCase):
     def test_admission_adds_the_times_of_private_tasks_that_share_nodes(self):
         def plan(*tasks):
             self.write_fleet(*tasks)
-            return json.loads(self.tideline(*"fleet plan fleet.yaml --profile-time 0.1 -o json".split()).stdout)["tasks"]
+            return self.tideline(*"fleet plan fleet.yaml --profile-time 0.1 -o json".split()).json()["tasks"]
 
         first, second = plan({}, {})
         self.assertGreater(first["predicted_ms"], self.plan["rounds"])
@@ -272,7 +257,7 @@ class Private(unittest.TestCase):
         next(each for each in site["nodes"] if each["name"] == node)["memory"] = memory
         write_json(self.folder / "small.yaml", site)
         self.write_fleet({"count": count, "rate": "1/min"}, site="small.yaml", file="wide.public")
-        return self.tideline(*"fleet plan fleet.yaml --profile-time 0.1 -o json".split(), code=code)
+        return self.tideline(*"fleet plan fleet.yaml --profile-time 0.1 -o json".split(), exit_code=code)
 
     def test_admission_counts_the_memory_of_each_party(self):
         self.export_wide(200)
@@ -287,7 +272,7 @@ class Private(unittest.TestCase):
         self.assertIn("MB on node 'device'", self.plan_with_memory("device", "10MB", code=4).stderr)
 
     def test_device_is_killed_within_a_request(self):
-        device = Service("device", [BINARY, *self.run_arguments()], "", lambda *_: None, self.folder)
+        device = self.new_command(*self.run_arguments())
         started = threading.Event()
 
         def on_round(frame):
@@ -295,7 +280,7 @@ class Private(unittest.TestCase):
                 device.process.kill()
 
         self.taps["server"].on_frame = on_round
-        self.enterContext(contextlib.closing(device)).start()
+        device.start()
         started.set()
         self.assertEqual(device.process.wait(TIMEOUT_S), -signal.SIGKILL)
         self.taps["server"].on_frame = None
@@ -321,8 +306,8 @@ class Private(unittest.TestCase):
         order = self.taps["dealer"].of(tap.CIRCUIT)[0]
         self.start_node("dealer", "other_dealer", "--dealer", "--memory", "1MB")
         write_json(self.folder / "full.yaml", cluster(address("server"), address("other_dealer")))
-        device = Service("device", [BINARY, *self.run_arguments("net.onnx", "full.yaml"), "--timeout", f"{TIMEOUT_S}s"],
-                         "are in use (--memory)", lambda *_: None, self.folder)
+        device = self.new_command(*self.run_arguments("net.onnx", "full.yaml"), "--timeout", f"{TIMEOUT_S}s",
+                                  ready="are in use (--memory)")
         with contextlib.ExitStack() as others:
             # A deal that no server fetches keeps its memory.
             for _ in range(100):
@@ -332,7 +317,7 @@ class Private(unittest.TestCase):
                 if kind == tap.ERROR:
                     break
             self.assertEqual((kind, struct.unpack_from("<H", meta)[0]), (tap.ERROR, OVERLOADED))
-            self.enterContext(contextlib.closing(device)).start()
+            device.start()
         self.assertEqual(device.process.wait(TIMEOUT_S), 0)
         self.check_results()
 
@@ -378,7 +363,7 @@ class Private(unittest.TestCase):
         self.assertEqual([json.loads(line)["answer"]["values"]["sum"] for line in done.stdout.splitlines()], [20, 60])
 
     def test_local_trial_equals_fixed_point_inference(self):
-        report = json.loads(self.tideline("local", *self.run_arguments("net.onnx"), "--verify", "--tolerance", "0.001").stdout)
+        report = self.tideline("local", *self.run_arguments("net.onnx"), "--verify", "--tolerance", "0.001").json()
         self.assertEqual((report["verified"], report["private"]["fixed_point_identical"]), (True, True))
         self.check_results()
 
@@ -487,7 +472,7 @@ class Private(unittest.TestCase):
         save_model(self.folder / "tanh.onnx", [helper.make_node("Tanh", ["x"], ["t"]), helper.make_node("Mul", ["t", "two"], ["y"])],
                    {"two": np.array(2, np.float32)}, [1, 1], [1, 1])
         np.save(self.folder / "near.npy", np.full((1, 1), 0.02, np.float32))
-        report = json.loads(self.tideline(*self.run_arguments("tanh.onnx", inputs="near.npy"), "--verify", code=8).stdout)
+        report = self.tideline(*self.run_arguments("tanh.onnx", inputs="near.npy"), "--verify", exit_code=8).json()
         self.assertEqual((report["verified"], report["tolerance"], report["private"]["fixed_point_identical"]), (False, 0.01, True))
 
     def test_stored_files_of_each_version(self):
@@ -518,10 +503,10 @@ class Private(unittest.TestCase):
 
     def test_unsupported_operator_is_named_with_the_cut_that_avoids_it(self):
         save_classifier(self.folder / "early.onnx", activation="Erf")
-        self.assertRegex(self.tideline("plan", "early.onnx", "--private", code=3).stderr, "Erf.*--cuts 2 avoids")
+        self.assertRegex(self.tideline("plan", "early.onnx", "--private", exit_code=3).stderr, "Erf.*--cuts 2 avoids")
         self.tideline("plan", "early.onnx", "--private", "--cuts", "2")
         save_classifier(self.folder / "late.onnx", last="Erf")
-        self.assertRegex(self.tideline("plan", "late.onnx", "--private", code=3).stderr, "Erf.*no later cut")
+        self.assertRegex(self.tideline("plan", "late.onnx", "--private", exit_code=3).stderr, "Erf.*no later cut")
 
     def test_weight_on_both_sides_of_the_cut_is_refused(self):
         save_model(self.folder / "tied.onnx", [helper.make_node("MatMul", ["x", "w"], ["h"]), helper.make_node("MatMul", ["h", "w"], ["y"])],

@@ -5,16 +5,15 @@ The graphs have the forms that skl2onnx exports.
 import ast
 import json
 import pathlib
-import subprocess
 import tempfile
 import unittest
 
 import numpy as np
 import onnx
 import onnxruntime
+from harness import tideline
 from onnx import TensorProto, helper
-from served import BINARY, Server
-from processes import TIMEOUT_S
+from served import Server
 
 RANDOM = np.random.default_rng(3)
 ROWS = RANDOM.standard_normal((60, 4), np.float32)
@@ -168,7 +167,7 @@ class Init(unittest.TestCase):
         if config:
             path.with_suffix(".yaml").write_text(config)
             return
-        done = subprocess.run([BINARY, "init", path, *options], cwd=cls.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
+        done = tideline("init", path, *options, exit_code=None, cwd=cls.folder)
         if done.returncode != 0:
             raise AssertionError(f"init of {name}: {done.stderr}")
 
@@ -217,7 +216,7 @@ class Init(unittest.TestCase):
 
         def evaluate(name):
             words = f"evaluate models/{name}.onnx --config models/{name}.yaml --data npy:data -o json".split()
-            return subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=TIMEOUT_S, check=True)
+            return tideline(*words, cwd=self.folder)
 
         self.assertEqual(json.loads(evaluate("svc-words").stdout)["accuracy"], 1)
         self.assertIn("need not be the model's label", evaluate("earlier-svc").stderr)

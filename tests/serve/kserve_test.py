@@ -1,20 +1,20 @@
 """`tideline serve` through KServe's unmodified client. serve_test.py compares the results with onnxruntime's."""
 import pathlib
-import subprocess
 import tempfile
 import unittest
 
 import httpx
 import numpy as np
+from harness import tideline
 from kserve import InferenceRESTClient, InferInput, InferRequest, RESTConfig
 from kserve.protocol.infer_type import RequestedOutput
-from served import BINARY, Server
+from served import Server
 
 
 class Kserve(unittest.IsolatedAsyncioTestCase):
     async def test_health_and_inference(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        subprocess.run([BINARY, "zoo", "lenet5", "-o", "net.onnx"], cwd=folder, check=True, capture_output=True)
+        tideline("zoo lenet5 -o net.onnx", cwd=folder)
         server = Server(folder, "--models", ".")
         self.addCleanup(server.close)
         client, url = InferenceRESTClient(RESTConfig(protocol="v2", timeout=90)), f"http://{server.address}"

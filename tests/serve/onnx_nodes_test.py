@@ -8,9 +8,9 @@ import numpy as np
 import onnx
 import onnxruntime
 import tritonclient.http as triton
+from harness import TIMEOUT_S
 from onnx.backend.test.case.node import collect_testcases
 from served import Server
-from processes import TIMEOUT_S
 from tritonclient.utils import InferenceServerException, np_to_triton_dtype
 
 MODELS_PER_SERVER = 400

@@ -3,14 +3,11 @@ import base64
 import concurrent.futures
 import gzip
 import json
-import os
-import pathlib
 import select
 import shutil
 import signal
 import ssl
 import subprocess
-import tempfile
 import unittest
 
 import ml_dtypes
@@ -19,11 +16,11 @@ import onnx
 import onnx.parser
 import onnxruntime
 import tritonclient.http as triton
-from served import BINARY, Program, Server, receive
-from processes import TIMEOUT_S, frozen_costs, wait_for
+from harness import THIRD_PARTY, TIMEOUT_S, Case, frozen_costs, own_loopback_address, wait_for
+from served import Server, receive
 from tritonclient.utils import InferenceServerException, np_to_triton_dtype
 
-PHOTO = pathlib.Path(os.environ.get("TIDELINE_THIRD_PARTY", "build/third_party")) / "photos/flower.jpg"
+PHOTO = THIRD_PARTY / "photos/flower.jpg"
 RANDOM = np.random.default_rng(1)
 TYPES = {"bool": np.bool_, "uint8": np.uint8, "uint16": np.uint16, "uint32": np.uint32, "uint64": np.uint64, "int8": np.int8,
          "int16": np.int16, "int32": np.int32, "int64": np.int64, "float16": np.float16, "float": np.float32,
@@ -85,10 +82,10 @@ def inputs_of(arrays, binary=True):
             for name, array in arrays.items()]
 
 
-class Case(unittest.TestCase):
+class Case(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.use_folder()
         cls.models = cls.folder / "models"
         save_network(cls.models / "net.onnx")
         (cls.models / "net.yaml").write_text(IMAGE_CONFIG)
@@ -100,9 +97,6 @@ class Case(unittest.TestCase):
 
     def client_of(self, server):
         return self.enterContext(triton.InferenceServerClient(server.address, network_timeout=TIMEOUT_S))
-
-    def tideline(self, *arguments):
-        return subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
 
     def check(self, client, model, arrays, binary=True, **options):
         session = onnxruntime.InferenceSession(self.models / f"{model}.onnx")
@@ -407,10 +401,10 @@ class Local(Case):
 
     def test_refused_starts(self):
         (self.folder / "bad").mkdir()
-        self.assertIn("has no model", self.tideline("serve", "--models", "bad").stderr)
+        self.assertIn("has no model", self.tideline("serve", "--models", "bad", exit_code=None).stderr)
         shutil.copy(self.models / "broken.onnx", self.folder / "bad")
         for text, *options in (("model 'broken'",), ("needs --cluster", "--keep-on-source", "1")):
-            done = self.tideline("serve", "--models", "bad", "--listen", "127.0.0.1:0", *options)
+            done = self.tideline("serve", "--models", "bad", "--listen", "127.0.0.1:0", *options, exit_code=None)
             self.assertEqual(done.returncode, 3, done.stderr)
             self.assertIn(text, done.stderr)
 
@@ -421,14 +415,12 @@ class Split(Case):
         self.enterContext(frozen_costs())
 
     def start_node(self, name, address, *options):
-        return self.started(Program(self.folder, "listening on", "node", "--name", name, "--listen", address, "--store", name,
-                                    "--trust", f"{name}.trust", *options))
+        return self.new_node(name, "--trust", f"{name}.trust", *options, listen=address).start()
 
     def test_strings_enter_and_leave_a_split(self):
         save_pipeline(self.folder / "tables/pipeline.onnx")
-        nodes = [{"name": name, "tier": tier, "address": self.started(
-            Program(self.folder, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name)).address}
-            for name, tier in (("near", "edge"), ("far", "cloud"))]
+        nodes = [{"name": name, "tier": tier, "address": self.new_node(name).start().address}
+                 for name, tier in (("near", "edge"), ("far", "cloud"))]
         links = [{"from": "near", "to": "far", "bandwidth": "1Gbit/s", "rtt": "1ms"}]
         (self.folder / "pair.yaml").write_text(json.dumps({"nodes": nodes, "links": links}))
         self.models = self.folder / "tables"
@@ -441,17 +433,18 @@ class Split(Case):
         labels = onnxruntime.InferenceSession(self.models / "pipeline.onnx").run(None, arrays)[0].tolist()
         for cut in ("0", "2"):
             done = self.tideline(*f"run tables/pipeline.onnx --cluster pair.yaml --input kind=kind.npy --input x=x.npy -n 1 "
-                                 f"--cuts {cut} --codec raw+zstd --verify --save-output out{cut} --events -".split())
+                                 f"--cuts {cut} --codec raw+zstd --verify --save-output out{cut} --events -".split(),
+                                 exit_code=None)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertEqual(np.load(next((self.folder / f"out{cut}").rglob("output0.npy"))).tolist(), labels)
             self.assertEqual(json.loads(done.stdout)["answer"]["outputs"][0]["values"], labels)
 
     def test_a_split_over_tls_outlasts_a_killed_node(self):
-        self.tideline("trust", "init", "ca").check_returncode()
+        self.tideline("trust", "init", "ca")
         for name, role in (("camera", "node"), ("cloud", "node"), ("caller", "caller")):
-            self.tideline("trust", "issue", "ca", name, "--role", role, "--out", f"{name}.trust").check_returncode()
+            self.tideline("trust", "issue", "ca", name, "--role", role, "--out", f"{name}.trust")
         # An address of its own, so that no other test takes the port of the node that is restarted.
-        host = f"127.46.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
+        host = own_loopback_address()
         camera, cloud = self.start_node("camera", f"{host}:0", "--slowdown", "50"), self.start_node("cloud", f"{host}:0")
         # For the sample, the camera is so slow that no load on this machine changes which plan is best.
         image = floats(1, 3, 64, 96)
@@ -461,7 +454,7 @@ class Split(Case):
                 "links": [{"from": "camera", "to": "cloud", "bandwidth": "10Gbit/s", "rtt": "0.1ms"}]}
         (self.folder / "site.yaml").write_text(json.dumps(site))
         # The folder is read once the options are accepted.
-        without_unit = self.tideline(*"serve --models missing --cluster site.yaml --profile-time 0.1".split())
+        without_unit = self.tideline(*"serve --models missing --cluster site.yaml --profile-time 0.1".split(), exit_code=None)
         self.assertIn("cannot read the folder", without_unit.stderr)
         server = self.started(Server(self.folder, *"--models models --cluster site.yaml --trust caller.trust --keep-on-source 1 "
                                      "--profile-time 0.1s --switch-interval 200ms --timeout 80s".split()))

@@ -1,17 +1,11 @@
 """Starts `tideline serve` and nodes on loopback, and sends plain HTTP requests."""
 import http.client
 import json
-import os
 import pathlib
 import ssl
-import sys
 import typing
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from processes import TIMEOUT_S, Service
-
-BINARY = pathlib.Path(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline")).resolve()
+from harness import BINARY, TIMEOUT_S, Service
 
 
 class Reply(typing.NamedTuple):
@@ -27,14 +21,12 @@ class Program(Service):
     """A running `tideline` command. `address` is the HOST:PORT on its line that contains `ready`."""
 
     def __init__(self, folder: pathlib.Path, ready: str, *arguments: object) -> None:
-        self.lines: list[str] = []
-        super().__init__(str(arguments[0]), [BINARY, *arguments], ready, lambda _, line: self.lines.append(line), folder)
-        try:
-            self.start()
-        except BaseException:
-            self.close()
-            raise
-        self.address = next(line for line in self.lines if line.startswith(ready)).split()[-1].split("//")[-1]
+        super().__init__(str(arguments[0]), [BINARY, *arguments], ready, folder=folder)
+        self.start()
+
+    @property
+    def address(self) -> str:
+        return next(line for line in self.lines if line.startswith(self.ready)).split()[-1].split("//")[-1]
 
 
 class Server(Program):

@@ -18,13 +18,12 @@ import unittest
 import urllib.request
 
 import yaml
+from harness import frozen_costs
 from PIL import Image
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "guides"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
 
 import reader_files
-from processes import frozen_costs
 from reader import Reader, code_blocks
 
 HERE = pathlib.Path(__file__).resolve().parent

@@ -8,10 +8,9 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "guides"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
 
 import reader_files
-from processes import frozen_costs
+from harness import frozen_costs
 from reader import TIMEOUT_S, Reader, accepts_connections
 
 NODE = "tideline node --listen 127.0.0.1:0"

@@ -13,6 +13,7 @@ import sys
 import tempfile
 import unittest
 
+from harness import ROOT, run
 from PIL import Image
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "guides"))
@@ -21,7 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "packages")
 import reader_files
 from guest import Guest, image
 from reader import code_blocks
-from support import ROOT, built, next_version, run
+from support import built, next_version
 
 GUIDE = "docs/operate/service.md"
 NODE, FLEET = "tideline-node", "tideline-fleet"
@@ -81,7 +82,7 @@ class ServiceGuide(unittest.TestCase):
         files = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         write_files(files, self.package)
         # The guest cannot download the dependencies.
-        needed = [entry.split()[0] for entry in run("dpkg-deb", "--field", self.package, "Depends").split(",")]
+        needed = [entry.split()[0] for entry in run("dpkg-deb", "--field", self.package, "Depends").stdout.split(",")]
         self.guest = guest = self.enterContext(Guest(image("service", [*needed, "sudo", "busybox"]), files))
         guest.write("/etc/systemd/system/camera.service", CAMERA_UNIT)
         guest.run("""useradd --create-home --groups systemd-journal owner

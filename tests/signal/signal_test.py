@@ -1,12 +1,10 @@
 """Series and sound as blocks of a model, judged by kaldi-native-fbank, FFmpeg and Python's onnxruntime."""
 import contextlib
 import json
-import os
 import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
 import wave
 
@@ -17,9 +15,10 @@ import onnxruntime
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "serve"))
 
-from served import BINARY, Program, Server
+from harness import THIRD_PARTY, Case
+from served import Server
 
-SILERO = pathlib.Path(os.environ["TIDELINE_THIRD_PARTY"]) / "silero/silero_vad_16k_sequence.onnx"
+SILERO = THIRD_PARTY / "silero/silero_vad_16k_sequence.onnx"
 RECORDING = min(pathlib.Path("/usr/share/pocketsphinx/test/data/librivox").glob("*.wav"))
 with wave.open(str(RECORDING)) as recording:
     SPEECH = np.frombuffer(recording.readframes(recording.getnframes()), np.int16)[8000:24000]
@@ -74,10 +73,10 @@ def write_wav(path, samples, rate=16000):
     return path.read_bytes()
 
 
-class Folder(unittest.TestCase):
+class Folder(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.use_folder()
         for name, text, config in (("keywords", KEYWORDS, KEYWORDS_YAML), ("activity", ACTIVITY, ACTIVITY_YAML)):
             write_model(cls.folder / f"{name}.onnx", text)
             cls.write(f"{name}.yaml", config)
@@ -94,13 +93,6 @@ class Folder(unittest.TestCase):
                                 "nodes": [{"name": "device", "tier": "edge", "address": addresses[0]},
                                           {"name": "server", "tier": "cloud", "address": addresses[1]}],
                                 "links": [{"from": "device", "to": "server", "bandwidth": bandwidth, "rtt": "1ms"}]})
-
-    @classmethod
-    def tideline(cls, words, exit_code=0):
-        done = subprocess.run([BINARY, *words.split()], cwd=cls.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=300, check=False)
-        assert done.returncode == exit_code, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
-        return done.stdout if exit_code == 0 else done.stderr
 
     def reference(self, model, inputs):
         options = onnxruntime.SessionOptions()
@@ -203,11 +195,7 @@ class Splits(Folder):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.addresses = []
-        for name in ("device", "server"):
-            node = Program(cls.folder, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name)
-            cls.addClassCleanup(node.close)
-            cls.addresses.append(node.address)
+        cls.addresses = [cls.new_node(name).start().address for name in ("device", "server")]
         for model in ("keywords", "activity"):
             cls.tideline(f"profile {model}.onnx --config {model}.yaml --time 0.05s --codecs none --out {model}.json")
 
@@ -258,15 +246,15 @@ class Splits(Folder):
         small = 4 * 4 + 4  # the state and the constant
         for bandwidth, sent in (("1Gbit/s", 44 + 2 * 16000), ("250kbit/s", 49 * 10 * 4)):
             self.write_site(self.addresses, bandwidth)
-            report = json.loads(self.tideline("run keywords.onnx --config keywords.yaml --cluster site.yaml --input clips -n 1 "
-                                              "--profile device=device.json --profile server=server.json --verify -o json"))
+            report = self.tideline("run keywords.onnx --config keywords.yaml --cluster site.yaml --input clips -n 1 "
+                                   "--profile device=device.json --profile server=server.json --verify -o json").json()
             self.assertEqual(report["stages"][0]["bytes"], sent + small, bandwidth)
 
 
 class Commands(Folder):
     def init(self, model, sample):
         self.tideline(f"init {model} --input {sample} --out found.yaml --force")
-        return json.loads(self.tideline("config validate found.yaml -o json"))["config"]
+        return self.tideline("config validate found.yaml -o json").json()["config"]
 
     def test_init_finds_features_and_state(self):
         text = KEYWORDS.replace("float[n,4] h, float[n,49,10] x", "float[n,49,10] x, float[n,4] h")
@@ -304,16 +292,17 @@ class Commands(Folder):
                 ({"gates": [{"filter": "silence", "threshold": 50}]}, "dBFS"),
                 ({"gates": [{"filter": "silence"}], "input": ACTIVITY_YAML["input"]}, "type: sound")):
             self.write("changed.yaml", KEYWORDS_YAML | change)
-            self.assertIn(message, self.tideline("inspect keywords.onnx --config changed.yaml", 3))
+            self.assertIn(message, self.tideline("inspect keywords.onnx --config changed.yaml", exit_code=3).stderr)
 
     def test_image_features_refuse_a_series(self):
         self.write_site(["127.0.0.1:1", "127.0.0.1:2"])
         model = "activity.onnx --config activity.yaml"
         self.tideline(f"profile {model} --time 0.05s --codecs none --out activity.json")
         plan = f"local run {model} --cluster site.yaml --profile activity.json --links none"
-        self.assertIn("a series or sound", self.tideline(f"{plan} --tiles 2x2", 3))
-        self.assertIn("encodes images", self.tideline(f"{plan} --cuts 1 --codec jpeg:75", 3))
-        self.assertIn("a series or sound", self.tideline(f"compress {model} --method int8 --input . --out small.onnx", 3))
+        self.assertIn("a series or sound", self.tideline(f"{plan} --tiles 2x2", exit_code=3).stderr)
+        self.assertIn("encodes images", self.tideline(f"{plan} --cuts 1 --codec jpeg:75", exit_code=3).stderr)
+        self.assertIn("a series or sound",
+                      self.tideline(f"compress {model} --method int8 --input . --out small.onnx", exit_code=3).stderr)
 
 
 if __name__ == "__main__":

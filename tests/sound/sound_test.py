@@ -1,34 +1,26 @@
 """Sound through real nodes, decoders and cameras. Silero VAD is judged by Python's onnxruntime with its makers' framing."""
-import contextlib
 import datetime
 import http.server
 import json
-import os
 import pathlib
 import shutil
 import signal
 import struct
 import subprocess
-import sys
-import tempfile
 import threading
 import unittest
 import wave
 
 import numpy as np
 import onnxruntime
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from processes import TIMEOUT_S, Service, wait_for
+from harness import BINARY, THIRD_PARTY, TIMEOUT_S, Case, own_loopback_address
 
 HERE = pathlib.Path(__file__).resolve().parent
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
-SILERO = pathlib.Path(os.environ["TIDELINE_THIRD_PARTY"]) / "silero/silero_vad_16k_sequence.onnx"
+SILERO = THIRD_PARTY / "silero/silero_vad_16k_sequence.onnx"
 SILERO_YAML = HERE.parent.parent / "examples/speech/silero.yaml"
 SPEECH = sorted(pathlib.Path("/usr/share/pocketsphinx/test/data/librivox").glob("*.wav"))
 # An address of its own, so that no other test takes the port of a node that is restarted.
-HOST = f"127.49.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
+HOST = own_loopback_address()
 # Events round their numbers. Without its state the model is off by more than 0.1.
 TOLERANCE = 1e-4
 TONE_HZ = 440
@@ -65,18 +57,16 @@ def counts_of(events):
     return [int(output_of(event, "count")[0]) for event in events]
 
 
-class Site(unittest.TestCase):
+class Site(Case):
     """Two nodes. `probe.onnx` returns its 400 samples, and counts the windows since its state was reset."""
 
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.lines, cls.nodes = [], {}
+        cls.use_folder()
+        cls.nodes = {}
         addresses = {"device": f"{HOST}:27491", "server": f"{HOST}:27492"}
         for name, address in addresses.items():
-            cls.nodes[name] = cls.enterClassContext(
-                cls.service([BINARY, "node", "--name", name, "--listen", address, "--store", name], " is ready"))
-            cls.nodes[name].start()
+            cls.nodes[name] = cls.new_node(name, listen=address).start()
         cls.write("site.yaml", {
             "version": 2, "source": "device",
             "nodes": [{"name": "device", "tier": "edge", "address": addresses["device"]},
@@ -93,18 +83,8 @@ class Site(unittest.TestCase):
             cls.tideline(f"profile {model}.onnx --config {config}.yaml --time 0.05s --codecs none --out {config}.json")
 
     @classmethod
-    def service(cls, command, ready=""):
-        return contextlib.closing(Service(str(command[1]), command, ready, lambda _, line: cls.lines.append(line), cls.folder))
-
-    @classmethod
     def write(cls, name, value):
         (cls.folder / name).write_text(json.dumps(value))
-
-    @classmethod
-    def tideline(cls, arguments, exit_code=0):
-        done = subprocess.run([BINARY, *arguments.split()], cwd=cls.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
-        assert done.returncode == exit_code, (arguments, done.returncode, done.stderr)
-        return done
 
     def setUp(self):
         self.clear_events()
@@ -118,9 +98,6 @@ class Site(unittest.TestCase):
         events = [json.loads(line) for line in lines if line.endswith("\n")]
         return [event for event in events if task in (None, event["task"])]
 
-    def wait_for(self, what, condition):
-        return wait_for(lambda: "\n".join([what, *self.lines[-30:]]), condition)
-
     def write_wav(self, name, samples, rate=16000):
         with wave.open(str(self.folder / name), "wb") as file:
             file.setparams((1, 2, rate, 0, "NONE", ""))
@@ -132,7 +109,7 @@ class Site(unittest.TestCase):
     def run_model(self, model, config, source, options="", exit_code=0):
         self.clear_events()
         done = self.tideline(f"run {model}.onnx --config {config}.yaml --cluster site.yaml --input {source} "
-                             f"--events events.jsonl -o json {options or f'--profile {config}.json'}", exit_code)
+                             f"--events events.jsonl -o json {options or f'--profile {config}.json'}", exit_code=exit_code)
         return json.loads(done.stdout) if exit_code == 0 else done.stderr
 
     def write_fleet(self, tasks, profiles=None):
@@ -146,13 +123,11 @@ class Site(unittest.TestCase):
     def start_fleet(self, *prefix):
         for state in self.folder.glob("fleet.yaml.state*"):
             shutil.rmtree(state) if state.is_dir() else state.unlink()
-        fleet = self.enterContext(self.service([*prefix, BINARY, "fleet", "up", "fleet.yaml", "--page", "off"], "control at"))
-        fleet.start()
+        fleet = self.new_command("fleet up fleet.yaml --page off", ready="control at", program=[*prefix, BINARY]).start()
         return fleet
 
     def status(self):
-        done = subprocess.run([BINARY, "fleet", "status", "fleet.yaml", "-o", "json"], cwd=self.folder, capture_output=True,
-                              timeout=TIMEOUT_S)
+        done = self.tideline("fleet status fleet.yaml -o json", exit_code=None)
         return {task["name"]: task for task in json.loads(done.stdout)["tasks"]}
 
     def assert_tone(self, event, rate, amplitude):
@@ -234,7 +209,7 @@ class Recordings(Site):
             return [(event["file"], event["position_ms"], *counts_of([event])) for event in self.events()]
 
         command = "run probe.onnx --config narrow.yaml --profile narrow.json --cluster site.yaml --input card --events events.jsonl"
-        self.assertRegex(self.tideline(f"{command} --save-output out", 3).stderr, "damaged.*b.wav")
+        self.assertRegex(self.tideline(f"{command} --save-output out", exit_code=3).stderr, "damaged.*b.wav")
         self.assertEqual(found(), expected)
         np.testing.assert_array_equal(self.windows(), np.repeat([1 / 32, 0, 1 / 16], [1000, 200, 800]))
         self.clear_events()
@@ -247,7 +222,7 @@ class Recordings(Site):
         self.clear_events()
         (self.folder / "card/c.flac").unlink()
         self.write_wav("card/a.wav", np.zeros(400), 8000)
-        self.assertIn("b.wav is damaged", self.tideline(f"{command} -n 2", 3).stderr)
+        self.assertIn("b.wav is damaged", self.tideline(f"{command} -n 2", exit_code=3).stderr)
         self.assertEqual([place[:2] for place in found()], 2 * [("a.wav", 0)])
 
     def test_a_channel_can_be_chosen(self):
@@ -260,7 +235,7 @@ class Recordings(Site):
         self.clear_events()
         self.assertNotIn("the channels cancel", self.tideline(f"{command} channel2.yaml").stderr)
         self.assert_tone(self.events()[1], 8000, 0.4)
-        self.assertIn("has 2 channels", self.tideline(f"{command} channel3.yaml", 3).stderr)
+        self.assertIn("has 2 channels", self.tideline(f"{command} channel3.yaml", exit_code=3).stderr)
 
     def test_a_gap_is_counted_and_resets_the_state(self):
         self.ffmpeg("-f lavfi -i sine=r=8000:d=2:samples_per_frame=400 -af asetpts=PTS+gte(T\\,1)*0.5/TB -c:a pcm_s16le gap.mka")
@@ -288,20 +263,19 @@ class Recordings(Site):
                                ({"frames": {"camera": "door"}, "rate": 10}, "write `rate: 31.25/s`"),
                                ({"frames": {"address": "alsa:default", "hwaccel": "vaapi"}}, "it decodes video")):
             self.write_fleet([task | change])
-            self.assertIn(reason, self.tideline("fleet plan fleet.yaml", 3).stderr)
+            self.assertIn(reason, self.tideline("fleet plan fleet.yaml", exit_code=3).stderr)
         # Overlapping requests would meet the deadline over this link.
         site = json.loads((self.folder / "site.yaml").read_text())
         self.addCleanup(self.write, "site.yaml", site)
         self.write("site.yaml", site | {"links": [site["links"][0] | {"rtt": "50ms"}]})
         self.write_fleet([task | {"node": "server"}])
-        self.assertIn("each needs the state from the previous one", self.tideline("fleet plan fleet.yaml", 4).stderr)
+        self.assertIn("each needs the state from the previous one", self.tideline("fleet plan fleet.yaml", exit_code=4).stderr)
 
 
 class LiveSound(Site):
     def start_camera(self, *options):
-        camera = self.enterContext(self.service([HERE.parent / "cameras/rtsp_camera.py", "--size", "32x32", *options], "rtsp://"))
-        camera.start()
-        return camera, camera.last_line
+        camera = self.new_camera("rtsp", "--size", "32x32", *options).start()
+        return camera, camera.address
 
     def test_two_models_share_a_camera_that_goes_away(self):
         camera, address = self.start_camera("--sound", "g711")
@@ -396,7 +370,7 @@ class PlanSwitch(Site):
     def test_run_adapt(self):
         command = ("run silero.onnx --config silero.yaml --cluster site.yaml --input long.wav --events events.jsonl --adapt "
                    "--profile device=device.json --profile server=server.json --rate 62.5 --timeout 80s")
-        self.enterContext(self.service([BINARY, *command.split()])).start()
+        self.new_command(command).start()
         self.kill_server_and_compare()
 
     def test_a_fleet_fails_over(self):

@@ -13,7 +13,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench/neur
 
 import workloads
 from export import write_model
-from measure import Experiment, tideline
+from harness import tideline
+from measure import Experiment
 
 WIDTH = 16
 CHARACTERS = ["<pad>", "|", "'", "N", "Y", "E"]
@@ -52,8 +53,9 @@ class Small(unittest.TestCase):
         return Experiment(kind, self.folder, self.folder, [CUTS[kind]])
 
     def init(self, *options):
-        report = tideline("init", self.folder / "model.onnx", "--out", self.folder / "found.yaml", "--force", *options)
-        return report, tideline("config", "validate", self.folder / "found.yaml")["config"]
+        report = tideline("init", self.folder / "model.onnx", "--out", self.folder / "found.yaml", "--force", *options,
+                          "-o", "json").json()
+        return report, tideline("config", "validate", self.folder / "found.yaml", "-o", "json").json()["config"]
 
     def test_split_speech_model_equals_onnxruntime(self):
         self.assertEqual(self.experiment("speech").results(seconds=2)[1], 12)
@@ -102,7 +104,8 @@ class Small(unittest.TestCase):
             self.assertEqual(workloads.word_errors("A B C", text), errors, text)
 
     def test_reproduction_of_the_taggers(self):
-        report = tideline("reproduce", "neurosurgeon", "--models", "senna-pos,senna-ner,senna-chk", "--out", self.folder)
+        report = tideline("reproduce", "neurosurgeon", "--models", "senna-pos,senna-ner,senna-chk", "--out", self.folder,
+                          "-o", "json").json()
         self.assertEqual([finding["statement"] for finding in report["findings"] if not finding["holds"]], [])
         lines = (self.folder / "neurosurgeon-throughput.csv").read_text().splitlines()
         self.assertEqual(len(lines), 1 + len(report["throughput"]))

@@ -13,14 +13,13 @@ import wave
 import numpy
 import onnx
 import onnx.parser
+from harness import BINARY, own_loopback_address, wait_for, write_json
 from PIL import Image
 
 sys.path.extend(str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("cascade", "chaos"))
 
 import reference
-from deployment import own_loopback_address, write_json
-from processes import wait_for
-from second_model_test import BINARY, BOXES, EXAMPLES, Site, outcomes
+from second_model_test import BOXES, EXAMPLES, Site, outcomes
 
 THEN = {"then": reference.CLASSIFIER, "then_config": EXAMPLES / "cls-label.yaml", "then_classes": "line", "then_score": 0.5}
 THEN_FLAGS = [word for key, value in THEN.items() for word in ("--" + key.replace("_", "-"), str(value))]
@@ -36,11 +35,12 @@ class Task(Site):
 
     def library(self, settings, model, cluster=""):
         words = [word for key, value in settings.items() for word in ("--set", f"{key}={value}")]
-        return subprocess.run([BINARY.with_name("matrix_driver"), *words, f"{model}.onnx", f"{model}.yaml", cluster, "auto", "both.png"],
-                              cwd=self.folder, capture_output=True, text=True, timeout=120)
+        return self.tideline(*words, f"{model}.onnx", f"{model}.yaml", cluster, "auto", "both.png",
+                             program=BINARY.with_name("matrix_driver"), exit_code=None)
 
     def serve(self, *arguments):
-        service = self.service("serve", "serving at", "serve", *arguments, "--listen", f"{own_loopback_address()}:{SERVE_PORT}")
+        service = self.new_command("serve", *arguments, "--listen", f"{own_loopback_address()}:{SERVE_PORT}",
+                                   ready="serving at")
         service.start()
         return service
 
@@ -101,7 +101,7 @@ class FurtherInputs(Task):
                               ("doctor fleet.yaml --no-links -o json", "gain"),
                               ("fleet up fleet.yaml --profile-time 0.1 --dashboard off", "gain")):
             with self.subTest(command):
-                done = subprocess.run([BINARY, *command.split()], cwd=self.folder, capture_output=True, text=True, timeout=120)
+                done = self.tideline(command, exit_code=None)
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(f"the model also takes '{name}', and synthetic", done.stdout + done.stderr)
         self.assertIn("'gain' has no value", self.library({}, "gain").stderr)
@@ -109,8 +109,7 @@ class FurtherInputs(Task):
     def test_an_input_with_an_open_batch_is_asked_for_its_value(self):
         self.model("open", """(float[1, 3, 8, 8] x, float[n, 3] gain) => (float[n, 3] y) {
             m = ReduceMean<axes = [2, 3], keepdims = 0>(x)  y = Mul(m, gain) }""", self.config)
-        done = subprocess.run([BINARY, "run", "open.onnx", "--input", "both.png"], cwd=self.folder, capture_output=True, text=True,
-                              timeout=120)
+        done = self.tideline("run open.onnx --input both.png", exit_code=None)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("`constants: {gain: VALUE}`", done.stderr)
 
@@ -139,7 +138,7 @@ class Routes(Task):
         site["nodes"].append({"name": "dealer", "tier": "cloud", "address": dealer})
         site["links"] += [site["links"][0] | {"from": node, "to": "dealer"} for node in ("gateway", "server")]
         write_json(self.folder / "three.yaml", site)
-        self.service("dealer", "listening", "node", "--name", "dealer", "--listen", dealer, "--store", "dealer", "--dealer").start()
+        self.new_node("dealer", "--dealer", listen=dealer).start()
         self.gateway.start()
         self.server.start()
         x = numpy.random.default_rng(1).random((8, 8), numpy.float32)
@@ -271,7 +270,7 @@ class Files(Task):
                  "events": [{"file": "events.jsonl"}], "tasks": [{"name": "a", "model": "m", "rate": 5, "deadline": 5}]}
         write_json(self.folder / "fleet.yaml", fleet)
         self.tideline("fleet", "plan", "fleet.yaml", "--profile-time", 0.1)
-        self.service("up", "tasks run", "fleet", "up", "fleet.yaml", "--profile-time", "0.1", "--dashboard", "off").start()
+        self.new_command("fleet up fleet.yaml --profile-time 0.1 --dashboard off", ready="tasks run").start()
         fleet["tasks"].append(fleet["tasks"][0] | {"name": "b"})
         write_json(self.folder / "fleet.yaml", fleet)
         self.tideline("fleet", "reload", "fleet.yaml")
@@ -291,7 +290,7 @@ class Files(Task):
         rows = [f"{label} {(x1 + x2) / 2} {(y1 + y2) / 2} {(x2 - x1) * (0.72 if label else 1)} {y2 - y1}\r\n"
                 for x1, y1, x2, y2, _, label in (BOXES[0], *BOXES[2:])]
         (self.folder / "labels/a.txt").write_text("".join(rows), "utf-8-sig")
-        found, lines = json.loads(self.tideline(*evaluate).stdout), (51 + 50 * 2 / 3) / 101
+        found, lines = self.tideline(*evaluate).json(), (51 + 50 * 2 / 3) / 101
         numpy.testing.assert_allclose([found["map50"], found["map"]], [(lines + 1) / 2, (lines + 0.5) / 2])
         (self.folder / "labels/a.txt").write_text("0 120 80 40 20\n")
         self.assertIn("a.txt:1: expected", self.tideline(*evaluate, exit_code=3).stderr)

@@ -7,8 +7,9 @@ import time
 import unittest
 
 import numpy as np
+from harness import BINARY, TIMEOUT_S, Child
 from node_routes_test import write_network
-from node_tasks_test import BINARY, COORDINATOR, READINGS, TIMEOUT_S, SiteTest, sensors
+from node_tasks_test import COORDINATOR, READINGS, SiteTest, sensors
 
 
 class Hedging(SiteTest):
@@ -36,11 +37,11 @@ class Hedging(SiteTest):
             return all(own[-1]["nodes"][-1] == node for own in events)
 
         site.wait_for("no result of the server", lambda: results_come_from("server"))
-        print("server=rtt:700ms,bandwidth:1Gbit/s", file=site.gateway.process.stdin, flush=True)
+        site.gateway.send_line("server=rtt:700ms,bandwidth:1Gbit/s")
         site.wait_for(site.status, lambda: results_come_from("gateway") and all(site.task(task)["notes"] for task in tasks))
         self.assertIn("results come from the standby", site.task("here")["notes"][0])
         self.assertGreater(site.task("here")["hedges"], 0)
-        print("server=rtt:1ms,bandwidth:1Gbit/s", file=site.gateway.process.stdin, flush=True)
+        site.gateway.send_line("server=rtt:1ms,bandwidth:1Gbit/s")
         site.wait_for(site.status, lambda: results_come_from("server") and not any(site.task(task)["notes"] for task in tasks))
         self.assertEqual([site.task(task)["failed"] for task in tasks], [0, 0])
 
@@ -52,7 +53,7 @@ class Hedging(SiteTest):
         # With so many requests in flight, the source itself leaves out no frame.
         command = ("run net.onnx site.yaml --config net.yaml --profile net.json --input door.avi --adapt --limit latency=500ms "
                    "--in-flight 64 --rate 4 --timeout 120s --events run.jsonl -o json")
-        with subprocess.Popen([BINARY, *command.split()], cwd=self.folder, stdout=subprocess.PIPE, text=True) as run:
+        with Child(BINARY, *command.split(), cwd=self.folder) as run:
             try:
                 site.wait_for("no result", lambda: events.exists() and events.read_text())
                 site.gateway.stop(signal.SIGKILL)

@@ -10,11 +10,11 @@ from typing import Any
 import numpy as np
 import onnx
 import onnx.parser
-from node_tasks_test import BINARY, COORDINATOR, NODE, READINGS, Site, SiteTest, sensors
+from harness import BINARY, TIMEOUT_S, Child, Failure, Service
+from node_tasks_test import COORDINATOR, NODE, READINGS, Site, SiteTest, sensors
 from PIL import Image
 
 # isort: split
-from processes import TIMEOUT_S, Failure, Service
 
 SIDE = 16
 RANDOM = np.random.default_rng(1)
@@ -71,9 +71,7 @@ def add_branches(site: Site, **config: Any) -> None:
 
 def add_dealer(site: Site) -> Service:
     address = f"{site.host}:27421"
-    command = [BINARY, "node", "--name", "dealer", "--listen", address, "--store", "dealer", "--dealer"]
-    dealer = site.services["dealer"] = Service("dealer", command, " is ready", site.log, site.folder)
-    site.callback(dealer.close)
+    dealer = site.add_node("dealer", 27421, "--dealer")
     cluster = json.loads((site.folder / "site.yaml").read_text())
     cluster["nodes"].append({"name": "dealer", "tier": "cloud", "address": address})
     cluster["links"] += [cluster["links"][0] | {"from": start, "to": "dealer"} for start in ("gateway", "server")]
@@ -196,8 +194,8 @@ class Routes(SiteTest):
     def test_a_signal_ends_the_wait_for_a_coordinator(self) -> None:
         with socket.create_server(str(self.folder / "mute.sock"), family=socket.AF_UNIX) as mute:
             mute.settimeout(TIMEOUT_S)
-            with subprocess.Popen([BINARY, "fleet", "remove", "fleet.yaml", "door", "--socket", "mute.sock"], cwd=self.folder,
-                                  stderr=subprocess.PIPE, text=True) as client, mute.accept()[0]:
+            with Child(BINARY, "fleet", "remove", "fleet.yaml", "door", "--socket", "mute.sock", cwd=self.folder,
+                       stderr=subprocess.PIPE) as client, mute.accept()[0]:
                 client.terminate()
                 self.assertIn("may still carry out", client.communicate(timeout=TIMEOUT_S)[1])
 

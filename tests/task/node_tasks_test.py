@@ -2,7 +2,6 @@
 """A node hosts readings, sound, state and second models, with or without the coordinator. NumPy and onnxruntime judge it."""
 import io
 import json
-import os
 import pathlib
 import shutil
 import signal
@@ -15,6 +14,7 @@ import wave
 
 import numpy as np
 import onnx
+from harness import BINARY, TIMEOUT_S, frozen_costs, own_loopback_address, wait_for, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 
@@ -24,12 +24,10 @@ import frames
 import reference
 import second_model_test as cascade
 import sensors_test as sensors
-from deployment import Deployment, own_loopback_address, write_json
+from deployment import Deployment
 from node_sinks_test import without_tracks
-from processes import TIMEOUT_S, frozen_costs, wait_for
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 # Where the gateway and the coordinator publish.
 NODE, COORDINATOR = "http-a", "file"
 SPEECH = "/usr/share/pocketsphinx/test/data/librivox/sense_and_sensibility_01_austen_64kb-0880.wav"

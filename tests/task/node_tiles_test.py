@@ -1,20 +1,14 @@
 #!/usr/bin/python3
 """Three boards around a hub cut their own cameras' frames into tiles. The boxes of the unsplit model are known for each frame."""
-import contextlib
 import json
 import signal
 import subprocess
-import sys
 import time
 import unittest
 
 import numpy as np
-from node_tasks_test import BINARY, NODE, TESTS, SiteTest, frames
-
-sys.path.append(str(TESTS / "noise"))
-
-from noise_test import Relay
-from processes import Service
+from harness import Proxy, Service
+from node_tasks_test import NODE, SiteTest, frames
 
 BOARDS = ("cam1", "cam2", "cam3")
 PORTS = {name: 27421 + index for index, name in enumerate((*BOARDS, "hub"))}
@@ -33,13 +27,9 @@ class NodeTiles(SiteTest):
                         "profiles": "gateway.profile.json"}]
         self.from_coordinator, self.from_nodes = {}, {}
         for name, port in PORTS.items():
-            command = [BINARY, "node", "--name", name, "--listen", f"{site.host}:{port}", "--store", name,
-                       "--cameras", "cameras.yaml", "--sinks", "sinks.yaml"]
-            site.services[name] = Service(name, command, " is ready", site.log, self.folder)
-            site.callback(site.services[name].close)
+            site.add_node(name, port, "--cameras", "cameras.yaml", "--sinks", "sinks.yaml")
             for relays in (self.from_coordinator, self.from_nodes):
-                relays[name] = Relay(f"{site.host}:{port}")
-                site.callback(relays[name].close)
+                relays[name] = site.enter_context(Proxy(f"{site.host}:{port}"))
         nodes = [{"name": name, "tier": "device" if name in BOARDS else "edge", "address": relay.address}
                  for name, relay in self.from_coordinator.items()]
         links = [{"from": start, "to": end, "bandwidth": "1Gbit/s", "rtt": "0.1ms", "address": self.from_nodes[end].address}
@@ -121,7 +111,7 @@ class NodeTiles(SiteTest):
     def test_results_go_to_the_gateway_by_a_direct_link_or_through_the_source(self):
         site = self.site
         cluster = json.loads((self.folder / "site.yaml").read_text())
-        direct = self.enterContext(contextlib.closing(Relay(f"{site.host}:{PORTS['hub']}")))
+        direct = self.enterContext(Proxy(f"{site.host}:{PORTS['hub']}"))
         cluster["links"] = [cluster["links"][0] | {"from": start, "to": end, "address": relay.address} for start, end, relay in (
             *(("cam1", end, self.from_nodes[end]) for end in ("cam2", "cam3", "hub")), ("cam2", "hub", direct))]
         site.write("site.yaml", cluster)

@@ -2,10 +2,8 @@
 """Visits through real nodes, a coordinator and mosquitto. The scene has a person who stays, and a car that the test parks."""
 import datetime
 import json
-import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -15,12 +13,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 
 import frames
 import jsonschema
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
+from deployment import Deployment, Fleet, Task
+from harness import BINARY, ROOT, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 from PIL import Image
-from processes import frozen_costs, wait_for
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 EVENT_SCHEMA = jsonschema.Draft202012Validator(json.loads((ROOT / "docs/formats/event.schema.json").read_text()))
 # The car stands at x = 0.11, the person at 0.25.
 DRIVE = [[0, 0], [0.15, 0], [0.15, 1], [0, 1]]
@@ -163,7 +159,7 @@ class Visits(unittest.TestCase):
 
     def test_settings_that_cannot_work_are_refused(self):
         def refusal(*arguments):
-            done = subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+            done = tideline(*arguments, exit_code=None, cwd=self.folder)
             self.assertEqual(done.returncode, 3, done.stderr)
             return done.stderr
 

@@ -1,20 +1,17 @@
 """`zoo --weights` against torchvision: random states of every variant, and timm's trained ResNet-18 from the hub (47 MB)."""
 import json
 import os
-import pathlib
 import struct
-import subprocess
-import tempfile
 import unittest
 
 import numpy as np
 import onnx
 import torch
 import torchvision
+from harness import THIRD_PARTY, Case
 from PIL import Image
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
-PHOTOS = pathlib.Path(os.environ.get("TIDELINE_THIRD_PARTY", "build/third_party")).resolve() / "photos"
+PHOTOS = THIRD_PARTY / "photos"
 TRAINED = "hf:timm/resnet18.a1_in1k@491b427b45c94c7fb0e78b5474cc919aff584bbf"
 DAISY = 985
 VARIANTS = {"alexnet": "alexnet", "squeezenet1_0": "squeezenet", "squeezenet1_1": "squeezenet", "mobilenet_v2": "mobilenet-v2",
@@ -58,15 +55,10 @@ def random_network(variant):
     return net.eval()
 
 
-class Torchvision(unittest.TestCase):
+class Torchvision(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-
-    def tideline(self, words, exit_code=0, **variables):
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=900,
-                              env=os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache"), **variables}, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stderr)
-        return done.stdout if exit_code == 0 else done.stderr
+        self.use_folder()
+        self.environment = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")}
 
     def compare_logits(self, net):
         model = onnx.load(str(self.folder / "net.onnx"))
@@ -89,11 +81,11 @@ class Torchvision(unittest.TestCase):
 
     def test_other_weights_are_refused_and_a_config_is_kept(self):
         save_state(random_network("shufflenet_v2_x0_5"), self.folder / "state")
-        self.assertIn("shufflenet-v2", self.tideline("zoo shufflenet --weights state", 3))
-        self.assertIn("lack 'features.0.weight'", self.tideline("zoo squeezenet --weights state", 3))
+        self.assertIn("shufflenet-v2", self.tideline("zoo shufflenet --weights state", exit_code=3).stderr)
+        self.assertIn("lack 'features.0.weight'", self.tideline("zoo squeezenet --weights state", exit_code=3).stderr)
         self.assertEqual(list(self.folder.glob("*.yaml")), [])
         (self.folder / "net.yaml").write_text("mine")
-        self.assertNotIn("config", json.loads(self.tideline("zoo shufflenet-v2 --weights state -o net.onnx --json")))
+        self.assertNotIn("config", self.tideline("zoo shufflenet-v2 --weights state -o net.onnx --json").json())
         self.assertEqual((self.folder / "net.yaml").read_text(), "mine")
 
     def learn_two_photographs(self):
@@ -103,7 +95,7 @@ class Torchvision(unittest.TestCase):
             with Image.open(PHOTOS / f"{name}.jpg") as photo:
                 for i, (x, y) in enumerate(random.integers(0, 120, (10, 2))):
                     photo.crop((x, y, x + 400, y + 300)).save(self.folder / f"photos/{name}/{i}.jpg")
-        self.assertIn("accuracy 100", self.tideline("train net.onnx --new-head photos --out head"))
+        self.assertIn("accuracy 100", self.tideline("train net.onnx --new-head photos --out head").stdout)
 
     def test_a_network_without_a_fully_connected_layer_takes_a_new_head(self):
         save_state(random_network("squeezenet1_1"), self.folder / "state")
@@ -112,14 +104,15 @@ class Torchvision(unittest.TestCase):
 
     def test_a_trained_network_recognises_a_flower_and_takes_a_new_head(self):
         self.tideline(f"zoo resnet18 --weights {TRAINED} -o first.onnx")
-        self.tideline(f"zoo resnet18 --weights {TRAINED} -o net.onnx", HF_HUB_OFFLINE="1")
+        self.tideline(f"zoo resnet18 --weights {TRAINED} -o net.onnx", env=self.environment | {"HF_HUB_OFFLINE": "1"})
         net = torchvision.models.resnet18().eval()
         net.load_state_dict(load_state(next(self.folder.glob("cache/**/model.safetensors"))))
         self.compare_logits(net)
-        event = self.tideline(f"run net.onnx --input {PHOTOS}/flower.jpg -n 1 --events -").splitlines()[0]
+        event = self.tideline(f"run net.onnx --input {PHOTOS}/flower.jpg -n 1 --events -").stdout.splitlines()[0]
         self.assertIn(DAISY, [each["class"] for each in json.loads(event)["answer"]["classes"]])
         self.learn_two_photographs()
-        self.assertIn("must be a .safetensors", self.tideline("zoo resnet18 --weights hf:timm/resnet18.a1_in1k/config.json", 3))
+        self.assertIn("must be a .safetensors",
+                      self.tideline("zoo resnet18 --weights hf:timm/resnet18.a1_in1k/config.json", exit_code=3).stderr)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 
-from testbed import wait_for
+from .waiting import wait_for
 
 TUNSETIFF, TUN_WITHOUT_HEADER = 0x400454CA, 0x1001
 QUEUE_BYTES = 64_000
