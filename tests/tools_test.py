@@ -109,6 +109,21 @@ class Layers(InFolder):
                 self.assertIn("which is in a higher layer", self.problems(layer, "research", is_linked=True))
 
 
+class HarnessUse(InFolder):
+    def test_copies_are_reported(self):
+        check = runpy.run_path(str(ROOT / "tools/tidy"))["check_harness_use"]
+        check.__globals__["ROOT"] = self.folder
+        for line, advice in {"    def tideline(self):": "tideline()", "def free_port():": "the definition",
+                             'os.environ["TIDELINE_BINARY"]': "BINARY", "subprocess.run([*prefix, BINARY])": "tideline() or Child",
+                             'self.spawn(f"node --name {a}")': "Node", 'Child("mosquitto", "-c", file)': "Broker",
+                             'Child(ROOT / "tests/cameras/rtsp_camera.py")': "Camera",
+                             'self.tideline("node --workers 0", exit_code=2)': None}.items():
+            with self.subTest(line):
+                self.write("bench/new", f"#!/usr/bin/env python3\n{line}\n")
+                check("bench/new", found := [])
+                self.assertEqual([each.split(": use ")[1] for each in found], [f"{advice} of tests/harness"] if advice else [])
+
+
 class Skips(InFolder):
     def skips(self, name, ci):
         self.write("Testing/Temporary/LastTest.log",
