@@ -28,7 +28,7 @@ class Help(Case):
     def setUp(self):
         self.use_folder()
 
-    def completed(self, line):
+    def completions(self, line):
         words = line.split(" ")
         script = (f"{self.tideline('completion bash').stdout}\nCOMP_WORDS=(tideline {' '.join(map(repr, words))})\n"
                   f'COMP_CWORD={len(words)}\n_tideline\necho "${{COMPREPLY[@]}}"')
@@ -45,7 +45,7 @@ class Help(Case):
         groups = {title: re.findall(r"^  ([a-z-]+)", body, re.M) for title, body in sections if title != "Options"}
         self.assertEqual(list(groups), ["Get started", "Operate", "Models", "Several devices", "Analyse", "Research", "Shell"])
         self.assertEqual(groups["Get started"], ["watch", "init", "plan", "run", "local"])
-        self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completed("")))
+        self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completions("")))
         self.assertIn("Subcommands:", self.tideline("fleet --help").stdout)
 
     def test_without_a_command_the_everyday_ones_are_listed(self):
@@ -76,7 +76,7 @@ class Help(Case):
             with self.subTest(command=command, name=name):
                 for spelling in (name, released):
                     self.assertRegex(self.tideline(f"{command} {spelling}", exit_code=2).stderr, f"^{name}: 1 required")
-                self.assertLessEqual({name, released}, set(self.completed(f"{command} --")))
+                self.assertLessEqual({name, released}, set(self.completions(f"{command} --")))
                 self.assertIn(f"{name}, {released}", manual)
 
     def test_together_is_multiview(self):

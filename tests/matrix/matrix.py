@@ -13,6 +13,8 @@ import sys
 import tempfile
 import time
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+
 import table
 from entry_points import RUNNERS, batches
 from harness import BINARY, ROOT, Failure

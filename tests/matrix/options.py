@@ -16,6 +16,8 @@ import tempfile
 from collections.abc import Callable
 from typing import Any
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+
 import numpy
 from checks import require
 from harness import BINARY, ROOT, Failure

@@ -9,10 +9,13 @@ import contextlib
 import json
 import pathlib
 import signal
+import sys
 import unittest
 import urllib.error
 import urllib.request
 from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import numpy
 import onnx

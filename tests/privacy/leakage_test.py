@@ -83,7 +83,7 @@ def reseed():
     RANDOM.bit_generator.state = np.random.default_rng(1).bit_generator.state
 
 
-class Case(Case):
+class PrivacyTest(Case):
     def setUp(self):
         reseed()
 
@@ -104,7 +104,7 @@ class Case(Case):
         return {cut["after"]: cut for cut in found["cuts"]}
 
 
-class Measuring(Case):
+class Measuring(PrivacyTest):
     def test_white_noise_leaks_the_share_of_its_dimensions_that_cross(self):
         pixels = RANDOM.integers(256, size=(1500, SIDE, SIDE), dtype=np.uint8)
         header = np.array([0x803, *pixels.shape], ">u4").tobytes()
@@ -204,7 +204,7 @@ class Measuring(Case):
                          ["Originals", "Cut 5, after pool", "Mean image"])
 
 
-class Planning(Case):
+class Planning(PrivacyTest):
     """The source is so slow that it computes only what it must."""
     MODEL = "net.onnx --config net.yaml --profile net.profile.json"
     CLUSTER = """

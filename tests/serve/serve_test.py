@@ -82,7 +82,7 @@ def inputs_of(arrays, binary=True):
             for name, array in arrays.items()]
 
 
-class Case(Case):
+class ServeTest(Case):
     @classmethod
     def setUpClass(cls):
         cls.use_folder()
@@ -118,7 +118,7 @@ class Case(Case):
             self.check(client, "text", {"ids": np.zeros((1, 3), np.int64), "mask": floats(1, 3)}, binary)
 
 
-class Local(Case):
+class Local(ServeTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -409,7 +409,7 @@ class Local(Case):
             self.assertIn(text, done.stderr)
 
 
-class Split(Case):
+class Split(ServeTest):
     def setUp(self):
         super().setUp()
         self.enterContext(frozen_costs())

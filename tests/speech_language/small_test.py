@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench/neur
 
 import workloads
 from export import write_model
-from harness import tideline
+from harness import Failure, tideline
 from measure import Experiment
 
 WIDTH = 16
@@ -80,7 +80,7 @@ class Small(unittest.TestCase):
 
     def test_init_names_what_ctc_cannot_decode(self):
         self.experiment("speech")
-        with self.assertRaisesRegex(SystemExit, "give a recording"):
+        with self.assertRaisesRegex(Failure, "give a recording"):
             self.init()
         clip = workloads.RECORDINGS / "cards/001.wav"
         for change, vocabulary, note in (({"pad_token_id": 2}, range(6), "it is class 2"), ({}, range(5), "found 5"),
@@ -96,7 +96,7 @@ class Small(unittest.TestCase):
         report, config = self.init()
         self.assertEqual(report["what"], "a classifier of 2 classes")
         self.assertFalse(config["shapes"])
-        with self.assertRaisesRegex(SystemExit, "without --input"):
+        with self.assertRaisesRegex(Failure, "without --input"):
             self.init("--input", work.inputs / "00/input_ids.npy")
 
     def test_word_errors(self):
