@@ -1,13 +1,10 @@
 """Models as the current onnx package saves them give the results of its reference evaluator, or a refusal with the remedy."""
-import os
-import pathlib
-import subprocess
-import tempfile
 import unittest
 
 import numpy
 import onnx
 import onnx.parser
+from harness import THIRD_PARTY, Case
 from onnx.reference import ReferenceEvaluator
 
 OPSET = onnx.defs.onnx_opset_version()
@@ -30,17 +27,14 @@ def model_of(body, ir_version=onnx.IR_VERSION, opset=OPSET, function=""):
     return onnx.parser.parse_model(text)
 
 
-class CurrentOnnx(unittest.TestCase):
+class CurrentOnnx(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         numpy.save(self.folder / "x.npy", X)
 
     def run_model(self, model, *options, code):
         onnx.save(model, self.folder / "m.onnx")
-        done = subprocess.run([os.environ["TIDELINE_BINARY"], "run", "m.onnx", "-n", "1", *options], cwd=self.folder,
-                              capture_output=True, text=True)
-        self.assertEqual(done.returncode, code, done.stderr)
-        return done.stderr
+        return self.tideline("run m.onnx -n 1", *options, exit_code=code).stderr
 
     def test_the_default_versions_run(self):
         for model in *(model_of(older) for older, _ in EXTENDED.values()), model_of("y = own.Own(x)", function="Relu"):
@@ -64,7 +58,7 @@ class CurrentOnnx(unittest.TestCase):
             self.assertIn(f"too old for opset {OPSET}", self.run_model(model, code=3))
 
     def test_a_newer_model_gets_the_remedy_and_no_other_advice(self):
-        photo = os.environ["TIDELINE_THIRD_PARTY"] + "/photos/flower.jpg"
+        photo = THIRD_PARTY / "photos/flower.jpg"
         for kind, ir_version, opset in ("IR version", 30, 18), ("opset", 10, 60):
             model = onnx.parser.parse_model(f'<ir_version: {ir_version}, opset_import: ["": {opset}]> '
                                             "g (float[1, 3, 32, 32] x) => (float[1, 3, 32, 32] y) { y = Relu(x) }")
