@@ -8,9 +8,9 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 
 import onnx.parser
+from harness import tideline
 
 INPUTS = pathlib.Path(__file__).resolve().parent / "inputs"
 MEAN = '<ir_version: 7, opset_import: ["": 13]> g (float[1, 4, 1] x) => (float[1, 1] y) { y = ReduceMean<axes = [1], keepdims = 0>(x) }'
@@ -30,8 +30,7 @@ def observe_inputs(binary, folder):
     for path in sorted(INPUTS.glob("*/*")):
         name, has_readings = path.relative_to(INPUTS), path.parent.name == "readings"
         line = f"run settings/mean.onnx --input {name} --events -" if has_readings else f"config validate {name}"
-        done = subprocess.run([binary, *line.split()], cwd=folder, capture_output=True, text=True, timeout=300,
-                              env=os.environ | {"TZ": "UTC"})
+        done = tideline(line, program=binary, cwd=folder, exit_code=None, env=os.environ | {"TZ": "UTC"})
         if done.returncode == 0:
             events = map(json.loads, done.stdout.splitlines()) if has_readings else []
             seen[f"input {name}"] = {f"accepted {hashlib.sha256(path.read_bytes()).hexdigest()[:12]}", *map(window_fact, events)}

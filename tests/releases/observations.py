@@ -8,28 +8,25 @@ import io
 import json
 import math
 import os
-import pathlib
 import random
 import re
 import shlex
 import signal
 import struct
-import subprocess
 import sys
 import urllib.error
 import urllib.request
 
 import onnx.parser
 import zmq
+from harness import ROOT, TIMEOUT_S, Service, own_loopback_address, tideline, wait_for, write_json
 from onnx import TensorProto, helper
 from PIL import Image
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests/chaos"))
 
 import frames  # noqa: E402
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json  # noqa: E402
-from processes import TIMEOUT_S, Service, wait_for  # noqa: E402
+from deployment import Deployment, Fleet, Task  # noqa: E402
 
 DETECTOR = "detector.onnx --config model.yaml --input sample.jpg"
 PROFILES = "--profile gateway=gateway.profile.json --profile server=server.profile.json"
@@ -173,8 +170,8 @@ class Observer:
         return f"{self.host}:{PORTS[name]}"
 
     def call(self, command):
-        return subprocess.run([self.binary, *shlex.split(command)], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              env=os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")})
+        return tideline(*shlex.split(command), program=self.binary, cwd=self.folder, exit_code=None,
+                        env=os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache")})
 
     def read(self, name):
         return json.loads((self.folder / name).read_text())

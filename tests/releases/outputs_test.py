@@ -10,7 +10,6 @@ A fact that is lost on purpose needs a line in outputs/corrections.txt. Those of
 """
 import fnmatch
 import json
-import os
 import pathlib
 import sys
 import tempfile
@@ -18,9 +17,8 @@ import unittest
 
 from accepted_inputs import observe_inputs
 from observations import needs_training, observe, observe_training
-from processes import frozen_costs
+from harness import BINARY, frozen_costs
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 OUTPUTS = pathlib.Path(__file__).resolve().parent / "outputs"
 # Only what each of these runs shows is recorded.
 RECORDED_RUNS = 2

@@ -15,7 +15,6 @@ import shutil
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -30,13 +29,14 @@ from PIL import Image
 sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "private")]
 
 import frames
+import harness
 import invariants
 from chaos import Run
-from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
-from processes import TIMEOUT_S, Failure, Service, wait_for
+from deployment import PORTS, Deployment, Fleet, Task
+from harness import BINARY, ROOT, TIMEOUT_S, Failure, Node, Service, own_loopback_address, tideline, wait_for, write_json
 from tap import HELLO_BYTES, crc32c
 
-PROGRAMS = {"old": os.path.abspath(os.environ["TIDELINE_PREVIOUS"]), "new": os.path.abspath(os.environ["TIDELINE_BINARY"])}
+PROGRAMS = {"old": os.path.abspath(os.environ["TIDELINE_PREVIOUS"]), "new": BINARY}
 NODES = ("gateway", "server")
 # The versions of the client or coordinator, the gateway and the server.
 MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) > 1]
@@ -69,7 +69,7 @@ def write_string_model(folder):
 
 def write_sound_model(folder, **keys):
     """A model with state, and a recording of three windows."""
-    subprocess.run([pathlib.Path(__file__).resolve().parent.parent / "sound/probe_model.py", folder / "probe.onnx"], check=True)
+    harness.run(ROOT / "tests/sound/probe_model.py", folder / "probe.onnx")
     write_json(folder / "probe.yaml", {"input": {"type": "sound", "tensor": "x", "rate": 8000, "window": {"length": 400}, **keys},
                                        "state": [{"input": "before", "output": "after"}]})
     with wave.open(str(folder / "hall.wav"), "wb") as file:
@@ -121,8 +121,8 @@ class Site(Deployment):
         cluster = json.loads((self.folder / "site.yaml").read_text())
         for port, name in enumerate(names, max(PORTS.values()) + 1):
             address = f"{self.host}:{port}"
-            command = [PROGRAMS["old"], "node", "--name", name, "--listen", address, "--store", name, "--cameras", "cameras.yaml"]
-            self.enter_context(contextlib.closing(Service(name, command, " is ready", self.log, self.folder))).start()
+            self.enter_context(Node(name, "--cameras", "cameras.yaml", listen=address, program=PROGRAMS["old"], log=self.log,
+                                    folder=self.folder))
             cluster["nodes"].append({"name": name, "tier": "device", "address": address})
             cluster["links"].append(cluster["links"][0] | {"to": name})
         write_json(self.folder / "site.yaml", cluster)
@@ -138,8 +138,7 @@ class Site(Deployment):
         return {"node_sink": "hook"} if destination == NODE_SINK else super().sink(destination)
 
     def call(self, command, version=None):
-        return subprocess.run([PROGRAMS.get(version, self.binary), *shlex.split(command)], cwd=self.folder, capture_output=True,
-                              text=True, timeout=300)
+        return tideline(*shlex.split(command), program=PROGRAMS.get(version, self.binary), cwd=self.folder, exit_code=None)
 
     def json(self, command, version=None):
         done = self.call(f"{command} -o json", version)
@@ -409,7 +408,7 @@ class PreviousRelease(unittest.TestCase):
         run.recover()
 
     def test_status_and_doctor_tell_the_versions_apart(self):
-        versions = {name: subprocess.check_output([program, "--version"], text=True).strip().removeprefix("tideline ")
+        versions = {name: tideline("--version", program=program).stdout.strip().removeprefix("tideline ")
                     for name, program in PROGRAMS.items()}
         for old, new in itertools.permutations(NODES):
             with self.site("new", *("old" if name == old else "new" for name in NODES)) as site:

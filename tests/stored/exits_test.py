@@ -5,30 +5,18 @@ with the same keys and values.
 """
 import contextlib
 import json
-import os
 import pathlib
 import shutil
 import struct
-import subprocess
 import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from deployment import PORTS, own_loopback_address, write_json
-from processes import Service
+from harness import Workspace, tideline, write_json
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "exits-9ef209c"
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 # They differ from run to run.
 VOLATILE = {"id", "time"}
-
-
-def tideline(folder, *arguments):
-    done = subprocess.run([BINARY, *arguments], cwd=folder, capture_output=True, text=True, timeout=300)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
 
 
 @contextlib.contextmanager
@@ -39,20 +27,14 @@ def copy_of_sample():
 
 def results():
     """By file name: answer.json of a request that leaves by the exit, and event.json of one whose result stays on a node."""
-    with copy_of_sample() as folder, contextlib.ExitStack() as stack:
-        nodes = [{"name": name, "tier": tier, "address": f"{own_loopback_address()}:{PORTS[name]}"}
+    with copy_of_sample() as folder, Workspace(folder) as work:
+        nodes = [{"name": name, "tier": tier, "address": work.new_node(name, "--answers", f"{name}-results").start().address}
                  for name, tier in (("gateway", "edge"), ("server", "cloud"))]
         write_json(folder / "site.yaml", {"version": 2, "nodes": nodes, "source": "gateway",
                                           "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
-        for node in nodes:
-            name = node["name"]
-            service = Service(name, [BINARY, "node", "--name", name, "--listen", node["address"], "--store", name,
-                                     "--answers", f"{name}-results"], " is ready", lambda *_: None, folder)
-            stack.callback(service.close)
-            service.start()
         run = ["run", "model.onnx", "--cluster", "site.yaml", "--input", "images/left/0.png", "-n", "1", "--cuts", "5"]
-        tideline(folder, *run, "--config", "exit.yaml", "--save-output", "saved")
-        tideline(folder, *run, "--config", "model.yaml", "--result-to", "server")
+        work.tideline(*run, "--config", "exit.yaml", "--save-output", "saved")
+        work.tideline(*run, "--config", "model.yaml", "--result-to", "server")
         return {path.name: path.read_text() for path in (folder / "saved/answer.json", min(folder.glob("server-results/*/event.json")))}
 
 
@@ -96,9 +78,9 @@ class Checkpoint(unittest.TestCase):
             (folder / "kept").mkdir()
             (folder / "kept/checkpoint.tlc").write_bytes(moved((SAMPLE / "round-5.checkpoint").read_bytes(), folder))
             (folder / "job.yaml").write_text((SAMPLE / "job.yaml").read_text().replace("rounds: 5", "rounds: 20"))
-            resumed = json.loads(tideline(folder, "train", "job.yaml", "--resume", "--out", "resumed", "-o", "json"))
+            resumed = tideline("train job.yaml --resume --out resumed -o json", cwd=folder).json()
             shutil.rmtree(folder / "kept")
-            fresh = json.loads(tideline(folder, "train", "job.yaml", "--out", "fresh", "-o", "json"))
+            fresh = tideline("train job.yaml --out fresh -o json", cwd=folder).json()
         # The stored rounds keep their measured times, which no other run has.
         self.assertIn(struct.pack("<d", resumed["rounds"][4]["seconds"]), (SAMPLE / "round-5.checkpoint").read_bytes())
         for after, expected in zip(resumed["rounds"], fresh["rounds"], strict=True):

@@ -2,43 +2,33 @@
 import json
 import pathlib
 import shutil
-import subprocess
-import sys
-import tempfile
 import unittest
 
 import numpy as np
 import onnxruntime
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "serve"))
-
-from served import BINARY, Program
+from harness import Case
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "labels-5817abc6"
 ROWS = 2 * np.random.default_rng(1).standard_normal((12, 4), np.float32)
 MODELS = ("svc", "k-means", "qda")
 
 
-class Labels(unittest.TestCase):
+class Labels(Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = pathlib.Path(shutil.copytree(SAMPLE, f"{cls.enterClassContext(tempfile.TemporaryDirectory())}/copy"))
+        shutil.copytree(SAMPLE, cls.use_folder(), dirs_exist_ok=True)
         (cls.folder / "rows").mkdir()
         for number, row in enumerate(ROWS):
             np.save(cls.folder / f"rows/{number:02}.npy", row[None])
         nodes = []
         for name, tier in ("gateway", "edge"), ("server", "cloud"):
-            node = Program(cls.folder, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name)
-            cls.addClassCleanup(node.close)
-            nodes.append({"name": name, "tier": tier, "address": node.address})
+            nodes.append({"name": name, "tier": tier, "address": cls.new_node(name).start().address})
         links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]
         (cls.folder / "site.yaml").write_text(json.dumps({"version": 2, "nodes": nodes, "source": "gateway", "links": links}))
 
     def check(self, name, *options):
-        done = subprocess.run([BINARY, "run", f"{name}.onnx", "--config", f"{name}.yaml", "--cluster", "site.yaml", "--input", "rows",
-                               "-n", str(len(ROWS)), "--warmup", "0", "--events", "-", *options],
-                              cwd=self.folder, capture_output=True, text=True, timeout=300)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        done = self.tideline(f"run {name}.onnx --config {name}.yaml --cluster site.yaml --input rows -n {len(ROWS)} --warmup 0",
+                             "--events", "-", *options)
         found = [json.loads(line)["answer"]["classes"][0] for line in done.stdout.splitlines() if line.startswith("{")]
         labels = onnxruntime.InferenceSession(self.folder / f"{name}.onnx").run(None, {"X": ROWS})[0].ravel()
         self.assertEqual([best.get("label", str(best["class"])) for best in found], [str(label) for label in labels])

@@ -9,7 +9,6 @@ import re
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import tempfile
 import time
@@ -17,8 +16,8 @@ import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "task"))
 
-from node_tasks_test import COORDINATOR, READINGS, TIMEOUT_S, Site, sensors
-from processes import frozen_costs
+from node_tasks_test import COORDINATOR, READINGS, Site, sensors
+from harness import TIMEOUT_S, frozen_costs
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "input-spool-2-mqtt"
 # Part of the sample: the spool has a hash of its source.
@@ -68,7 +67,7 @@ class Plant(Site):
         """The pause comes before each round of fields."""
         for topic, value in messages:
             time.sleep(pause_s * topic.endswith("a"))
-            subprocess.run(["mosquitto_pub", *self.broker.client, "-t", topic, "-m", str(value)], check=True, timeout=TIMEOUT_S)
+            self.broker.server.publish(topic, str(value))
 
     def restore_session(self, name, messages):
         """Receives the messages under that name and acknowledges none, so the broker will send them again with their ids."""

@@ -6,7 +6,6 @@ import math
 import pathlib
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -15,11 +14,12 @@ import unittest.mock
 
 import numpy as np
 import onnx
+from harness import frozen_costs
 from PIL import Image
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "task"))
 
-from node_tasks_test import COORDINATOR, NODE, Site, frames, frozen_costs
+from node_tasks_test import COORDINATOR, NODE, Site, frames
 from loss_budget_test import WIDE, square_detector
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "node-budget-1"
@@ -49,8 +49,7 @@ class BudgetSite(Site):
 
     def publish_fault(self):
         self.wait_for("no subscription", lambda: any("pump (QoS" in line for line in self.lines))
-        subprocess.run(["mosquitto_pub", *self.broker.client, "-t", "pump", "-l"], check=True, text=True,
-                       input="".join(json.dumps({"flow": 50 + n}) + "\n" for n in range(WINDOW)))
+        self.broker.server.publish("pump", *(json.dumps({"flow": 50 + n}) for n in range(WINDOW)))
 
     def wait_for_following(self):
         before = len(self.events(NODE, "door"))

@@ -4,13 +4,11 @@
 Each part is a folder (README.md). release_test.py opens them with the same classes. Profiles record the host name, so run it
 in a UTS namespace with a neutral one.
 """
-import contextlib
 import json
 import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -24,11 +22,10 @@ import frames
 import numpy as np
 import onnx
 import operator_test
-from deployment import Deployment, Fleet, Task, write_json
+from deployment import Deployment, Fleet, Task
 from mock_hub import MockHub
 from onnx import TensorProto, helper, numpy_helper
-from processes import TIMEOUT_S, Failure, wait_for
-from served import BINARY, Program
+from harness import BINARY, TIMEOUT_S, Workspace, wait_for, write_json
 
 HOST = "127.77.0.2"  # part of the sample: its files name it
 DASHBOARD = f"{HOST}:27417"
@@ -154,20 +151,12 @@ def write_site(folder):
                 "trust": json.loads(site.run("trust", "show", "authority", "-o", "json"))}
 
 
-class Files(contextlib.ExitStack):
+class Files(Workspace):
     """Two nodes, and commands that read the files in `folder`."""
-
-    def __init__(self, folder):
-        super().__init__()
-        self.folder = folder
 
     def run(self, words, **environment):
         environment = {**os.environ, "XDG_CACHE_HOME": str(self.folder / "cache"), "HF_HUB_OFFLINE": "1", **environment}
-        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
-                              env=environment)
-        if done.returncode != 0:
-            raise Failure(f"tideline {words} exited with {done.returncode}: {done.stderr}")
-        return done.stdout
+        return self.tideline(words, env=environment).stdout
 
     def json(self, words):
         return json.loads(self.run(f"{words} -o json"))
@@ -175,10 +164,7 @@ class Files(contextlib.ExitStack):
     def start_nodes(self):
         site = read_json(self.folder / "site.yaml")
         for node in site["nodes"]:
-            name = node["name"]
-            program = Program(self.folder, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name)
-            self.callback(program.close)
-            node["address"] = program.address
+            node["address"] = self.new_node(node["name"]).start().address
         write_json(self.folder / "running.yaml", site)
 
     def result(self, name):

@@ -14,7 +14,7 @@ import unittest
 import release_sample  # first: it puts tests/chaos on the path
 
 import frames
-from processes import Failure, wait_for
+from harness import Failure, wait_for
 from release_sample import NET, PLANS, QUESTIONS, SITE_TIME, TRACE, Files, Site, read_json
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "release-5817abc6"

@@ -7,9 +7,8 @@ import sys
 import unittest
 
 import release_test
-from exits_test import tideline
-from release_sample import read_json, write_json
-from processes import frozen_costs
+from release_sample import read_json
+from harness import frozen_costs, tideline, write_json
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "sensor-model-1"
 CLOSED_FORM = SAMPLE.with_name("sensor-model-2")
@@ -25,7 +24,7 @@ def write_readings(folder, count, level):
 
 def answers(folder, name, level=530):
     write_readings(folder, 10, level)
-    tideline(folder, "run", f"{name}/model.onnx", "--input", "pump.csv", "--events", "events.jsonl")
+    tideline("run", f"{name}/model.onnx", "--input", "pump.csv", "--events", "events.jsonl", cwd=folder)
     lines = (folder / "events.jsonl").read_text().splitlines()
     (folder / "events.jsonl").unlink()
     return [json.loads(line)["answer"] for line in lines]
@@ -34,7 +33,7 @@ def answers(folder, name, level=530):
 def write_sample(target):
     target.mkdir()
     write_readings(target, 160, 500)
-    tideline(target, "train", "--anomaly", "pump.csv", *FIRST_OPTIONS, "--out", "anomaly")
+    tideline("train", "--anomaly", "pump.csv", *FIRST_OPTIONS, "--out", "anomaly", cwd=target)
     write_json(target / "recorded.json", answers(target, "anomaly", 700))
     (target / "anomaly/report.html").unlink()
     (target / "pump.csv").unlink()
@@ -53,7 +52,7 @@ class StoredSensorModels(release_test.Case):
         folder = self.enterContext(release_test.private_copy(CLOSED_FORM))
         self.assert_kept(answers(folder, "anomaly", 700), read_json(CLOSED_FORM / "recorded.json"), delta=1e-2)
         write_readings(folder, 170, 700)
-        tideline(folder, "train", "--anomaly", "pump.csv", "--out", "anomaly")
+        tideline("train", "--anomaly", "pump.csv", "--out", "anomaly", cwd=folder)
         before, now = (read_json(each / "anomaly/report.json")["sensor_model"] for each in (CLOSED_FORM, folder))
         for key in "method", "fields", "window", "readings":
             self.assertEqual(now[key], before[key], key)
@@ -67,7 +66,7 @@ class Training(unittest.TestCase):
         """Returns `sensor_model` of the stored report and of the new one."""
         folder = self.enterContext(release_test.private_copy(SAMPLE))
         write_readings(folder, 170, 1500)
-        tideline(folder, "train", *MODELS[name], "pump.csv", "--out", name)
+        tideline("train", *MODELS[name], "pump.csv", "--out", name, cwd=folder)
         return (read_json(each / name / "report.json")["sensor_model"] for each in (SAMPLE, folder))
 
     def test_retraining_keeps_the_options_and_replaces_the_suggested_thresholds(self):

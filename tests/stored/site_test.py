@@ -12,10 +12,9 @@ import unittest
 from stored_site import DEVICES, FLEET, GROUP, StoredSite  # first: it puts tests/chaos on the path
 
 import frames
-from processes import frozen_costs, wait_for
+from harness import BINARY, frozen_costs, wait_for
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "site-9ef209c"
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 # The sample's spools are named by the position of their sink in fleet.yaml.
 SPOOLS = {2: "mqtt-a", 4: "http-a", 5: "mqtt-b", 6: "http-b", 7: "mqtt-a"}
 NUMBER_BITS = 40  # of a stored result's key; the stream's place is above them

@@ -15,8 +15,7 @@ from release_sample import SITE_TIME, Site, read_json  # first: it puts tests/ch
 import certificates
 import onnx.parser
 import release_test
-from deployment import write_json
-from processes import Failure, Service, TIMEOUT_S, frozen_costs, wait_for
+from harness import TIMEOUT_S, Failure, Node, Service, frozen_costs, wait_for, write_json
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "site-trust-1"
 # Part of the sample: its files name them. `spare` is invited without a host, so the site takes the one that it joins from.
@@ -33,19 +32,19 @@ class Home(Site):
     def __init__(self, folder, now, host=HOST):
         super().__init__(folder, now, host)
 
-    def launch(self, name, ready, *words):
-        self.services[name] = Service(name, [*self.clock_prefix, self.binary, *words], ready, self.log, self.folder)
-        self.start(name)
-
-    def start_site(self, *command):
-        self.launch("home", "dashboard", *command, "--profile-time", "0.1")
+    def start_site(self, *words):
+        command = [*self.clock_prefix, self.binary, *words, "--profile-time", "0.1"]
+        self.add(Service("home", command, "dashboard", self.log, self.folder))
+        self.start("home")
         # A site that is killed leaves the temporary folder of its node behind.
         process = self.services["home"].process
         self.callback(process.wait, TIMEOUT_S)
         self.callback(process.terminate)
 
-    def start_node(self, name, *options):
-        self.launch(name, " is ready", "node", "--listen", NODES[name], "--store", name, *options)
+    def start_node(self, name, *options, listen=None):
+        self.add(Node(name, *options, listen=listen or NODES[name], is_named=False, program=[*self.clock_prefix, self.binary],
+                      log=self.log, folder=self.folder))
+        self.start(name)
 
     def join(self, name, token_file="-"):
         self.wait_for_log("invited nodes join")

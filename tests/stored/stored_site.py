@@ -13,8 +13,8 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
-from deployment import Deployment, Fleet, Task, write_json
-from processes import Service, wait_for
+from deployment import Deployment, Fleet, Task
+from harness import wait_for, write_json
 
 # Part of the sample: its files name it.
 HOST = "127.77.0.1"
@@ -29,9 +29,7 @@ class StoredSite(Deployment):
     def __init__(self, binary, folder):
         super().__init__(binary, folder, HOST)
         for name, port in DEVICES.items():
-            command = [binary, "node", "--name", name, "--listen", f"{HOST}:{port}", "--store", name, "--cameras", "cameras.yaml"]
-            self.services[name] = Service(name, command, " is ready", self.log, folder)
-            self.callback(self.services[name].close)
+            self.add_node(name, port, "--cameras", "cameras.yaml")
         self.nodes = [self.services[name] for name in (*DEVICES, "server", "gateway")]
         self.run("zoo", "ddnn", "-o", "ddnn.onnx")
 

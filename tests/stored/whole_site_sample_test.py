@@ -12,8 +12,9 @@ import unittest
 import urllib.request
 
 import release_test
-from release_sample import SITE_TIME, TIMEOUT_S, ZONES, read_json, write_json
-from site_trust_sample_test import Home, frozen_costs
+from harness import TIMEOUT_S, frozen_costs, write_json
+from release_sample import SITE_TIME, ZONES, read_json
+from site_trust_sample_test import Home
 
 SAMPLE = pathlib.Path(__file__).resolve().parent / "site-a1518c54"
 # Part of the sample: its files name them.
@@ -86,8 +87,7 @@ class StoredSite(release_test.Case):
         site.wait_for("no picture", lambda: any("snapshot" in event for event in site.events("http-a").values()))
 
         site.wait_for_log("invited nodes join")
-        site.launch("server", " is ready", "node", "--listen", SERVER, "--store", "server", "--join", site.address("issuer"),
-                    "--token-file", "server.token")
+        site.start_node("server", "--join", site.address("issuer"), "--token-file", "server.token", listen=SERVER)
         monthly = site.wait_for("no budget", lambda: site.json("fleet", "status", "home").get("monthly"))
         self.assertEqual(monthly["budget_bytes"], 5e9)
 
