@@ -15,34 +15,33 @@ import math
 import os
 import pathlib
 import random
-import subprocess
 import sys
-import tempfile
 from datetime import datetime
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+from harness import Workspace
+
 SKAB_ROWS, NAB_ROWS, LONG_ROWS = 400, 2000, 1_000_000
 
 
-def tideline(folder: pathlib.Path, words: str, exit_code: int = 0) -> tuple[float, float]:
+def cost_of(work: Workspace, words: str, exit_code: int = 0) -> tuple[float, float]:
     """Returns its processor time in seconds, and its peak memory in MB."""
-    with open(folder / "log", "w") as log:
-        child = subprocess.Popen([BINARY, *words.split()], cwd=folder, stdout=log, stderr=log, env={**os.environ, "TZ": "UTC"})
+    child = work.spawn(words, log="log")
+    child.stdout.read()
     _, status, usage = os.wait4(child.pid, 0)
     child.returncode = os.waitstatus_to_exitcode(status)
     if child.returncode != exit_code:
-        sys.exit(f"tideline {words}: {(folder / 'log').read_text()}")
+        sys.exit(f"tideline {words}: {(work.folder / 'log').read_text()}")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6
 
 
 def alerts_of(table: list[list[str]], training_rows: int) -> list[bool]:
     """For each later row of a table with a header, and with the time in its first column."""
-    with tempfile.TemporaryDirectory() as name:
-        folder = pathlib.Path(name)
+    with Workspace() as work:
+        folder = work.folder
         for file, rows in (("normal.csv", table[:1 + training_rows]), ("all.csv", table)):
             (folder / file).write_text("".join(",".join(row) + "\n" for row in rows))
-        tideline(folder, "train --anomaly normal.csv --out model")
-        tideline(folder, "run model/model.onnx --input all.csv --events events.jsonl")
+        work.tideline("train --anomaly normal.csv --out model")
+        work.tideline("run model/model.onnx --input all.csv --events events.jsonl")
         events = map(json.loads, (folder / "events.jsonl").read_text().splitlines())
         times = {datetime.fromisoformat(event["time"][:19]) for event in events if event["answer"]["alerts"]}
     return [datetime.fromisoformat(row[0]) in times for row in table[1 + training_rows:]]
@@ -81,16 +80,16 @@ def nab(data: pathlib.Path) -> tuple[str, str, str, bool]:
 def long_recording() -> tuple[str, str, str, bool]:
     """Every field has a relation and half of them have modes, which is the most work for the fit."""
     noise = random.Random(1)
-    with tempfile.TemporaryDirectory() as name:
-        folder = pathlib.Path(name)
+    with Workspace() as work:
+        folder = work.folder
         with open(folder / "long.csv", "w") as file:
             file.write("time,a,b,c,d,e,f,g,h\n")
             for row in range(LONG_ROWS):
                 levels = [row // 700 % 2, math.sin(row / 13751)] * 4
                 cells = (f"{10 * (k + 1) * (level + 0.02 * noise.random()):.3f}" for k, level in enumerate(levels))
                 file.write(f"{1_770_000_000 + row},{','.join(cells)}\n")
-        reading = min(tideline(folder, "train --forecast absent long.csv --out model", 3)[0] for _ in range(3))
-        training, memory = min(tideline(folder, "train --anomaly long.csv --out model") for _ in range(3))
+        reading = min(cost_of(work, "train --forecast absent long.csv --out model", 3)[0] for _ in range(3))
+        training, memory = min(cost_of(work, "train --anomaly long.csv --out model") for _ in range(3))
     return ("a million rows of 8 fields: processor time of training over reading; memory",
             f"{training / reading:.2f} ({training:.1f} s over {reading:.1f} s); {memory:.0f} MB", "3; 500 MB",
             training <= 3 * reading and memory < 500)
@@ -99,6 +98,7 @@ def long_recording() -> tuple[str, str, str, bool]:
 def main() -> int:
     if len(sys.argv) != 2 or not (pathlib.Path(sys.argv[1]) / "skab").is_dir():
         sys.exit(__doc__)
+    os.environ["TZ"] = "UTC"
     data = pathlib.Path(sys.argv[1])
     long = long_recording()  # first, because a child's peak memory includes that of this process
     rows = [skab(data), nab(data), long]

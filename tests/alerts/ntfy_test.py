@@ -3,31 +3,28 @@
 import datetime
 import io
 import json
-import pathlib
 import sys
-import tempfile
 import unittest
 import urllib.request
 
 import numpy
 import yaml
+from harness import ROOT, Case, frozen_costs
 from PIL import Image
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "guides"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chaos"))
+sys.path.insert(0, str(ROOT / "tests/guides"))
 
 import reader_files
-from processes import frozen_costs
 from reader import Reader, code_blocks
 
 GUIDE = "docs/guides/phone-alerts.md"
 SERVER = "192.0.2.50:8080"
 
 
-class Ntfy(unittest.TestCase):
+class Ntfy(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
-        self.reader = reader = self.enterContext(Reader(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))))
+        self.reader = reader = self.enterContext(Reader(self.use_folder()))
         reader.install()
         reader.environment["PATH"] += f":{reader_files.THIRD_PARTY / 'ntfy/bin'}"
         for name in ("yolov8n.onnx", "clip.mp4"):

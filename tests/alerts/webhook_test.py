@@ -8,7 +8,6 @@ import json
 import os
 import pathlib
 import sys
-import tempfile
 import threading
 import unittest
 from unittest import mock
@@ -16,12 +15,9 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import jsonschema
-from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
+from deployment import Deployment, Fleet, Task
+from harness import BINARY, ROOT, Case, frozen_costs, own_loopback_address, wait_for, write_json
 from PIL import Image
-from processes import frozen_costs, wait_for
-
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -40,12 +36,12 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Webhooks(unittest.TestCase):
+class Webhooks(Case):
     def setUp(self):
         self.enterContext(frozen_costs())
         # In this zone the test starts between 23:00 and 24:00.
         self.enterContext(mock.patch.dict(os.environ, TZ=f"TEST{datetime.datetime.now(datetime.UTC).hour - 23}"))
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         self.server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver))
         self.server.requests, self.server.is_late = [], True
         threading.Thread(target=self.server.serve_forever, daemon=True).start()

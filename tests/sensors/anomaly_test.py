@@ -1,20 +1,16 @@
 """`train --anomaly` on generated machines. NumPy fits the same model, and Python's onnxruntime runs the written file."""
 import json
-import os
-import pathlib
 import re
 import shutil
-import subprocess
-import tempfile
 import unittest
 from xml.etree import ElementTree
 
 import numpy as np
 import onnxruntime
 from anomaly_reference import Model
+from harness import ROOT, Case
 from numpy.lib.stride_tricks import sliding_window_view
 
-BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 FIELDS = ["power", "flow", "heat", "setpoint"]
 WINDOW, INTERVAL_S = 32, 300
 
@@ -48,14 +44,9 @@ def with_fault(name):
     return rows
 
 
-class Anomaly(unittest.TestCase):
+class Anomaly(Case):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-
-    def tideline(self, *words, exit_code=0):
-        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
-        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
-        return done.stdout + done.stderr
+        self.use_folder()
 
     def write(self, name, *machines, interval_s=INTERVAL_S):
         """Their rows alternate, and the column `device` names them."""
@@ -65,7 +56,7 @@ class Anomaly(unittest.TestCase):
 
     def train(self, *machines, options=(), interval_s=INTERVAL_S):
         self.write("normal.csv", *machines, interval_s=interval_s)
-        self.printed = self.tideline("train", "--anomaly", "normal.csv", "--readings", "{sensor: device}", "--out", "out", *options)
+        self.printed = self.tideline("train", "--anomaly", "normal.csv", "--readings", "{sensor: device}", "--out", "out", *options).output
         return json.loads((self.folder / "out/report.json").read_text())
 
     def results(self, *machines):
@@ -159,17 +150,17 @@ class Anomaly(unittest.TestCase):
         noise = np.random.default_rng(1).normal(50, 0.3, 600)
         rows = [f"{1770000000 + 20 * k},{k % 3 + 1},{noise[k] + 10 * (k % 3):.2f}\n" for k in range(600)]
         (self.folder / "pumps.csv").write_text("time,machine,flow\n" + "".join(rows))
-        self.assertRegex(self.tideline("train", "--anomaly", "pumps.csv", exit_code=3), "set `sensor: machine`.*`sensor: none`")
+        self.assertRegex(self.tideline("train", "--anomaly", "pumps.csv", exit_code=3).output, "set `sensor: machine`.*`sensor: none`")
         for sensor in "machine", "none":
-            printed = self.tideline("train", "--anomaly", "pumps.csv", "--readings", f"{{sensor: {sensor}}}", "--out", sensor)
+            printed = self.tideline("train", "--anomaly", "pumps.csv", "--readings", f"{{sensor: {sensor}}}", "--out", sensor).output
             self.assertIn(f"""watch {sensor} '{{mqtt: "BROKER:1883", topic: TOPIC, sensor: {sensor}}}' --site""", printed)
             self.assertEqual("Different quantities need their own columns" in printed, sensor == "machine")
         for count, exit_code in (600, 0), (9, 3):
             (self.folder / "pumps.csv").write_text("time,pump,flow\n" + "".join(rows[:count]))
             self.assertIn("read as one machine; if 'pump' names machines or quantities, set `sensor: pump`",
-                          self.tideline("train", "--anomaly", "pumps.csv", "--out", f"rows{count}", exit_code=exit_code))
+                          self.tideline("train", "--anomaly", "pumps.csv", "--out", f"rows{count}", exit_code=exit_code).output)
         self.assertIn("has 'pump' as a field", self.tideline("train", "--anomaly", "pumps.csv", "--readings", "{sensor: pump}",
-                                                             "--out", "rows600", exit_code=3))
+                                                             "--out", "rows600", exit_code=3).output)
 
     def test_a_long_recording_bounds_the_range_of_a_slow_field(self):
         for rows, interval_s, is_long in (8760, 1, True), (480, 60, True), (336, 1, False):
@@ -210,7 +201,7 @@ class Anomaly(unittest.TestCase):
         rows = [f"{1770000000 + 86400 * day + 60 * k},{round(62 - 40 * np.exp(-k / 30))},{260201 + day}\n"
                 for day in range(5) for k in range(200)]
         (self.folder / "shifts.csv").write_text("time,power,day\n" + "".join(rows))
-        self.assertIn("count up or down: 'day';", self.tideline("train", "--anomaly", "shifts.csv", "--out", "out"))
+        self.assertIn("count up or down: 'day';", self.tideline("train", "--anomaly", "shifts.csv", "--out", "out").output)
         self.assertGreater(self.scores(np.full((WINDOW, 1), 140.0))[0], 1)
 
     def test_a_column_is_a_counter_only_if_it_counts_in_every_machine_in_which_it_changes(self):
@@ -223,7 +214,7 @@ class Anomaly(unittest.TestCase):
     def test_a_counter_is_found_in_joined_readings(self):
         rows = [f"{1770000000 + 60 * k},,{1200 + k // 20}\n{1770000000 + 60 * k},{k % 7},\n" for k in range(400)]
         (self.folder / "parts.csv").write_text("time,power,hours\n" + "".join(rows))
-        printed = self.tideline("train", "--anomaly", "parts.csv", "--readings", "{invalid: join}", "--out", "out")
+        printed = self.tideline("train", "--anomaly", "parts.csv", "--readings", "{invalid: join}", "--out", "out").output
         self.assertIn("count up or down: 'hours';", printed)
 
     def test_a_drifting_field_predicts_no_other(self):
@@ -264,7 +255,7 @@ class Anomaly(unittest.TestCase):
         for words, message in {"--anomaly --autoencoder normal.csv --out out": "another kind of model",
                                "--autoencoder --forecast power normal.csv": "needs --anomaly",
                                "--anomaly normal.csv --window 100": "too short", "--anomaly wild.csv": "extreme values"}.items():
-            self.assertIn(message, self.tideline("train", *words.split(), exit_code=3))
+            self.assertIn(message, self.tideline("train", *words.split(), exit_code=3).output)
 
     def test_the_report_has_the_keys_of_an_autoencoder(self):
         def keys(value):
@@ -273,7 +264,7 @@ class Anomaly(unittest.TestCase):
             items = value.items() if isinstance(value, dict) else ()
             return {(key, *path) for key, item in items for path in {(), *keys(item)}}
 
-        stored = pathlib.Path(__file__).resolve().parents[1] / "stored/sensor-model-1/anomaly/report.json"
+        stored = ROOT / "tests/stored/sensor-model-1/anomaly/report.json"
         self.assertEqual(keys(json.loads(stored.read_text())) - keys(self.train(pump(200, 1))), set())
 
 

@@ -1,31 +1,22 @@
 """The CoAP recipes of the sensor guide, in a fleet, against libcoap's server on loopback."""
 import json
-import os
-import pathlib
 import re
 import socket
 import subprocess
-import tempfile
 import time
 import unittest
 
 import onnx
 import yaml
+from harness import ROOT, Case, run, write_json
 from onnx import helper
 
-BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
-GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/sensors.md"
+GUIDE = ROOT / "docs/guides/sensors.md"
 
 
-class Coap(unittest.TestCase):
-    def start(self, *words):
-        process = self.enterContext(subprocess.Popen(words, cwd=self.folder, stdout=subprocess.DEVNULL))
-        self.addCleanup(process.terminate)
-        return process
-
+class Coap(Case):
     def request(self, resource, *options):
-        return subprocess.run(["coap-client-notls", "-B", "2", *options, f"coap://{self.address}/{resource}"],
-                              capture_output=True, text=True, timeout=60, check=False).stdout.strip()
+        return run("coap-client-notls", "-B", 2, *options, f"coap://{self.address}/{resource}", exit_code=None).stdout.strip()
 
     def write_fleet(self):
         x, y = (helper.make_tensor_value_info(name, 1, [1, 1, 3]) for name in "xy")
@@ -40,22 +31,22 @@ class Coap(unittest.TestCase):
                  "fleet": {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", "config": "m.yaml"}],
                            "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "10/s", "deadline": "20s", **task}]}}
         for name, content in files.items():
-            (self.folder / f"{name}.yaml").write_text(json.dumps(content))
+            write_json(self.folder / f"{name}.yaml", content)
 
     def test_observed_readings_become_events_at_another_resource(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.use_folder()
         with socket.socket(type=socket.SOCK_DGRAM) as probe:
             probe.bind(("127.0.0.1", 0))
             port = probe.getsockname()[1]
         self.address = f"127.0.0.1:{port}"
-        self.start("coap-server-notls", "-A", "127.0.0.1", "-p", str(port), "-d", "2")
+        self.new_service("server", ["coap-server-notls", "-A", "127.0.0.1", "-p", port, "-d", 2]).start()
         deadline = time.monotonic() + 120
         while not self.request("vibration").startswith("{"):
             self.assertLess(time.monotonic(), deadline)
             self.request("vibration", "-m", "put", "-e", '{"x": 0, "y": 0, "z": 0}')
         self.write_fleet()
-        fleet = self.start(BINARY, "local", "fleet", "fleet.yaml", "--duration", "120s", "--links", "none", "--dashboard", "off",
-                           "--profile-time", "0.1")
+        fleet = self.spawn("local fleet fleet.yaml --duration 120s --links none --dashboard off --profile-time 0.1",
+                           stdout=subprocess.DEVNULL)
         for x in range(1, 5):
             self.request("vibration", "-m", "put", "-e", json.dumps({"x": x, "y": 0.5, "z": -7}))
             while not (event := self.request("alert")).startswith("{") or json.loads(event)["answer"]["values"]["a"] != -x:
