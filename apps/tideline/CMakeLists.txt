@@ -65,7 +65,7 @@ target_link_libraries(tideline PRIVATE
   tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report tideline_train_transfer
   tideline_authority
-  tideline_hub tideline_launch tideline_site tideline_watch
+  tideline_hub tideline_launch tideline_site tideline_accept tideline_watch
   tideline_serve tideline_sound
   tideline_frigate
   tideline_operator

@@ -1,5 +1,6 @@
 add_subdirectory(sinks)
 add_subdirectory(tracking)
+add_subdirectory(alarms)
 add_subdirectory(multiview)
 add_subdirectory(camera)
 add_subdirectory(pipeline)

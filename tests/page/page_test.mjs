@@ -380,7 +380,7 @@ async function runSite(browser) {
     join(folder, 'pump.yaml'),
     'input: {window: {length: 4, hop: 1}, fields: [v]}\nvalues: [{name: level, unit: A, above: 5, below: -5}]\n',
   );
-  const rows = [0, 1, 2, 3, 4, 5, 6, 7].flatMap((i) =>
+  const rows = [0, 1, 2, 3, 4, 5, 6, 7, 8].flatMap((i) =>
     ['a', 'b', 'worn', 'c', 'd'].map((pump) => `${pump},${pump === 'worn' || (pump === 'c' && i === 3) ? 1e6 : 0}\n`),
   );
   writeFileSync(join(folder, 'pumps.csv'), `pump,v\n${rows.join('')}`);

@@ -1,16 +1,10 @@
 #!/usr/bin/python3
 """Sensor readings through the real program. The model weighs each position of a window differently, and NumPy is the reference."""
-import contextlib
-import getpass
 import json
 import os
-import pathlib
 import shutil
 import signal
 import socket
-import subprocess
-import sys
-import tempfile
 import time
 import unittest
 import unittest.mock
@@ -19,14 +13,9 @@ import urllib.request
 
 import numpy as np
 import onnx
+from harness import BINARY, TIMEOUT_S, Case, frozen_costs, own_loopback_address, run, wait_for, write_json
 from onnx import helper, numpy_helper
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
-
-from deployment import own_loopback_address, write_json
-from processes import TIMEOUT_S, Service, frozen_costs, wait_for
-
-BINARY = os.environ["TIDELINE_BINARY"]
 HOST = own_loopback_address()
 NODE, BROKER, LISTEN, DASHBOARD = (f"{HOST}:{port}" for port in range(27461, 27465))
 LENGTH, HOP = 4, 2
@@ -47,11 +36,11 @@ def results(events):
     return [event["answer"]["values"]["sum"] for event in events]
 
 
-class Sensors(unittest.TestCase):
+class Sensors(Case):
     @classmethod
     def setUpClass(cls):
         cls.enterClassContext(frozen_costs())
-        cls.folder = folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        folder = cls.use_folder()
         graph = helper.make_graph(
             [helper.make_node("Flatten", ["x"], ["flat"]), helper.make_node("MatMul", ["flat", "w"], ["y"])], "sum",
             [helper.make_tensor_value_info("x", 1, [1, LENGTH, 2])], [helper.make_tensor_value_info("y", 1, [1, 1])],
@@ -62,21 +51,9 @@ class Sensors(unittest.TestCase):
         write_json(folder / "arrays.yaml", {"values": [{"name": "sum"}]})
         write_json(folder / "site.yaml", {"version": 2, "source": "gateway",
                                           "nodes": [{"name": "gateway", "tier": "edge", "address": NODE}]})
-        cls.lines = []
-        cls.enterClassContext(cls.service("node", [BINARY, "node", "--name", "gateway", "--listen", NODE, "--store", "store"],
-                                          " is ready")).start()
+        cls.new_node("gateway", listen=NODE).start()
         for name in ("sum", "arrays"):
             cls.tideline("profile", "sum.onnx", "--config", f"{name}.yaml", "--codecs", "none", "--time", "0.05s", "--out", f"{name}.json")
-
-    @classmethod
-    def service(cls, name, command, ready):
-        return contextlib.closing(Service(name, command, ready, lambda _, line: cls.lines.append(line), cls.folder))
-
-    @classmethod
-    def tideline(cls, *arguments, code=0):
-        done = subprocess.run([BINARY, *arguments], cwd=cls.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
-        assert done.returncode == code, f"{arguments} exited with {done.returncode}: {done.stderr}"
-        return done
 
     def setUp(self):
         self.lines.clear()
@@ -88,9 +65,9 @@ class Sensors(unittest.TestCase):
         events = map(json.loads, path.read_text().split("\n")[:-1] if path.exists() else [])
         return [event for event in events if task in (None, event["task"]) and sensor in (None, event.get("sensor"))]
 
-    def run_on(self, source, *options, code=0):
+    def run_on(self, source, *options, exit_code=0):
         return self.tideline("run", "sum.onnx", "--config", "sum.yaml", "--cluster", "site.yaml", "--profile", "sum.json", "--input",
-                             source, "--events", "events.jsonl", *options, code=code)
+                             source, "--events", "events.jsonl", *options, exit_code=exit_code)
 
     def write_fleet(self, **tasks):
         write_json(self.folder / "fleet.yaml", {
@@ -101,8 +78,7 @@ class Sensors(unittest.TestCase):
                       for name, keys in tasks.items()]})
 
     def fleet_up(self, *options):
-        self.fleet = self.enterContext(
-            self.service("fleet", [BINARY, "fleet", "up", "fleet.yaml", "--dashboard", DASHBOARD, *options], "control at"))
+        self.fleet = self.new_service("fleet", [BINARY, "fleet", "up", "fleet.yaml", "--dashboard", DASHBOARD, *options], "control at")
         self.fleet.start()
 
     def task(self, name):
@@ -147,26 +123,19 @@ class Sensors(unittest.TestCase):
         self.assertIn("Columns: no time\n4 readings: 4 used", done.stdout)
         for text, message in (("a;b\n1.234;1\n", "wrong.csv:2: '1.234' may be"), ("a,b\n1,2\n", "no window of 4 readings")):
             (self.folder / "wrong.csv").write_text(text)
-            self.assertIn(message, self.run_on("wrong.csv", code=3).stderr)
+            self.assertIn(message, self.run_on("wrong.csv", exit_code=3).stderr)
         for model, message in ((".", "'.' is not a regular file"), ("absent.onnx", "cannot open 'absent.onnx'")):
-            self.assertIn(message, self.tideline("run", model, "--input", "wrong.csv", code=3).stderr)
+            self.assertIn(message, self.tideline("run", model, "--input", "wrong.csv", exit_code=3).stderr)
         (self.folder / "cameras.yaml").write_text("pump: {listen: '127.0.0.1:1', fields: [a]}\n")
-        done = self.tideline("node", "--name", "n", "--listen", NODE, "--cameras", "cameras.yaml", code=3)
+        done = self.tideline("node", "--name", "n", "--listen", NODE, "--cameras", "cameras.yaml", exit_code=3)
         self.assertIn("put `listen` under", done.stderr)
 
     def test_mqtt(self):
-        (self.folder / "passwords").write_text("")
-        subprocess.run(["mosquitto_passwd", "-b", "passwords", "site", "a secret"], cwd=self.folder, check=True, capture_output=True)
         (self.folder / "password").write_text("a secret\n")
-        host, port = BROKER.split(":")
-        (self.folder / "broker.conf").write_text(
-            f"listener {port} {host}\npassword_file passwords\nuser {getpass.getuser()}\nlog_type all\n")
-        program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
-        broker = self.enterContext(self.service("broker", [program, "-c", "broker.conf"], " running"))
+        broker = self.new_broker("log_type all", listen=BROKER, login=("site", "a secret"))
 
-        def publish(topic, messages, *options):
-            subprocess.run(["mosquitto_pub", "-h", host, "-p", port, "-u", "site", "-P", "a secret", "-q", "1", "-t", topic, "-l", *options],
-                           input="".join(f"{message}\n" for message in messages), text=True, check=True)
+        def publish(topic, messages, retain=False):
+            broker.publish(topic, *map(str, messages), retain=retain)
 
         def wait_for_subscriptions(count):
             wait_for(lambda: self.lines[-20:], lambda: sum("Sending SUBACK to tideline" in line for line in self.lines) >= count)
@@ -179,7 +148,7 @@ class Sensors(unittest.TestCase):
         tasks = {"plant": plant, "hall": {"frames": {**login, "topic": "hall"}}}
         self.write_fleet(**tasks)
         broker.start()
-        publish("hall", ["[9, 9]"], "-r")
+        publish("hall", ["[9, 9]"], retain=True)
         self.fleet_up()
         wait_for_subscriptions(2)
 
@@ -242,16 +211,11 @@ class Sensors(unittest.TestCase):
         wait_for("no subscription", next_client_subscribes)
 
     def test_a_session_on_a_default_broker_keeps_bursts_and_outlasts_edits(self):
-        host, port = BROKER.split(":")
-        (self.folder / "broker.conf").write_text(
-            f"listener {port} {host}\nallow_anonymous true\nuser {getpass.getuser()}\nlog_type information\nlog_type subscribe\n")
-        program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
-        broker = self.enterContext(self.service("broker", [program, "-c", "broker.conf"], " running"))
-        broker.start()
+        # Mosquitto's default, which the harness lifts.
+        broker = self.new_broker("max_queued_messages 1000", "log_type information", "log_type subscribe", listen=BROKER).start()
 
         def publish(topic, messages):
-            subprocess.run(["mosquitto_pub", "-h", host, "-p", port, "-q", "1", "-t", topic, "-l"], text=True, check=True,
-                           input="".join(f"{message}\n" for message in messages), timeout=TIMEOUT_S)
+            broker.publish(topic, *map(str, messages))
 
         hall, rows = {"frames": {"mqtt": BROKER, "topic": "hall", "gap": "2s"}}, rows_from(0, 8)
         self.write_fleet(hall=hall, plant={"frames": {"mqtt": BROKER, "topic": "plant/pump"}})
@@ -286,16 +250,11 @@ class Sensors(unittest.TestCase):
         wait_for(lambda: self.task("plant"), lambda: self.task("plant")["frames"]["readings"]["unavailable"] == 2510)
 
     def test_a_broker_with_tls_and_client_certificates(self):
-        host, port = BROKER.split(":")
         for name in ("broker", "client"):
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
-                            f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{host}"],
-                           cwd=self.folder, check=True, capture_output=True, timeout=TIMEOUT_S)
-        (self.folder / "broker.conf").write_text(
-            f"listener {port} {host}\nallow_anonymous true\nuser {getpass.getuser()}\nlog_type all\nclientid_prefixes plant-\n"
-            "cafile client.pem\ncertfile broker.pem\nkeyfile broker.key\nrequire_certificate true\n")
-        program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
-        self.enterContext(self.service("broker", [program, "-c", "broker.conf"], " running")).start()
+            run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key",
+                "-out", f"{name}.pem", "-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{HOST}", cwd=self.folder)
+        broker = self.new_broker("log_type all", "clientid_prefixes plant-", "cafile client.pem", "certfile broker.pem",
+                                 "keyfile broker.key", "require_certificate true", listen=BROKER).start()
         client = {"mqtt": f"mqtts://{BROKER}", "certificate": "client.pem", "key": "client.key"}
 
         def write_fleet(source_id="plant-in", **keys):
@@ -304,9 +263,9 @@ class Sensors(unittest.TestCase):
                                               {"file": "events.jsonl"}]})
 
         write_fleet("plant-out")
-        self.assertIn("'plant-out' is used twice", self.tideline("config", "validate", "fleet.yaml", code=3).stderr)
+        self.assertIn("'plant-out' is used twice", self.tideline("config", "validate", "fleet.yaml", exit_code=3).stderr)
         self.assertIn("`key`: broker.key cannot be used",
-                      self.run_on(json.dumps({**client, "topic": "hall", "key": "broker.key"}), code=3).stderr)
+                      self.run_on(json.dumps({**client, "topic": "hall", "key": "broker.key"}), exit_code=3).stderr)
 
         # The system's authorities do not know this broker.
         write_fleet()
@@ -317,11 +276,13 @@ class Sensors(unittest.TestCase):
         self.fleet.start()
         wait_for(lambda: self.lines[-20:], lambda: any("Sending SUBACK to plant-in" in line for line in self.lines))
         rows = rows_from(0, 4)
-        subprocess.run(["mosquitto_pub", "-h", host, "-p", port, "--cafile", "broker.pem", "--cert", "client.pem", "--key",
-                        "client.key", "-i", "plant-pump", "-q", "1", "-t", "hall", "-m", json.dumps(rows)], cwd=self.folder,
-                       check=True, timeout=TIMEOUT_S)
+        run("mosquitto_pub", *broker.client, "--cafile", "broker.pem", "--cert", "client.pem", "--key", "client.key", "-i", "plant-pump",
+            "-q", 1, "-t", "hall", "-m", json.dumps(rows), cwd=self.folder)
         self.assertEqual(results(self.wait_for_events(1, "hall")), expected(rows))
         wait_for(lambda: self.lines[-20:], lambda: any("PUBLISH from plant-out" in line and "'out'" in line for line in self.lines))
+        # This broker would refuse the random id of a check.
+        findings = self.tideline("doctor fleet.yaml --no-links -o json", exit_code=None).json()["findings"]
+        self.assertEqual([finding for finding in findings if finding["check"] == "sink"], [])
 
     def test_http_files_and_commands_in_a_fleet(self):
         rows = rows_from(0, 12)

@@ -82,6 +82,9 @@ void print_sensor_model(const Context& context, const nlohmann::json& trained, c
     fmt::print(" (your edit is kept; suggested: {})", thresholds_text(made.at("suggested")));
   fmt::print(". Change that in {0}/model.yaml.\n\nNext, and after each change:\n  tideline watch {1} {2} --site DIR\n", out,
              suggested_word(out), source_to_watch(made.value("readings", "")));
+  const std::vector<std::string> keys = made.at("fields");
+  fmt::print("Messages need the key{} {}; `fields` in the source names others.\n", keys.size() == 1 ? "" : "s",
+             printable(fmt::format("{}", fmt::join(keys, ", ")), 400));
 }
 
 }  // namespace

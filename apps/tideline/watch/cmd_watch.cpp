@@ -45,6 +45,7 @@
 #include "runtime/camera/first_frame.h"
 #include "runtime/sinks/site_id.h"
 #include "runtime/sound/sound_input.h"
+#include "train/accept/accepted_periods.h"
 
 namespace tideline::app {
 namespace {
@@ -62,6 +63,7 @@ struct WatchArguments {
   std::string home_assistant;
   bool reports_changes = false;
   std::vector<std::string> unset;
+  std::string accept;
   std::string device;
   PageArguments page;
   FleetPlanArguments plan;
@@ -512,6 +514,10 @@ Status change_site(Context& context, WatchArguments arguments) {
       TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
 
   TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(site)));
+  if (!arguments.model.empty() || !arguments.config.empty()) {
+    TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(folder));
+    TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, changed.fleet)));
+  }
   TIDELINE_CHECK_OK(fit_to_machines(context, arguments, *edit, edited.tasks));
   if (!site::is_running(folder)) {
     TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
@@ -526,6 +532,24 @@ Status change_site(Context& context, WatchArguments arguments) {
   TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
   print_note(context, "the running site has taken the change");
   return {};
+}
+
+bool unsets_accept(const std::string& word) { return word == "accept" || word.starts_with("accept="); }
+
+// --accept and --unset accept. Unlike other changes they do not start the site, because its dashboard runs them too.
+Status change_accepted_periods(const Context& context, const WatchArguments& arguments) {
+  const std::string& folder = arguments.site;
+  if (!folder.empty()) TIDELINE_CHECK_OK(enter_site(context, folder));
+  if (folder.empty() || !site::is_site(folder)) CLI::refuse("--accept", "it needs the --site of an existing site");
+  TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  const std::string unset = arguments.unset.empty() ? "" : arguments.unset.front();
+  TIDELINE_TRY(const accepted::Notes notes,
+               unset.empty()
+                   ? accepted::accept_period(*edit, stored.fleet, arguments.accept)
+                   : accepted::withdraw_periods(*edit, stored.fleet, unset == "accept" ? "" : unset.substr(unset.find('=') + 1)));
+  TIDELINE_CHECK_OK(commit_site_edit(context, *edit, site::path_in(folder, site::kFleetFile) + ".sock"));
+  return print_site_notes(context, notes);
 }
 
 Status run_watch(Context& context, WatchArguments arguments) {
@@ -572,6 +596,11 @@ void add_watch_command(CLI::App& app, Context& context) {
                   "Remove an option from the site (repeatable), such as max-loss, home-assistant, zone=NAME or events=SINK")
       ->type_name("OPTION")
       ->take_all();
+  command
+      .add_option("--accept", arguments->accept,
+                  "Fit the site's anomaly model again, with the period of this alarm as normal: TASK[/SENSOR][@START], by "
+                  "default the latest. --unset accept[=ALARM] undoes it")
+      ->type_name("ALARM");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
@@ -610,10 +639,18 @@ void add_watch_command(CLI::App& app, Context& context) {
       "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");
   on_run(command, context, [&context, &command, arguments] {
     // As from an unset shell variable.
-    for (const char* flag : {"--site", "--home-assistant"})
+    for (const char* flag : {"--site", "--home-assistant", "--accept"})
       if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
     arguments->has_rate = command.get_option("--rate")->count() > 0;
-    return run_watch(context, *arguments);
+    if (arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept)) return run_watch(context, *arguments);
+    bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
+                    arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
+    for (const char* flag :
+         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device"})
+      has_more = has_more || command.get_option(flag)->count() > 0;
+    if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
+    if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");
+    return change_accepted_periods(context, *arguments);
   });
 }
 

@@ -187,6 +187,7 @@ class Run {
     const bool wants_whole =
         task_.second || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
     TIDELINE_TRY(feed_, live_->start(loaded_, {wants_whole, settings_.rate_per_s, settings_.drop}));
+    if (settings_.publisher != nullptr) settings_.publisher->expect(events_, feed_.get());
     if (!feed_->is_paced()) options.rate_per_s = 0;
     if (budgeted_ && settings_.rate_per_s == 0 && camera::is_video_file(task_.spec.inputs.model.input) &&
         feed_->counts_every_frame())

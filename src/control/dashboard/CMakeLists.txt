@@ -11,7 +11,7 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
 tideline_library(dashboard
   SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp sensor_board.cpp sensor_history.cpp sensor_record.cpp
           site_json.cpp site_page.cpp visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp zone_editor.cpp
-          "${page_source}"
+          accept_route.cpp "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
   PRIVATE tideline_sqlite tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)

@@ -40,24 +40,26 @@ void SensorCurve::add(std::int64_t time_ms, float value) {
   if (points.size() > kCurvePointsMax) points.erase(points.begin());
 }
 
-void SensorBoard::Sensor::update_alerts() {
+void SensorBoard::Sensor::update_alerts(const std::vector<answers::Alarm>& alarms) {
+  const auto records = [](const Alert& alert, const answers::Alarm& alarm) {
+    return !alert.end_ms && alert.value == alarm.value && alert.start_ms == alarm.start_ms;
+  };
   for (Alert& alert : alerts) {
-    const auto continues = [&](const Value& value) { return value.latest.name == alert.value && is_alerting(value.latest); };
-    if (alert.end_ms || std::ranges::any_of(values, continues)) continue;
+    if (alert.end_ms || std::ranges::any_of(alarms, [&](const answers::Alarm& alarm) { return records(alert, alarm); })) continue;
     alert.end_ms = time_ms;
     ++alert_changes;
   }
-  for (const Value& value : values) {
-    if (!is_alerting(value.latest)) continue;
-    const double number = value.latest.value;
-    const auto open =
-        std::ranges::find_if(alerts, [&](const Alert& each) { return !each.end_ms && each.value == value.latest.name; });
+  for (const answers::Alarm& alarm : alarms) {
+    const auto value = std::ranges::find_if(values, [&](const Value& each) { return each.latest.name == alarm.value; });
+    if (value == values.end()) continue;
+    const NamedValue& latest = value->latest;
+    const auto open = std::ranges::find_if(alerts, [&](const Alert& alert) { return records(alert, alarm); });
     if (open == alerts.end()) {
       ++alert_changes;
-      alerts.push_back({.value = value.latest.name, .start_ms = time_ms, .peak = number, .reason = value.latest.reason});
-    } else {
-      open->peak = value.above && number > *value.above ? std::max(open->peak, number) : std::min(open->peak, number);
-      if (open->peak == number) open->reason = value.latest.reason;
+      alerts.push_back({.value = alarm.value, .start_ms = alarm.start_ms, .peak = latest.value, .reason = alarm.reason});
+    } else if (value->below && open->peak < *value->below ? latest.value <= open->peak : latest.value >= open->peak) {
+      open->peak = latest.value;
+      if (latest.reason && latest.reason->field == alarm.field) open->reason = latest.reason;
     }
   }
   for (auto alert = alerts.begin(); alerts.size() > kPastAlertsMax && alert != alerts.end();)
@@ -95,12 +97,21 @@ bool SensorBoard::make_room(bool is_alert) {
   return true;
 }
 
+void SensorBoard::see_notice(const answers::Event& notice) {
+  const std::lock_guard lock(mutex_);
+  const auto sensor = sensors_.find({notice.task, notice.source, notice.sensor});
+  for (const answers::Alarm& alarm : notice.alarms)
+    if (sensor != sensors_.end() && alarm.kind != answers::Alarm::Kind::kValue) sensor->second.unchecked = alarm.text;
+}
+
 void SensorBoard::see(const answers::Event& event, const std::vector<ValueSection>& sections, SteadyTime now) {
+  if (event.is_notice) return see_notice(event);
   std::vector<NamedValue> values;
   std::string label;
   const auto* numbers = std::get_if<OutputArrays>(event.result.get());
   if (numbers != nullptr) {
     values = answers::shown_values(*numbers);
+    answers::apply_alarms(event.alarms, values);
   } else if (const auto* classes = std::get_if<Classes>(event.result.get())) {
     if (!classes->rows.empty() && !classes->rows.front().empty()) label = classes->rows.front().front().name();
   } else {
@@ -110,13 +121,8 @@ void SensorBoard::see(const answers::Event& event, const std::vector<ValueSectio
   const std::lock_guard lock(mutex_);
   if (!sensors_.contains(key) && !make_room(std::ranges::any_of(values, is_alerting))) return;
   Sensor& sensor = sensors_[key];
-  // The time for which the site was stopped is no interval of the sensor.
-  if (std::exchange(sensor.is_restored, false)) sensor.liveness.heard = now;
-  sensor.liveness.hear(now, true);
-  if (const auto task = tasks_.find(event.task); task != tasks_.end() && task->second.rate_hz > 0) {
-    const Millis periods(1000 * answers::Liveness::kPeriodsMissed / task->second.rate_hz);
-    sensor.liveness.patience = std::max(sensor.liveness.patience, std::chrono::duration_cast<std::chrono::milliseconds>(periods));
-  }
+  sensor.liveness.hear(now, event.patience);
+  sensor.unchecked.clear();
   sensor.time_ms = event.taken_ms;
   sensor.label = std::move(label);
   sensor.values.resize(values.size());
@@ -130,7 +136,7 @@ void SensorBoard::see(const answers::Event& event, const std::vector<ValueSectio
     if (i < kCurvesPerSensor && std::abs(value.latest.value) <= std::numeric_limits<float>::max())
       value.curve.add(event.taken_ms, static_cast<float>(value.latest.value));
   }
-  sensor.update_alerts();
+  sensor.update_alerts(event.alarms);
   if (numbers != nullptr) sensor.update_fields(numbers->readings, sensors_.size() * numbers->readings.size() <= kFieldCurvesMax);
 }
 
@@ -151,7 +157,7 @@ std::vector<SensorBoard::Row> SensorBoard::rows(SteadyTime now) const {
   for (const auto& entry : sensors_) {
     const auto task = tasks_.find(std::get<0>(entry.first));
     const bool has_ended = task != tasks_.end() && task->second.has_ended;
-    const bool is_silent = !has_ended && !entry.second.liveness.is_alive(now);
+    const bool is_silent = !has_ended && (!entry.second.liveness.is_alive(now) || !entry.second.unchecked.empty());
     State state = has_ended ? State::kEnded : State::kNormal;
     if (is_silent) state = State::kSilent;
     if (std::ranges::any_of(entry.second.values, is_alerting, &Value::latest)) state = State::kAlert;
@@ -185,6 +191,7 @@ nlohmann::json SensorBoard::row_json(const Row& row, bool with_history) {
                       {"values", nlohmann::json::array()}};
   if (!name.empty()) json["sensor"] = name;
   if (row.is_silent) json["silent"] = true;
+  if (row.is_silent && !sensor.unchecked.empty()) json["unchecked"] = sensor.unchecked;
   if (!sensor.label.empty()) json["label"] = sensor.label;
   for (const Value& value : sensor.values) json["values"].push_back(value.json(with_history));
   if (!with_history) return json;

@@ -35,7 +35,6 @@ class SensorBoard {
  public:
   struct Task {
     bool has_ended = false;  // its file has, so its sensors are not silent
-    double rate_hz = 0;
   };
 
   // `sections`: the model's values, for their thresholds.
@@ -87,8 +86,8 @@ class SensorBoard {
     std::string named_field;    // by the latest alert
     std::vector<Alert> alerts;  // the oldest first
     std::uint64_t alert_changes = 0;
-    bool is_restored = false;  // and has had no result since
-    void update_alerts();
+    std::string unchecked;  // the text of that alarm, if it stands
+    void update_alerts(const std::vector<answers::Alarm>& alarms);
     void update_fields(const std::vector<FieldReading>& readings, bool keeps_all);
   };
   using Sensors = std::map<Key, Sensor>;
@@ -97,6 +96,7 @@ class SensorBoard {
     bool is_silent;
     const Sensors::value_type* entry;
   };
+  void see_notice(const answers::Event& notice);
   // These require mutex_.
   bool make_room(bool is_alert);
   std::vector<Row> rows(SteadyTime now) const;

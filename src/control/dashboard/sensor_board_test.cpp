@@ -11,20 +11,30 @@
 #include "control/dashboard/sensor_history.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "runtime/alarms/alarm_step.h"
 
 namespace tideline::page {
 namespace {
 
 SteadyTime at_second(std::int64_t second) { return SteadyTime(std::chrono::seconds(second)); }
 
-void report_level(SensorBoard& board, const std::string& sensor, double level, std::int64_t second) {
+// A board behind the alarms, as in a site.
+struct Board : SensorBoard {
+  alarms::AlarmStep step{nullptr, ""};
+  void report(answers::Event event, const std::vector<ValueSection>& sections, SteadyTime now) {
+    step.see(
+        event, {.scoring = {sections, 4}}, [&](const answers::Event& seen) { see(seen, sections, now); }, now);
+  }
+};
+
+void report_level(Board& board, const std::string& sensor, double level, std::int64_t second) {
   const OutputArrays result{.named = {{.name = "level", .value = level, .is_alert = level > 5}}};
-  board.see({.task = "pumps", .taken_ms = 1000 * second, .result = std::make_shared<ModelResult>(result), .sensor = sensor},
-            {{.name = "level", .above = 5}}, at_second(second));
+  board.report({.task = "pumps", .taken_ms = 1000 * second, .result = std::make_shared<ModelResult>(result), .sensor = sensor},
+               {{.name = "level", .above = 5}}, at_second(second));
 }
 
 TEST(SensorBoard, AlertsComeFirstAndThenSilentSensors) {
-  SensorBoard board;
+  Board board;
   for (int second = 0; second < 60; ++second) {
     report_level(board, "a", second == 7 || second == 8 ? second : 1, second);
     if (second < 5) report_level(board, "b", 1, second);
@@ -33,7 +43,7 @@ TEST(SensorBoard, AlertsComeFirstAndThenSilentSensors) {
   nlohmann::json rows = board.list("", 10, at_second(60))["sensors"];
   EXPECT_EQ(rows[0]["sensor"], "c");
   EXPECT_EQ(rows[1]["state"], "silent");
-  EXPECT_EQ(rows[2]["alerts"].dump(), R"([{"end_ms":9000,"peak":8.0,"start_ms":7000,"value":"level"}])");
+  EXPECT_EQ(rows[2]["alerts"].dump(), R"([{"end_ms":10000,"peak":8.0,"start_ms":7000,"value":"level"}])");
   EXPECT_EQ(board.list("B", 10, at_second(60))["matches"], 1);
   EXPECT_EQ(board.summary(at_second(60))["silent"], 1);
   board.set_tasks({{"pumps", {.has_ended = true}}}, at_second(60));
@@ -43,13 +53,13 @@ TEST(SensorBoard, AlertsComeFirstAndThenSilentSensors) {
 }
 
 TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
-  SensorBoard board;
+  Board board;
   const auto report = [&](double score, double heat, std::int64_t second) {
     const AlertReason reason{.field = "heat", .check = "level", .value = heat, .low = 10, .high = 30};
     const OutputArrays result{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1, .reason = reason}},
                               .readings = {{"flow", 5}, {"heat", heat}}};
-    board.see({.task = "pumps", .taken_ms = 1000 * second, .result = std::make_shared<ModelResult>(result)},
-              {{.name = "anomaly", .above = 1}}, at_second(second));
+    board.report({.task = "pumps", .taken_ms = 1000 * second, .result = std::make_shared<ModelResult>(result)},
+                 {{.name = "anomaly", .above = 1}}, at_second(second));
     return board.list("", 1, at_second(second))["sensors"][0];
   };
   EXPECT_FALSE(report(0.5, 25, 1).contains("reading"));
@@ -63,13 +73,14 @@ TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
   SensorBoard restored;
   ASSERT_TRUE(restored.restore(key, board.record(key, at_second(3), 3000), at_second(3), 3000));
   EXPECT_EQ(restored.list("", 1, at_second(3))["sensors"][0], row);
-  const nlohmann::json calm = report(0.5, 25, 4);
+  EXPECT_EQ(report(0.5, 25, 4)["state"], "alert");
+  const nlohmann::json calm = report(0.5, 25, 5);
   EXPECT_FALSE(calm["values"][0].contains("reason"));
   EXPECT_EQ(calm["reading"]["value"], 25);
 }
 
 TEST(SensorBoard, AFullBoardStillShowsANewAlert) {
-  SensorBoard board;
+  Board board;
   for (std::size_t i = 0; i <= kBoardSensorsMax; ++i) report_level(board, std::to_string(i), 1, 0);
   report_level(board, "late", 9, 0);
   nlohmann::json summary = board.summary(at_second(0));
@@ -79,20 +90,21 @@ TEST(SensorBoard, AFullBoardStillShowsANewAlert) {
 
 TEST(SensorBoard, ARestoredRowKeepsItsHistoryAndItsInterval) {
   constexpr std::int64_t kDay = 86'400;
-  SensorBoard before, after;
+  Board before, after;
   for (int second = 0; second < 1000; ++second) report_level(before, "a", second % 300 == 7 ? 9.5 : 0.1, second);
   const SensorBoard::Key key{"pumps", "", "a"};
   // A day later, after a reboot.
   ASSERT_TRUE(after.restore(key, before.record(key, at_second(1000), 0), at_second(5), 1000 * kDay));
   EXPECT_EQ(after.list("", 1, at_second(5)), before.list("", 1, at_second(1000 + kDay)));
   EXPECT_EQ(after.summary(at_second(5))["silent"], 1);
+  report_level(after, "a", 1, 5);
   report_level(after, "a", 1, 6);
   EXPECT_EQ(after.summary(at_second(36))["silent"], 0);
   EXPECT_EQ(after.summary(at_second(37))["silent"], 1);
 }
 
 TEST(SensorBoard, AStepOfTheClockDeletesNoRowAndNoCurve) {
-  SensorBoard before, after;
+  Board before, after;
   for (int second = 100; second < 110; ++second) report_level(before, "a", 1, second);
   const SensorBoard::Key key{"pumps", "", "a"};
   ASSERT_TRUE(after.restore(key, before.record(key, at_second(110), 0), at_second(5), 1'800'000'000'000));
@@ -112,7 +124,7 @@ TEST(SensorHistory, SavesAlertsAtOnceAndHealsAfterDamage) {
     return restored.summary(at_second(0));
   };
   constexpr std::chrono::years kNever{100};
-  SensorBoard board;
+  Board board;
   SensorHistory history(file, board);
   report_level(board, "a", 1, 0);
   history.save(kNever);  // fails: there is no such folder
@@ -131,7 +143,7 @@ TEST(SensorHistory, SavesAlertsAtOnceAndHealsAfterDamage) {
 TEST(SensorHistory, Version1StillOpens) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   std::filesystem::copy(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/sensors-1.sqlite", folder.path());
-  SensorBoard board;
+  Board board;
   const SensorHistory history(folder.path() + "/sensors-1.sqlite", board);
   nlohmann::json rows = board.list("", 10, std::chrono::steady_clock::now() + std::chrono::days(1))["sensors"];
   EXPECT_EQ(rows[0]["sensor"], "west");

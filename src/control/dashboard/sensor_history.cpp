@@ -22,7 +22,7 @@ constexpr sqlite::Format kSensorFormat{.name = "sensor history",
                                            " PRIMARY KEY (task, source, sensor))"};
 
 bool needs_saving(const SensorBoard::Revision& saved, const SensorBoard::Revision& present, SteadyTime oldest) {
-  // A new sensor has an hour's patience, until its interval is known.
+  // A new sensor has hours of patience, until its interval is known.
   return saved.alert_changes != present.alert_changes || saved.patience > 2 * present.patience ||
          (saved.heard != present.heard && saved.heard <= oldest);
 }

@@ -109,8 +109,7 @@ Status SensorBoard::restore(const Key& key, std::string_view record, SteadyTime 
   const SteadyTime heard =
       now - std::chrono::milliseconds(now_ms - std::clamp(heard_ms, now_ms - patience_ms - kRestoredSilenceMsMax, now_ms));
   const std::chrono::milliseconds patience(patience_ms);
-  sensor.liveness = {.patience = patience, .heard = heard, .first_heard = heard - patience, .is_heard = true};
-  sensor.is_restored = true;
+  sensor.liveness = {.patience = patience, .heard = heard, .is_heard = true};
   TIDELINE_TRY(sensor.time_ms, map.integer("time_ms", -kAnyTimeMs, kAnyTimeMs));
   TIDELINE_TRY(sensor.label, map.text_or("label", ""));
   TIDELINE_CHECK_OK(read_record_list(map, "values", [&](const auto& each) { return sensor.values.emplace_back().read(each); }));

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
+#include "control/dashboard/accept_route.h"
 #include "control/dashboard/files.h"
 #include "control/dashboard/fleet_metrics.h"
 #include "control/dashboard/guard.h"
@@ -199,8 +200,7 @@ void SitePage::look() {
   const SteadyTime now = std::chrono::steady_clock::now();
   past_.look(*view, now);
   std::map<std::string, SensorBoard::Task> tasks;
-  for (const fleet::TaskView& task : view->tasks)
-    tasks[task.task.name] = {task.state == fleet::TaskState::kEnded, task.task.rate_hz};
+  for (const fleet::TaskView& task : view->tasks) tasks[task.task.name] = {task.state == fleet::TaskState::kEnded};
   sensors_->set_tasks(std::move(tasks), now);
   std::erase_if(pages_, [](const auto& page) { return page->is_over(); });
   answers_->set_open(!pages_.empty());
@@ -244,17 +244,19 @@ Response SitePage::answer_below_path(const http::Request& request) {
 
 Response SitePage::answer_known(const http::Request& request) {
   const std::string_view path = request.path == "/" ? "/index.html" : std::string_view(request.path);
-  const bool is_post = path == "/what-if" || path == "/zones";
+  const bool is_post = path == "/what-if" || path == "/zones" || path == "/accept";
   if (request.method != (is_post ? "POST" : "GET") && (is_post || request.method != "HEAD")) {
     Response response = refuse(405, is_post ? "method not allowed: use POST" : "method not allowed: this path is read-only");
     response.headers.emplace_back("Allow", is_post ? "POST" : "GET, HEAD");
     return response;
   }
   if (path == "/what-if") return what_if(request.body);
-  if (path == "/zones") return edit_zone(request);
+  if (is_post) return edit(request, path == "/zones");
   if (path == "/sensors") {
     const auto find = http::find_field("application/x-www-form-urlencoded", request.query, true, "find");
-    return {.body = text_of(sensors_->list(find.value_or(""), kSensorsListed, std::chrono::steady_clock::now()))};
+    nlohmann::json list = sensors_->list(find.value_or(""), kSensorsListed, std::chrono::steady_clock::now());
+    if (const auto site = shown_fleet()) mark_accepted(*site, list["sensors"]);
+    return {.body = text_of(list)};
   }
   if (path == "/events") return follow();
   if (path == "/metrics") return scrape();
@@ -303,7 +305,13 @@ Response SitePage::follow() {
   return {.type = "text/event-stream", .body = "", .headers = {{"X-Accel-Buffering", "no"}}, .feed = page};
 }
 
-Response SitePage::edit_zone(const http::Request& request) {
+std::shared_ptr<const fleet::Fleet> SitePage::shown_fleet() {
+  const std::lock_guard lock(mutex_);
+  const auto view = view_ ? view_() : last_view_;
+  return view ? view->site : nullptr;
+}
+
+Response SitePage::edit(const http::Request& request, bool is_of_zone) {
   std::unique_lock lock(mutex_);
   auto editor = editor_.lock();
   lock.unlock();
@@ -311,9 +319,12 @@ Response SitePage::edit_zone(const http::Request& request) {
     return refuse(403, "this dashboard is read-only: start it with --dashboard-edit, and beyond loopback with --login-file");
   // No form of another site can send this type, even through a proxy that drops `Origin`.
   if (!request.header("content-type").starts_with("application/json")) return refuse(415, "expected application/json");
-  std::future<Status> done = editor->submit(request.body);
+  const auto site = shown_fleet();
+  if (!is_of_zone && !site) return refuse(503, "the fleet is starting; retry shortly");
+  std::future<Status> done = is_of_zone ? editor->submit(request.body) : std::future<Status>();
   editor.reset();  // its destructor ends the wait
-  if (const Status saved = done.get(); !saved) return refuse(status_of(saved.error().code), saved.error().message);
+  const Status saved = is_of_zone ? done.get() : run_accept(*site, request.body);
+  if (!saved) return refuse(status_of(saved.error().code), saved.error().message);
   return {.body = "{}"};
 }
 

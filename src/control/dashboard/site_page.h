@@ -88,7 +88,9 @@ class SitePage {
   http::Response scrape();
   http::Response follow();
   http::Response what_if(const std::string& question);
-  http::Response edit_zone(const http::Request& request);
+  http::Response edit(const http::Request& request, bool is_of_zone);
+  // Null while nothing is shown.
+  std::shared_ptr<const fleet::Fleet> shown_fleet();
 
   ShownSite site_;  // guarded by mutex_
   const Exposure exposure_;

@@ -201,9 +201,16 @@ void check_running(const nlohmann::json& status, Report& report) {
   }
   for (const nlohmann::json& sink : status.value("sinks", nlohmann::json::array())) {
     const std::string subject = "sink " + text_at(sink, "name"), error = text_at(sink, "error");
-    if (!error.empty() && std::ranges::count(report.findings, subject, &Finding::subject) == 0)
-      report.findings.push_back(
-          {Severity::kFailed, Check::kSink, subject, error, "check the destination; events wait meanwhile"});
+    if (std::ranges::count(report.findings, subject, &Finding::subject) > 0) continue;
+    const std::uint64_t lost = sink.value("lost", std::uint64_t{0}), queued = sink.value("queued", std::uint64_t{0});
+    if (!error.empty())
+      report.findings.push_back({text_at(sink, "kind") == "mqtt" && lost == 0 ? Severity::kUnreachable : Severity::kFailed,
+                                 Check::kSink, subject, error,
+                                 fmt::format("check the destination; {} events wait, and {} are lost", queued, lost)});
+    else if (lost > 0)
+      report.findings.push_back({Severity::kWarning, Check::kSink, subject,
+                                 fmt::format("{} events are lost: {}", lost, text_at(sink, "last_error")),
+                                 "check the destination, and its entry under `events`"});
   }
   for (const std::string& file : status.value("edited_files", std::vector<std::string>()))
     report.findings.push_back(
@@ -286,6 +293,8 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
   std::vector<Probe> probes;
   if (!status.is_object()) add_source_probes(fleet, control.cancel, probes, report);
   for (const AnswerSink& sink : sinks) {
+    // A running site stays connected to its brokers, and knows their state. A broker may refuse any other client.
+    if (status.is_object() && sink.kind == AnswerSink::Kind::kMqtt) continue;
     const bool is_remote = sink.kind == AnswerSink::Kind::kMqtt || sink.kind == AnswerSink::Kind::kPost;
     if (sink.kind != AnswerSink::Kind::kCommand)
       probes.push_back({{is_remote ? Severity::kUnreachable : Severity::kFailed, Check::kSink, "sink " + answers::shown(sink), "",

@@ -377,6 +377,7 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   const bool has_queue = feed_ && feed_->counts_every_frame();
   const bool has_state = inputs_.loaded != nullptr && !inputs_.loaded->chain.state.empty();
   const std::shared_ptr<Source> source = is_submitted ? nullptr : make_source(start, timing, pace);
+  if (inputs_.publisher) inputs_.publisher->expect(events_, feed_.get());
   auto on_result = [own = shared_from_this(), sink = std::move(sink)](Completion& done) { own->report(done, sink); };
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,

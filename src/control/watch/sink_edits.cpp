@@ -31,6 +31,17 @@ std::string destination_key(AnswerSink sink, const std::string& folder) {
   return fmt::format("{} {} {}", answers::kind_name(sink.kind), where, sink.topic);
 }
 
+// The query of an ntfy address has only options, such as the priority.
+bool is_same_destination(const AnswerSink& one, const AnswerSink& other, const std::string& folder) {
+  const auto key = [&](const AnswerSink& sink) {
+    const std::string whole = destination_key(sink, folder);
+    return one.format == AnswerSink::Format::kNtfy && other.format == one.format
+               ? whole.substr(0, std::min(whole.find('?'), whole.rfind(' ')))
+               : whole;
+  };
+  return key(one) == key(other);
+}
+
 bool is_home_assistant(const Keys& entry) { return value_of(entry, "home_assistant") == "true"; }
 
 bool share_broker(const Keys& one, const Keys& other) {
@@ -57,9 +68,9 @@ Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& si
   std::optional<std::size_t> match;
   for (std::size_t i = 0; i < entries.size(); ++i) {
     const std::optional<AnswerSink> present = sink_of(entries[i]);
-    if (claimed.contains(i) || !present || destination_key(*present, folder) != destination_key(sink, folder)) continue;
+    if (claimed.contains(i) || !present || !is_same_destination(*present, sink, folder)) continue;
     const auto has_key = [&](const auto& key) {
-      // Of a webhook, only the login can differ.
+      // Of a webhook, only the login and the options of ntfy can differ.
       if (key.first == kind && sink.kind == AnswerSink::Kind::kPost) {
         const auto was = answers::connection_address(*present), is = answers::connection_address(sink);
         return was && is && *was == *is;
@@ -72,7 +83,9 @@ Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& si
       return {};
     }
     const answers::AnswerFilter &was = present->filter, &is = sink.filter;
-    if (!match && was.classes == is.classes && was.zones == is.zones && was.visits == is.visits) match = i;
+    if (!match && was.classes == is.classes && was.zones == is.zones && was.visits == is.visits &&
+        (was.hours == is.hours || is.hours.empty() || destination_key(*present, folder) == destination_key(sink, folder)))
+      match = i;
   }
   claimed.insert(match.value_or(entries.size()));
   if (!match) return text.append(list, fmt::format("  - {}\n", sink_yaml(sink)));

@@ -343,7 +343,7 @@ std::string sink_yaml(const AnswerSink& sink) {
     if (!value->empty()) keys.push_back(fmt::format("{}: {}", key, yaml_text(*value)));
   if (sink.picture) keys.emplace_back("picture: true");
   if (sink.home_assistant) keys.emplace_back("home_assistant: true");
-  if (sink.is_ntfy) keys.emplace_back("format: ntfy");
+  if (sink.notifies()) keys.emplace_back(sink.format == AnswerSink::Format::kNtfy ? "format: ntfy" : "format: chat");
   if (sink.is_mqtt5) keys.emplace_back("version: 5");
   if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
   for (std::string& key : answers::filter_keys(sink.filter)) keys.push_back(std::move(key));

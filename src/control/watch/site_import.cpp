@@ -11,6 +11,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/series/kept_readings.h"
 #include "models/load/config_lookup.h"
 #include "models/model/data_files.h"
 #include "models/private_model/private_files.h"
@@ -93,6 +94,11 @@ Status Import::copy_model(const fs::path& file, const fs::path& name) {
   const fs::path leakage = fs::path(file).replace_extension(".leakage.json");
   if (std::error_code ignored; fs::exists(leakage, ignored))
     copies[fs::path(name).replace_extension(".leakage.json").string()] = leakage.string();
+  const fs::path readings = fs::path(file).replace_extension(series::kKeptReadingsExtension);
+  if (std::error_code ignored; fs::exists(readings, ignored)) {
+    copies[fs::path(name).replace_extension(series::kKeptReadingsExtension).string()] = readings.string();
+    if (!site::has(folder, series::kKeptQuotaFile)) files[series::kKeptQuotaFile] = "256MB\n";
+  }
   return {};
 }
 

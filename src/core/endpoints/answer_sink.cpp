@@ -31,7 +31,7 @@ constexpr std::string_view kTlsScheme = "mqtts://";
 // Signed tokens reach several kilobytes, and twice that in UTF-16.
 constexpr Bytes kSecretFileBytesMax = 64 << 10;
 constexpr Bytes kPicturesBytesLeast = 1'000'000;
-// A restart ends a cooldown, so a longer one would promise too much.
+// A longer one would hide a new fault for days.
 constexpr std::chrono::hours kCooldownMax{24};
 
 constexpr std::string_view kPlaces = "file, command, mqtt, post or pictures";
@@ -142,8 +142,11 @@ Status read_post(YamlMap& map, const YamlNode& post, AnswerSink& sink) {
   TIDELINE_TRY(sink.picture, map.optional("picture").boolean_or(false));
   const YamlNode format = map.optional("format");
   TIDELINE_TRY(const std::string name, format.text_or("json"));
-  if (name != "json" && name != "ntfy") return format.error("expected json or ntfy");
-  sink.is_ntfy = name == "ntfy";
+  if (name == "ntfy") sink.format = AnswerSink::Format::kNtfy;
+  if (name == "chat") sink.format = AnswerSink::Format::kChat;
+  if (name != "json" && !sink.notifies()) return format.error("expected json, ntfy or chat");
+  if (name == "chat" && sink.picture)
+    return format.error("`format: chat` sends only text: remove `picture`, or use `format: ntfy`");
   return {};
 }
 

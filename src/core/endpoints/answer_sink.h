@@ -54,11 +54,14 @@ struct AnswerSink {
   bool home_assistant = false;  // it finds the tasks by itself (task_states.h)
   bool is_mqtt5 = false;
   // Of HTTP:
-  bool is_ntfy = false;  // `format: ntfy`: a message for people instead of JSON
+  enum class Format : std::uint8_t { kJson, kNtfy, kChat };
+  Format format = Format::kJson;
   // Of pictures: the oldest go.
   Bytes bytes_max = 1'000'000'000;
   AnswerFilter filter;
 
+  // It sends sentences to people.
+  bool notifies() const { return format != Format::kJson; }
   bool wants_pictures() const { return picture || kind == Kind::kPictures; }
   bool uses_mqtt_tls() const { return is_mqtts || !ca_file.empty() || !certificate_file.empty(); }
   bool operator==(const AnswerSink&) const = default;

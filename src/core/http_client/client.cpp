@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
+#include "core/http_client/authorities.h"
 #include "core/http_client/retry.h"
 #include "core/http_client/url.h"
 #include "core/platform/tcp_traffic.h"
@@ -50,6 +51,16 @@ std::string environment_authority() {
 }
 
 }  // namespace
+
+Authorities default_authorities() {
+  const auto existing = [](const char* path) -> std::string {
+    std::error_code error;
+    return path != nullptr && !std::filesystem::is_empty(path, error) && !error ? path : "";
+  };
+  static const curl_version_info_data* const library = curl_version_info(CURLVERSION_NOW);
+  const std::string chosen = environment_authority();
+  return {chosen.empty() ? existing(library->cainfo) : chosen, existing(library->capath)};
+}
 
 struct Client::Connections {
   std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi{new_multi(), curl_multi_cleanup};

@@ -11,6 +11,7 @@
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
+#include "core/series/cell_units.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
 #include "core/series/time_choice.h"
@@ -284,14 +285,26 @@ bool CsvLayout::is_unused(std::size_t column) const {
 
 bool is_data_row(std::string_view row) {
   return !row.starts_with('#') && std::ranges::any_of(kDelimiters, [&](char delimiter) {
-    const Cells cells = cells_of(row, delimiter);
+    const Cells cells = cells_of(delimiter == ' ' ? std::string(row) : without_units(row), delimiter);
     const auto values = static_cast<std::size_t>(std::ranges::count_if(cells, is_value_cell));
     // A title is words with spaces, and may have a number among them.
     return delimiter == ' ' ? 2 * values > cells.size() : values > 0;
   });
 }
 
-Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
+namespace {
+
+// Home Assistant's history calls every quantity `state`.
+Result<std::size_t> find_field(const CsvLayout& layout, const ReadingFormat& format, const std::string& name) {
+  Result<std::size_t> found = find_column(layout, name);
+  const std::vector<std::size_t> states = columns_named(layout.columns, "state");
+  if (found || format.fields.size() != 1 || states.size() != 1 || layout.columns.size() != 3 ||
+      columns_named(layout.columns, "entity_id").empty())
+    return found;
+  return states.front();
+}
+
+Result<CsvLayout> find_plain_layout(Rows rows, const ReadingFormat& format) {
   std::string_view first = rows.empty() ? "" : rows[0];
   if (first.size() > 2 && first.front() == '"' && first.back() == '"') first = first.substr(1, first.size() - 2);
   const bool has_sep = first.size() >= 5 && lower_case(first.substr(0, 4)) == "sep=";
@@ -312,7 +325,7 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
     return column_number(name).has_value();
   });
   for (std::size_t i = 0; !is_by_order && i < format.fields.size(); ++i) {
-    TIDELINE_TRY(layout->fields.emplace_back(), find_column(*layout, format.fields[i]));
+    TIDELINE_TRY(layout->fields.emplace_back(), find_field(*layout, format, format.fields[i]));
   }
   for (const std::string& label : format.labels) {
     TIDELINE_TRY(layout->labels.emplace_back(), find_column(*layout, label));
@@ -336,6 +349,21 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   if (layout->fields.empty()) TIDELINE_CHECK_OK(find_unnamed_fields(data, format, *layout));
   if (format.time.empty()) add_unix_times(data, *layout);
   return std::move(*layout);
+}
+
+}  // namespace
+
+Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
+  Result<CsvLayout> plain = find_plain_layout(rows, format);
+  // Spaces also split "3 V".
+  const bool is_found = plain && plain->delimiter != ' ';
+  if (is_found && (format.width > 0 || !format.fields.empty() || !plain->has_header)) return plain;
+  // A header may have names such as "10m".
+  std::vector<std::string> stripped(rows.begin(), rows.end());
+  for (std::size_t row = is_found ? plain->first_row : 1; row < rows.size(); ++row) stripped[row] = without_units(rows[row]);
+  if (std::ranges::equal(stripped, rows)) return plain;
+  Result<CsvLayout> with_units = find_plain_layout(std::vector<std::string_view>(stripped.begin(), stripped.end()), format);
+  return with_units && with_units->has_header ? with_units : plain;
 }
 
 Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/series/cell_units.h"
 #include "core/series/time_cells.h"
 #include "core/series/time_columns.h"
 
@@ -39,10 +40,24 @@ std::string_view CsvReadings::cell(std::size_t column) const {
   return column < cells_.size() ? std::string_view(cells_[column]) : std::string_view();
 }
 
+Result<std::string_view> CsvReadings::number_of(std::size_t field) {
+  const std::string_view text = cell(layout_.fields[field]);
+  units_.resize(layout_.fields.size());
+  std::optional<std::string>& known = units_[field];
+  if (known && known->empty()) return text;
+  const std::string_view unit = unit_of_cell(text);
+  if (!known && (!unit.empty() || is_number_cell(text))) known = unit;
+  if (unit.empty() || unit == known) return text.substr(0, text.size() - unit.size());
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the column '{}' has both {} and {}: export it in one unit, or without formatting",
+                           printable(layout_.columns[layout_.fields[field]], 40), known.value_or(""), unit)};
+}
+
 void CsvReadings::survey(std::string_view row) {
   if (!split_cells(row, layout_.delimiter, cells_)) return;
   if (const auto is_header = follow_header(cells_, layout_); !is_header || *is_header || row.starts_with('#')) return;
-  for (const std::size_t column : layout_.fields) numbers_.survey(cell(column));
+  for (std::size_t field = 0; field < layout_.fields.size(); ++field)
+    if (const auto number = number_of(field)) numbers_.survey(*number);
   if (!layout_.time) return;
   // HHMMSS without its leading zeros looks like HHMM until one o'clock.
   if (!is_time_stated_ && layout_.time_pieces.size() > 1 && layout_.time_pieces[1].digits == 4) {
@@ -107,8 +122,10 @@ Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& 
   read_unused(reading);
   if (layout_.time) TIDELINE_CHECK_OK(read_time(reading));
   if (layout_.sensor && reading.sensor.empty()) add_fault(reading, ReadingFault::kMalformed, "the sensor's name is missing");
-  for (const std::size_t column : layout_.fields) {
-    TIDELINE_TRY(const CellValue value, numbers_.read(cell(column)));
+  for (std::size_t field = 0; field < layout_.fields.size(); ++field) {
+    const std::size_t column = layout_.fields[field];
+    TIDELINE_TRY(const std::string_view number, number_of(field));
+    TIDELINE_TRY(const CellValue value, numbers_.read(number));
     add_value(reading, value, layout_.columns[column], cell(column));
   }
   return true;

@@ -27,6 +27,8 @@ class CsvReadings {
 
  private:
   std::string_view cell(std::size_t column) const;
+  // Without the unit of its column. An error for another unit.
+  Result<std::string_view> number_of(std::size_t field);
   Status read_time(Reading& reading);
   void read_unused(Reading& reading);
 
@@ -37,7 +39,8 @@ class CsvReadings {
   bool is_time_stated_;        // by a pattern
   std::optional<int> zone_minutes_;
   bool has_other_columns_ = false;
-  std::vector<std::string> cells_;  // of the current row
+  std::vector<std::optional<std::string>> units_;  // by field, as its first number has it
+  std::vector<std::string> cells_;                 // of the current row
 };
 
 }  // namespace tideline::series

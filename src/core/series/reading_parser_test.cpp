@@ -140,10 +140,10 @@ TEST_F(ReadingParser, AWrongLayoutIsNamed) {
 
 TEST_F(ReadingParser, EveryUnusableRowIsAReadingWithItsFault) {
   using enum ReadingFault;
-  const Parsed parsed = file_of("x,y\n1,\n1,unavailable\n1,2 V\n1,5,2,5\n\"1,2\n\"3,4\n5\nx,y\nON,#DIV/0!\n1,2\n");
+  const Parsed parsed = file_of("x,y\n1,\n1,unavailable\n1,2 X\n1,5,2,5\n\"1,2\n\"3,4\n5\nx,y\nON,#DIV/0!\n1,2\n");
   EXPECT_THAT(parsed.faults(),
               ElementsAre(kMissing, kUnavailable, kMalformed, kMalformed, kMalformed, kMalformed, kMissing, kUnavailable, kNone));
-  EXPECT_EQ(parsed.readings[2].why, "line 4: 'y' is no number: '2 V'");
+  EXPECT_EQ(parsed.readings[2].why, "line 4: 'y' is no number: '2 X'");
   EXPECT_THAT(file_of("n (s) x y z\n1 2 3 4\n").faults(), ElementsAre(kMalformed));
 }
 
@@ -513,6 +513,19 @@ TEST_F(ReadingParser, ANamedSensorMayStillBeSeveralMachines) {
          }))
       EXPECT_EQ(file_of(text, {.fields = {"x"}, .sensor = "pump"}).error.find("the column 'line' names") == std::string::npos,
                 is_unique);
+}
+
+TEST_F(ReadingParser, CellsMayHaveTheUnitOfTheirColumn) {
+  for (const char* text : {"Time,x,y\n2024-02-13 10:00:00,3.5 \u00b0C,53%\n2024-02-13 10:01:00,-4 \u00b0C,54%\n",
+                           "x;y\n3,5 m\u00b3/h;53\n-4 m\u00b3/h;54\n", "x,y\n\"3.5 kW\",53hPa\n\"-4 kW\",54\n"}) {
+    for (const ReadingFormat& format : {kXy, ReadingFormat{}, {.width = 2}})
+      EXPECT_EQ(file_of(text, format).values(), (Table{{3.5, 53}, {-4, 54}})) << text;
+    EXPECT_EQ(stream_of(text, 7).values(), (Table{{3.5, 53}, {-4, 54}})) << text;
+  }
+  EXPECT_THAT(file_of("x,y\n900 W,1\n1.2 kW,1\n").error, HasSubstr("f.csv:3: the column 'x' has both W and kW"));
+  EXPECT_THAT(file_of("x,y\n900,1\n1.2 kW,1\n").faults(), ElementsAre(ReadingFault::kNone, ReadingFault::kMalformed));
+  EXPECT_EQ(file_of("x,rated\n1,5 kW\n2,5 kW\n", {.width = 1}).values(), (Table{{1}, {2}}));
+  EXPECT_THAT(*parse_field_names("Wind\n10m,50m,note\n1,2 m/s,3 errors\n", "f.csv", {}), ElementsAre("10m", "50m"));
 }
 
 TEST_F(ReadingParser, InfluxAnnotationsAreNoHeader) {

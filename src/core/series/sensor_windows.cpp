@@ -37,6 +37,22 @@ bool repeats_row(const std::vector<float>& row, const std::vector<float>& earlie
   return std::ranges::equal(row, earlier, [](float one, float other) { return !is_value(one) || one == other; });
 }
 
+std::size_t first_without_value(const std::vector<float>& row) {
+  return static_cast<std::size_t>(std::ranges::find_if_not(row, is_value) - row.begin());
+}
+
+// The median. Where readings come in short bursts, as from a device that sends a message for each of its quantities, it is that
+// of the pauses between the bursts. REQUIRES: an interval.
+double usual_interval_ms(const SensorWindows::Sensor& sensor) {
+  constexpr double kBurstMs = 1000, kBurstRatio = 20;
+  auto latest = sensor.intervals_ms;
+  const std::span known = std::span(latest).first(std::min(sensor.intervals, latest.size()));
+  std::ranges::sort(known);
+  const double median = known[known.size() / 2];
+  const auto pauses = std::ranges::lower_bound(known, std::max(kBurstMs, kBurstRatio * median));
+  return median < kBurstMs && pauses != known.end() ? pauses[(known.end() - pauses - 1) / 2] : median;
+}
+
 Outcome outcome_of(ReadingFault fault) {
   if (fault == ReadingFault::kMalformed) return Outcome::kMalformed;
   return fault == ReadingFault::kMissing ? Outcome::kMissing : Outcome::kUnavailable;
@@ -140,6 +156,18 @@ std::string SensorWindows::field_name(std::size_t field) const {
   return field < fields_.size() ? "'" + printable(fields_[field]) + "'" : "a value";
 }
 
+void SensorWindows::note_dead_field(Sensor& sensor, const Reading& reading, std::size_t field) {
+  constexpr double kDeadMsMin = 30'000;
+  dead_field_ = {.sensor = sensor.name,
+                 .field = field < fields_.size() ? fields_[field] : fmt::format("field {}", field + 1),
+                 .sequence = sensor.windower.state().sequence};
+  if (!reading.time || !reading.time->is_date || !sensor.used_ms) return;
+  const double dead_ms = reading.time->ms - *sensor.used_ms;
+  if (dead_ms < kDeadMsMin || !exceeds_gap(sensor, dead_ms, true)) return;
+  dead_field_->overdue_ms = std::llround(reading.time->ms);
+  sensor.used_ms.reset();
+}
+
 std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_absent, Millis waited) {
   // Fields that arrive one by one wait for all others, and the next round may have another order.
   const std::size_t repeats_max = std::max({shape_.length / 2, is_absent ? 2 * (shape_.channels - 1) : 0, std::size_t{1}});
@@ -228,6 +256,8 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
   if (absent != sensor.fields.end()) {
     sensor.is_joining = true;
     ++counts_.waiting;
+    const auto stalest = std::ranges::min_element(sensor.fields, {}, &Field::clock_ms);
+    if (has_lost) note_dead_field(sensor, reading, static_cast<std::size_t>(stalest - sensor.fields.begin()));
     return !has_lost || reject(Outcome::kMissing, sensor.name, reading,
                                field_name(static_cast<std::size_t>(absent - sensor.fields.begin())) +
                                    " has not arrived in time to be joined with the other fields");
@@ -260,10 +290,7 @@ bool SensorWindows::exceeds_gap(const Sensor& sensor, double interval_ms, bool i
   if (sensor.intervals == 0)
     return is_own_time && rules_.rate_hz > 0 && !sensor.has_coarse_clock &&
            interval_ms > std::max(kGapIntervals * 1e3 / rules_.rate_hz, kCoarseClockMs);
-  auto latest = sensor.intervals_ms;
-  const auto count = static_cast<std::ptrdiff_t>(std::min(sensor.intervals, latest.size()));
-  std::nth_element(latest.begin(), latest.begin() + count / 2, latest.begin() + count);
-  const double usual = std::max(latest[static_cast<std::size_t>(count / 2)], rules_.rate_hz > 0 ? 1e3 / rules_.rate_hz : 0);
+  const double usual = std::max(usual_interval_ms(sensor), rules_.rate_hz > 0 ? 1e3 / rules_.rate_hz : 0);
   return interval_ms > kGapIntervals * usual;
 }
 
@@ -285,7 +312,7 @@ bool SensorWindows::is_resent(Sensor& sensor, const Reading& reading, const Read
 }
 
 void SensorWindows::check_first_interval(Sensor& sensor, double second_ms) {
-  if (rules_.gap || sensor.intervals != 1 || sensor.run != 2 || shape_.length <= 2 || second_ms <= 0) return;
+  if (rules_.gap || spans_gaps() || sensor.intervals != 1 || sensor.run != 2 || shape_.length <= 2 || second_ms <= 0) return;
   const double usual = std::max(second_ms, rules_.rate_hz > 0 ? 1e3 / rules_.rate_hz : 0);
   if (sensor.intervals_ms[0] <= kGapIntervals * usual) return;
   // The second reading begins the new window.
@@ -308,7 +335,7 @@ void SensorWindows::measure_rate(double interval_ms) {
 }
 
 void SensorWindows::restart(Sensor& sensor, bool is_gap) {
-  const std::size_t discarded = sensor.windower.restart();
+  const std::size_t discarded = is_gap && spans_gaps() ? 0 : sensor.windower.restart();
   counts_.waiting -= discarded;
   counts_[Outcome::kIncomplete] += discarded;
   if (is_gap && sensor.is_running) ++counts_.gaps;
@@ -373,6 +400,10 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
   const bool can_complete = invalid != Outcome::kMalformed && (has_values ? repeats || joins : repeats && sensor != nullptr);
   if (invalid && !can_complete) {
     if (sensor != nullptr && (repeats || rules_.on_invalid == OnInvalid::kRestart)) restart(*sensor, true);
+    // A message without any of the fields is about something else, and one of a join lacks the others anyway.
+    const bool has_dead_field = has_values ? first_without_value(row_) < row_.size()
+                                           : !joins && (invalid == Outcome::kUnavailable || invalid == Outcome::kOutOfRange);
+    if (sensor != nullptr && has_dead_field) note_dead_field(*sensor, reading, first_without_value(row_));
     if (invalid == Outcome::kMissing && has_values && sensor == nullptr) {
       (void)reject(*invalid, name, reading, why);
       counts_.last_problem += " (for fields that arrive one by one, set `invalid: join` or `invalid: repeat`)";
@@ -415,12 +446,14 @@ bool SensorWindows::use_row(Sensor& sensor, const Reading& reading, const Readin
   sensor.last = row_;
   sensor.behind = 0;
   if (lack) {
+    note_dead_field(sensor, reading, first_without_value(row_));
     restart(sensor, true);
     (void)reject(invalid.value_or(Outcome::kMissing), sensor.name, reading, why);
     counts_.last_problem += *lack;
     return false;
   }
   ++sensor.run;
+  sensor.used_ms = sensor.time_ms;
   sensor.is_running = true;
   if (invalid) ++counts_.repeated;
   const std::size_t before = sensor.windower.waiting();

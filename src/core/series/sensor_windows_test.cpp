@@ -78,6 +78,35 @@ TEST(SensorWindows, AGapRestartsTheWindowAndMarksTheNext) {
   EXPECT_EQ(stated.windows, (Windows{{3, 4, 5}}));
 }
 
+TEST(SensorWindows, ABurstCountsAsOneIntervalAndARealPauseAsAGap) {
+  for (const int messages : {2, 3, 8}) {
+    Series series;
+    const auto report = [&](int second) {
+      for (int part = 0; part < messages; ++part) series.add(part, second + 0.006 * part);
+    };
+    for (int second = 0; second < 6000; second += 600) report(second);
+    EXPECT_EQ(series.counts().gaps, 1U) << "only the first pause, with bursts of " << messages;
+    report(12'000);
+    EXPECT_EQ(series.counts().gaps, 2U);
+  }
+}
+
+TEST(SensorWindows, ADeadFieldIsOverdueOnceUnderEveryRule) {
+  for (const OnInvalid rule : {OnInvalid::kSkip, OnInvalid::kRepeat, OnInvalid::kRestart, OnInvalid::kJoin}) {
+    SensorWindows windows({.length = 2, .channels = 2}, {"flow", "heat"}, {.on_invalid = rule});
+    std::vector<std::string> overdue;
+    for (int minute = 0; minute < 40; ++minute) {
+      const bool is_dead = minute == 5 || minute >= 20;
+      (void)windows.add({.values = {1, is_dead ? NAN : 2},
+                         .time = ReadingTime{6e4 * minute, true},
+                         .fault = is_dead ? ReadingFault::kUnavailable : ReadingFault::kNone},
+                        {}, [](const std::string&, const SampleWindow&) {});
+      if (const auto dead = windows.take_dead_field(); dead && dead->overdue_ms) overdue.push_back(dead->field);
+    }
+    EXPECT_THAT(overdue, testing::ElementsAre("heat")) << static_cast<int>(rule);
+  }
+}
+
 TEST(SensorWindows, LateAndDuplicateReadingsAreLeftOut) {
   Series series;
   series.add_all({1, 3, 2, 3});

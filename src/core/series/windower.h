@@ -17,6 +17,7 @@ struct WindowShape {
   std::size_t hop = 1;      // from the start of one window to the next; above `length`, samples are skipped
   std::size_t context = 0;  // samples before each window that are sent with it; zeros at the start and after a gap
   std::size_t channels = 1;
+  bool spans_gaps = false;  // for SensorWindows: a gap is counted, but restarts the window only with OnInvalid::kRestart
   std::size_t rows() const { return context + length; }
   bool operator==(const WindowShape&) const = default;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "models/load/signal_input.h"
+#include "models/output/reason_output.h"
 #include "models/signal/signal_steps.h"
 
 namespace tideline {
@@ -37,9 +38,12 @@ Result<std::vector<Tensor>> InputTemplate::with_window(std::span<const float> wi
 }
 
 InputTemplate input_template(const LoadedModel& loaded) {
+  const bool has_reasons =
+      loaded.chain.signal && std::ranges::count(loaded.chain.cuts.back().tensors, kReasonOutput, &TensorSpec::name) > 0;
   return {.values = {std::shared_ptr<void>(), &loaded.sample},
           .position = signal_tensor(loaded.chain).value_or(picture_tensor(loaded.chain).value_or(0)),
-          .signal = loaded.chain.signal};
+          .signal = loaded.chain.signal,
+          .spans_gaps = has_reasons && loaded.chain.state.empty()};
 }
 
 }  // namespace tideline

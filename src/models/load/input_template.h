@@ -23,6 +23,8 @@ struct InputTemplate {
   std::shared_ptr<const std::vector<Tensor>> values = nullptr;
   std::size_t position = 0;
   std::optional<SignalSection> signal = {};
+  // A model that gives reasons judges the latest reading, and must not be blind until its window has filled again.
+  bool spans_gaps = false;
 
   std::vector<Tensor> with_image(std::string_view file) const;
   // kInvalidArgument without `signal`, or for a window of another size.

@@ -11,6 +11,10 @@ namespace tideline {
 // float32: the numbers of a ReasonHead, and then the latest reading of each field.
 inline constexpr std::string_view kReasonOutput = "tideline_reason";
 
+// Optional, float32: five rows with a number for each field. They are its own score, and `check`, `value`, `low` and `high`.
+inline constexpr std::string_view kFieldsOutput = "tideline_fields";
+inline constexpr std::size_t kFieldsOutputRows = 5;
+
 // The numbers are stored in model files.
 enum class ReasonCheck : std::uint8_t {
   kLevel,

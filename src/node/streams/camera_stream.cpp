@@ -508,6 +508,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     present.routes.reset();
   // After the swap it holds the previous plans, whose end must not happen under the lock.
   TIDELINE_TRY(Plans plans, hosted->program.install(present, allowed, caller, terms, start, stop_));
+  if (publisher) place_.sinks.expect(*publisher, hosted->windows ? &hosted->windows->feed() : nullptr);
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);

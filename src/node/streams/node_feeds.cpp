@@ -20,8 +20,10 @@ Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& source
   TIDELINE_TRY(const DropRule drop, drop_rule_from(program.task.drop));
   const MutexLock lock(mutex_);
   const ReadingFeedOptions options{.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true};
-  TIDELINE_TRY(auto feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
-                                   : readings_.open(*source.readings, program.inputs, options));
+  InputTemplate model = program.inputs;
+  model.spans_gaps = !program.task.signature.reason_fields.empty() && program.task.state.empty();
+  TIDELINE_TRY(auto feed, is_sound ? sounds_.open(model, {.address = source.address, .timeout = source.timeout}, drop)
+                                   : readings_.open(*source.readings, model, options));
   const std::string key = fmt::format("{} {}{} {}", stream.owner.size(), stream.owner, program.task.fleet, request.task);
   feed = kept_.adopt(key, request.task, std::move(feed));
   auto shared = held_[key].shared;

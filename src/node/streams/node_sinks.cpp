@@ -106,7 +106,7 @@ Status NodeSinks::add_sink(EventSource& source, const std::string& name, const a
     log(LogLevel::kWarning, fmt::format("task '{}', sink '{}': {}", source.task, name, known.error().message));
   source.sinks.push_back(sink);
   if (filter != answers::AnswerFilter{}) source.sinks.back().filter = filter;
-  source.added_filters.push_back(std::make_shared<answers::EventFilter>(filter));
+  source.added_filters.push_back(std::make_shared<answers::EventFilter>(filter, sink.notifies()));
   source.added_filters.back()->remember_in(changes_->memory(answers::memory_prefix(name, filter)));
   return {};
 }

@@ -39,6 +39,8 @@ class NodeSinks {
   // The events of one stream; the visits of a task end with its last one. `payload`: of the request. kInvalidArgument for an
   // unknown name, a filter where the sink has its own, and a damaged signature. This must outlive it.
   Result<std::shared_ptr<const EventSource>> subscribe(const wire::StartStream& request, std::string_view payload);
+  // See EventPublisher::expect().
+  void expect(const EventSource& from, FrameFeed* feed) { publisher_->expect(from, feed); }
   // Builds the event from the stored result, as the coordinator does, so both have the same id and content. `image`: the whole
   // frame, of which the store may keep only the header. A result that gives no event is counted as lost. One call at a time for
   // each source. REQUIRES: its request did not fail.

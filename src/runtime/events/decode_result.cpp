@@ -190,6 +190,7 @@ class ResultDecoder {
         reason = &output;
         continue;
       }
+      if (output.spec->name == kFieldsOutput && !signature_.reason_fields.empty() && !signature_.named_values.empty()) continue;
       OutputArrays::Array& array = result.arrays.emplace_back();
       array.spec = *output.spec;
       if (array.spec.dtype == DType::kString) array.strings = few_strings_of(output);

@@ -6,9 +6,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/guard.h"
 #include "core/base/text.h"
 #include "core/platform/wall_time.h"
 #include "models/model/trackable.h"
+#include "runtime/alarms/alarm_step.h"
 #include "runtime/pipeline/pipeline.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/sink_summary.h"
@@ -49,7 +51,17 @@ Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers
       .watches_all = self->watches_all_visits()};
   publisher->tracking_ = std::make_unique<tracking::TrackingStep>(std::move(host), options.is_site ? store : "");
   publisher->tracking_->recover(publisher->sinks_);
+  TIDELINE_CHECK_OK(publisher->start_alarms());
   return publisher;
+}
+
+EventPublisher::~EventPublisher() {
+  if (alarms_) guarded("saving alarms", [this] { alarms_->stop(); });
+}
+
+void EventPublisher::set_running(std::set<std::string> tasks) {
+  alarms_->set_running(tasks);
+  tracking_->set_running(std::move(tasks));
 }
 
 bool EventPublisher::wants_pictures(const std::vector<answers::AnswerSink>& sinks) const {
@@ -87,7 +99,7 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);
   event.has_upstream_copy = !(stored_id.empty() && request.frame.id.empty()) && !publishes_for_node_;
   if (tracking.is_needed) tracking_->see(event, tracking.zones, tracking.sinks);
-  route(event, from.sinks, &from);
+  route_result(event, from, request, response);
   if (is_sensor) watcher_->see_sensor(event, from.signature.named_values);
   if (is_watched) watcher_->see(std::move(event));
 }
@@ -100,7 +112,7 @@ void EventPublisher::route(const answers::Event& event, const std::vector<answer
       if (std::ranges::find(wanted, sinks_[i]) == wanted.end()) continue;
       // On a node, `visits` may have come from a task's added filter, which is unknown when a crash is recovered.
       if (event.visit && !sinks_[i].filter.visits && !publishes_for_node_) continue;
-      if (from != nullptr) check_classes(i, *from);
+      if (from != nullptr && !event.is_notice) check_classes(i, *from);
       outlet_->publish(i, event);
     }
     if (publishes_for_node_) route_filtered(event, own, from);
@@ -119,7 +131,9 @@ void EventPublisher::route_filtered(const answers::Event& event, const std::vect
     const auto sink = static_cast<std::size_t>(std::ranges::find(sinks_, plain) - sinks_.begin());
     // Filters of visits have no state.
     auto passed = from != nullptr ? from->added_filters[k]->pass(event) : answers::EventFilter(own[k].filter).pass(event);
-    if (passed && sink < sinks_.size()) outlet_->publish(sink, std::move(*passed));
+    if (!passed || sink == sinks_.size()) continue;
+    passed->is_filtered = true;
+    outlet_->publish(sink, std::move(*passed));
   }
 }
 
@@ -216,6 +230,7 @@ std::vector<std::string> EventPublisher::take_news() {
 }
 
 std::vector<std::string> EventPublisher::finish() const {
+  alarms_->stop();
   tracking_->stop();
   if (outlet_) outlet_->close();
   tracking_->tick();

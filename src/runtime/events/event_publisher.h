@@ -26,6 +26,11 @@
 namespace tideline {
 
 struct Completion;
+class FrameFeed;
+namespace alarms {
+class AlarmStep;
+class ReadingArchive;
+}  // namespace alarms
 
 // A warning for each of a filter's classes that is no label of the model: it would drop every event in silence.
 std::vector<std::string> unknown_classes(const std::string& sink, const std::vector<std::string>& classes,
@@ -40,7 +45,8 @@ class EventWatcher {
   // Whether wants() may say yes at present.
   virtual bool is_watching() const { return true; }
   virtual void see(answers::Event event) = 0;
-  // Every result that has named values or comes from a named sensor, whatever wants() says. Must be cheap.
+  // Every result that has named values or comes from a named sensor, whatever wants() says, and the notices of
+  // alarms. Must be cheap.
   virtual void see_sensor(const answers::Event& /*event*/, const std::vector<ValueSection>& /*values*/) {}
 
   // Whether to call see_visit(). It is called only for tasks with zones, or with a sink that wants visits; the
@@ -60,6 +66,10 @@ class EventPublisher {
                                                       const answers::OutletOptions& options = {},
                                                       std::shared_ptr<EventWatcher> watcher = nullptr);
 
+  ~EventPublisher();
+  EventPublisher(const EventPublisher&) = delete;
+  EventPublisher& operator=(const EventPublisher&) = delete;
+
   // Not while reconfigure() runs.
   const std::vector<answers::AnswerSink>& sinks() const { return sinks_; }
 
@@ -74,7 +84,10 @@ class EventPublisher {
   // The zones of these tasks from now on, whatever their EventSource says. Tracks and visits continue.
   void set_zones(std::map<std::string, std::vector<Zone>> tasks);
   // See TrackingStep::set_running().
-  void set_running(std::set<std::string> tasks) { tracking_->set_running(std::move(tasks)); }
+  void set_running(std::set<std::string> tasks);
+  // A source has started, so the alarms of its task go to its sinks even before its first result. `feed`: if this process has
+  // it, for dead fields and the rules of silence; may be null.
+  void expect(const EventSource& from, FrameFeed* feed);
 
   // Whether the events of a source with these sinks may need full-size images at present.
   bool wants_pictures(const std::vector<answers::AnswerSink>& sinks) const;
@@ -105,6 +118,10 @@ class EventPublisher {
 
  private:
   EventPublisher() = default;
+  Status start_alarms();
+  // Adds the alarms of its source to the event, and routes it.
+  void route_result(answers::Event& event, const EventSource& from, const InferRequest& request, const InferResponse& response);
+  void route_notice(const answers::Event& notice);
   void check_classes(std::size_t sink, const EventSource& from);
   bool watches_visits() const { return watcher_ && watcher_->wants_visits(); }
   bool watches_all_visits() const { return watches_visits() && watcher_->wants_all_visits(); }
@@ -134,6 +151,7 @@ class EventPublisher {
   };
 
   std::string store_;
+  bool is_site_ = false;
   bool publishes_for_node_ = false;
   answers::OutletOptions options_;
   mutable std::shared_mutex outlet_mutex_;
@@ -159,7 +177,11 @@ class EventPublisher {
   std::set<std::string> warned_;
   std::vector<std::string> notes_;
   std::vector<HeldEvent> held_;
-  std::set<std::string> watched_visits_;  // that are open
+  std::set<std::string> watched_visits_;                                     // that are open
+  std::map<std::string, std::shared_ptr<const EventSource>> notice_routes_;  // by task; only their sinks and filters
+
+  std::shared_ptr<alarms::ReadingArchive> archive_;  // of a coordinator
+  std::shared_ptr<alarms::AlarmStep> alarms_;
   // The last member: its thread and its destructor publish.
   std::unique_ptr<tracking::TrackingStep> tracking_;
 };

@@ -80,6 +80,8 @@ void EventPublisher::forget_task(const std::string& task) {
   const std::lock_guard writing(outlet_mutex_);
   task_sinks_.erase(task);
   task_zones_.erase(task);
+  const std::lock_guard lock(mutex_);
+  notice_routes_.erase(task);
 }
 
 void EventPublisher::set_zones(std::map<std::string, std::vector<Zone>> tasks) {

@@ -50,6 +50,9 @@ Result<ModelSignature> read_signature(const nlohmann::json& json) {
     TIDELINE_TRY(signature.named_values, parse_value_sections(json.at("values").get<std::string>()));
   }
   signature.reason_fields = json.value("reason_fields", signature.reason_fields);
+  for (const auto& [key, size] : {std::pair{"window", &signature.window}, {"hop", &signature.hop}})
+    if (json.contains("window"))
+      *size = static_cast<std::uint32_t>(std::clamp<std::int64_t>(json_integer(json.at(key)).value_or(1), 1, kSignalValuesMax));
   json.at("exits").get_to(signature.exits);
   json.at("gates").get_to(signature.gates);
   json.at("labels").get_to(signature.labels);
@@ -87,6 +90,10 @@ ModelSignature signature_of(const LoadedModel& loaded) {
   signature.named_values = loaded.named_values;
   if (chain.signal && std::ranges::count(signature.endings.front(), kReasonOutput, &ModelSignature::Output::name) > 0)
     signature.reason_fields = chain.signal->field_names;
+  if (chain.signal && !chain.signal->is_sound()) {
+    signature.window = chain.signal->length;
+    signature.hop = chain.signal->hop;
+  }
   const auto image = picture_tensor(chain);
   if (!image) return signature;
   signature.input = chain.input;
@@ -121,6 +128,7 @@ nlohmann::json signature_json(const ModelSignature& signature) {
   if (!signature.steps.empty()) json["steps"] = write_output_steps(signature.steps);
   if (!signature.named_values.empty()) json["values"] = write_value_sections(signature.named_values);
   if (!signature.reason_fields.empty()) json["reason_fields"] = signature.reason_fields;
+  if (signature.window > 0) json.update({{"window", signature.window}, {"hop", signature.hop}});
   if (!signature.devices.empty()) json.update({{"devices", signature.devices}, {"is_probability", signature.is_probability}});
   return json;
 }

@@ -40,6 +40,7 @@ struct ModelSignature {
   std::vector<std::int64_t> input_shape = {}, map_shape = {};
   std::vector<ValueSection> named_values = {};
   std::vector<std::string> reason_fields = {};  // the input's fields, if the model has a kReasonOutput
+  std::uint32_t window = 0, hop = 0;            // of a model of readings; otherwise 0
   // Of a group. Its stored results are the scores of an exit, to which `steps` are still to be applied.
   std::vector<std::string> devices = {};
   std::vector<bool> is_probability = {};  // by ending

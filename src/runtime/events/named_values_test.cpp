@@ -8,6 +8,7 @@
 #include "models/model/model_config.h"
 #include "models/output/reason_output.h"
 #include "net/results/result_json.h"
+#include "runtime/alarms/alarm_step.h"
 #include "runtime/events/decode_result.h"
 #include "runtime/sinks/task_states.h"
 
@@ -35,6 +36,18 @@ answers::Event meter_event(const ModelSignature& signature, std::vector<float> n
   event.result = std::make_shared<const ModelResult>(decode_result(signature, outputs, {}));
   return event;
 }
+
+class Latch {
+ public:
+  answers::Event operator()(answers::Event event, const ModelSignature& signature, SteadyTime now = {}) {
+    step_.see(
+        event, {.scoring = {signature.named_values}}, [](const answers::Event&) {}, now);
+    return event;
+  }
+
+ private:
+  alarms::AlarmStep step_{nullptr, ""};
+};
 
 TEST(NamedValues, AreInEventsAndSurviveAStoredSignature) {
   const ModelSignature signature = parse_signature(write_signature(meter_signature())).value();
@@ -67,10 +80,11 @@ TEST(NamedValues, AlertsAreClassesForFilters) {
   const ModelSignature signature = meter_signature();
   answers::EventFilter alerts({.classes = {"power"}}), changes({.changes = true});
   std::string passed, changed;
+  Latch latch;
   std::int64_t now_ms = 0;
   // One result a second, with a dip that is shorter than the hold time.
   for (const char level : std::string_view("--++-++-----")) {
-    const answers::Event event = meter_event(signature, {0, level == '+' ? 1.0F : 0.0F}, now_ms += 1000);
+    const answers::Event event = latch(meter_event(signature, {0, level == '+' ? 1.0F : 0.0F}, now_ms += 1000), signature);
     passed += alerts.pass(event) ? 'x' : '.';
     changed += changes.pass(event) ? 'x' : '.';
   }
@@ -84,8 +98,9 @@ TEST(NamedValues, BecomeSensorsOfHomeAssistant) {
   states.expect("pump", "gw1", 100, true);
   EXPECT_THAT(states.take_new(), testing::ElementsAre(testing::Pair("home/pump/status", "offline")));
   const answers::TaskStates::Time start{};
+  Latch latch;
   const auto state_after = [&](float power, int ms) {
-    states.see(meter_event(signature, {20, power}, ms), start + std::chrono::milliseconds(ms));
+    states.see(latch(meter_event(signature, {20, power}, ms), signature), start + std::chrono::milliseconds(ms));
     return states.take_new();
   };
   auto messages = state_after(0.1F, 1);
@@ -130,7 +145,7 @@ TEST(NamedValues, AnAlertHasItsReasonInEventsAndInHomeAssistant) {
 
   answers::TaskStates states({.topic = "home/{task}"}, "");
   states.expect("pump", "gw1", 100, true);
-  states.see(alert, {});
+  states.see(Latch()(alert, signature), {});
   auto messages = states.take_new();
   EXPECT_THAT(messages["homeassistant/binary_sensor/tideline_home_pump/alert_anomaly/config"],
               testing::HasSubstr("value_json['reasons']['anomaly']"));
@@ -145,11 +160,15 @@ TEST(NamedValues, ASensorThatSendsBatchesStaysOnline) {
     states.look(at(ms));
     return states.take_new()["home/pump/sensors/a/status"];
   };
+  Latch latch;
   for (int batch = 0; batch < 20; ++batch) {
-    for (int i = 0; i < 20; ++i) states.see(meter_event({}, {1}, 0, "a"), at(300'000 * batch + 10 * i));
+    for (int i = 0; i < 20; ++i) {
+      const auto now = at(300'000 * batch + 10 * i);
+      states.see(latch(meter_event({}, {1}, 0, "a"), {}, now), now);
+    }
     EXPECT_EQ(status_at(300'000 * (batch + 1)), "") << batch;
   }
-  EXPECT_EQ(status_at(300'000 * 23), "offline");
+  EXPECT_EQ(status_at(300'000 * 25), "offline");
 }
 
 TEST(NamedValues, EachSensorIsADeviceAndUnnamedNumbersAreShown) {

@@ -403,7 +403,9 @@ std::string write_task_program(const TaskProgram& program) {
   message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
   message.set_crops_key(program.crops_key);
-  if (!program.crops_key.empty()) message.set_signature(write_signature(program.signature));
+  // The windows of a model with reasons span gaps. A node up to 1.1.0 ignores that.
+  if (!program.crops_key.empty() || (program.signal && !program.signature.reason_fields.empty()))
+    message.set_signature(write_signature(program.signature));
   if (program.then) {
     auto& then = *message.mutable_then();
     then.mutable_classes()->Add(program.then->classes.begin(), program.then->classes.end());
@@ -435,7 +437,7 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
     TIDELINE_TRY(program.signal, parse_signal_section_json(message.signal()));
   }
   if (message.has_silence()) program.silence = SilenceGate{message.silence().threshold_dbfs(), message.silence().hold_ms()};
-  if (!program.crops_key.empty()) {
+  if (!program.crops_key.empty() || (program.signal && !message.signature().empty())) {
     TIDELINE_TRY(program.signature, parse_signature(message.signature()));
   }
   if (const auto& then = message.then(); message.has_then()) {

@@ -12,6 +12,7 @@
 #include "core/base/units.h"
 #include "core/endpoints/camera_load.h"
 #include "core/series/reading_counts.h"
+#include "core/series/sensor_watch.h"
 #include "core/series/source_account.h"
 #include "core/tensor/tensor.h"
 #include "runtime/pipeline/frame_ticket.h"
@@ -71,6 +72,8 @@ class FrameFeed {
   virtual bool counts_every_frame() const { return false; }
   // Whether a rate limit applies. It could only delay frames that arrive by themselves and all count.
   virtual bool is_paced() const { return true; }
+  // Of a feed of readings. The listener replaces any earlier one, is called on the feed's threads, and must not call the feed.
+  virtual series::SilenceRules watch_sensors(const series::OnDeadField& /*listener*/) { return {}; }
 };
 
 }  // namespace tideline

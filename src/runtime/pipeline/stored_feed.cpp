@@ -91,7 +91,7 @@ InputTemplate owning(InputTemplate model) {
 }
 
 bool makes_same_requests(const InputTemplate& one, const InputTemplate& other) {
-  if (one.position != other.position || one.signal != other.signal) return false;
+  if (one.position != other.position || one.signal != other.signal || one.spans_gaps != other.spans_gaps) return false;
   return std::ranges::equal(*one.values, *other.values, [&](const Tensor& a, const Tensor& b) {
     if (&a == &(*one.values)[one.position]) return a.spec.name == b.spec.name;
     return a.spec == b.spec && std::ranges::equal(a.data.span(), b.data.span());

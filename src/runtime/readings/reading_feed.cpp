@@ -33,8 +33,13 @@ QueueFeedOptions queue_options(const series::ReadingSource& source, const Readin
           .silence = std::move(silence)};
 }
 
-series::WindowShape window_shape(const SignalSection& signal) {
-  return {.length = signal.length, .hop = signal.hop, .context = signal.context, .channels = signal.fields};
+series::WindowShape window_shape(const InputTemplate& model) {
+  const SignalSection& signal = *model.signal;
+  return {.length = signal.length,
+          .hop = signal.hop,
+          .context = signal.context,
+          .channels = signal.fields,
+          .spans_gaps = model.spans_gaps};
 }
 
 // The keys are stored, so their texts never change.
@@ -135,8 +140,7 @@ ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplat
       silence_(std::move(silence)),
       logs_(options.logs),
       clock_(source.format),
-      windows_(std::make_unique<series::SensorWindows>(window_shape(*model.signal), source.format.fields, source.rules,
-                                                       arrival_gap_)) {}
+      windows_(std::make_unique<series::SensorWindows>(window_shape(model), source.format.fields, source.rules, arrival_gap_)) {}
 
 Bytes ReadingFeed::window_bytes() const { return Bytes{model_.signal->samples()} * model_.signal->fields * sizeof(float); }
 
@@ -240,11 +244,16 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
     if (arrival.at && state.arrived) frame.taken_ms -= std::llround(Millis(*arrival.at - *state.arrived).count());
     frame.is_time_estimated = arrival.waited.has_value();
   };
+  const std::uint64_t duplicates = windows_->counts()[series::Outcome::kDuplicate];
   const bool is_taken = windows_->add(reading, arrival, emit);
-  if (is_taken && arrival.at) usual_pause_.hear(*arrival.at);
+  if (is_taken && arrival.at) pace_.hear(*arrival.at);
+  const std::optional<series::DeadField> dead = windows_->take_dead_field();
+  const series::OnDeadField listener = dead ? on_dead_field_ : nullptr;
   lock.unlock();
+  if (dead && listener) listener(*dead);
   if (!is_taken) {
-    if (!arrival.is_retained) rejected("no reading is usable: " + windows_->counts().last_problem);
+    if (!arrival.is_retained && windows_->counts()[series::Outcome::kDuplicate] == duplicates)
+      rejected("no reading is usable: " + windows_->counts().last_problem);
     return false;
   }
   alive();
@@ -301,13 +310,14 @@ void ReadingFeed::replay(const proto::InputLog& log, Nanos shift) {
   set_caught_up(restored_time(checkpoint.has_caught_up_ns() ? checkpoint.caught_up_ns() : log.records(0).clock_ns(), shift));
   // Under the rules of that time, so that the windows get the same numbers.
   std::unique_lock lock(windows_mutex_);
-  windows_ = restore_windows(checkpoint.readings(), window_shape(*model_.signal), format().fields, shift);
+  windows_ = restore_windows(checkpoint.readings(), window_shape(model_), format().fields, shift);
   lock.unlock();
   for (const proto::InputRecord& record : log.records()) (void)apply(record, shift);
 
   const bool is_same_source = checkpoint.source_key() == definition().source_key;
   lock.lock();
   if (!is_same_source || source_.kind == SourceKind::kCommand) windows_->restart(true);
+  if (!is_same_source) windows_->restart(false);
   lock.unlock();
   auto sensors = is_same_source ? windows_->sensors() : std::list<series::SensorWindows::Sensor>();
   std::ranges::for_each(sensors, expect_clock_reset);
@@ -315,10 +325,16 @@ void ReadingFeed::replay(const proto::InputLog& log, Nanos shift) {
 }
 
 void ReadingFeed::continue_sensors(std::list<series::SensorWindows::Sensor> sensors, Millis arrival_gap) {
-  auto next = std::make_unique<series::SensorWindows>(window_shape(*model_.signal), format().fields, source_.rules, arrival_gap);
+  auto next = std::make_unique<series::SensorWindows>(window_shape(model_), format().fields, source_.rules, arrival_gap);
   next->resume(std::move(sensors), windows_->counts());
   const std::lock_guard lock(windows_mutex_);
   windows_.swap(next);
+}
+
+series::SilenceRules ReadingFeed::watch_sensors(const series::OnDeadField& listener) {
+  const std::lock_guard lock(windows_mutex_);
+  on_dead_field_ = listener;
+  return {.gap = source_.rules.gap, .timeout = source_.timeout, .is_recording = source_.kind == SourceKind::kFile};
 }
 
 bool ReadingFeed::stand_in_for(const StoredFeed& next) {
@@ -377,7 +393,7 @@ FrameCounts ReadingFeed::counts() const {
   counts.readings = windows_->counts();
   counts.readings->columns = columns_.describe();
   if (counts.is_away && counts.why == silence_ && source_.timeout == camera::kDefaultTimeout &&
-      usual_pause_.covers(std::chrono::steady_clock::now())) {
+      pace_.covers(std::chrono::steady_clock::now())) {
     counts.is_away = false;
     counts.why.clear();
   }

@@ -17,7 +17,7 @@
 #include "core/series/source_clock.h"
 #include "models/load/input_template.h"
 #include "runtime/pipeline/stored_feed.h"
-#include "runtime/readings/usual_pause.h"
+#include "runtime/sinks/liveness.h"
 
 namespace tideline {
 
@@ -78,6 +78,7 @@ class ReadingFeed : public StoredFeed {
 
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
+  series::SilenceRules watch_sensors(const series::OnDeadField& listener) override;
   bool stand_in_for(const StoredFeed& next) override;
 
  protected:
@@ -118,7 +119,8 @@ class ReadingFeed : public StoredFeed {
   mutable std::mutex windows_mutex_;
   std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
   // Guarded by windows_mutex_:
-  UsualPause usual_pause_;
+  answers::Pace pace_;
+  series::OnDeadField on_dead_field_;
   series::ColumnNotes columns_;
   std::optional<SteadyTime> caught_up_;
 };

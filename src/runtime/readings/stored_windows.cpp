@@ -130,6 +130,7 @@ void restore_reading(const proto::InputMessage::Reading& from, series::Reading& 
 
 void save_windows(const series::SensorWindows& from, proto::SensorWindows& to) {
   proto::SensorWindows::Rules& rules = *to.mutable_rules();
+  rules.set_spans_gaps(from.shape().spans_gaps);
   rules.set_hop(from.shape().hop);
   if (const auto gap = from.rules().gap) rules.set_gap_ms(gap->count());
   rules.set_on_invalid(static_cast<std::uint32_t>(from.rules().on_invalid));
@@ -154,6 +155,7 @@ void save_windows(const series::SensorWindows& from, proto::SensorWindows& to) {
 std::unique_ptr<series::SensorWindows> restore_windows(const proto::SensorWindows& from, series::WindowShape shape,
                                                        std::vector<std::string> fields, Nanos shift) {
   const proto::SensorWindows::Rules& stored = from.rules();
+  shape.spans_gaps = stored.spans_gaps();
   shape.hop = std::max<std::size_t>(1, stored.hop());
   series::ReadingRules rules{.gap = value_if(stored.has_gap_ms(), Millis(stored.gap_ms())),
                              .on_invalid = enum_up_to(stored.on_invalid(), series::OnInvalid::kJoin),

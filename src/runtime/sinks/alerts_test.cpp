@@ -58,7 +58,9 @@ class AlertsTest : public DeliveryFixture {
     NamedValue& value = outputs.named.emplace_back();
     value.name = "level";
     value.is_alert = is_alert;
-    return with_result({.task = "pumps", .source = "gw", .taken_ms = ms, .sensor = "north"}, outputs);
+    Event event{.task = "pumps", .source = "gw", .taken_ms = ms, .sensor = "north"};
+    if (is_alert.value_or(false)) event.alarms.push_back({.value = "level"});
+    return with_result(event, outputs);
   }
 
   std::optional<std::string> earlier_zone_;

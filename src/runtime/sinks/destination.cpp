@@ -69,7 +69,8 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
       if (user.empty()) user = url.user;
     }
     // An entry without `picture` has a queue of its own, unless the outlet finds that nothing else differs.
-    if (sink.picture || sink.is_ntfy) user = fmt::format("{}\n{}\n{}", user, sink.picture, sink.is_ntfy);
+    if (sink.picture || sink.notifies()) user = fmt::format("{}\n{}\n{}", user, sink.picture, sink.notifies());
+    if (sink.format == AnswerSink::Format::kChat) user += "\nchat";
   }
   // Only where they are set, so that the spools of other sinks keep their names.
   if (sink.is_mqtts || !sink.certificate_file.empty() || !sink.client_id.empty())

@@ -1,6 +1,9 @@
 #include "runtime/sinks/event.h"
 
+#include <fmt/format.h>
+
 #include "core/base/check.h"
+#include "core/base/hash.h"
 #include "core/base/module_tags.h"
 #include "core/platform/wall_time.h"
 #include "net/results/result_json.h"
@@ -24,6 +27,22 @@ Json visit_json(const Visit& visit) {
     json["reason"] = visit.reason;
   }
   json["snapshot_time"] = time_text(visit.snapshot_ms);
+  return json;
+}
+
+Json alarm_json(const Event& event, const AlarmReport& report) {
+  constexpr std::array kTypes{"start", "reminder", "end"};
+  const Alarm& alarm = report.alarm;
+  const std::string_view kind = kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind));
+  const std::string subject =
+      fmt::format("{} {} {} {} {} {}", event.task, event.source, event.sensor, kind, alarm.value, alarm.field);
+  Json json{{"type", kTypes.at(static_cast<std::size_t>(report.type))},
+            {"kind", kind},
+            {"id", fmt::format("{:x}-{}", alarm.start_ms, sha256(subject).hex().substr(0, 8))}};
+  if (!alarm.value.empty()) json["value"] = alarm.value;
+  if (!alarm.field.empty()) json["field"] = alarm.field;
+  json["start"] = time_text(alarm.start_ms);
+  json["text"] = alarm.text;
   return json;
 }
 
@@ -52,6 +71,7 @@ std::string event_json(const Event& event) {
   for (const Event::Missing& missing : event.missing)
     json["missing"].push_back({{"node", missing.node}, {"why", without_tags(missing.why)}});
   if (event.visit) json["visit"] = visit_json(*event.visit);
+  for (const AlarmReport& report : event.reports) json["alarms"].push_back(alarm_json(event, report));
   if (event.has_zones)
     for (const ZoneObjects& zone : event.zones) json["zones"][zone.zone] = counts_of(zone);
   json["answer"] = result_json(*event.result);

@@ -11,6 +11,7 @@
 #include "core/base/units.h"
 #include "net/client/report.h"
 #include "net/results/model_result.h"
+#include "runtime/sinks/alarm.h"
 #include "runtime/sinks/visit.h"
 
 namespace tideline::answers {
@@ -48,6 +49,14 @@ struct Event {
   std::string file = {};                   // of a recording of sound: its name
   std::optional<double> position_ms = {};  // ... and where in it the window begins
   bool is_time_estimated = false;          // its reading was taken at some earlier time
+
+  std::vector<Alarm> alarms = {};         // that stand for its source or sensor, the oldest first
+  std::vector<AlarmReport> reports = {};  // set by a sink's filter; the key `alarms` of the JSON
+  std::chrono::milliseconds patience{0};  // its source is silent after so long without another result; 0: unknown
+  bool is_of_readings = false;
+  // It has no new result and no line, and only brings `alarms` to the filters. `result` is the source's last one.
+  bool is_notice = false;
+  bool is_filtered = false;  // a task's own filter for a node's sink has passed it
 };
 
 // One line of JSON without its newline (docs/formats/event.schema.json). The only writer of events. REQUIRES: event.result.

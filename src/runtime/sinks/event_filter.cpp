@@ -66,21 +66,80 @@ bool selects_content(const AnswerFilter& filter) {
   return !filter.classes.empty() || filter.score > 0 || filter.changes || filter.needs_tracking();
 }
 
-void remove_unwanted_alerts(const AnswerFilter& filter, Counts& alerts) {
-  std::erase_if(alerts, [&](const auto& alert) { return !is_wanted(filter, {.label = alert.first}); });
+// Without a cooldown, a count that flickers would notify every few seconds.
+AnswerFilter with_notification_defaults(AnswerFilter filter) {
+  constexpr std::int64_t kNotificationCooldownMs = 60'000;
+  if (filter.visits || filter.changes || filter.cooldown_ms > 0) return filter;
+  filter.changes = true;
+  filter.cooldown_ms = kNotificationCooldownMs;
+  return filter;
 }
 
 }  // namespace
 
-bool Cooldowns::admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms, std::int64_t cooldown_ms) {
-  std::map<std::string, std::int64_t>& reported = reported_ms_[stream];
+EventFilter::EventFilter(AnswerFilter filter, bool notifies)
+    : written_(std::move(filter)), filter_(notifies ? with_notification_defaults(written_) : written_), notifies_(notifies) {}
+
+// With the options that tell entries of one destination apart, and that memory_prefix() lacks.
+std::string EventFilter::memory_key(const std::string& stream, std::string_view part) const {
+  return fmt::format("{}\n{} {} {} {}", stream, part, written_.changes, written_.visits, written_.score);
+}
+
+TimesByName EventFilter::load_times(const std::string& stream, std::string_view part) const {
+  constexpr std::size_t kYear10000Ms = 253'402'300'800'000;
+  TimesByName times;
+  for (const auto& [name, ms] : memory_ ? memory_->load(memory_key(stream, part)) : Counts())
+    if (ms < kYear10000Ms) times[name] = static_cast<std::int64_t>(ms);
+  return times;
+}
+
+void EventFilter::store_times(const std::string& stream, std::string_view part, const TimesByName& times) const {
+  if (memory_) memory_->store(memory_key(stream, part), Counts(times.begin(), times.end()));
+}
+
+bool EventFilter::admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms) {
+  const auto [entry, is_new] = cooldowns_.try_emplace(stream);
+  TimesByName& reported = entry->second;
+  if (is_new) reported = load_times(stream, "cooldowns");
   // A clock that is set back must not silence the sink until it has caught up. Results may overtake each other by a little.
   std::erase_if(reported, [&](const auto& last) {
-    return taken_ms - last.second >= cooldown_ms || taken_ms - last.second <= -kGoneAfterMs;
+    return taken_ms - last.second >= filter_.cooldown_ms || taken_ms - last.second <= -kGoneAfterMs;
   });
   if (std::ranges::all_of(seen, [&](const auto& each) { return reported.contains(each.first); })) return false;
   for (const auto& [name, count] : seen) reported[name] = taken_ms;
+  store_times(stream, "cooldowns", reported);
   return true;
+}
+
+bool EventFilter::wants_alarm(const Event& event, const Alarm& alarm) const {
+  if (alarm.kind != Alarm::Kind::kValue && !event.is_of_readings) return notifies_;
+  if (filter_.needs_tracking()) return false;
+  if (alarm.kind == Alarm::Kind::kValue) return is_wanted(filter_, {.label = alarm.value});
+  const auto* const numbers = std::get_if<OutputArrays>(event.result.get());
+  return numbers == nullptr || numbers->named.empty() ||
+         std::ranges::any_of(numbers->named, [&](const NamedValue& value) { return is_wanted(filter_, {.label = value.name}); });
+}
+
+std::vector<AlarmReport> EventFilter::due_reports(const Event& event) {
+  const std::string stream = stream_of(event);
+  const auto [entry, is_new] = alarms_.try_emplace(stream);
+  AlarmReports& reports = entry->second;
+  if (is_new) reports = {.told = load_times(stream, "alarms"), .sent = load_times(stream, "alarm cooldowns")};
+  // Up to 1.1.0 alerts were stored as changes. One that has ended during the upgrade still gets its end.
+  if (is_new && memory_ && !event.is_notice && std::holds_alternative<OutputArrays>(*event.result)) {
+    for (const auto& [name, count] : memory_->load(stream))
+      if (std::ranges::count(event.alarms, name, &Alarm::value) == 0) reports.told["value " + name] = event.taken_ms;
+    memory_->store(stream, {});
+  }
+  if (event.alarms.empty() && reports.told.empty() && reports.sent.empty()) return {};
+  std::vector<Alarm> wanted = event.alarms;
+  std::erase_if(wanted, [&](const Alarm& alarm) { return !wants_alarm(event, alarm); });
+  const AlarmReports before = reports;
+  std::vector<AlarmReport> due = reports.take_due(wanted, written_, event.taken_ms);
+  if (reports == before) return due;
+  store_times(stream, "alarms", reports.told);
+  store_times(stream, "alarm cooldowns", reports.sent);
+  return due;
 }
 
 std::int64_t FrameClock::advance(std::int64_t taken_ms, SteadyTime arrived) {
@@ -151,20 +210,23 @@ void EventFilter::forget_changes(const Event& event) {
 bool EventFilter::is_alert_due(const Event& event) {
   if (event.visit)
     return event.visit->type == Visit::Type::kEnter &&
-           cooldowns_.admit(stream_of(event) + ' ' + event.visit->zone, {{event.visit->label, 1}}, event.taken_ms,
-                            filter_.cooldown_ms);
-  std::optional<Counts> seen = counts_of(event);
-  if (seen && std::holds_alternative<OutputArrays>(*event.result)) remove_unwanted_alerts(filter_, *seen);
+           admit(stream_of(event) + ' ' + event.visit->zone, {{event.visit->label, 1}}, event.taken_ms);
   // Numbers without thresholds count as one class.
-  return cooldowns_.admit(stream_of(event), seen.value_or(Counts{{"", 1}}), event.taken_ms, filter_.cooldown_ms);
+  return admit(stream_of(event), counts_of(event).value_or(Counts{{"", 1}}), event.taken_ms);
 }
 
 std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
-  if (filter_ == AnswerFilter{}) return event;
+  if (event.is_filtered || ((event.visit ? written_ : filter_) == AnswerFilter{} && !event.is_notice)) return event;
   if (!event.visit && !is_within(filter_.hours, event.taken_ms)) {
     if (filter_.changes) forget_changes(event);
     return std::nullopt;
   }
+  if (has_state() && !event.visit && event.result) {
+    if (std::vector<AlarmReport> due = due_reports(event); !due.empty()) return with_reports(std::move(event), std::move(due));
+    const bool wants_only_alarms = notifies_ && written_.cooldown_ms == 0;
+    if (std::holds_alternative<OutputArrays>(*event.result) && (wants_only_alarms || counts_of(event))) return std::nullopt;
+  }
+  if (event.is_notice) return std::nullopt;
   std::optional<Event> selected = select(std::move(event), arrived);
   if (selected && filter_.cooldown_ms > 0 && !is_alert_due(*selected)) return std::nullopt;
   return selected;
@@ -176,11 +238,10 @@ std::optional<Event> EventFilter::select(Event event, SteadyTime arrived) {
   if (!event.result || !selects_content(filter_)) return event;
   if (!filter_.zones.empty() && boxes_of(*event.result) == nullptr) return std::nullopt;
   if (std::holds_alternative<OutputArrays>(*event.result)) {
-    std::optional<Counts> alerts = counts_of(event);
-    if (!alerts || (filter_.classes.empty() && !filter_.changes)) return event;
-    remove_unwanted_alerts(filter_, *alerts);
-    return (filter_.changes ? has_changed(event, *alerts, arrived) : !alerts->empty()) ? std::optional(std::move(event))
-                                                                                       : std::nullopt;
+    const std::optional<Counts> alerts = counts_of(event);
+    const auto is_named = [&](const auto& alert) { return is_wanted(filter_, {.label = alert.first}); };
+    if (!alerts || filter_.classes.empty() || std::ranges::any_of(*alerts, is_named)) return event;
+    return std::nullopt;
   }
   bool is_edited = false;
   if (!filter_.classes.empty() || filter_.score > 0 || !filter_.zones.empty()) {

@@ -1,4 +1,4 @@
-// Which events a sink gets: by class, score, zone and time of day; all frames, changes, or visits; and how often.
+// Which events a sink gets: by class, score, zone and time of day; all frames, changes, visits or alarms; and how often.
 //
 // Not thread-safe. Each entry of the configuration has its own filter, because a change is one against what that entry reported.
 #pragma once
@@ -13,6 +13,7 @@
 
 #include "core/base/units.h"
 #include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/alarm_reports.h"
 #include "runtime/sinks/event.h"
 
 namespace tideline::answers {
@@ -55,26 +56,18 @@ class Changes {
   std::optional<std::int64_t> before_ms_;  // the previous frame
 };
 
-// When each class of each source was last reported.
-class Cooldowns {
- public:
-  // Whether one of `seen` has not been reported for `cooldown_ms`. If so, all of them count as reported now. Times are capture
-  // times, so a backlog that arrives in a burst gives the alerts that it would have given live.
-  bool admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms, std::int64_t cooldown_ms);
-
- private:
-  std::map<std::string, std::map<std::string, std::int64_t>> reported_ms_;  // by stream, then by class
-};
-
 class EventFilter {
  public:
-  // Keeps the last reported change of each "TASK/SOURCE" across restarts.
+  // Keeps the last reported change, the cooldowns and the reported alarms of each "TASK/SOURCE" across restarts.
   struct Memory {
     std::function<Counts(const std::string&)> load;
     std::function<void(const std::string&, const Counts&)> store;
   };
 
-  explicit EventFilter(AnswerFilter filter) : filter_(std::move(filter)) {}
+  // `notifies`: the sink is read by a person, who gets alarms and arrivals instead of every result.
+  explicit EventFilter(AnswerFilter filter, bool notifies = false);
+  // Whether it selects alarms, and so has something to remember.
+  bool has_state() const { return notifies_ || filter_.changes || filter_.cooldown_ms > 0; }
   void remember_in(Memory memory) { memory_ = std::move(memory); }
 
   // The event without the detections that are not wanted; nothing if the event is dropped. Of numeric results, the alerts count
@@ -86,11 +79,22 @@ class EventFilter {
   bool has_changed(const Event& event, const Counts& seen, SteadyTime arrived);
   void forget_changes(const Event& event);
   bool is_alert_due(const Event& event);
+  // Whether one of `seen` has not been reported for the cooldown. If so, all of them count as reported now. Times are capture
+  // times, so a backlog that arrives in a burst gives the alerts that it would have given live.
+  bool admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms);
+  bool wants_alarm(const Event& event, const Alarm& alarm) const;
+  std::vector<AlarmReport> due_reports(const Event& event);
+  std::string memory_key(const std::string& stream, std::string_view part) const;
+  TimesByName load_times(const std::string& stream, std::string_view part) const;
+  void store_times(const std::string& stream, std::string_view part, const TimesByName& times) const;
 
-  const AnswerFilter filter_;
+  const AnswerFilter written_;  // for alarms
+  const AnswerFilter filter_;   // for frames and visits, with the defaults of notifications
+  const bool notifies_;
   std::optional<Memory> memory_;
-  std::map<std::string, Changes> changes_;  // by "TASK/SOURCE"
-  Cooldowns cooldowns_;
+  std::map<std::string, Changes> changes_;        // by "TASK/SOURCE"
+  std::map<std::string, TimesByName> cooldowns_;  // the same; when each class was last reported
+  std::map<std::string, AlarmReports> alarms_;    // the same
 };
 
 // The prefix of a filter's keys in a FilterState. Entries of one `sink` may watch different classes, zones or hours of one task.

@@ -70,6 +70,8 @@ void FilterState::save() {
     if (reported_ == saved_) return;
     reported = reported_;
   }
+  // Its events are spooled meanwhile. Otherwise a crash could lose an alarm that counts as reported.
+  (void)stopped_.wait_for(std::chrono::seconds(1));
   std::error_code failure;
   if (reported.empty()) {
     std::filesystem::remove(path_, failure);

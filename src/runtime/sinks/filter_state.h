@@ -1,5 +1,5 @@
-// FilterState: what `changes` filters last reported, kept in a small file, so that a person who leaves during a restart is
-// reported as gone. Thread-safe.
+// FilterState: what filters last reported, kept in a small file, so that a person who leaves during a restart is reported as
+// gone, and alarms and cooldowns continue. Thread-safe.
 //
 // The file is written a few seconds after a change, by a thread of its own, and by the destructor. It is a hint: one that is
 // missing, damaged or cannot be written costs at most that one event.

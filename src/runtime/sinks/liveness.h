@@ -1,44 +1,72 @@
-// Liveness: when a source of results counts as silent. Home Assistant's availability and the dashboard share this rule. A value.
+// The one rule for when a source counts as silent (docs/reference/alarms.md#not-checked). Values.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <chrono>
-#include <cmath>
+#include <functional>
+#include <optional>
+
+#include "core/base/units.h"
 
 namespace tideline::answers {
 
-struct Liveness {
-  using Time = std::chrono::steady_clock::time_point;
-  static constexpr int kPeriodsMissed = 3;
+// A camera that restarts is back by then.
+inline constexpr std::chrono::milliseconds kPatienceMin{30'000};
 
-  std::chrono::milliseconds patience{0};
-  Time heard = {};
-  Time first_heard = {};
+// How long a source is quiet while it works. A task's rate says little about one of its sensors, which may report once an hour.
+class Pace {
+ public:
+  using Duration = std::chrono::milliseconds;
+
+  Pace() = default;
+  // Continues with the usual() of an earlier process.
+  explicit Pace(Duration usual) : pauses_{usual, usual, usual}, count_(usual > Duration(0) ? kPausesMin : 0) {}
+
+  void hear(SteadyTime now) {
+    // Messages within a second are one batch.
+    if (heard_ && now - *heard_ < std::chrono::seconds(1)) return;
+    if (heard_) pauses_.at(count_++ % pauses_.size()) = std::chrono::duration_cast<Duration>(now - *heard_);
+    heard_ = now;
+  }
+
+  // The second longest of the recent pauses, since the longest may have been an outage. 0: unknown.
+  Duration usual() const {
+    auto sorted = pauses_;
+    std::ranges::nth_element(sorted, sorted.begin() + 1, std::greater());
+    return count_ < kPausesMin ? sorted[0] : sorted[1];
+  }
+
+  // Whether the present pause is at most twice the usual one.
+  bool covers(SteadyTime now) const { return heard_ && count_ > 1 && now - *heard_ <= 2 * usual(); }
+
+  // After so long the source is silent. `gap`: the longest regular pause, if its settings state one.
+  Duration patience(std::optional<Millis> gap = {}) const {
+    constexpr int kPausesMissed = 5;
+    constexpr Duration kWithoutPace = std::chrono::hours(2), kForGapNever = std::chrono::days(1);
+    if (count_ == 0 && !gap) return kWithoutPace;
+    if (!gap) return std::max(kPatienceMin, kPausesMissed * usual());
+    const Duration stated = *gap > std::chrono::years(1) ? kForGapNever : std::chrono::duration_cast<Duration>(*gap);
+    // With batches or a long hop, results are further apart than readings.
+    return std::max({kPatienceMin, stated, count_ == 0 ? kWithoutPace : 3 * usual() / 2});
+  }
+
+ private:
+  static constexpr std::size_t kPausesMin = 3;
+  // Two rounds of 16 sensors. A fast source forgets its outages in half a minute.
+  std::array<Duration, 32> pauses_ = {};
+  std::size_t count_ = 0;
+  std::optional<SteadyTime> heard_;
+};
+
+// For those who show a source's state. They take `patience` from its events.
+struct Liveness {
+  std::chrono::milliseconds patience = kPatienceMin;
+  SteadyTime heard = {};
   bool is_heard = false;
 
-  bool is_alive(Time now) const { return is_heard && now - heard <= patience; }
-
-  // `is_sensor`: its interval is measured. A task's rate says little about one of its sensors, which may report once an hour.
-  void hear(Time now, bool is_sensor) {
-    // A camera that restarts is back by then.
-    constexpr std::chrono::milliseconds kLeast{30'000};
-    constexpr std::chrono::milliseconds kWithoutInterval = std::chrono::hours(1);
-    // Patience shrinks with time and not with results, since a batch gives many results at once.
-    constexpr std::chrono::duration<double> kHalfLife{5};
-    patience = std::max(patience, kLeast);
-    if (is_sensor) {
-      const auto interval = std::chrono::duration_cast<std::chrono::milliseconds>(now - heard);
-      const auto left =
-          std::chrono::duration_cast<std::chrono::milliseconds>(patience * std::exp2(-std::min(1.0, (now - heard) / kHalfLife)));
-      if (!is_heard) first_heard = now;
-      // Results within a second of the first are one batch, and show no interval.
-      const auto has_interval = [&](Time at) { return at - first_heard >= std::chrono::seconds(1); };
-      patience = has_interval(now) ? std::max({kLeast, has_interval(heard) ? left : interval, kPeriodsMissed * interval})
-                                   : kWithoutInterval;
-    }
-    heard = now;
-    is_heard = true;
-  }
+  bool is_alive(SteadyTime now) const { return is_heard && now - heard <= patience; }
+  void hear(SteadyTime now, std::chrono::milliseconds of_event) { *this = {std::max(kPatienceMin, of_event), now, true}; }
 };
 
 }  // namespace tideline::answers

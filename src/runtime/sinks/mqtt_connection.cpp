@@ -217,13 +217,15 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
   return connection;
 }
 
-Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& settings, const CancelToken& cancel) {
+Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& settings, const CancelToken& cancel,
+                                                             bool* was_refused) {
   TIDELINE_TRY(const Address address, broker_address(settings.config));
   Error failure{ErrorCode::kDisconnected, ""};
   for (const std::string& host : hosts_to_try(address.host)) {
     std::unique_ptr<MqttConnection> connection = attempt(settings, host, {}, cancel);
     if (failure.message.empty() || connection->was_closed_by_broker_ || !connection->tls_error_.empty())
       failure = {ErrorCode::kDisconnected, connection->failure_, connection->failure_reason_};
+    if (was_refused != nullptr && connection->was_closed_by_broker_) *was_refused = true;
     // Only the will shows the broker which features are wanted.
     for (std::size_t i = 1; i < kFeatureFallbacks.size() && connection->may_lack_features_ && !settings.will_topic.empty(); ++i) {
       connection = attempt(settings, host, kFeatureFallbacks[i], cancel);

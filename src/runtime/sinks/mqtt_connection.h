@@ -64,7 +64,9 @@ class MqttConnection {
   // Checks the address, the password file and the certificates without connecting.
   static Status check(const Settings& settings);
   // Waits for the broker's CONNACK. Falls back to no retained messages and to QoS 0 if the broker refuses those.
-  static Result<std::unique_ptr<MqttConnection>> open(const Settings& settings, const CancelToken& cancel);
+  // `was_refused`, if given: whether the broker itself has refused or closed a connection.
+  static Result<std::unique_ptr<MqttConnection>> open(const Settings& settings, const CancelToken& cancel,
+                                                      bool* was_refused = nullptr);
   // Drops the connection; unless disconnect() came first, the broker publishes the will.
   ~MqttConnection();
   MqttConnection(const MqttConnection&) = delete;

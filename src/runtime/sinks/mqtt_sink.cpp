@@ -166,7 +166,7 @@ class MqttSink : public Sink {
         if (states) states->end();
       collect_states();
       // The broker publishes the will only for a connection that breaks.
-      if (!settings_.will_topic.empty() && !was_online_) retain(status_topic_, "offline");
+      if (retained_.contains(status_topic_) && !was_online_) retain(status_topic_, "offline");
     }
     const SteadyTime deadline = std::chrono::steady_clock::now() + kFarewellTime;
     while (has_pending_work() && connection_->is_open() && std::chrono::steady_clock::now() < deadline)
@@ -193,8 +193,9 @@ class MqttSink : public Sink {
 
   Status connect(const CancelToken& cancel) {
     connection_.reset();
-    auto opened = MqttConnection::open(settings_, cancel);
-    if (!opened && !is_site_ && !settings_.will_topic.empty()) opened = connect_without_status(cancel);
+    bool was_refused = false;
+    auto opened = MqttConnection::open(settings_, cancel, &was_refused);
+    if (!opened && was_refused && !settings_.will_topic.empty()) opened = connect_without_will(cancel);
     TIDELINE_TRY(connection_, std::move(opened));
     is_watching_status_ = false;
     if (!connection_->features().retain)
@@ -207,16 +208,23 @@ class MqttSink : public Sink {
     return {};
   }
 
-  // A broker may refuse a will that its ACL does not allow. A single run then does without the status.
-  Result<std::unique_ptr<MqttConnection>> connect_without_status(const CancelToken& cancel) {
+  // A broker may refuse a will that its ACL does not allow. Events matter more than the status.
+  Result<std::unique_ptr<MqttConnection>> connect_without_will(const CancelToken& cancel) {
     MqttConnection::Settings plain = settings_;
     plain.will_topic.clear();
     TIDELINE_TRY(auto connection, MqttConnection::open(plain, cancel));
     // The broker may just have become reachable, so the will gets a second chance.
     connection->disconnect();
-    if (auto with_will = MqttConnection::open(settings_, cancel)) return with_will;
+    bool was_refused = false;
+    if (auto with_will = MqttConnection::open(settings_, cancel, &was_refused); with_will || !was_refused) return with_will;
     TIDELINE_TRY(connection, MqttConnection::open(plain, cancel));
-    give_up_status();
+    health_.warn(
+        fmt::format("[events] the MQTT broker {} refuses the will on '{}', so nobody is told if this process fails: allow that "
+                    "topic, and restart",
+                    health_.name(), printable(status_topic_)));
+    settings_.will_topic.clear();
+    // Home Assistant shows no entity of a site without its status.
+    if (!is_site_ || sensor_filter_.empty()) give_up_status();
     return connection;
   }
   void give_up_status() {

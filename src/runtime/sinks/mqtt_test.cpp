@@ -295,6 +295,14 @@ TEST_P(MqttTest, ARunDoesWithoutAWillThatTheBrokerRefuses) {
   EXPECT_THAT(slurp("broker.log"), testing::HasSubstr("too large Will"));
 }
 
+TEST_P(MqttTest, ASiteDoesWithoutARefusedWillAndSaysSo) {
+  start_broker("message_size_limit 3");
+  const auto site = open({plain_sink()}, {.is_site = true});
+  publish(*site, 0, 1);
+  EXPECT_TRUE(delivers(*site, 1)) << status(*site).error;
+  EXPECT_THAT(status(*site).last_error, testing::HasSubstr("refuses the will"));
+}
+
 TEST(DiscoveryIds, AreDistinctAndKeptWhereTheyAre) {
   DiscoveryIds ids({"home/yard.1", "home/yard_1", "home/door.2"});
   EXPECT_EQ(ids.id_of("home/yard_1"), "tideline_home_yard_1");

@@ -9,6 +9,7 @@
 #include <openssl/ssl.h>
 
 #include "core/base/text.h"
+#include "core/http_client/authorities.h"
 
 namespace tideline::answers {
 namespace {
@@ -44,16 +45,26 @@ Status check_client_certificate(const AnswerSink& config) {
   return use_client_certificate(session.get(), config);
 }
 
+// Without `ca`: those of HTTPS, beside OpenSSL's own.
+http_client::Authorities authorities_of(const AnswerSink& config) {
+  if (!config.ca_file.empty()) return {config.ca_file, ""};
+  http_client::Authorities system = http_client::default_authorities();
+  // The library takes a client certificate only together with a file or a folder of authorities.
+  if (system.folder.empty()) system.folder = X509_get_default_cert_dir();
+  return system;
+}
+
+const char* or_null(const std::string& path) { return path.empty() ? nullptr : path.c_str(); }
+
 }  // namespace
 
 Status configure_tls(mosquitto* client, const AnswerSink& config) {
   TIDELINE_CHECK_OK(check_client_certificate(config));
-  const auto or_null = [](const std::string& file) { return file.empty() ? nullptr : file.c_str(); };
   const bool uses_system = config.ca_file.empty();
-  // The library takes a client certificate only together with a file or a folder of authorities.
+  const http_client::Authorities trusted = authorities_of(config);
   if (mosquitto_int_option(client, MOSQ_OPT_TLS_USE_OS_CERTS, uses_system ? 1 : 0) == MOSQ_ERR_SUCCESS &&
-      mosquitto_tls_set(client, or_null(config.ca_file), uses_system ? X509_get_default_cert_dir() : nullptr,
-                        or_null(config.certificate_file), or_null(config.key_file), no_passphrase) == MOSQ_ERR_SUCCESS)
+      mosquitto_tls_set(client, or_null(trusted.file), or_null(trusted.folder), or_null(config.certificate_file),
+                        or_null(config.key_file), no_passphrase) == MOSQ_ERR_SUCCESS)
     return {};
   return Error{ErrorCode::kInvalidArgument, fmt::format("[events] the certificates in {} cannot be used",
                                                         uses_system ? "the system's store" : printable(config.ca_file, 400))};
@@ -77,8 +88,9 @@ void ExpectedBroker::on_state(const SSL* session, int where, int) {
   const std::unique_ptr<X509_STORE, void (*)(X509_STORE*)> store(X509_STORE_new(), X509_STORE_free);
   const AnswerSink& config = expected_broker->config_;
   if (!store || !use_client_certificate(own, config)) return;
-  const int loaded = config.ca_file.empty() ? X509_STORE_set_default_paths(store.get())
-                                            : X509_STORE_load_file(store.get(), config.ca_file.c_str());
+  if (config.ca_file.empty() && X509_STORE_set_default_paths(store.get()) != 1) return;
+  const http_client::Authorities trusted = authorities_of(config);
+  const int loaded = X509_STORE_load_locations(store.get(), or_null(trusted.file), or_null(trusted.folder));
   // The authorities come last: after any failure the session has none.
   if (loaded == 1 && SSL_set1_host(own, name) == 1 &&
       SSL_ctrl(own, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, const_cast<char*>(name)) == 1)

@@ -90,7 +90,7 @@ class DeliveryOutlet final : public Outlet {
     orphans_ = std::move(migration.orphans);
     news_.insert(news_.end(), migration.news.begin(), migration.news.end());
     try {
-      if (options.is_site && std::any_of(sinks.begin(), sinks.end(), [](const AnswerSink& sink) { return sink.filter.changes; }))
+      if (options.is_site && std::ranges::any_of(entries_, [](const auto& entry) { return entry->filter.has_state(); }))
         remember_changes(store + ".changes");
       for (std::size_t i = 0; i < lanes_.size(); ++i) {
         Lane& lane = *lanes_[i];
@@ -326,10 +326,10 @@ class DeliveryOutlet final : public Outlet {
     const std::vector<std::string> names = distinct_sink_names(destinations, store);
     for (std::size_t i = 0; i < sinks.size(); ++i) {
       const auto kept = std::ranges::find(backlog.cooling, sinks[i], &Backlog::Cooling::entry);
-      entries_.push_back(
-          std::make_unique<Entry>(Entry{.config = sinks[i],
-                                        .lane = lane_for(destinations[i], names[i], store),
-                                        .filter = kept == backlog.cooling.end() ? EventFilter(sinks[i].filter) : kept->filter}));
+      entries_.push_back(std::make_unique<Entry>(
+          Entry{.config = sinks[i],
+                .lane = lane_for(destinations[i], names[i], store),
+                .filter = kept == backlog.cooling.end() ? EventFilter(sinks[i].filter, sinks[i].notifies()) : kept->filter}));
     }
   }
 

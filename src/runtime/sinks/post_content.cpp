@@ -64,10 +64,42 @@ std::string result_words(const nlohmann::json& answer) {
   return answer.contains("boxes") || answer.contains("classes") ? "nothing" : "a result";
 }
 
-std::string time_words(const std::string& utc) {
+std::optional<std::time_t> seconds_of(const std::string& utc) {
   std::tm parts{};
-  if (::strptime(utc.c_str(), "%Y-%m-%dT%H:%M:%S", &parts) == nullptr) return "";
-  return " at " + minute_text(local_minute(std::int64_t{1000} * ::timegm(&parts)));
+  if (::strptime(utc.c_str(), "%Y-%m-%dT%H:%M:%S", &parts) == nullptr) return std::nullopt;
+  return ::timegm(&parts);
+}
+
+std::string clock_words(std::time_t time) { return minute_text(local_minute(std::int64_t{1000} * time)); }
+
+std::string time_words(const std::string& utc) {
+  const std::optional<std::time_t> time = seconds_of(utc);
+  return time ? " at " + clock_words(*time) : "";
+}
+
+std::string start_words(const std::string& start_utc, const std::string& now_utc) {
+  constexpr std::time_t kDaySeconds = 86'400;
+  const std::time_t start = seconds_of(start_utc).value_or(0), days = (seconds_of(now_utc).value_or(0) - start) / kDaySeconds;
+  return clock_words(start) + (days < 1 ? "" : fmt::format(", {} day{} ago", days, days == 1 ? "" : "s"));
+}
+
+// An alarm that is sent late, or again, says when it started.
+std::string alarm_words(const nlohmann::json& alarms, const std::string& time) {
+  constexpr std::size_t kAlarmsNamedMax = 2;
+  std::vector<std::string> words;
+  for (const bool are_ends : {false, true})
+    for (const nlohmann::json& alarm : alarms) {
+      const std::string type = word_of(member_of(alarm, "type")), start = word_of(member_of(alarm, "start"));
+      if ((type == "end") != are_ends) continue;
+      const std::string text = printable(word_of(member_of(alarm, "text")), kFindingsBytesMax);
+      words.push_back(are_ends ? text + time_words(time)
+                               : fmt::format("{}{} (since {})", type == "reminder" ? "still in alarm: " : "", text,
+                                             start_words(start, time)));
+    }
+  const std::size_t others = words.size() - std::min(words.size(), kAlarmsNamedMax);
+  words.resize(words.size() - others);
+  if (others > 0) words.push_back(fmt::format("{} more", others));
+  return fmt::format("{}", fmt::join(words, ". "));
 }
 
 }  // namespace
@@ -75,10 +107,29 @@ std::string time_words(const std::string& utc) {
 std::string event_sentence(const Event& event) {
   const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
   const std::string sensor = word_of(member_of(line, "sensor"));
+  const std::string subject = event.task + (sensor.empty() ? "" : " " + printable(sensor, kFindingsBytesMax));
+  const std::string time = word_of(member_of(line, "time"));
+  if (line.contains("alarms")) return subject + ": " + alarm_words(member_of(line, "alarms"), time);
   const nlohmann::json& visit = member_of(line, "visit");
   const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
-  return fmt::format("{}{}: {}{}", event.task, sensor.empty() ? "" : " " + printable(sensor, kFindingsBytesMax),
-                     printable(findings, kFindingsBytesMax), time_words(word_of(member_of(line, "time"))));
+  return subject + ": " + printable(findings, kFindingsBytesMax) + time_words(time);
+}
+
+PostContent chat_content(const Event& event) {
+  // Slack and Telegram share `text`, and only Slack decodes entities, so what could mention somebody becomes its full-width form.
+  std::string text, markdown;
+  for (const char each : event_sentence(event)) text += each == '@' ? "\uff20" : each == '<' ? "\uff1c" : std::string(1, each);
+  for (const char each : text) {
+    if (std::string_view("\\*_~`|[]").find(each) != std::string_view::npos) markdown += '\\';
+    markdown += each;
+  }
+  const nlohmann::json body{{"text", text},
+                            {"mrkdwn", false},
+                            {"content", markdown},
+                            {"allowed_mentions", {{"parse", nlohmann::json::array()}}},
+                            {"message", text}};
+  return {.headers = {"Content-Type: application/json"},
+          .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)};
 }
 
 PostContent json_content(const Event& event, std::string_view jpeg) {

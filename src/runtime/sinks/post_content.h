@@ -19,6 +19,8 @@ PostContent json_content(const Event& event, std::string_view jpeg);
 // A message for an ntfy server, with `jpeg` as its attachment unless that is empty.
 PostContent ntfy_content(const Event& event, std::string_view jpeg);
 
+// One JSON body that Slack, Discord, Telegram and Pushover all take. Names in it mention nobody and are no markup.
+PostContent chat_content(const Event& event);
 // "door: person entered drive at 23:41", in local time. It is made from the line, because a spooled event has nothing else.
 std::string event_sentence(const Event& event);
 

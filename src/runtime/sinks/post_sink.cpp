@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
+#include "core/base/text.h"
 #include "core/http_client/client.h"
 #include "core/http_client/retry.h"
 #include "runtime/sinks/destination.h"
@@ -19,8 +20,10 @@ constexpr std::chrono::milliseconds kConnectTimeout{5'000};
 // Doubles after each timeout: a server that is merely slow would otherwise get the same event for ever.
 constexpr std::chrono::milliseconds kFirstTimeout{30'000};
 constexpr std::chrono::milliseconds kLongestTimeout{300'000};
-// The status is all that counts. The body is read this long, so that the connection can be reused.
+// The body is read this long, so that the connection can be reused.
 constexpr std::chrono::seconds kBodyTime{1};
+// More than the longest token, which must be whole to be removed.
+constexpr std::size_t kReplyBytesMax = 128 << 10;
 // In base64 this stays below 1 MB, which is nginx's default limit for a request.
 constexpr std::size_t kPostedPictureBytesMax = 500'000;
 
@@ -101,8 +104,32 @@ class PostSink : public Sink {
     return second;
   }
 
+  PostContent content_of(const Event& event, std::string_view jpeg) const {
+    if (config_.format == AnswerSink::Format::kChat) return chat_content(event);
+    return config_.notifies() ? ntfy_content(event, jpeg) : json_content(event, jpeg);
+  }
+
+  // A server may repeat the request in its reply, and any long part of the address may be a secret.
+  std::string shown_reply(std::string body) const {
+    constexpr std::size_t kSecretBytesMin = 8, kShownBytesMax = 200;
+    const std::string resource = url_parts(config_).resource;
+    std::vector<std::string> secrets{token_, password_, resource.size() > 1 ? resource : ""};
+    std::string parts = url_;
+    std::ranges::replace_if(
+        parts, [](char each) { return std::string_view("?&=:@").find(each) != std::string_view::npos; }, '/');
+    std::ranges::copy_if(split(parts, '/'), std::back_inserter(secrets),
+                         [](const std::string& part) { return part.size() >= kSecretBytesMin; });
+    for (const std::string& secret : secrets)
+      for (std::size_t at = 0; !secret.empty() && (at = body.find(secret, at)) != std::string::npos; at += 3)
+        body.replace(at, secret.size(), "***");
+    std::ranges::replace_if(
+        body, [](char each) { return each == '\n' || each == '\r'; }, ' ');
+    const std::string_view text = trim_blanks(body);
+    return text.empty() || text.starts_with('<') ? "" : fmt::format(" ({})", printable(text, kShownBytesMax));
+  }
+
   Reply post(const Event& event, std::string_view jpeg, const CancelToken& cancel) {
-    const PostContent content = config_.is_ntfy ? ntfy_content(event, jpeg) : json_content(event, jpeg);
+    const PostContent content = content_of(event, jpeg);
     client_.start({.method = "POST",
                    .url = with_names(url_, event.task, event.source),
                    .headers = content.headers,
@@ -112,8 +139,9 @@ class PostSink : public Sink {
                    .password = password_,
                    .connect_timeout = kConnectTimeout,
                    .timeout = timeout_});
+    std::string body;
     for (SteadyTime until = SteadyTime::max(); !client_.is_done() && !cancel.cancelled();) {
-      client_.read(kBodyTime, cancel);
+      body += client_.read(kBodyTime, cancel).substr(0, kReplyBytesMax - body.size());
       const SteadyTime now = std::chrono::steady_clock::now();
       if (client_.status() >= 200) until = std::min(until, now + kBodyTime);
       if (now >= until) break;
@@ -124,7 +152,8 @@ class PostSink : public Sink {
       const Reply::Kind kind = classify_status(http);
       if (kind == Reply::Kind::kAccepted) return Reply::accepted();
       return {.kind = kind,
-              .reason = fmt::format("[events] {} replied with HTTP status {}{}", name_, http, status_hint(http)),
+              .reason = fmt::format("[events] {} replied with HTTP status {}{}{}", name_, http,
+                                    http / 100 == 4 ? shown_reply(std::move(body)) : "", status_hint(http)),
               .retry_after = client_.retry_after()};
     }
     const http_client::Failure failure = client_.failure();

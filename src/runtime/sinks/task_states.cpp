@@ -74,8 +74,8 @@ void TaskStates::expect(const std::string& task, const std::string& source, std:
   const std::string topic = with_names(sink_.topic, task, source);
   Task& expected = task_at(topic, task);
   if (!is_numeric) set_has_counts(topic, expected, true);
-  std::chrono::milliseconds& patience = expected.sources[source].patience;
-  patience = std::max(patience, Liveness::kPeriodsMissed * std::chrono::milliseconds(period_ms));
+  constexpr int kPeriodsMissed = 3;
+  expected.sources[source].least_patience = kPeriodsMissed * std::chrono::milliseconds(period_ms);
   if (expected.status.empty()) set_status(topic, expected, "offline");
 }
 
@@ -84,41 +84,45 @@ void TaskStates::reset_zones(const std::string& task, const std::string& source)
   send_zones(topic, task_at(topic, task));
 }
 
-TaskStates::Source& TaskStates::hear(const std::string& topic, Task& task, const std::string& source, Time now) {
-  Source& heard = task.sources[source];
-  heard.hear(now, task.is_sensor);
+TaskStates::Source& TaskStates::hear(const std::string& topic, Task& task, const Event& event, Time now) {
+  Source& heard = task.sources[event.source];
+  heard.hear(now, std::max(event.patience, heard.least_patience));
   set_status(topic, task, "online");
   return heard;
 }
 
 void TaskStates::see(const Event& event, Time now) {
   // A leave may come from a source that has long been silent.
-  if (event.visit) return;
+  if (event.visit || event.is_notice) return;
   std::string topic = with_names(sink_.topic, event.task, event.source);
   std::chrono::milliseconds task_patience{0};
   if (!event.sensor.empty()) {
     Task& parent = task_at(topic, event.task);
-    task_patience = hear(topic, parent, event.source, now).patience;
+    task_patience = hear(topic, parent, event, now).least_patience;
     set_has_counts(topic, parent, false);
     topic += "/sensors/" + percent_encoded(event.sensor, "/+#%");
   }
   Task& task = task_at(topic, event.sensor.empty() ? event.task : event.task + " " + event.sensor);
   task.is_sensor = !event.sensor.empty();
   const bool is_first = !task.sources[event.source].is_heard;
-  Source& source = hear(topic, task, event.source, now);
+  Source& source = hear(topic, task, event, now);
   source.patience = std::max(source.patience, task_patience);
   if (!event.zones.empty() && task.zones.see(event, sink_.filter)) send_zones(topic, task);
-  const auto changed = filter_.pass(event, now);
-  const auto seen = changed ? counts_of(*changed) : std::optional<Counts>();
-  if (seen) source.seen = *seen;
   const auto* numbers = event.result ? std::get_if<OutputArrays>(event.result.get()) : nullptr;
   if (event.result) set_has_counts(topic, task, numbers == nullptr);
   if (numbers != nullptr) {
     task.values = shown_values(*numbers);
+    apply_alarms(event.alarms, task.values);
+    Counts alerts;
+    for (const Alarm& alarm : event.alarms)
+      if (sink_.filter.classes.empty() || std::ranges::count(sink_.filter.classes, alarm.value) > 0) ++alerts[alarm.value];
     task.has_new_values = true;
     announce_values(topic, task);
-    return send_values(topic, task, now, seen.has_value());
+    return send_values(topic, task, now, std::exchange(source.seen, alerts) != alerts);
   }
+  const auto changed = filter_.pass(event, now);
+  const auto seen = changed ? counts_of(*changed) : std::optional<Counts>();
+  if (seen) source.seen = *seen;
   // Nothing at the start is a state too.
   if (seen || (is_first && counts_of(event))) set_state(topic, task);
 }

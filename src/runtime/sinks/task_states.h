@@ -68,6 +68,7 @@ class TaskStates {
  private:
   struct Source : Liveness {
     Counts seen;
+    std::chrono::milliseconds least_patience{0};  // by the rate of its task
   };
   struct Task {
     std::map<std::string, Source> sources;
@@ -85,7 +86,7 @@ class TaskStates {
     std::set<std::string> zone_entities;  // their discovery topics
   };
   Task& task_at(const std::string& topic, const std::string& name);
-  Source& hear(const std::string& topic, Task& task, const std::string& source, Time now);
+  Source& hear(const std::string& topic, Task& task, const Event& event, Time now);
   // Publishes the discovery message of an entity of the task's device, and returns its topic.
   std::string announce(const std::string& topic, const Task& task, const std::string& component, const std::string& object_id,
                        nlohmann::ordered_json config);

@@ -24,8 +24,6 @@ constexpr double kSpansBeyond = 0.6, kLongReadings = 1000, kLongMs = 3600e3;
 constexpr double kRadiusMin = 1e-3;
 // The other fields must explain this share of a field's variance.
 constexpr double kRelationExplainedMin = 0.6;
-// The time grows with the square of the fields, and with few readings any field is a sum of the others.
-constexpr std::size_t kRelatedFieldsMax = 256, kReadingsForEachWeight = 10;
 // A field that never changed may change by this share of its value, or by this much from 0.
 constexpr double kConstantTolerance = 0.01;
 

@@ -17,6 +17,10 @@ inline constexpr double kAnomalyThreshold = 1;
 inline constexpr float kNoLimit = std::numeric_limits<float>::max();
 // Standardised readings are clipped here, so that a wild one gives a high score and not infinity times zero.
 inline constexpr float kDeviationsMax = 1e9;
+// For relations. The time grows with the square of the fields, and with few readings any field is a sum of the others.
+inline constexpr std::size_t kRelatedFieldsMax = 256, kReadingsForEachWeight = 10;
+// Sums and differences of such readings are still finite in float32.
+inline constexpr double kMagnitudeMax = 1e30;
 // A lack of variation has no natural scale. A stuck sensor scores more than a quiet one, so that the reason says "stuck".
 inline constexpr float kQuietScoreMax = 4, kStuckScore = 5;
 
@@ -94,7 +98,9 @@ struct AnomalyEvaluation {
 // REQUIRES: a window.
 AnomalyEvaluation evaluate_anomaly_model(const AnomalyModel& model, const FieldColumns& readings);
 
-// From `input` [1, window, fields], which is standardised, to `score` [1, 1] and kReasonOutput.
-std::string anomaly_onnx(const AnomalyModel& model);
+// From `input` [1, window, fields], which is standardised, to `score` [1, 1], kReasonOutput and, with several fields,
+// kFieldsOutput.
+// `mean`, `std`: if given, the input is standardised with these instead of the model's own; one for all fields, or one for each.
+std::string anomaly_onnx(const AnomalyModel& model, std::span<const float> mean = {}, std::span<const float> std = {});
 
 }  // namespace tideline::train

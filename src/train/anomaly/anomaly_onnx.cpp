@@ -35,21 +35,23 @@ class AnomalyGraph {
   explicit AnomalyGraph(const AnomalyModel& model)
       : model_(model), graph_(*proto_.mutable_graph()), window_(static_cast<std::int64_t>(model.window)) {}
 
-  std::string finish() && {
+  std::string finish(std::span<const float> mean, std::span<const float> std) && {
     constexpr std::int64_t kIrVersion = 7, kOpset = 13;
     proto_.set_ir_version(kIrVersion);
     proto_.add_opset_import()->set_version(kOpset);
     proto_.set_producer_name("tideline");
     graph_.set_name("anomaly");
     declare(*graph_.add_input(), "input", {window_, std::ssize(model_.mean)});
-    input_ = op("Clip", {"input", floats({-kDeviationsMax}, {}), floats({kDeviationsMax}, {})});
+    input_ = op("Clip", {restandardised(mean, std), floats({-kDeviationsMax}, {}), floats({kDeviationsMax}, {})});
     add_levels();
     const std::string changes = op("Abs", {op("Sub", {rows(input_, 1, window_), rows(input_, 0, window_ - 1)})});
     if (!model_.variations.empty()) add_variations(changes);
     if (!model_.stucks.empty()) add_stucks(changes);
     const std::string scores = join(scores_);
     output(reduce("ReduceMax", scores, true), "score", 1);
-    output(reason(scores), std::string(kReasonOutput), kReasonHeadSize + model_.mean.size());
+    const std::string ranks = ranks_of(scores);
+    output(reason(ranks), std::string(kReasonOutput), kReasonHeadSize + model_.mean.size());
+    if (model_.mean.size() > 1) output(field_reasons(scores), std::string(kFieldsOutput), kFieldsOutputRows * model_.mean.size());
     return proto_.SerializeAsString();
   }
 
@@ -134,6 +136,16 @@ class AnomalyGraph {
     return columns(tensor, positions);
   }
   std::string as_number(const std::string& truth) { return op("Cast", {truth}, {{"to", onnx::TensorProto::FLOAT}}); }
+
+  std::string restandardised(std::span<const float> mean, std::span<const float> std) {
+    if (mean.empty() || (std::ranges::equal(mean, model_.mean) && std::ranges::equal(std, model_.std))) return "input";
+    Column scales, shifts;
+    for (std::size_t field = 0; field < model_.mean.size(); ++field) {
+      scales.push_back(std[field % std.size()] / model_.std[field]);
+      shifts.push_back(standardise(field, mean[field % mean.size()]));
+    }
+    return op("Add", {op("Mul", {"input", each(scales, std::identity())}), each(shifts, std::identity())});
+  }
 
   // Each tensor is [1, checks]. Without `expected`, the limits of the explanations are absolute.
   void add_checks(const std::string& scores, const std::string& values, const std::string& expected = "") {
@@ -234,7 +246,7 @@ class AnomalyGraph {
     return op("Div", {rounded, rounding});
   }
 
-  std::string reason(const std::string& scores) {
+  std::string ranks_of(const std::string& scores) {
     // A faulty field breaks the relations of the others too. So relations rank just above 1, behind any other check that fails.
     constexpr float kRankSlope = 1e-4F;
     const std::string ceilings = each(explanations_, [](const Explanation& one) { return one.is_relation() ? 1 : kNoLimit / 2; });
@@ -246,10 +258,18 @@ class AnomalyGraph {
         each(explanations_, [](const Explanation& one) { return one.check == ReasonCheck::kDuty ? 1.0F : 0.0F; });
     const std::string mode_fails =
         as_number(op("Greater", {reduce("ReduceMax", op("Mul", {scores, is_mode}), true), floats({1}, {})}));
-    const std::string ranks =
-        op("Mul", {op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})}),
-                   op("Sub", {floats({1}, {}), op("Mul", {mode_fails, is_duty})})});
-    const std::string best = op("ArgMax", {ranks}, {{"axis", 1}, {"keepdims", 1}});
+    return op("Mul", {op("Min", {scores, op("Add", {op("Mul", {scores, floats({kRankSlope}, {})}), ceilings})}),
+                      op("Sub", {floats({1}, {}), op("Mul", {mode_fails, is_duty})})});
+  }
+
+  // Tensors. `numbers` has the values, then the lower limits, and then the upper limits.
+  struct Reasons {
+    std::string check, field, numbers;
+  };
+
+  // `best`: [1, any], positions of checks.
+  Reasons reasons_of(const std::string& best) {
+    const auto thrice = [&](const std::string& tensor) { return join({tensor, tensor, tensor}); };
     const auto chosen = [&](const Names& parts) { return op("GatherElements", {join(parts), best}, {{"axis", 1}}); };
     const auto fact = [&](const auto& get) { return op("Gather", {each(explanations_, get), best}); };
     const std::string field = fact([](const Explanation& one) { return static_cast<float>(one.field); });
@@ -266,14 +286,37 @@ class AnomalyGraph {
     const std::string is_inside = op("Sub", {floats({1}, {}), is_outside});
     const std::string checked =
         join({value, op("Add", {expected, fact(&Explanation::low)}), op("Add", {expected, fact(&Explanation::high)})});
-    const std::string numbers = op("Add", {op("Mul", {checked, is_inside}), op("Mul", {join({reading, min, max}), is_outside})});
+    const std::string numbers =
+        op("Add", {op("Mul", {checked, thrice(is_inside)}), op("Mul", {join({reading, min, max}), thrice(is_outside)})});
     const std::string std = fact([&](const Explanation& one) { return model_.std[one.field]; });
     const std::string mean =
         fact([&](const Explanation& one) { return one.check == ReasonCheck::kVariation ? 0 : model_.mean[one.field]; });
     const std::string rounding = fact([&](const Explanation& one) { return rounding_for(model_.std[one.field]); });
     const std::string check = fact([](const Explanation& one) { return static_cast<float>(one.check); });
     static_assert(ReasonCheck::kLevel == ReasonCheck{0});
-    return join({op("Mul", {check, is_inside}), field, in_own_unit(numbers, std, mean, rounding),
+    return {op("Mul", {check, is_inside}), field, in_own_unit(numbers, thrice(std), thrice(mean), thrice(rounding))};
+  }
+
+  // Without relations, which fail for healthy fields too.
+  std::string field_reasons(const std::string& scores) {
+    std::vector<Sizes> by_field(model_.mean.size());
+    for (std::size_t check = 0; check < explanations_.size(); ++check)
+      if (!explanations_[check].is_relation()) by_field[explanations_[check].field].push_back(static_cast<std::int64_t>(check));
+    const std::size_t most = std::ranges::max(by_field, {}, [](const Sizes& checks) { return checks.size(); }).size();
+    Sizes table;
+    for (std::size_t row = 0; row < most; ++row)
+      for (const Sizes& checks : by_field) table.push_back(checks[row % checks.size()]);
+    const std::int64_t height = static_cast<std::int64_t>(most), count = std::ssize(by_field);
+    const std::string own = op("Gather", {scores, integers(table, {height, count})}, {{"axis", 1}});
+    const std::string worst =
+        op("GatherElements", {integers(table, {height, count}), op("ArgMax", {own}, {{"axis", 1}, {"keepdims", 0}})});
+    const Reasons reasons = reasons_of(worst);
+    return join({reduce("ReduceMax", own), reasons.check, reasons.numbers});
+  }
+
+  std::string reason(const std::string& ranks) {
+    const Reasons best = reasons_of(op("ArgMax", {ranks}, {{"axis", 1}, {"keepdims", 1}}));
+    return join({best.check, best.field, best.numbers,
                  in_own_unit(last_row(input_), each(model_.std, std::identity()), each(model_.mean, std::identity()),
                              each(model_.std, rounding_for))});
   }
@@ -289,6 +332,8 @@ class AnomalyGraph {
 
 }  // namespace
 
-std::string anomaly_onnx(const AnomalyModel& model) { return AnomalyGraph(model).finish(); }
+std::string anomaly_onnx(const AnomalyModel& model, std::span<const float> mean, std::span<const float> std) {
+  return AnomalyGraph(model).finish(mean, std);
+}
 
 }  // namespace tideline::train

@@ -8,7 +8,9 @@
 
 #include "core/base/hash.h"
 #include "core/base/text.h"
+#include "core/series/kept_readings.h"
 #include "train/report/report.h"
+#include "train/sensor/extremes.h"
 
 namespace tideline::train {
 namespace {
@@ -36,8 +38,6 @@ std::string quoted_names(const std::vector<std::string>& names) {
 }  // namespace
 
 Result<ClosedForm> ClosedForm::fit(const Recording& recording, std::uint32_t window) {
-  // Sums and differences of such readings are still finite in float32.
-  constexpr double kMagnitudeMax = 1e30;
   const auto start = std::chrono::steady_clock::now();
   ClosedForm fitted;
   fitted.about_ = {.fields = recording.fields, .interval_ms = recording.interval_ms};
@@ -47,6 +47,9 @@ Result<ClosedForm> ClosedForm::fit(const Recording& recording, std::uint32_t win
     if (const Moments all = moments_of(fitted.readings_.columns[field]); std::max(-all.min, all.max) > kMagnitudeMax)
       return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' has a reading beyond {:g}: remove extreme values from the file",
                                                             printable(recording.fields[field]), kMagnitudeMax)};
+  for (std::size_t field = 0; field < recording.fields.size(); ++field)
+    for (std::string& note : describe_extremes(recording.fields[field], fitted.readings_.columns[field], recording.times_ms))
+      fitted.extremes_.push_back(std::move(note));
   const AnomalyModel trial = fit_anomaly_model(columns_of(recording, RecordingPart::kTrain), window);
   fitted.held_out_ = evaluate_anomaly_model(trial, columns_of(recording, RecordingPart::kTest));
   fitted.model_ = fit_anomaly_model(fitted.readings_, window);
@@ -62,6 +65,19 @@ std::string ClosedForm::config() const {
       fmt::join(model_.mean, ", "), fmt::join(model_.std, ", "),
       nlohmann::json(about_.fields).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), model_.window,
       kAnomalyThreshold);
+}
+
+std::string ClosedForm::readings() const {
+  std::string bytes = series::write_kept_readings({about_.fields, about_.interval_ms});
+  const std::size_t fields = about_.fields.size();
+  for (const Stretch& stretch : readings_.stretches) {
+    series::KeptBatch batch{.sensor = about_.sensors[stretch.sensor],
+                            .values = std::vector<float>((stretch.end - stretch.begin) * fields)};
+    for (std::size_t at = 0; at < batch.values.size(); ++at)
+      batch.values[at] = readings_.columns[at % fields][stretch.begin + at / fields];
+    series::append_kept_batch(batch, bytes);
+  }
+  return bytes;
 }
 
 nlohmann::json ClosedForm::report(const Job& job, const std::string& file) const {
@@ -102,20 +118,18 @@ nlohmann::json ClosedForm::summary() const {
 }
 
 std::vector<std::string> ClosedForm::notes() const {
-  // In standard deviations: far beyond noise, and beyond a mode that lasts for 1 % of the time.
-  constexpr double kExtreme = 12;
-  std::vector<std::string> notes, slow, extreme;
-  for (std::size_t field = 0; field < about_.fields.size(); ++field) {
-    const Moments& all = model_.recorded[field];
+  std::vector<std::string> notes, slow;
+  for (std::size_t field = 0; field < about_.fields.size(); ++field)
     if (summarise_field(model_, field).is_slow) slow.push_back(about_.fields[field]);
-    if (std::max(all.max - all.mean, all.mean - all.min) > kExtreme * model_.std[field]) extreme.push_back(about_.fields[field]);
-  }
   if (!slow.empty())
     notes.push_back(fmt::format("the recording shows few rises and falls of {}, so the normal range is uncertain; record longer",
                                 quoted_names(slow)));
-  if (!extreme.empty())
-    notes.push_back(fmt::format("extreme readings widen the normal range of {}; if they are faults, cut them out and train again",
-                                quoted_names(extreme)));
+  notes.insert(notes.end(), extremes_.begin(), extremes_.end());
+  if (const std::size_t fields = about_.fields.size();
+      fields > kRelatedFieldsMax || readings_.columns.front().size() < kReadingsForEachWeight * fields)
+    notes.push_back(
+        fmt::format("relations between fields are not checked: that needs {} readings for each field, and at most {} fields",
+                    kReadingsForEachWeight, kRelatedFieldsMax));
   if (held_out_.alerts > 0)
     notes.push_back(
         fmt::format("{} of {} windows of the last fifth are unlike the rest, and now count as normal; if they are a "

@@ -24,6 +24,8 @@ class ClosedForm {
 
   const std::string& onnx() const { return onnx_; }
   std::string config() const;
+  // The recording as a file of kept readings.
+  std::string readings() const;
   // With the keys that a run of `job`, the autoencoder's, has (docs/internals/formats/train-report.md).
   nlohmann::json report(const Job& job, const std::string& file) const;
   // Further keys of its `sensor_model`.
@@ -37,6 +39,7 @@ class ClosedForm {
   FieldColumns readings_;
   AnomalyModel model_;
   std::string onnx_;
+  std::vector<std::string> extremes_;  // notes
   double seconds_ = 0;
   AnomalyEvaluation held_out_;
 };

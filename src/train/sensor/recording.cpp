@@ -77,6 +77,7 @@ struct SensorRuns {
   std::vector<ReadingRun> runs;
   std::vector<Changes> changes;  // for each field
   std::size_t readings = 0;
+  std::vector<double> times_ms;
   std::optional<series::ReadingTime> last_time;
 };
 
@@ -108,6 +109,24 @@ std::string describe_disjoint(const std::map<std::string, SensorRuns>& sensors, 
                          range(low).max, printable(low.first), range(high).min, range(high).max, printable(high.first));
   }
   return {};
+}
+
+// `intervals`: sorted. The longest two in a thousand may be outages, and so may the very longest.
+std::int64_t fitting_gap_s(const std::vector<double>& intervals, const series::ReadingCounts& counts) {
+  constexpr std::size_t kGapsMin = 5, kReadingsPerGapMax = 100;
+  if (counts.gaps < kGapsMin || counts.read > kReadingsPerGapMax * counts.gaps || intervals.size() < kGapsMin) return 0;
+  return std::llround(std::ceil(2 * intervals[intervals.size() - 2 - intervals.size() / 500] / 1e3));
+}
+
+void note_entity(const series::Reading& reading, const series::ReadingFormat& format, std::vector<std::string>& entities) {
+  constexpr std::size_t kEntitiesMax = 16;
+  const auto add = [&](const std::string& name) {
+    if (entities.size() < kEntitiesMax && !name.empty() && std::ranges::count(entities, name) == 0) entities.push_back(name);
+  };
+  if (!reading.unused) return;
+  // Only a plain history has its `state` read under another name.
+  if (format.sensor == "entity_id" && reading.unused->empty()) add(reading.sensor);
+  if (reading.unused->size() == 1 && reading.unused->front().name == "entity_id") add(reading.unused->front().text);
 }
 
 }  // namespace
@@ -153,7 +172,7 @@ series::ValueRange Recording::range_of(std::size_t field) const {
   return range;
 }
 
-Result<Recording> read_recording(const std::string& file, const RecordingOptions& options) {
+Result<Recording> read_recording(const std::string& file, const RecordingOptions& options, bool spans_gaps) {
   TIDELINE_TRY(const std::string text, read_file(file, kFileBytesMax));
   series::ReadingFormat format = options.format;
   format.fields = options.input.field_names;
@@ -172,15 +191,17 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   for (std::size_t i = 0; i < rules.ranges.size(); ++i)
     if (const auto range = options.input.range_of(i)) rules.ranges[i] = {range->min, range->max};
 
-  series::SensorWindows windows({.channels = format.fields.size()}, format.fields, rules);
+  series::SensorWindows windows({.channels = format.fields.size(), .spans_gaps = spans_gaps}, format.fields, rules);
   std::map<std::string, SensorRuns> sensors;
   std::vector<double> intervals;
   series::ColumnNotes columns;
   std::vector<std::size_t> numbers(format.fields.size());
   series::SensorColumnWatch machines(format);
+  Recording recording;
   const series::TakeReading take = [&](const series::Reading& reading) {
     (void)machines.add(reading);
     (void)columns.add(reading);
+    note_entity(reading, format, recording.entities);
     for (std::size_t i = 0; i < std::min(numbers.size(), reading.values.size()); ++i)
       if (std::isfinite(reading.values[i])) ++numbers[i];
     windows.add(reading, {}, [&](const std::string& name, const series::SampleWindow& row) {
@@ -188,6 +209,7 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
       if (row.follows_gap || sensor.runs.empty()) sensor.runs.emplace_back();
       sensor.runs.back().insert(sensor.runs.back().end(), row.values.begin(), row.values.end());
       ++sensor.readings;
+      sensor.times_ms.push_back(reading.time && reading.time->is_date ? reading.time->ms : NAN);
       sensor.changes.resize(format.fields.size());
       for (std::size_t i = 0; i < sensor.changes.size(); ++i)
         sensor.changes[i].add(row.values[i], i < reading.values.size() ? reading.values[i] : NAN);
@@ -206,11 +228,11 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   if (!parsed) return parsed.error();
   windows.restart(false);
 
-  Recording recording;
   recording.fields = format.fields;
   recording.trends.resize(format.fields.size(), Trend::kConstant);
   for (auto& [name, sensor] : sensors) {
     hold_out(name, sensor, recording);
+    recording.times_ms.insert(recording.times_ms.end(), sensor.times_ms.begin(), sensor.times_ms.end());
     for (std::size_t i = 0; i < sensor.changes.size(); ++i)
       recording.trends[i] = std::max(recording.trends[i], sensor.changes[i].trend());
   }
@@ -219,6 +241,8 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   if (!intervals.empty()) recording.interval_ms = intervals[intervals.size() / 2];
   recording.numbers = std::move(numbers);
   recording.counts = windows.counts();
+  if (!rules.gap && rules.on_invalid != series::OnInvalid::kRestart)
+    recording.fitting_gap_s = fitting_gap_s(intervals, recording.counts);
   recording.columns = columns.describe() + machines.note();
   return recording;
 }

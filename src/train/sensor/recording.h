@@ -41,6 +41,11 @@ struct Recording {
   std::vector<std::size_t> numbers;      // for each field, the readings in which it has one
   std::vector<Trend> trends;             // for each field
 
+  std::vector<double> times_ms;       // the date of each reading, sensor by sensor; NaN: it has none
+  std::vector<std::string> entities;  // some values of the column `entity_id`
+  // For a sensor that reports so unevenly that the default rule finds many gaps: a `gap` beyond its regular pauses. Otherwise 0.
+  std::int64_t fitting_gap_s = 0;
+
   // How many readings a run with such windows uses, and why not the others. Advises `gap: never` where gaps cost many.
   std::string account(std::size_t length, std::size_t hop) const;
   std::size_t count_windows(std::span<const ReadingRun> runs, std::size_t length) const;
@@ -53,7 +58,7 @@ struct Recording {
 };
 inline constexpr std::string_view kRunColumn = "tideline_run";
 
-// Of options.input, uses the fields, ranges and rate.
-Result<Recording> read_recording(const std::string& file, const RecordingOptions& options);
+// Of options.input, uses the fields, ranges and rate. `spans_gaps`: as in WindowShape.
+Result<Recording> read_recording(const std::string& file, const RecordingOptions& options, bool spans_gaps = false);
 
 }  // namespace tideline::train

@@ -110,7 +110,18 @@ Result<std::uint32_t> choose_window(const SensorModelRequest& request, const Rec
   }
 }
 
-Result<Recording> read_request(const SensorModelRequest& request, SignalSection input, const SensorModelControl& control) {
+// "cellar_plug_power" for sensor.cellar_plug_power; of several entities, the words with which they all end.
+std::string quantity_of(const std::vector<std::string>& entities) {
+  std::string name = entities.front().substr(entities.front().find('.') + 1);
+  const auto has_name = [&](const std::string& entity) {
+    return entity == name || entity.ends_with("." + name) || entity.ends_with("_" + name);
+  };
+  while (!name.empty() && !std::ranges::all_of(entities, has_name)) name.erase(0, std::min(name.find('_'), name.size() - 1) + 1);
+  return name.empty() || name == "state" ? "value" : name;
+}
+
+// Adds a `gap` to request.readings where the recording needs one.
+Result<Recording> read_request(SensorModelRequest& request, SignalSection input, const SensorModelControl& control) {
   const bool has_earlier_fields = input.field_names == request.fields;
   RecordingOptions options{.input = std::move(input)};
   options.input.field_names = request.fields;
@@ -124,7 +135,26 @@ Result<Recording> read_request(const SensorModelRequest& request, SignalSection 
     return invalid(
         fmt::format("the model in this folder has '{}' as a field, so a new machine would alert: train into a new folder",
                     printable(options.format.sensor)));
-  TIDELINE_TRY(Recording recording, read_recording(request.file, options));
+  const auto read = [&] { return read_recording(request.file, options, !request.forecast && !request.autoencoder); };
+  TIDELINE_TRY(Recording recording, read());
+  if (recording.fitting_gap_s > 0) {
+    const std::string gap = fmt::format("{}s", recording.fitting_gap_s);
+    control.note(fmt::format(
+        "the sensor reports at uneven intervals, so only a pause of over {} counts as a gap; give the source that `gap` too",
+        gap));
+    TIDELINE_TRY(request.readings, request.readings.empty() ? Result<std::string>("{gap: " + gap + "}")
+                                                            : edit_yaml(request.readings, "--readings", {"gap"}, gap));
+    options.rules.gap = std::chrono::seconds(recording.fitting_gap_s);
+    TIDELINE_TRY(recording, read());
+  }
+  // In a device's messages `state` is something else, such as the position of a plug's relay.
+  if (request.fields.empty() && !request.forecast && recording.fields == std::vector<std::string>{"state"} &&
+      !recording.entities.empty()) {
+    recording.fields = {quantity_of(recording.entities)};
+    control.note(
+        fmt::format("the column 'state' is named '{}' after its entity; --fields KEY gives it the name that it has in messages",
+                    printable(recording.fields.front())));
+  }
   if (request.forecast && std::ranges::count(recording.fields, *request.forecast) == 0)
     return invalid(fmt::format("--forecast: '{}' is none of the fields: {}", printable(*request.forecast),
                                printable(fmt::format("{}", fmt::join(recording.fields, ", ")), 400)));
@@ -139,7 +169,7 @@ Result<Recording> read_request(const SensorModelRequest& request, SignalSection 
     if (kept.empty()) return invalid("no column remains: " + note);
     control.note(note);
     options.input.field_names = std::move(kept);
-    TIDELINE_TRY(recording, read_recording(request.file, options));
+    TIDELINE_TRY(recording, read());
     return {};
   };
   // A reading needs all its fields, so one sparse column can leave too few.
@@ -311,6 +341,8 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   TIDELINE_TRY(const std::string config, merge_config(trained, earlier, recording.interval_ms, made));
   Json report = trained.report;
   report.update({{"sensor_model", made}, {"model", request.out + "/model.onnx"}});
+  // The largest comes first, so that a full disk leaves the earlier model whole.
+  if (model.closed_form) TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.readings", model.closed_form->readings()));
   TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.onnx", model.onnx));
   TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.yaml", config));
   TIDELINE_CHECK_OK(write_file_atomic(request.out + "/report.json", text_of_json(report) + "\n"));

@@ -339,6 +339,7 @@ spec:
                       enum:
                       - json
                       - ntfy
+                      - chat
                       type: string
                     user:
                       type: string
@@ -440,6 +441,7 @@ spec:
                       enum:
                       - json
                       - ntfy
+                      - chat
                       type: string
                     user:
                       type: string

@@ -308,6 +308,7 @@ spec:
                       enum:
                       - json
                       - ntfy
+                      - chat
                       type: string
                     user:
                       type: string
@@ -409,6 +410,7 @@ spec:
                       enum:
                       - json
                       - ntfy
+                      - chat
                       type: string
                     user:
                       type: string

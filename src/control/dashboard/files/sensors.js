@@ -1,9 +1,10 @@
 // A row for each sensor, with its curves, thresholds and past alerts. The server puts those that need attention first.
-import { byId, el, endpoint, keep, many, moment, say, set, stay, svg } from './dom.js';
+import { byId, el, endpoint, keep, many, moment, plain, say, set, stay, svg } from './dom.js';
 
 /**
  * @typedef {import('./state.js').Sensor} Sensor
  * @typedef {import('./state.js').SensorValue} SensorValue
+ * @typedef {NonNullable<Sensor['alerts']>[number]} PastAlert
  */
 
 const kRefreshMs = 2000;
@@ -14,6 +15,8 @@ const kStates = { alert: 'Alert', silent: 'Silent', normal: 'Normal', ended: 'En
 let requests = 0;
 let nextLoad = 0;
 let showsAll = false;
+let isEditable = false;
+let isFitting = false;
 
 /** @param {Sensor} sensor @returns {string} */
 export function sensorName(sensor) {
@@ -29,6 +32,8 @@ function amount(number, unit) {
 /** "level is 9 A, above 5 A" @param {SensorValue} value @returns {string} */
 export function alertText({ name, value, unit, above, below, reason }) {
   if (reason) return reason.text;
+  if (value !== undefined && value <= (above ?? Infinity) && value >= (below ?? -Infinity))
+    return `${name} is back at ${amount(value, unit)}, but has not stayed there yet`;
   const isLow = below !== undefined && (above === undefined || (value ?? 0) < below);
   return `${name} is ${amount(value, unit)}, ${isLow ? 'below' : 'above'} ${amount(isLow ? below : above, unit)}`;
 }
@@ -87,6 +92,13 @@ function readingLine(reading) {
   return el('div', { class: 'value' }, text, ...plot(reading, false));
 }
 
+/** The present reason, and those of the other standing alarms. @param {Sensor} sensor @returns {string[]} */
+function reasonsOf({ values, alerts = [], unchecked }) {
+  const standing = [...alerts.filter(({ end_ms }) => end_ms === undefined), ...values];
+  const byField = new Map(standing.flatMap(({ reason }) => (reason ? [[reason.field, reason.text]] : [])));
+  return [...(unchecked ? [unchecked] : []), ...byField.values()];
+}
+
 /** @param {Element} row @param {Sensor} sensor */
 function update(row, sensor) {
   const [head, values, history] = row.children;
@@ -98,18 +110,50 @@ function update(row, sensor) {
   );
   values.replaceChildren(
     sensor.label ?? '',
-    ...sensor.values.flatMap(({ reason }) => (reason ? [el('p', { class: 'reason' }, reason.text)] : [])),
+    ...reasonsOf(sensor).map((text) => el('p', { class: 'reason' }, text)),
     ...sensor.values.map(valueLine),
     ...(sensor.reading ? [readingLine(sensor.reading)] : []),
   );
-  const alerts = (sensor.alerts ?? []).map(({ value, start_ms, end_ms, peak, reason }) => {
-    const length = end_ms === undefined ? 'ongoing' : stay(end_ms - start_ms);
-    const why = reason ? [el('small', {}, reason.text)] : [];
-    return el('li', {}, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}`, ...why);
-  });
+  const alerts = [...(sensor.alerts ?? [])].reverse();
   set(history, { hidden: alerts.length === 0 });
   say(history.children[0], many(alerts.length, 'recent alert'));
-  history.children[1].replaceChildren(...alerts.reverse());
+  keep(
+    history.children[1],
+    alerts.map((alert) => /** @type {[string, PastAlert]} */ ([`${alert.value} ${alert.start_ms}`, alert])),
+    () => el('li', {}, el('span'), el('small'), el('button', { type: 'button' })),
+    (item, alert) => updateAlert(item, sensor, alert),
+  );
+}
+
+/** @param {Element} item @param {Sensor} sensor @param {PastAlert} alert */
+function updateAlert(item, sensor, { value, start_ms, end_ms, peak, reason, accepted }) {
+  const [text, why, button] = /** @type {HTMLElement[]} */ ([...item.children]);
+  const length = end_ms === undefined ? 'ongoing' : stay(end_ms - start_ms);
+  say(text, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}${accepted ? '; accepted as normal' : ''}`);
+  say(why, reason?.text ?? '');
+  say(button, accepted ? 'Undo' : 'This was normal');
+  button.hidden = !isEditable || accepted === undefined;
+  button.onclick = () => void accept(sensor, start_ms, !accepted);
+}
+
+/** @param {Sensor} row @param {number} start_ms @param {boolean} accepted */
+async function accept({ task, sensor }, start_ms, accepted) {
+  if (isFitting || (accepted && !confirm('Such readings will no longer raise an alarm, for any sensor of this model.'))) return;
+  isFitting = true;
+  const status = byId('accept-status');
+  say(status, 'Fitting the model again.');
+  try {
+    const response = await fetch(endpoint('accept'), {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify({ task, sensor, start_ms, accepted }),
+    });
+    say(status, response.ok ? 'The new model is running.' : `Not changed: ${plain((await response.json()).error)}`);
+  } catch {
+    say(status, 'The site did not confirm the change. Try again.');
+  }
+  isFitting = false;
+  await load();
 }
 
 async function load() {
@@ -136,6 +180,7 @@ async function load() {
 
 /** @param {import('./state.js').Site} site */
 export function showSensors(site) {
+  isEditable = site.editable ?? false;
   byId('sensors-section').hidden = !site.sensors;
   if (site.sensors && performance.now() >= nextLoad) void load();
 }

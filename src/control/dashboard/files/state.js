@@ -57,10 +57,12 @@
  *   turned?: boolean, sensor?: string}} Answer
  * @typedef {{delivered: number, queued: number, lost: number, error?: string, last_error?: string}} SiteSink
  * @typedef {{name: string, value?: number, unit?: string, above?: number, below?: number, alert?: boolean,
- *   reason?: {text: string}, curve?: [time_ms: number, low: number, high: number][]}} SensorValue
+ *   reason?: {field: string, text: string}, curve?: [time_ms: number, low: number, high: number][]}} SensorValue
  * @typedef {{task: string, source: string, sensor?: string, state: 'alert' | 'silent' | 'normal' | 'ended', silent?: boolean,
  *   time_ms: number, label?: string, values: SensorValue[], reading?: SensorValue,
- *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number, reason?: {text: string}}[]}} Sensor
+ *   unchecked?: string,
+ *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number, accepted?: boolean,
+ *   reason?: {field: string, text: string}}[]}} Sensor
  * @typedef {{link: string, state: 'open' | 'held' | 'spent', budget_bytes: number, used_bytes: number, forecast_bytes: number,
  *   ends_ms: number, error?: string}} Monthly
  * @typedef {object} Site
@@ -76,7 +78,7 @@
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
- * @property {boolean} [editable] zones can be saved
+ * @property {boolean} [editable] zones can be saved, and alarms accepted
  * @property {Record<string, SiteNode>} nodes
  * @property {Record<string, SiteLink>} links
  * @property {Record<string, SiteTask>} tasks

@@ -1,0 +1,31 @@
+// STORE.alarms: the standing alarms, and the sources whose silence is one (docs/internals/formats/event-delivery.md). Pure.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/result.h"
+#include "runtime/alarms/alarm_latch.h"
+#include "runtime/sinks/liveness.h"
+
+namespace tideline::alarms {
+
+// Of one sensor, camera or microphone.
+struct SourceState {
+  answers::Event last = {};  // of its result, only the named values are stored
+  bool is_watched = false;   // its silence is an alarm
+  answers::Pace pace;
+  AlarmLatch latch;
+  std::optional<answers::Alarm> unchecked = {};
+};
+
+// The file is this line, and then one for each source.
+inline constexpr std::string_view kAlarmFileHead = "{\"alarms\":1}\n";
+std::string source_line(const SourceState& source);
+// kInvalidArgument for a damaged line.
+Result<SourceState> parse_source_line(std::string_view line);
+
+}  // namespace tideline::alarms

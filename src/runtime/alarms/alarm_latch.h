@@ -1,0 +1,65 @@
+// AlarmLatch: turns the results of one sensor into alarms that start once and end once (docs/reference/alarms.md). A value.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "models/output/value_section.h"
+#include "runtime/sinks/event_filter.h"
+
+namespace tideline::alarms {
+
+// What one field alone contributes to the model's first value.
+struct FieldScore {
+  double score = 0;
+  AlertReason reason = {};
+};
+
+// What a result does not say itself.
+struct Scoring {
+  std::span<const ValueSection> values = {};
+  std::uint32_t window_results = 0;     // results until a window has only new readings; 0: the model takes no readings
+  std::vector<FieldScore> fields = {};  // empty: the model names only its worst field, or none
+  std::string_view model = {};          // its hash
+};
+
+struct LatchedAlarm {
+  answers::Alarm alarm = {};
+  std::vector<std::string> fields = {};  // alarm.field, and those that started with it
+  std::string model = {};                // that last found the value beyond its threshold
+  // In results:
+  std::uint64_t age = 0;
+  std::uint64_t calm = 0;         // since the value was last raised
+  std::uint64_t fields_calm = 0;  // since one of `fields` was
+  std::int64_t raised_ms = 0;     // on the latch's clock
+};
+
+class AlarmLatch {
+ public:
+  explicit AlarmLatch(std::vector<LatchedAlarm> standing = {}) : standing_(std::move(standing)) {}
+
+  // Whether an alarm has started, ended or gained a field.
+  bool see(const answers::Event& event, const Scoring& scoring, SteadyTime now);
+  // The oldest first.
+  const std::vector<LatchedAlarm>& standing() const { return standing_; }
+  std::vector<answers::Alarm> alarms() const;
+
+ private:
+  struct Observation;
+  // Of one value, in results. It is not stored.
+  struct Recurrence {
+    std::optional<std::uint64_t> pause = {};  // since the value was last raised during an alarm
+    std::uint64_t hold = 0;                   // the calm that ends an alarm which has come back
+  };
+  bool end_calm(const Observation& seen);
+  bool start_new(const Observation& seen);
+
+  answers::FrameClock clock_;
+  std::vector<LatchedAlarm> standing_;
+  std::map<std::string, Recurrence> recurrences_;
+};
+
+}  // namespace tideline::alarms

@@ -1,0 +1,289 @@
+// Goal: one fault gives one message, and silence gives one too. Method: a real step and real filters, in virtual time.
+#include <cstdlib>
+#include <filesystem>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <nlohmann/json.hpp>
+
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "core/platform/wall_time.h"
+#include "runtime/alarms/alarm_step.h"
+#include "runtime/alarms/reading_archive.h"
+#include "runtime/sinks/event_fixture.h"
+#include "runtime/sinks/filter_state.h"
+#include "runtime/sinks/liveness.h"
+#include "runtime/sinks/post_content.h"
+
+namespace tideline::alarms {
+namespace {
+
+using answers::Event;
+using std::chrono::minutes;
+using std::chrono::seconds;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+// A pump with a result a minute and windows of 32, and one sink.
+class Alarms : public testing::Test {
+ protected:
+  Alarms() { ::setenv("TZ", "UTC", 1); }
+
+  // Again: a restart.
+  void start(const std::string& keys) {
+    step_.reset();
+    memory_.emplace(folder_.path() + "/changes");
+    const answers::AnswerSink sink = answers::parse_answer_sink("{post: 'http://127.0.0.1/', " + keys + "}").value();
+    filter_.emplace(sink.filter, sink.notifies());
+    filter_->remember_in(memory_->memory("sink "));
+    step_.emplace(publish_, file_, now());
+    step_->set_rules("pumps", rules_, now());
+  }
+  void report(int count, double flow, double heat = 0.3) {
+    for (int i = 0; i < count; ++i, wait(1)) {
+      const std::vector<FieldScore> fields{{flow, {"flow", "level", 0, 40, 60}}, {heat, {"heat", "level", 90, 10, 30}}};
+      const FieldScore& worst = fields[heat > flow ? 1 : 0];
+      Event event = event_of(OutputArrays{
+          .named = {{.name = "anomaly", .value = worst.score, .is_alert = worst.score > 1, .reason = worst.reason}}});
+      step_->see(event, {{values_, 32, fields, model_}, true, ++sequence_}, publish_, now());
+    }
+  }
+  void wait(int count) {
+    for (int i = 0; i < count; ++i) {
+      ++minute_;
+      step_->tick(now());
+    }
+  }
+  Event event_of(ModelResult result) const {
+    return answers::with_result(
+        {.task = "pumps", .source = "gateway", .taken_ms = midnight_ms_ + 60'000 * minute_, .sensor = "north"},
+        std::move(result));
+  }
+  SteadyTime now() const { return SteadyTime(minutes(minute_)); }
+  std::vector<std::string> messages() { return std::exchange(messages_, {}); }
+  nlohmann::json last() const { return nlohmann::json::parse(last_.line); }
+
+  const TempFolder folder_ = TempFolder::make("tideline-test").value();
+  const std::string file_ = folder_.path() + "/alarms";
+  const std::int64_t midnight_ms_ = wall_ms() / 86'400'000 * 86'400'000;
+  std::vector<ValueSection> values_{{.name = "anomaly", .above = 1}};
+  series::SilenceRules rules_;
+  std::string model_ = "first";
+  std::int64_t minute_ = 0;
+  std::uint64_t sequence_ = 0;
+  std::vector<std::string> messages_;  // "MINUTE TYPE KIND FIELD"
+  Event last_;
+  std::optional<answers::FilterState> memory_;
+  std::optional<answers::EventFilter> filter_;
+  const AlarmStep::Publish publish_ = [this](const Event& event) {
+    std::optional<Event> passed = filter_->pass(event, now());
+    if (!passed) return;
+    last_ = std::move(*passed);
+    if (last_.reports.empty()) messages_.push_back(fmt::format("{} result", minute_));
+    for (const nlohmann::json& alarm : last().value("alarms", nlohmann::json()))
+      messages_.push_back(
+          fmt::format("{} {} {} {}", minute_, alarm.value("type", ""), alarm.value("kind", ""), alarm.value("field", "-")));
+  };
+  std::optional<AlarmStep> step_;
+};
+
+TEST_F(Alarms, AScoreThatHoversStartsOnceAndEndsOnce) {
+  start("changes: true");
+  for (int round = 0; round < 5; ++round) {
+    report(1, 1.1);
+    report(39, 0.9);
+  }
+  const nlohmann::json first = last();
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: flow is 0; normal is 40 to 60 (since 00:00)");
+  report(30, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "215 end value flow"));
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: flow is normal again at 03:35");
+  EXPECT_EQ(last()["alarms"][0]["id"], first["alarms"][0]["id"]);
+  EXPECT_EQ(first["answer"]["alerts"].dump() + last()["answer"]["alerts"].dump(), R"(["anomaly"][])");
+}
+
+TEST_F(Alarms, AnIntermittentFaultOutlastsItsPauses) {
+  start("changes: true");
+  for (int round = 0; round < 10; ++round) {
+    report(1, 2);
+    report(39, 0.5);
+  }
+  report(20, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "16 end value flow", "40 start value flow", "410 end value flow"));
+}
+
+TEST_F(Alarms, AWorseFaultHidesNoOtherField) {
+  start("changes: true");
+  report(50, 30);
+  report(50, 30, 5);
+  EXPECT_EQ(last()["answer"]["reasons"]["anomaly"]["field"], "heat");
+  report(1000, 30);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "1059 end value heat"));
+}
+
+TEST_F(Alarms, FieldsThatStartTogetherAreOneAlarm) {
+  start("changes: true");
+  report(3, 2);
+  report(100, 2, 9);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow"));
+}
+
+TEST_F(Alarms, WhatStandsAfterACooldownIsSentThenAlsoAfterARestart) {
+  start("changes: true, cooldown: 1h");
+  report(1, 2);
+  report(49, 0.5);
+  start("changes: true, cooldown: 1h");
+  report(200, 9);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "60 start value flow"));
+}
+
+TEST_F(Alarms, ACooldownAloneReminds) {
+  start("cooldown: 1h");
+  report(130, 2);
+  report(100, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "60 reminder value flow", "120 reminder value flow"));
+}
+
+TEST_F(Alarms, WhatStandsAfterQuietHoursIsSentThen) {
+  start("format: chat, hours: 01:00-02:00");
+  report(10, 2);
+  wait(100);
+  EXPECT_THAT(messages(), ElementsAre("60 start value flow", "60 start silent -"));
+}
+
+TEST_F(Alarms, ARestartRepeatsNothingAndForgetsNoSensor) {
+  start("changes: true");
+  report(10, 2);
+  start("changes: true");
+  report(10, 0.9);
+  start("changes: true");
+  wait(10);
+  start("changes: true");
+  wait(10);
+  report(20, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "26 start silent -", "40 end silent -", "55 end value flow"));
+}
+
+TEST_F(Alarms, ANewModelOrARemovedThresholdEndsTheAlarm) {
+  start("changes: true");
+  report(5, 2);
+  model_ = "second";
+  report(5, 0.95);
+  report(5, 2);
+  values_.clear();
+  report(1, 2);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "5 end value flow", "10 start value flow", "15 end value flow"));
+}
+
+TEST_F(Alarms, SilenceFollowsThePaceOrTheGap) {
+  start("changes: true, classes: [anomaly]");
+  report(10, 0.5);
+  wait(10);
+  EXPECT_EQ(last()["answer"]["alerts"].dump(), R"(["not_checked"])");
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: not checked: silent for over 5 min (since 00:15)");
+  step_->set_rules("pumps", {.gap = minutes(30)}, now());
+  report(10, 0.5);
+  wait(40);
+  EXPECT_THAT(messages(), ElementsAre("15 start silent -", "20 end silent -", "60 start silent -"));
+}
+
+TEST_F(Alarms, StreamsAndEndedTasksGetNoNotice) {
+  start("format: json");
+  report(2, 2);
+  wait(20);
+  EXPECT_THAT(messages(), ElementsAre("0 result", "1 result"));
+  start("changes: true");
+  step_->set_running({});
+  wait(20);
+  EXPECT_THAT(messages(), IsEmpty());
+  EXPECT_FALSE(std::filesystem::exists(file_));
+}
+
+TEST_F(Alarms, ADeadFieldIsNamedOnceAndInOrder) {
+  start("changes: true");
+  step_->see_dead_field("pumps", {"north", "heat", 3, midnight_ms_ + 150'000}, now());
+  report(10, 0.5);
+  step_->see_dead_field("pumps", {"north", "flow", 10}, now());
+  wait(30);
+  EXPECT_THAT(messages(), ElementsAre("2 start dead_field heat", "3 end dead_field heat", "15 start dead_field flow"));
+}
+
+TEST_F(Alarms, ACameraNotifiesOfArrivalsAndOfSilence) {
+  const auto watch = [&](const char* keys) {
+    start(keys);
+    for (int second = 0; second < 200; ++second) {
+      Event frame = event_of(answers::one_frame({answers::box_named("person", 0.9)}));
+      frame.taken_ms += std::int64_t{1000} * second;
+      step_->see(frame, {.is_watched = true}, publish_, now() + seconds(second));
+    }
+    wait(10);
+    return messages();
+  };
+  EXPECT_THAT(watch("changes: true"), ElementsAre("0 result"));
+  EXPECT_THAT(watch("format: ntfy, classes: [person]"), ElementsAre("10 result", "14 start silent -"));
+  EXPECT_THAT(watch("format: chat, visits: true"), ElementsAre("24 start silent -"));
+  EXPECT_THAT(watch("cooldown: 1h, score: 0.5"), ElementsAre("30 result"));
+  EXPECT_THAT(watch("cooldown: 1h, score: 0.5"), IsEmpty()) << "the cooldown outlasts the restart";
+}
+
+TEST_F(Alarms, Version1StillOpensAndADamagedLineCostsOnlyItself) {
+  const std::string sample =
+      read_file(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/alarms-1/fleet.yaml.state.answers.alarms",
+                1 << 20)
+          .value();
+  ASSERT_TRUE(write_file_atomic(file_, sample + "{\"task\": 7}\n"));
+  start("changes: true");
+  wait(1);
+  EXPECT_THAT(messages(), testing::Contains("1 start value flow"));
+}
+
+TEST(Pace, IsLearnedFromSlowSensorsAndNotFromAnOutageOrABatch) {
+  const auto after = [](std::initializer_list<int> readings) {
+    answers::Pace pace;
+    for (const int each : readings) pace.hear(SteadyTime(seconds(each)));
+    return pace;
+  };
+  EXPECT_TRUE(after({0, 6, 12, 60, 66, 72, 120, 126, 132}).covers(SteadyTime(seconds(185))));
+  EXPECT_FALSE(after({0, 60, 120}).covers(SteadyTime(seconds(241))));
+  EXPECT_FALSE(after({0, 1, 2, 3600}).covers(SteadyTime(seconds(3611))));
+  EXPECT_FALSE(after({}).covers({}));
+  EXPECT_EQ(after({0, 1, 2, 3600}).patience(), seconds(30));
+  EXPECT_EQ(after({0, 0, 0, 300, 300, 300}).patience(), seconds(1500));
+  EXPECT_EQ(after({0, 0, 0}).patience(), minutes(120));
+}
+
+TEST(Chat, NamesMentionNobody) {
+  const Event event = answers::with_result({.task = "pumps", .sensor = "<!channel> @everyone *a*"}, OutputArrays());
+  const nlohmann::json body = nlohmann::json::parse(answers::chat_content(event).body);
+  for (const char* key : {"text", "content", "message"}) EXPECT_EQ(body.value(key, "@").find_first_of("<@"), std::string::npos);
+  EXPECT_THAT(body.value("content", ""), HasSubstr("\\*a\\*"));
+  EXPECT_FALSE(answers::parse_answer_sink("{post: 'http://127.0.0.1/', format: chat, picture: true}"));
+}
+
+TEST(ReadingArchive, KeepsTheNewestWithinItsQuotaAndSurvivesATornEnd) {
+  const TempFolder site = TempFolder::make("tideline-test").value();
+  ReadingArchive archive(site.path());
+  const auto add = [&](int value) {
+    archive.add({.task = "pumps"}, {"flow"}, std::vector<float>(100, static_cast<float>(value)));
+    archive.flush();
+  };
+  add(0);
+  EXPECT_THAT(kept_files(site.path()), IsEmpty());
+  ASSERT_TRUE(make_folders(site.path() + "/readings"));
+  ASSERT_TRUE(write_file_atomic(site.path() + "/readings/quota", "20kB\n"));
+  for (int value = 1; value <= 100; ++value) add(value);
+  Bytes total = 0;
+  for (const std::string& file : kept_files(site.path())) total += std::filesystem::file_size(file);
+  EXPECT_THAT(total, testing::AllOf(testing::Gt(18'000U), testing::Le(20'000U)));
+  std::string bytes = read_file(kept_files(site.path(), "pumps").back(), total).value();
+  EXPECT_EQ(series::parse_kept_readings(bytes, "")->batches.back().values.back(), 100);
+  bytes.back() = 0;
+  const series::KeptReadings torn = series::parse_kept_readings(bytes, "").value();
+  EXPECT_FALSE(torn.is_whole);
+  EXPECT_EQ(torn.batches.back().values.back(), 99);
+}
+
+}  // namespace
+}  // namespace tideline::alarms

@@ -1,0 +1,109 @@
+// Connects an EventPublisher with its AlarmStep.
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "models/output/reason_output.h"
+#include "runtime/alarms/alarm_step.h"
+#include "runtime/alarms/reading_archive.h"
+#include "runtime/events/event_publisher.h"
+#include "runtime/pipeline/frame_feed.h"
+
+namespace tideline {
+namespace {
+
+// Empty without a well-formed kFieldsOutput.
+std::vector<alarms::FieldScore> field_scores(const ModelSignature& signature, const std::vector<Tensor>& outputs) {
+  const std::size_t count = signature.reason_fields.size();
+  const auto output = std::ranges::find_if(outputs, [&](const Tensor& each) {
+    return each.spec.name == kFieldsOutput && each.spec.dtype == DType::kFloat32 &&
+           each.data.size() == kFieldsOutputRows * count * sizeof(float);
+  });
+  if (output == outputs.end() || count == 0 || signature.named_values.empty()) return {};
+  std::vector<float> numbers(kFieldsOutputRows * count);
+  std::memcpy(numbers.data(), output->data.data(), output->data.size());
+  const ValueSection& section = signature.named_values.front();
+  std::vector<alarms::FieldScore> scores;
+  for (std::size_t field = 0; field < count; ++field) {
+    const auto row = [&](std::size_t index) -> double { return numbers[index * count + field]; };
+    if (!(row(1) >= 0 && row(1) < kReasonCheckNames.size())) return {};
+    const double score = row(0) * section.scale + section.offset;
+    scores.push_back({score, {.field = signature.reason_fields[field]}});
+    if (!section.is_alert(score)) continue;
+    scores.back().reason = {signature.reason_fields[field], std::string(kReasonCheckNames.at(static_cast<std::size_t>(row(1)))),
+                            to_float_digits(row(2)), to_float_digits(row(3)), to_float_digits(row(4))};
+  }
+  return scores;
+}
+
+// Of an anomaly model's window, those that the previous window did not have. Empty for other models, and for a node's results.
+std::vector<float> new_readings(const ModelSignature& signature, const InferRequest& request) {
+  const std::size_t fields = signature.reason_fields.size(), count = fields * signature.window;
+  if (count == 0 || !request.inputs || request.inputs->size() != 1 || request.frame.sequence == 0) return {};
+  const std::span<const std::byte> window = request.inputs->front().data.span();
+  if (window.size() != count * sizeof(float)) return {};
+  std::vector<float> rows(request.frame.follows_gap ? count : std::min(count, fields * signature.hop));
+  std::memcpy(rows.data(), window.last(rows.size() * sizeof(float)).data(), rows.size() * sizeof(float));
+  return rows;
+}
+
+}  // namespace
+
+Status EventPublisher::start_alarms() {
+  std::map<std::string, EventSource> tasks;
+  for (const answers::Route& route : options_.routes) tasks[route.task].sinks.push_back(sinks_.at(route.sink));
+  for (auto& [task, source] : tasks) notice_routes_[task] = std::make_shared<const EventSource>(std::move(source));
+  is_site_ = options_.is_site;
+  alarms_ = std::make_shared<alarms::AlarmStep>([this](const answers::Event& notice) { route_notice(notice); },
+                                                is_site_ ? store_ + ".alarms" : "");
+  if (is_site_ && !publishes_for_node_) archive_ = std::make_shared<alarms::ReadingArchive>(options_.folder);
+  if (!publishes_for_node_) return alarms_->start();
+  alarms_->set_running({});
+  // A node's sinks do not change, and most nodes have none.
+  return sinks_.empty() ? Status() : alarms_->start();
+}
+
+void EventPublisher::expect(const EventSource& from, FrameFeed* feed) {
+  {
+    const std::lock_guard lock(mutex_);
+    std::shared_ptr<const EventSource>& known = notice_routes_[from.task];
+    if (!known || known->sinks != from.sinks || known->added_filters != from.added_filters)
+      known = std::make_shared<const EventSource>(EventSource{.sinks = from.sinks, .added_filters = from.added_filters});
+  }
+  if (feed == nullptr) return;
+  const auto on_dead_field = [step = std::weak_ptr(alarms_), task = from.task](const series::DeadField& dead) {
+    if (const auto alive = step.lock()) alive->see_dead_field(task, dead);
+  };
+  alarms_->set_rules(from.task, feed->watch_sensors(on_dead_field));
+}
+
+void EventPublisher::route_result(answers::Event& event, const EventSource& from, const InferRequest& request,
+                                  const InferResponse& response) {
+  const ModelSignature& signature = from.signature;
+  // The callers of `serve` and of the library may pause as they like.
+  bool is_watched = from.is_camera || is_site_;
+  if (signature.window == 0) {
+    const std::shared_lock reading(outlet_mutex_);
+    is_watched = from.is_camera && !event.position_ms &&
+                 std::ranges::any_of(sinks_of(from.task, from.sinks), &answers::AnswerSink::notifies);
+  }
+  if (is_watched) expect(from, nullptr);
+  const std::uint32_t window_results = signature.window == 0 ? 0 : 1 + (signature.window - 1) / signature.hop;
+  alarms_->see(event,
+               {.scoring = {signature.named_values, window_results, field_scores(signature, response.outputs), signature.model},
+                .is_watched = is_watched,
+                .sequence = request.frame.sequence},
+               [&](const answers::Event& seen) { route(seen, from.sinks, &from); });
+  if (const std::vector<float> rows = archive_ ? new_readings(signature, request) : std::vector<float>(); !rows.empty())
+    archive_->add(event, signature.reason_fields, rows);
+}
+
+void EventPublisher::route_notice(const answers::Event& notice) {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<const EventSource> from = notice_routes_[notice.task];
+  lock.unlock();
+  if (from) route(notice, from->sinks, from.get());
+  if (watcher_) watcher_->see_sensor(notice, {});
+}
+
+}  // namespace tideline
