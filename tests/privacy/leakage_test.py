@@ -299,6 +299,18 @@ links:
         (self.folder / "other.yaml").write_text("output: {steps: [softmax, argmax], tensor: scores}\n")
         self.assertIn("measured with other settings", fleet("local fleet --profile-time 0.1", 3, "other.yaml", limit=limit))
 
+    def test_keeping_the_input_warns_of_inversion_unless_leakage_is_limited_or_nothing_leaves(self):
+        model = {"name": "net", "file": "net.onnx", "config": "net.yaml", "profiles": "net.profile.json"}
+        task = {"name": "door", "model": "net", "source": "camera", "rate": "1/s", "deadline": "1s"}
+        for keys, warns in (({"keep_on_source": "input"}, True), ({"keep_on_source": 3}, True), ({}, False),
+                            ({"keep_on_source": len(self.cuts) - 1}, False),
+                            ({"keep_on_source": "input", "limit": self.limit.split()[1]}, False)):
+            (self.folder / "fleet.yaml").write_text(json.dumps(
+                {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [task | keys]}))
+            options = " ".join(f"--{key.replace('_', '-')} {value}" for key, value in keys.items())
+            for command in ("fleet plan fleet.yaml", f"plan {self.MODEL} --cluster site.yaml {options}"):
+                self.assertEqual("can be inverted" in self.tideline(command).stderr, warns, (command, keys))
+
     def test_a_deadline_refuses_the_limits_that_it_cannot_keep(self):
         done = self.tideline(f"local run {self.MODEL} --cluster site.yaml --deadline 10s --limit upload=1B", exit_code=3)
         self.assertIn("any --limit but leakage", done.stderr)

@@ -543,7 +543,8 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   submit_command
       ->add_option_function<std::string>("--keep-on-source", read_kept,
                                          "Keep the input on the source: `input` keeps all blocks through the first layer with "
-                                         "learned weights; a number of blocks can keep more")
+                                         "learned weights; a number of blocks can keep more. An early cut can be inverted to "
+                                         "recover the input; see --limit leakage")
       ->type_name("N|input");
   submit_command
       ->add_option("--min-accuracy", arguments->min_accuracy,

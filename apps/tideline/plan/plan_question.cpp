@@ -105,7 +105,8 @@ void add_question_options(CLI::App& command, QuestionArguments& arguments) {
             arguments.is_given = true;
           },
           "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
-          "blocks or the name of the last one can keep more")
+          "blocks or the name of the last one can keep more. An early cut can be inverted to recover the input; see --limit "
+          "leakage")
       ->type_name("N|input|NAME");
   command
       .add_option_function<std::vector<std::string>>(

@@ -125,6 +125,22 @@ Status keep_raw_inputs_in_plan(const TaskCaller& caller, Fleet& fleet, const Fle
   return {};
 }
 
+// One note for the fleet, if a task keeps its input but may send features without noise or a leakage limit.
+void note_invertible_cuts(const TaskCaller& caller, const Fleet& fleet, const FleetProfiles& profiles) {
+  const auto exposed = std::ranges::find_if(fleet.tasks, [&](const FleetTask& task) {
+    const auto sends_features = [&](const Profile* profile) {
+      return profile != nullptr && profile->noise_cut == 0 && task.keep_on_source < profile->blocks.size();
+    };
+    return task.keeps_raw_input() && !task.max_leakage && !task.parties &&
+           std::ranges::any_of(profiles.of[task.model], sends_features);
+  });
+  if (exposed == fleet.tasks.end()) return;
+  caller.note(
+      fmt::format("task '{}' has keep_on_source, but an early cut can be inverted to recover the input; `limit: leakage=X` "
+                  "(--limit leakage) chooses the cut by what `tideline privacy` recovers",
+                  exposed->name));
+}
+
 }  // namespace
 
 Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds) {
@@ -142,6 +158,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
   TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));
   for (std::size_t m = 0; m < models.size(); ++m) TIDELINE_CHECK_OK(keep_raw_inputs(fleet, m, models[m]));
+  note_invertible_cuts(caller, fleet, profiles);
   share_variant_times(fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, models));
   return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
@@ -190,6 +207,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));
   for (std::size_t m = 0; m < fleet.models.size(); ++m)
     TIDELINE_CHECK_OK(keep_raw_inputs_in_plan(caller, fleet, profiles, m, added.models[m]));
+  note_invertible_cuts(caller, fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, {}));
   std::vector<FleetTask*> tasks;
   tasks.reserve(fleet.tasks.size());

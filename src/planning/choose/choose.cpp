@@ -393,6 +393,9 @@ Status keep_inputs_on_source(ModelArguments model, const LoadedModel* loaded, co
   if (kept > asked)
     answer.inputs.notes.push_back(fmt::format("blocks 0-{} (through {}) stay on the source: an earlier cut would send the input",
                                               kept - 1, printable(profile.blocks[kept - 1].name)));
+  if (kept < profile.blocks.size() && profile.noise_cut == 0 && answer.question.limits.leakage.value_or(1) >= 1)
+    answer.inputs.notes.emplace_back(
+        "an early cut can be inverted to recover the input; --limit leakage chooses the cut by what `tideline privacy` recovers");
   if (loaded == nullptr)
     answer.inputs.notes.emplace_back(
         "a profile does not show whether an input passes the kept blocks: give the MODEL with its --config and --input to check");

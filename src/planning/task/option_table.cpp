@@ -243,7 +243,7 @@ Rows goal_rows() {
        kCluster},
       {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
-       "blocks or the name of the last one can keep more",
+       "blocks or the name of the last one can keep more. An early cut can be inverted to recover the input; see --limit leakage",
        read_kept_blocks, kKeepOnSource, kCluster},
       {"--private", kButDetector | kAtPlan | kAtWatch | kTask, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
