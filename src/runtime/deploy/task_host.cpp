@@ -113,13 +113,15 @@ Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& ro
     // Their state outlives the routes.
     if (dispatcher_) options_.model.source_gates = installed.model->source_gates();
   }
+  // A working route that only changes its cut keeps its requests, and a warm-up would make them late on a full node.
+  const bool stays_warm = installed.is_warm && !installed.is_lost;
   // Until it has succeeded, the nodes may have either plan.
   installed.is_lost = installed.is_lost || !is_same;
   TIDELINE_TRY(const DeployReport report, installed.model->deploy(route, control));
   installed.route = route;
   installed.is_lost = false;
   if (is_same) return report;
-  installed.is_warm = false;
+  installed.is_warm = stays_warm;
   installed.offered.id = ++last_id_;
   installed.offered.plan = static_cast<std::uint32_t>(last_id_);
   installed.offered.executor = std::make_shared<Ungated>(installed.model);
