@@ -223,6 +223,8 @@ Validated validated(const fleet::Fleet& fleet) {
       tasks.back().update({{"private", true}, {"server", task.parties->server}, {"dealer", task.parties->dealer}});
     if (task.min_accuracy) tasks.back()["min_accuracy"] = *task.min_accuracy;
     if (task.max_loss) tasks.back()["max_loss"] = fmt::format("{:g}%", 100 * *task.max_loss);
+    for (const std::uint32_t blocks : task.allowed_cuts)
+      tasks.back()["allowed_cuts"].push_back(blocks == fleet::kAllBlocks ? Json("all") : Json(blocks));
     if (!task.may_follow) tasks.back()["following"] = "off";
     if (task.forced_tiling || !task.allows_tiles)
       tasks.back()["tiles"] = task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "off";

@@ -68,6 +68,7 @@ struct UpArguments {
   std::string camera;
   std::vector<std::string> zones;
   std::int64_t count = 0, priority = 0, keep_on_source = 0;
+  std::vector<std::string> allowed_cuts;
   double tolerance = 0;
   bool is_private = false;
   std::optional<double> min_accuracy;
@@ -349,6 +350,10 @@ Status submit(Context& context, const UpArguments& arguments) {
   if (task.contains("via")) task["via"] = task["via"] == "[]" ? UpJson::array() : UpJson::array({task["via"]});
   TIDELINE_TRY(const std::vector<Zone> zones, parse_zone_options(arguments.zones));
   if (!zones.empty()) task["zones"] = UpJson::parse(write_zones(zones));
+  for (const std::string& word : arguments.allowed_cuts) {
+    const UpJson number = UpJson::parse(word, nullptr, false);
+    task["allowed_cuts"].push_back(number.is_number() ? number : UpJson(word));
+  }
   if (arguments.is_private) task["private"] = true;
   if (arguments.tolerance != 0) task["tolerance"] = arguments.tolerance;
   if (arguments.min_accuracy) task["min_accuracy"] = *arguments.min_accuracy;
@@ -517,6 +522,11 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   submit_command
       ->add_option("--via", arguments->task["via"], "With --node: the gateway that forwards to it, or [] for the direct link")
       ->type_name("NODE");
+  submit_command
+      ->add_option("--allowed-cuts", arguments->allowed_cuts,
+                   "The numbers of blocks that the gateway may run; none,all keeps the model whole")
+      ->delimiter(',')
+      ->type_name("N,..");
   submit_command->add_option("--tiles", arguments->task["tiles"],
                              "auto (default), off, strips, neurons, strips+neurons or ROWSxCOLUMNS, as in the fleet file");
   submit_command

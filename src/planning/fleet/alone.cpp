@@ -98,6 +98,8 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
                     double& limit_hz) {
   TIDELINE_TRY(const BestRoutes best, best_routes(fleet, profiles, task, source));
   const std::string& model = fleet.models[task.model].name;
+  if (best.nodes.empty() && !task.allowed_cuts.empty())
+    return impossible("task '{}': none of its `allowed_cuts` is possible with its links and `keep_on_source`", task.name);
   if (best.nodes.empty())
     return impossible("task '{}' keeps all blocks at its source (keep_on_source) and is pinned to another node", task.name);
   if (!best.fastest && best.nodes.size() == 1)
@@ -162,6 +164,11 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}", task.name,
                              task.keep_on_source, fleet.models[task.model].name, count)};
+  for (const std::uint32_t blocks : task.allowed_cuts)
+    if (blocks > count && blocks != kAllBlocks)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[fleet] task '{}' has {} among its `allowed_cuts`, but model '{}' has {} blocks", task.name,
+                               blocks, fleet.models[task.model].name, count)};
   Status cut;
   double limit_hz = 0;
   const auto with_rate = [&]() -> Status {

@@ -123,6 +123,9 @@ struct SecondStep {
   bool operator==(const SecondStep&) const = default;
 };
 
+// In FleetTask::allowed_cuts: the whole model runs on the gateway.
+inline constexpr std::uint32_t kAllBlocks = 0xffffffff;
+
 struct FleetTask {
   std::string name;  // unique, the number of its group in it
   std::size_t model = 0;
@@ -166,6 +169,8 @@ struct FleetTask {
   LossyOptions lossy = {};              // those within it; set by give_lossy_options()
   bool keeps_only_for_noise = false;    // `keep_on_source` was 0 before the model's noise raised it
   bool may_follow = true;               // whether `max_loss` may be spent on following boxes
+  // The numbers of blocks that its gateway may run, sorted. Empty: any.
+  std::vector<std::uint32_t> allowed_cuts = {};
 
   // Whether only features may leave the source. The inputs behind a group's devices are features already.
   bool keeps_raw_input() const { return keep_on_source > 0 && !keeps_only_for_noise && devices.empty(); }

@@ -409,6 +409,36 @@ TaskSpec read_demand(YamlMap& map, EntryPoint part, const Fleet& fleet, FleetTas
   return spec;
 }
 
+// REQUIRES: the task's other keys are read.
+Status read_allowed_cuts(const YamlNode& yaml, FleetTask& task) {
+  constexpr std::int64_t kBlocksMax = 10'000;
+  if (!yaml.present()) return {};
+  for (const auto& [key, is_given] : {std::pair{"node", task.node.has_value()},
+                                      {"tiles", task.forced_tiling.has_value()},
+                                      {"private", task.parties.has_value()},
+                                      {"max_loss", task.max_loss.has_value()},
+                                      {"min_accuracy", task.min_accuracy.has_value()}})
+    if (is_given) return yaml.error(fmt::format("`allowed_cuts` cannot be used with `{}`: remove one of them", key));
+  TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
+  std::set<std::uint32_t> cuts;
+  for (const YamlNode& item : list) {
+    TIDELINE_TRY(const std::string text, item.text());
+    if (text == "none" || text == "all") {
+      cuts.insert(text == "all" ? kAllBlocks : 0);
+      continue;
+    }
+    const auto blocks = item.integer_or(0);
+    if (!blocks || *blocks < 0 || *blocks > kBlocksMax)
+      return item.error(fmt::format("expected none, all, or a number of blocks on the gateway up to {}, found '{}'", kBlocksMax,
+                                    printable(text)));
+    cuts.insert(static_cast<std::uint32_t>(*blocks));
+  }
+  if (cuts.empty()) return yaml.error("expected at least one value; omit the key to allow all cuts");
+  task.allowed_cuts.assign(cuts.begin(), cuts.end());
+  task.allows_tiles = false;
+  return {};
+}
+
 Status read_route(YamlMap& map, const Fleet& fleet, FleetTask& task) {
   if (const YamlNode pin = map.optional("node"); pin.present()) TIDELINE_CHECK_OK(read_pin(pin, fleet, task));
   if (const YamlNode via = map.optional("via"); via.present()) TIDELINE_CHECK_OK(read_via(via, fleet, task));
@@ -493,6 +523,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   // Tiles are parts of the raw frame.
   task.allows_tiles = spec.choice.tiles != "off" && task.keep_on_source == 0 && !task.node;
   TIDELINE_CHECK_OK(read_work_stealing(map.optional("work_stealing"), fleet.cluster, task));
+  TIDELINE_CHECK_OK(read_allowed_cuts(map.optional("allowed_cuts"), task));
   return task;
 }
 

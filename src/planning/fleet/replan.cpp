@@ -422,6 +422,7 @@ std::string equality_key(const Fleet& site, const FleetTask& task, double full_r
   key += fmt::format(" {} {} {} {} {}", task.via.value_or(""), static_cast<int>(task.frames.kind), task.codec, task.drop,
                      task.max_loss.value_or(0));
   for (const std::size_t node : task.avoided) key += fmt::format(" -{}", node);
+  for (const std::uint32_t blocks : task.allowed_cuts) key += fmt::format(" @{}", blocks);
   for (const FleetSource& source : task.sources) key += fmt::format(" {} {}", source.node, source.share);
   return key;
 }

@@ -180,6 +180,12 @@ double run_ms(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles) {
   if (!fleet.power_budget_w.empty())
     return Error{ErrorCode::kInvalidArgument, "[fleet] a scheduling instance cannot express `power_budget`: remove it"};
+  for (const FleetTask& task : fleet.tasks)
+    if (!task.allowed_cuts.empty())
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[fleet] task '{}': a scheduling instance cannot express `allowed_cuts`, which requires `model: "
+                               "queueing` and a policy other than all-edge and all-cloud",
+                               task.name)};
   return SiteBuilder(fleet, profiles).build(true);
 }
 

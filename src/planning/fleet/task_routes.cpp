@@ -211,6 +211,8 @@ std::optional<TaskRoute> route_on(const FleetProfiles& profiles, const FleetTask
     if (blocks == count) return std::nullopt;
   }
   blocks = std::clamp(blocks, kept, count);
+  const auto is_listed = [&](std::uint32_t allowed) { return (allowed == kAllBlocks ? count : allowed) == blocks; };
+  if (!task.allowed_cuts.empty() && std::ranges::none_of(task.allowed_cuts, is_listed)) return std::nullopt;
   return TaskRoute{
       .source = source, .gateway = path.gateway, .server = blocks == count ? path.gateway : path.cloud, .blocks = blocks};
 }
@@ -296,7 +298,8 @@ TaskKind kind_of(const FleetTask& task) {
                 .devices = task.devices,
                 .camera = task.camera,
                 .avoided = task.avoided,
-                .is_on_node = task.frames.is_on_node()};
+                .is_on_node = task.frames.is_on_node(),
+                .allowed_cuts = task.allowed_cuts};
   if (task.forced_tiling) kind.tiles = tiles_word(*task.forced_tiling);
   if (task.parties) kind.tiles = "private " + task.parties->server + " " + task.parties->dealer;
   if (task.stealing) {

@@ -55,7 +55,7 @@ std::uint32_t block_count(const FleetProfiles& profiles, const FleetTask& task, 
 // The blocks that stay at the task's source: its keep_on_source, and all up to its model's noise.
 std::uint32_t kept_blocks(const FleetProfiles& profiles, const FleetTask& task);
 // The route with so many of the model's `count` blocks on the path's gateway, or the nearest number that the path and the task
-// allow; nothing if they allow none.
+// allow; nothing if they allow none, or if `allowed_cuts` lacks that number.
 std::optional<TaskRoute> route_on(const FleetProfiles& profiles, const FleetTask& task, std::size_t source, const SitePath& path,
                                   std::uint32_t blocks, std::uint32_t count);
 // The links of a route; nothing if the cluster lacks one.
@@ -92,6 +92,7 @@ struct TaskKind {
   TaskCamera camera;
   std::vector<std::size_t> avoided;
   bool is_on_node = false;
+  std::vector<std::uint32_t> allowed_cuts;
   auto operator<=>(const TaskKind&) const = default;
 };
 TaskKind kind_of(const FleetTask& task);

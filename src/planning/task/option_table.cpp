@@ -325,7 +325,7 @@ Rows fleet_rows() {
   return {
       {"--name", kAtFleet}, {"--model", kTask | kAtThen}, {"--source", kTask}, {"--frames", kTask}, {"--count", kTask},
       {"--priority", kTask | kAtThen}, {"--tolerance", kTask | kAtThen}, {"--node", kTask | kAtThen}, {"--via", kTask | kAtThen},
-      {"--devices", kTask}, {"--work-stealing", kTask},
+      {"--devices", kTask}, {"--work-stealing", kTask}, {"--allowed-cuts", kTask},
   };
 }
 // clang-format on

@@ -59,11 +59,11 @@ TEST(TaskOptions, TheDeadlineKeepsItsReleasedMeanings) {
 
 // A key that names a file or a command of the operator's host must not appear here.
 TEST(TaskOptions, ResourcesHaveOnlyTheAllowedKeys) {
-  EXPECT_THAT(
-      task_keys(kAtFleet | kAtResource),
-      testing::UnorderedElementsAre("model", "source", "rate", "deadline", "frames", "devices", "count", "priority", "node",
-                                    "keep_on_source", "tiles", "drop", "codec", "events", "tolerance", "min_accuracy", "max_loss",
-                                    "following", "zones", "then", "work_stealing", "via", "exit", "private", "server", "dealer"));
+  EXPECT_THAT(task_keys(kAtFleet | kAtResource),
+              testing::UnorderedElementsAre("model", "source", "rate", "deadline", "frames", "devices", "count", "priority",
+                                            "node", "keep_on_source", "tiles", "drop", "codec", "events", "tolerance",
+                                            "min_accuracy", "max_loss", "following", "zones", "then", "work_stealing", "via",
+                                            "exit", "private", "server", "dealer", "allowed_cuts"));
   EXPECT_THAT(task_keys(kAtThen | kAtResource),
               testing::UnorderedElementsAre("model", "rate", "deadline", "classes", "score", "pad", "max_boxes", "priority",
                                             "keep_on_source", "codec", "tolerance", "min_accuracy", "node", "via"));

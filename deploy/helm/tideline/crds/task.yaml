@@ -138,6 +138,14 @@ spec:
                 description: Tiles where no cut fits (auto), never (off), or always.
                 pattern: ^(auto|off|strips|neurons|strips[+]neurons|[0-9]+x[0-9]+)$
                 type: string
+              allowed_cuts:
+                minItems: 1
+                type: array
+                items:
+                  pattern: ^(none|all)$
+                  minimum: 0
+                  maximum: 10000
+                  x-kubernetes-int-or-string: true
               work_stealing:
                 description: Shares the nodes of this task's tiles with other such tasks. Needs a grid
                   in tiles.

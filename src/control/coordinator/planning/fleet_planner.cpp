@@ -40,7 +40,8 @@ double reserved_by(const std::vector<TaskRunner::SourcePlan>& ways) {
 }
 
 bool has_same_demand(const FleetTask& a, const FleetTask& b) {
-  return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source;
+  return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source &&
+         a.allowed_cuts == b.allowed_cuts;
 }
 
 }  // namespace
