@@ -86,6 +86,9 @@ BENCHMARKS = {
     "admitted": Benchmark([f'"$BIN/bench_admission" {part}' for part in ("quality 30 10", "lateness 200", "relations 100")],
                           "Simulated random sites: 30 against a longer search, 200 for lateness, and 100 with more resources.",
                           summaries),
+    "splitting": Benchmark([f'"$BIN/bench_splitting" {part}' for part in ("rivals", "arrivals")],
+                           "200 fleets against the rivals, and the first 40 for arrivals.", needs_idle=False),
+    "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals."),
     "adapt": Benchmark(["bench/adapt/goals"], "One run."),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
                         for some in ("none narrow silent one-way", "flapping fading delay loss")],

@@ -36,7 +36,7 @@ class Summary {
  public:
   void add(const std::string& fleets, const std::string& measure, double value) { rows_[{fleets, measure}].push_back(value); }
   void print(std::string_view heading) const {
-    fmt::print("| fleets | {} | count | least | geometric mean | most |\n|---|---|--:|--:|--:|--:|\n", heading);
+    fmt::print("| fleets | {} | count | least | geometric mean | most |\n|---|---|---|---|---|---|\n", heading);
     for (const auto& [key, values] : rows_) {
       double logs = 0;
       for (const double value : values) logs += std::log(value);
@@ -86,7 +86,7 @@ std::size_t admitted_in_turn(const AskedFleet& asked, const Demands& demands, co
   Schedulability test(asked.fleet, demands);
   AdmissionSearch search(asked.fleet, demands, test);
   std::size_t admitted = 0;
-  for (const std::size_t task : order) admitted += search.admit(task) ? 1 : 0;
+  for (const std::size_t task : order) admitted += search.admit_arrival(task) ? 1 : 0;
   return admitted;
 }
 

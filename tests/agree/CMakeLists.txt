@@ -27,7 +27,7 @@ tideline_test(agree_pictures LABEL agree SOURCES split_pictures_test.cpp
 # Variants of a model: plans against exhaustive search, the controller, admission, and the formats that name them.
 tideline_test(agree_fleets LABEL agree
   SOURCES fleet_admission_test.cpp fleet_busy_sites_test.cpp fleet_relations_test.cpp fleet_referee.cpp fleet_site.cpp
-          variant_fleets_test.cpp variant_formats_test.cpp variant_plans_test.cpp
+          variant_fleets_test.cpp variant_formats_test.cpp variant_plans_test.cpp fleet_splitting_test.cpp busy_server.cpp
   DEPENDS tideline_fleet tideline_adapt tideline_model tideline_planner tideline_wire)
 
 # The gradients of structured layers against differences.

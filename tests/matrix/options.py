@@ -82,6 +82,7 @@ RECIPES = [
     Recipe({"cuts": 5}, effect=cut_behind("b")),
     # An exception from the table: the library allows both, and the cuts win.
     Recipe({"plan": "b.plan", "cuts": 6}, effect=cut_behind("c"), at=(LIBRARY,)),
+    Recipe({"allowed-cuts": [6]}, effect=cut_behind("c"), at=(FLEET,)),
     Recipe({"exit": "early"}, "exits", computed_by="exit", effect=lambda seen: all(map(is_early, seen.events))),
     Recipe({"exit": "late"}, "exits", error="exits of model.yaml are: early", at=(WATCH, FLEET)),
     Recipe({"exit": "early", "tiles": "2x2"}, "exits", "tiled", computed_by="exit", effect=lambda seen: seen.sent, at=(FLEET,)),
@@ -155,7 +156,8 @@ FEATURES = {"any --limit but leakage": {"limit": "upload=1MB"}, "--limit leakage
             "--result-to nowhere": {"result-to": "nowhere"}, "--verify": {"verify": True},
             "--save-output": {"save-output": "saved"}, "node": {"node": "server"}, "a lossy --codec": {"codec": "fp16"},
             "a second model off the source": THEN | {"then-cuts": 3}}
-OTHER_KEYS = {("verify", RUN), ("save-output", RUN), ("node", FLEET), ("frames", FLEET), ("work-stealing", FLEET)}
+OTHER_KEYS = {("verify", RUN), ("save-output", RUN), ("node", FLEET), ("frames", FLEET), ("work-stealing", FLEET),
+              ("allowed-cuts", FLEET)}
 # Features of models and sources. A fleet checks them before it loads a model, so there the graph need not fit its config.
 WINDOW = {"window": {"length": 8, "hop": 8000}}
 SOUND = {"input": {"type": "sound", "rate": 8000, **WINDOW}}

@@ -22,6 +22,8 @@ using Json = nlohmann::ordered_json;
 // More are said as a number.
 constexpr std::size_t kRefusedShown = 10;
 constexpr std::size_t kLinesShown = 40;
+// Beyond so many lines, equal tasks of different gateways share one.
+constexpr std::size_t kSeparateLines = 8;
 constexpr std::size_t kResourcesShown = 12;
 constexpr std::size_t kCarriagesShown = 5;
 
@@ -33,13 +35,29 @@ std::vector<std::string> names_of(const fleet::Fleet& fleet, const std::vector<s
 
 double used(const fleet::FleetResource& resource) { return resource.reserved / resource.capacity; }
 
-// The dearest first, then the fullest.
+// In tasks. A smaller price than this is the solver's rounding.
+double worth(const fleet::FleetResource& resource) {
+  const double tasks = resource.price * resource.capacity;
+  return tasks > 1e-3 ? tasks : 0;
+}
+
+// By the name of a link or node: the refused tasks that need more of it.
+std::map<std::string, std::size_t> waiting_tasks(const fleet::FleetPlan& plan) {
+  std::map<std::string, std::size_t> waiting;
+  for (const fleet::FleetTaskPlan& task : plan.tasks)
+    for (const fleet::FleetNeed& need : task.needs)
+      if (need.unit == "cores" || need.unit == "Mbit/s") ++waiting[need.what];
+  return waiting;
+}
+
+// By the tasks that need more of it, or that its price is worth; then the fullest.
 std::vector<const fleet::FleetResource*> by_scarcity(const fleet::FleetPlan& plan) {
   std::vector<const fleet::FleetResource*> all;
   for (const fleet::FleetResource& resource : plan.resources) all.push_back(&resource);
-  const auto price = [](const fleet::FleetResource* r) { return r->price * r->capacity; };
-  std::stable_sort(all.begin(), all.end(),
-                   [&](const auto* a, const auto* b) { return std::pair(price(a), used(*a)) > std::pair(price(b), used(*b)); });
+  std::map<std::string, std::size_t> waiting = waiting_tasks(plan);
+  std::ranges::stable_sort(all, std::greater<>(), [&](const fleet::FleetResource* r) {
+    return std::pair(std::max(static_cast<double>(waiting[r->name]), worth(*r)), used(*r));
+  });
   return all;
 }
 
@@ -52,9 +70,7 @@ Json resource_json(const fleet::FleetResource& resource) {
 }
 
 // A resource that a task more or less would be felt at: it has a price, or nothing left.
-bool is_bottleneck(const fleet::FleetResource& resource) {
-  return resource.price * resource.capacity > 1e-3 || used(resource) > 0.95;
-}
+bool is_bottleneck(const fleet::FleetResource& resource) { return worth(resource) > 0 || used(resource) > 0.95; }
 
 // What tasks of one group that fare the same are printed as: one line.
 struct Line {
@@ -68,6 +84,80 @@ struct Line {
     return fmt::format("{} and {} more", first, count - 1);
   }
 };
+
+// Tasks with the same `general` text share a line. It has their own text as long as that is the same too.
+class TaskLines {
+ public:
+  void add(const fleet::FleetTask& task, const std::string& own, const std::string& general) {
+    const auto [at, is_new] = known_.try_emplace({task.model, general}, lines_.size());
+    if (is_new) lines_.push_back({.key = own, .first = task.name});
+    Line& line = lines_[at->second];
+    if (++line.count == 2) line.second = task.name;
+    if (line.key != own) line.key = general;
+  }
+  const std::vector<Line>& lines() const { return lines_; }
+
+ private:
+  std::vector<Line> lines_;
+  std::map<std::pair<std::size_t, std::string>, std::size_t> known_;
+};
+
+std::vector<Line> admitted_lines(const fleet::Fleet& fleet, const fleet::FleetPlan& plan, bool joins_gateways) {
+  TaskLines lines;
+  for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
+    const fleet::FleetTaskPlan& task = plan.tasks[j];
+    if (!task.admitted) continue;
+    double mbit_s = 0, cores = 0;
+    for (const fleet::FleetShare& share : task.shares) {
+      mbit_s += share.mbit_s;
+      cores += share.cores;
+    }
+    const bool has_replicas = task.routes.size() > fleet.tasks[j].sources.size();
+    const std::string placement =
+        has_replicas ? fmt::format("{} replicas", task.routes.size()) : placement_text(task.cut, tiles_of(task));
+    std::vector<std::string> nodes = names_of(fleet, task.nodes);
+    const auto text = [&] {
+      return fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>13.3f}{}", printable(placement, 28),
+                         fmt::format("{}", fmt::join(nodes, ", ")), format_millis(*task.predicted),
+                         task.bound ? format_millis(*task.bound) : "-", mbit_s, cores,
+                         task.first_variant().empty() ? "" : "  variant " + task.first_variant());
+    };
+    const std::string own = text();
+    if (joins_gateways && task.routes.size() == 1 && task.blocks > 0) nodes.front() = "its gateway";
+    lines.add(fleet.tasks[j], own, text());
+  }
+  return lines.lines();
+}
+
+void print_refusals(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
+  TaskLines lines;
+  for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
+    if (plan.tasks[j].admitted) continue;
+    const std::string why = without_tags(plan.tasks[j].why);
+    std::string general = why;
+    if (const auto path = fleet::site_path_of(fleet.cluster, fleet.tasks[j].sources.front().node)) {
+      const std::string named = fmt::format(" of {} ", fleet.cluster.nodes[path->gateway].name);
+      for (std::size_t at = general.find(named); at != std::string::npos; at = general.find(named, at + 1))
+        general.replace(at, named.size(), " of its gateway ");
+    }
+    lines.add(fleet.tasks[j], why, general);
+  }
+  std::size_t shown = 0, hidden = 0;
+  for (const Line& line : lines.lines()) {
+    if (shown == kRefusedShown)
+      hidden += line.count;
+    else
+      fmt::print("{}{:<24} {}\n", shown++ == 0 ? "\nrefused\n" : "", line.names(), line.key);
+  }
+  if (hidden > 0) fmt::print("and {} more (-o json has all tasks)\n", hidden);
+}
+
+void print_scarce(const fleet::FleetPlan& plan) {
+  if (plan.resources.empty()) return;
+  const fleet::FleetResource& first = *by_scarcity(plan).front();
+  if (is_bottleneck(first) || waiting_tasks(plan).contains(first.name))
+    fmt::print("scarce      {}, {:.0f}% reserved\n", first.name, 100 * used(first));
+}
 
 // Of tasks whose camera's video may travel: what the plan has weighed. Tasks of one group have the same.
 void print_carriages(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
@@ -187,6 +277,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
     if (is_bottleneck(*resource)) json["bottlenecks"].push_back(resource_json(*resource));
     json[resource->is_link ? "links" : "nodes"].push_back(resource_json(*resource));
   }
+  if (plan.admitted_without_splitting) json["admitted_without_splitting"] = *plan.admitted_without_splitting;
   if (!plan.power.empty()) json["power"] = fleet::power_json(plan.power);
   return json;
 }
@@ -211,51 +302,26 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
   fmt::print("admitted    {} of {} tasks", plan.admitted(), plan.tasks.size());
   if (plan.upper_bound && plan.admitted() < plan.tasks.size()) fmt::print("; upper bound {:.2f}", *plan.upper_bound);
   fmt::print("\n");
+  if (plan.admitted_without_splitting)
+    fmt::print("unsplit     {} would fit without splitting\n", *plan.admitted_without_splitting);
+  if (plan.admitted() < plan.tasks.size()) print_scarce(plan);
   print_planned_power(fleet::power_json(plan.power));
   fmt::print("\n{:<24} {:<28} {:<24} {:>10} {:>10} {:>9} {:>13}\n", "task", "placement", "nodes", "predicted", "bound", "Mbit/s",
              "gateway cores");
-  std::vector<Line> lines;
-  std::map<std::string, std::size_t> known;
-  for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
-    const fleet::FleetTaskPlan& task = plan.tasks[j];
-    if (!task.admitted) continue;
-    double mbit_s = 0, cores = 0;
-    for (const fleet::FleetShare& share : task.shares) {
-      mbit_s += share.mbit_s;
-      cores += share.cores;
-    }
-    const bool has_replicas = task.routes.size() > fleet.tasks[j].sources.size();
-    const std::string placement =
-        has_replicas ? fmt::format("{} replicas", task.routes.size()) : placement_text(task.cut, tiles_of(task));
-    std::string rest = fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>13.3f}", printable(placement, 28),
-                                   fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")),
-                                   format_millis(*task.predicted), task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
-    if (!task.first_variant().empty()) rest += "  variant " + task.first_variant();
-    const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);
-    const auto [at, is_new] = known.try_emplace(key, lines.size());
-    if (is_new) lines.push_back({.key = std::move(rest), .first = fleet.tasks[j].name});
-    if (++lines[at->second].count == 2) lines[at->second].second = fleet.tasks[j].name;
-  }
+  std::vector<Line> lines = admitted_lines(fleet, plan, false);
+  if (lines.size() > kSeparateLines) lines = admitted_lines(fleet, plan, true);
   for (std::size_t n = 0; n < lines.size() && n < kLinesShown; ++n) fmt::print("{:<24}{}\n", lines[n].names(), lines[n].key);
   print_carriages(fleet, plan);
   if (lines.size() > kLinesShown) fmt::print("and {} more lines (-o json has all tasks)\n", lines.size() - kLinesShown);
-  std::size_t shown = 0;
-  for (std::size_t j = 0; j < plan.tasks.size() && shown < kRefusedShown; ++j) {
-    if (plan.tasks[j].admitted) continue;
-    fmt::print("{}{:<24} {}\n", shown++ == 0 ? "\nrefused\n" : "", fleet.tasks[j].name, without_tags(plan.tasks[j].why));
-  }
-  if (const std::size_t refused = plan.tasks.size() - plan.admitted(); refused > shown)
-    fmt::print("and {} more (-o json has all tasks)\n", refused - shown);
+  print_refusals(fleet, plan);
   fmt::print("\n{:<32} {:>10} {:>12}   {}\n", "link or node", "reserved", "capacity", "gain from more capacity");
   std::size_t resources = 0;
   for (const fleet::FleetResource* resource : by_scarcity(plan)) {
     if (resources++ == kResourcesShown) break;
     const char* unit = resource->is_link ? "Mbit/s" : resource->capacity == 1 ? "core" : "cores";
-    fmt::print("{:<32} {:>9.1f}% {:>12}   {}\n", resource->name, 100 * used(*resource),
-               fmt::format("{:g} {}", resource->capacity, unit),
-               resource->price * resource->capacity > 1e-3
-                   ? fmt::format("{:.3g} tasks per {}", resource->price, resource->is_link ? "Mbit/s" : "core")
-                   : "-");
+    fmt::print(
+        "{:<32} {:>9.1f}% {:>12}   {}\n", resource->name, 100 * used(*resource), fmt::format("{:g} {}", resource->capacity, unit),
+        worth(*resource) > 0 ? fmt::format("{:.3g} tasks per {}", resource->price, resource->is_link ? "Mbit/s" : "core") : "-");
   }
 }
 

@@ -58,7 +58,8 @@ struct UpArguments {
   std::string state;   // empty: FILE.state
   std::string socket;  // empty: FILE.sock
   PageArguments page;
-  fleet::ReadmitLimits of_submission = {};
+  std::optional<int> moves;
+  std::uint32_t evictions = 0;
   fleet::ReadmitLimits of_recovery = fleet::kRecoveryLimits;
   std::string switch_interval = "5s";
   int takeover_exit_code = kExitResourceLimit;
@@ -363,8 +364,8 @@ Status submit(Context& context, const UpArguments& arguments) {
   TIDELINE_TRY(const UpJson json, ask(context, arguments,
                                       {.command = fleet::ControlCommand::kSubmit,
                                        .task = task.dump(-1, ' ', true, UpJson::error_handler_t::replace),
-                                       .moves = arguments.of_submission.moves,
-                                       .evictions = arguments.of_submission.evictions}));
+                                       .moves = std::optional<std::uint32_t>(arguments.moves),
+                                       .evictions = arguments.evictions}));
   if (context.output == Output::kJson) fmt::print("{}\n", json.dump());
   for (const UpJson& each : json["tasks"]) {
     const bool admitted = each["admitted"];
@@ -441,18 +442,20 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
     if (std::string_view(name) != "up") add_output_option(*each, context, has_table);
     return each;
   };
-  const auto add_limits = [&](CLI::App& each, fleet::ReadmitLimits& most, const std::string& whom) {
-    each.add_option("--moves", most.moves, "Maximum number of other tasks to re-plan for " + whom)
-        ->check(CLI::Range(0u, limits::kFleetMovesMax))
-        ->capture_default_str();
-    each.add_option("--evictions", most.evictions, "Maximum number of lower-priority tasks to preempt for " + whom)
+  const auto add_evictions = [&](CLI::App& each, std::uint32_t& most, const std::string& whom) {
+    each.add_option("--evictions", most, "Maximum number of lower-priority tasks to preempt for " + whom)
         ->check(CLI::Range(0u, limits::kFleetMovesMax))
         ->capture_default_str();
   };
 
   CLI::App* up_command = add("up", "Plan, deploy and supervise a fleet until `fleet down` or Ctrl-C");
   up_command->add_option("--state", arguments->state, "Coordinator state file (default: FLEET.state)")->type_name("PATH");
-  add_limits(*up_command, arguments->of_recovery, "a task that has lost its node");
+  up_command
+      ->add_option("--moves", arguments->of_recovery.moves,
+                   "Maximum number of other tasks to re-plan for a task that has lost its node")
+      ->check(CLI::Range(0u, limits::kFleetMovesMax))
+      ->capture_default_str();
+  add_evictions(*up_command, arguments->of_recovery.evictions, "a task that has lost its node");
   up_command->add_option("--switch-interval", arguments->switch_interval, "The least time before a planned change of the plan")
       ->capture_default_str()
       ->type_name("DURATION");
@@ -560,10 +563,14 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       ->add_option("--min-accuracy", arguments->min_accuracy,
                    "Allow the model's variants with at least this accuracy, where the full model does not fit")
       ->type_name("A");
-  add_limits(*submit_command, arguments->of_submission, "the new task");
+  submit_command
+      ->add_option(
+          "--moves", arguments->moves,
+          "Maximum number of other tasks to re-plan for the new task (default: as many as it needs, under the policy price)")
+      ->check(CLI::Range(0u, limits::kFleetMovesMax));
+  add_evictions(*submit_command, arguments->evictions, "the new task");
   submit_command->footer(
-      "Example:\n  tideline fleet submit site/fleet.yaml gate --model objects --source cam3 --rate 1/s --deadline 400ms --moves "
-      "2");
+      "Example:\n  tideline fleet submit site/fleet.yaml gate --model objects --source cam3 --rate 1/s --deadline 400ms");
   on_run(*submit_command, context, [arguments, &context] { return submit(context, *arguments); });
 
   CLI::App* remove_command =

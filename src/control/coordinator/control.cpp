@@ -39,7 +39,7 @@ Result<ControlRequest> parse_control(std::string_view line) {
     request.task = task->dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
     TIDELINE_TRY(const std::int64_t moves, map.integer_or("moves", 0, 0, limits::kFleetMovesMax));
     TIDELINE_TRY(const std::int64_t evictions, map.integer_or("evictions", 0, 0, limits::kFleetMovesMax));
-    request.moves = static_cast<std::uint32_t>(moves);
+    if (document.contains("moves")) request.moves = static_cast<std::uint32_t>(moves);
     request.evictions = static_cast<std::uint32_t>(evictions);
   }
   if (request.command == ControlCommand::kRemove) {
@@ -58,7 +58,7 @@ std::string write_control(const ControlRequest& request) {
   nlohmann::ordered_json json{{"command", kCommandNames[static_cast<std::size_t>(request.command)]}};
   if (request.command == ControlCommand::kSubmit) {
     json["task"] = nlohmann::ordered_json::parse(request.task, nullptr, false);
-    json["moves"] = request.moves;
+    if (request.moves) json["moves"] = *request.moves;
     json["evictions"] = request.evictions;
   }
   if (request.command == ControlCommand::kRemove) json["name"] = request.name;

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,8 +23,8 @@ enum class ControlCommand : std::uint8_t { kStatus, kSubmit, kRemove, kDown, kRe
 
 struct ControlRequest {
   ControlCommand command = ControlCommand::kStatus;
-  std::string task;  // of submit: the task's keys, as fleet.yaml has them, as JSON
-  std::uint32_t moves = 0;
+  std::string task;                         // of submit: the task's keys, as fleet.yaml has them, as JSON
+  std::optional<std::uint32_t> moves = {};  // nothing: as many as the policy needs
   std::uint32_t evictions = 0;
   std::string name;       // of remove
   std::string file = {};  // of reload: the fleet file that the caller means

@@ -12,7 +12,7 @@
 #include <tuple>
 
 #include "core/platform/memory_ceiling.h"
-#include "planning/fleet/fewer_bytes.h"
+#include "planning/fleet/cut_auction.h"
 #include "planning/fleet/sums.h"
 #include "planning/schedule/random.h"
 
@@ -33,7 +33,13 @@ constexpr std::size_t kExhaustiveTasks = 12;
 constexpr std::size_t kExhaustiveSteps = 3000;
 // The budget for improving a greedy plan, in Schedulability::work(): for each task, but for no more than so many on a site.
 constexpr double kWorkPerTask = 50'000;
+constexpr double kAuctionWorkPerTask = 100'000;
 constexpr double kFullEffortTasks = 300;
+constexpr double kLeastEffortTasks = 25;
+// The part of the local search's budget for which a running fleet waits.
+constexpr double kArrivalEffort = 0.25;
+// The tasks of one priority pay for an auction of up to so many times their number.
+constexpr std::size_t kAuctionShare = 8;
 // A descent of the local search ends after so many rounds without a gain, and so many more for each class.
 constexpr std::size_t kPatience = 5;
 constexpr std::size_t kPatiencePerClass = 2;
@@ -45,20 +51,13 @@ constexpr double kClassLast = 0.2;
 // One of its rounds removes up to so many tasks, or one class, and offers the room to up to so many classes.
 constexpr std::uint32_t kRemovedTasks = 6;
 constexpr std::size_t kOfferedClasses = 16;
+// A round tries so many random cuts beside the favourite ones, for tasks with more than a few.
+constexpr std::size_t kRandomCuts = 2;
+constexpr std::size_t kFewCuts = 16;
 // Of the logarithm of a price.
 constexpr double kMaxNoise = 2;
 constexpr double kLastSurcharge = 30;
 constexpr std::size_t kSingleMoves = 6;
-// Latencies within this factor count as equal: profiles are no more exact.
-constexpr double kSameLatency = 1.02;
-// A move to a faster way is weighed against the latency of up to so many other tasks.
-constexpr std::size_t kWeighedTasks = 300;
-
-template <class Function>
-void each_visit(const Cut& cut, const Function& function) {
-  for (const StreamDemand& stream : cut.streams)
-    for (const Visit& visit : stream.visits) function(visit);
-}
 
 // Where it can meet other tasks. A power budget has the place of its node's engine.
 template <class Function>
@@ -68,12 +67,6 @@ void each_place(const Cut& cut, const Function& function) {
 }
 
 double draw_load(const Demands& demands, const PowerDraw& draw) { return draw.watts() / demands.capacity_w(draw.node); }
-
-double visit_load(const Demands& demands, const Visit& visit) {
-  return visit.busy_s * visit.rate_hz / demands.capacity(visit.place);
-}
-
-double longest_alone_s(const Cut& cut) { return coarse(std::ranges::max(cut.streams, {}, &StreamDemand::alone_s).alone_s); }
 
 // The classes that can meet at some place, directly or through others.
 class Components {
@@ -126,7 +119,7 @@ class AdmissionSearch::Greedy {
         if (!search.test_.runs(task) && !search.is_refused_[task]) waiting.tasks.push_back(task);
       if (waiting.tasks.empty()) continue;
       const double of_class = pricing.noise * random.uniform(-1, 1) + (pricing.last == task_class ? kLastSurcharge : 0);
-      for (const std::uint32_t cut : search.cheapest_first(waiting.tasks.front()))
+      for (const std::uint32_t cut : search.cheapest_first(waiting.tasks.front(), cuts_to_try(waiting.tasks.front())))
         options_.push_back({waiting_.size(), cut, std::exp(of_class + pricing.noise * random.uniform(-1, 1))});
       waiting_.push_back(std::move(waiting));
     }
@@ -166,6 +159,20 @@ class AdmissionSearch::Greedy {
     std::size_t added = 0;
   };
 
+  std::vector<std::uint32_t> cuts_to_try(std::size_t task) const {
+    const std::vector<std::uint32_t>& useful = search_.demands_.useful_cuts(task);
+    if (pricing_.favourites == nullptr) return useful;
+    std::set<std::uint32_t> cuts = pricing_.favourites->at(search_.demands_.family(task));
+    schedule::Random random(pricing_.seed);
+    for (std::size_t n = 0; n < kRandomCuts; ++n) {
+      const std::uint32_t blocks =
+          search_.demands_.cuts(task)[useful[random.below(static_cast<std::uint32_t>(useful.size()))]].blocks;
+      for (const std::uint32_t cut : useful)
+        if (search_.demands_.cuts(task)[cut].blocks == blocks) cuts.insert(cut);
+    }
+    return {cuts.begin(), cuts.end()};
+  }
+
   double cost(const Option& option) const {
     return option.factor * search_.cost(waiting_[option.waiting].tasks.front(), option.cut, pricing_);
   }
@@ -198,7 +205,7 @@ class AdmissionSearch::Greedy {
     if (search_.contested_ <= kChunkFrom) return 1;
     double load = kChunkLoad / static_cast<double>(left.size());
     each_visit(search_.demands_.cuts(left.front())[cut],
-               [&](const Visit& visit) { load = std::max(load, visit_load(search_.demands_, visit)); });
+               [&](const Visit& visit) { load = std::max(load, search_.demands_.load_of(visit)); });
     for (const PowerDraw& draw : search_.demands_.cuts(left.front())[cut].power)
       load = std::max(load, draw_load(search_.demands_, draw));
     return std::clamp<std::size_t>(static_cast<std::size_t>(std::lround(kChunkLoad / load)), 1, left.size());
@@ -279,6 +286,7 @@ class AdmissionSearch::LocalSearch {
  public:
   LocalSearch(AdmissionSearch& search, const Classes& component, std::int64_t priority) : search_(search), priority_(priority) {
     for (const std::uint32_t task_class : component) {
+      add_favourites(search.classes_[task_class]);
       if (search.priority_of(task_class) != priority) continue;
       level_.push_back(task_class);
       for (const Cut& cut : search.demands_.cuts(search.classes_[task_class].front()))
@@ -292,6 +300,7 @@ class AdmissionSearch::LocalSearch {
   void run(std::uint64_t work_limit) {
     work_limit_ = work_limit;
     refused_ = static_cast<std::ptrdiff_t>(search_.size(level_) - search_.running(level_));
+    best_ = {refused_, search_.journal_.size()};
     descend();
     std::ptrdiff_t least = refused_;
     std::size_t best = search_.journal_.size();
@@ -303,10 +312,25 @@ class AdmissionSearch::LocalSearch {
       refused_ = least = std::min(least, refused_);
       best = search_.journal_.size();
     }
+    // Rounds without a gain leave tasks at odd cuts.
+    search_.undo_to(best_.second);
   }
 
  private:
   bool may_go_on() const { return refused_ > 0 && search_.test_.work() < work_limit_ && !search_.cancel_.cancelled(); }
+
+  // Whole models, replicas, and the cuts in use. A task with few cuts has all of them.
+  void add_favourites(const TaskClass& tasks) {
+    const Demands& demands = search_.demands_;
+    const std::vector<Cut>& cuts = demands.cuts(tasks.front());
+    std::set<std::uint32_t>& favourites = favourites_[demands.family(tasks.front())];
+    for (std::uint32_t c = 0; c < cuts.size(); ++c)
+      if (cuts.size() <= kFewCuts || cuts[c].blocks == 0 || demands.server_load(cuts[c]) == 0 ||
+          cuts[c].routes.size() > search_.fleet_.tasks[tasks.front()].sources.size())
+        favourites.insert(c);
+    for (const std::size_t task : tasks)
+      if (search_.test_.runs(task)) favourites.insert(search_.test_.cut(task));
+  }
 
   void descend() {
     const std::size_t patience = kPatience + kPatiencePerClass * level_.size();
@@ -322,7 +346,7 @@ class AdmissionSearch::LocalSearch {
   // A place that some task could use, the busier of two.
   std::optional<std::uint32_t> pick_place() {
     const std::size_t task = search_.classes_[any_of(level_)].front();
-    const Cut& cut = search_.demands_.cuts(task)[any_of(search_.cheapest_first(task))];
+    const Cut& cut = search_.demands_.cuts(task)[any_of(search_.cheapest_first(task, search_.demands_.useful_cuts(task)))];
     std::vector<Visit> visits = any_of(cut.streams).visits;
     if (visits.empty()) return std::nullopt;
     std::sort(visits.begin(), visits.end(), [](const Visit& a, const Visit& b) { return a.step < b.step; });
@@ -377,7 +401,7 @@ class AdmissionSearch::LocalSearch {
     distinct(offered);
     for (std::size_t n = 0; n < kOfferedClasses && !offered.empty();) {
       const auto at = offered.begin() + random_.below(static_cast<std::uint32_t>(offered.size()));
-      if (search_.running({&*at, 1}) < search_.classes_[*at].size()) {
+      if (search_.running({&*at, 1}) < search_.size({&*at, 1})) {
         classes.push_back(*at);
         ++n;
       }
@@ -387,14 +411,16 @@ class AdmissionSearch::LocalSearch {
     distinct(classes);
     const std::size_t mark = search_.journal_.size(), before = search_.running(classes);
     for (const std::size_t task : victims) search_.remove(task);
-    Pricing pricing{.steepness = 1 + static_cast<double>(random_.below(2)),
+    Pricing pricing{.is_steep = random_.below(2) == 1,
                     .urgency = random_.below(2) == 0 ? 0 : random_.uniform(0, 8),
                     .noise = random_.uniform(0, kMaxNoise),
-                    .seed = random_.next()};
+                    .seed = random_.next(),
+                    .favourites = &favourites_};
     if (!victims.empty() && (is_kick || random_.unit() < kClassLast)) pricing.last = search_.class_of_[any_of(victims)];
     if (!search_.refill(classes, priority_, is_kick ? 0 : before, pricing)) search_.undo_to(mark);
     const auto gain = static_cast<std::ptrdiff_t>(search_.running(classes)) - static_cast<std::ptrdiff_t>(before);
     refused_ -= gain;
+    if (refused_ < best_.first) best_ = {refused_, search_.journal_.size()};
     return gain;
   }
 
@@ -407,9 +433,11 @@ class AdmissionSearch::LocalSearch {
   const std::int64_t priority_;
   Classes level_;                           // of that priority
   std::map<std::uint32_t, Classes> users_;  // of those, by a place that they can use
+  FavouriteCuts favourites_;
   schedule::Random random_{1};
   std::uint64_t work_limit_ = 0;
   std::ptrdiff_t refused_ = 0;
+  std::pair<std::ptrdiff_t, std::size_t> best_;  // the fewest refused tasks, and the journal's size when that was reached
 };
 
 AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Schedulability& test, CancelToken cancel)
@@ -429,7 +457,7 @@ AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Sch
     const double weight = static_cast<double>(tasks.size()) * std::log(2 + task.deadline.count());
     for (const Cut& cut : demands.cuts(tasks.front()))
       each_visit(cut, [&](const Visit& visit) {
-        const double load = weight * visit_load(demands, visit);
+        const double load = weight * demands.load_of(visit);
         node_keys_[task.sources.front().node] += load;
         if (demands.is_engine(visit.place)) node_keys_[visit.place] += load;
       });
@@ -447,7 +475,7 @@ AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Sch
     double lightest = std::numeric_limits<double>::max() / 2, all = 0;
     for (const Cut& cut : demands.cuts(tasks.front())) {
       double load = 0;
-      each_visit(cut, [&](const Visit& visit) { load += visit_load(demands, visit); });
+      each_visit(cut, [&](const Visit& visit) { load += demands.load_of(visit); });
       lightest = std::min(lightest, load);
       all += load;
     }
@@ -486,10 +514,12 @@ void AdmissionSearch::admit_all(double effort) {
       if (!improved.insert(components.root(place)).second) continue;
       Classes component = components.members(place);
       std::sort(component.begin(), component.end());
-      const std::size_t mark = journal_.size(), before = running(component);
+      const std::vector<std::size_t> tasks = tasks_of(component);
+      const Schedulability::Cuts greedy = test_.cuts_of(tasks);
+      const std::size_t before = running(component);
       improve(component, priority, effort);
       // Attempts to make room leave tasks at odd cuts.
-      if (running(component) <= before) undo_to(mark);
+      if (running(component) <= before) test_.assign(tasks, greedy);
       journal_.clear();
     }
     for (const std::uint32_t task_class : level)
@@ -499,65 +529,68 @@ void AdmissionSearch::admit_all(double effort) {
   is_refused_.assign(is_refused_.size(), false);
 }
 
-void AdmissionSearch::lower_latencies() {
+CutPolish AdmissionSearch::polish() {
+  const auto order = [this](std::size_t task) { return cheapest_first(task, demands_.useful_cuts(task)); };
+  return {fleet_,
+          demands_,
+          test_,
+          order,
+          kWorkPerTask * std::clamp(static_cast<double>(rank_.size()), kLeastEffortTasks, kFullEffortTasks),
+          cancel_};
+}
+
+// In the order of their first classes.
+std::vector<std::vector<std::size_t>> AdmissionSearch::running_families() const {
+  std::vector<std::vector<std::size_t>> families;
+  std::map<std::uint32_t, std::size_t> positions;
+  for (const TaskClass& tasks : classes_)
+    for (const std::size_t task : tasks) {
+      if (!test_.runs(task)) continue;
+      const auto [at, is_new] = positions.try_emplace(demands_.family(task), families.size());
+      (is_new ? families.emplace_back() : families[at->second]).push_back(task);
+    }
+  return families;
+}
+
+std::vector<std::size_t> AdmissionSearch::running_family_of(std::size_t task) const {
+  std::vector<std::size_t> family;
+  for (std::size_t other = 0; other < rank_.size(); ++other)
+    if (test_.runs(other) && demands_.family(other) == demands_.family(task)) family.push_back(other);
+  return family;
+}
+
+void AdmissionSearch::polish_cuts() {
+  CutPolish cuts = polish();
+  for (const std::vector<std::size_t>& family : running_families()) {
+    cuts.merge_cuts(family);
+    cuts.shrink_tensors(family);
+  }
   Components components(demands_.places());
   std::vector<std::uint32_t> places;  // one of each class
   for (std::uint32_t c = 0; c < classes_.size(); ++c) {
-    const auto place = components.add(c, demands_.cuts(classes_[c].front()));
-    // It will need unused nodes for tiles, or room for a variant.
-    if (!place) return;
-    places.push_back(*place);
+    // Merged cuts may have left room.
+    if (contested_ <= kChunkFrom) fill({&c, 1}, {});
+    if (const auto place = components.add(c, demands_.cuts(classes_[c].front()))) places.push_back(*place);
   }
-  std::set<std::uint32_t> contested;
-  for (std::uint32_t c = 0; c < classes_.size(); ++c)
-    if (running({&c, 1}) < classes_[c].size()) contested.insert(components.root(places[c]));
-  const auto limit = test_.work() + static_cast<std::uint64_t>(kWorkPerTask * kFullEffortTasks);
-  for (std::uint32_t c = 0; c < classes_.size(); ++c) {
-    if (contested.contains(components.root(places[c]))) continue;
-    std::set<std::uint32_t> settled;  // cuts that an equal task could not improve on
-    for (const std::size_t task : classes_[c])
-      if (test_.work() < limit && !cancel_.cancelled() && !settled.contains(test_.cut(task)) && !lower_latency(task))
-        settled.insert(test_.cut(task));
+  // A task without cuts will need unused nodes for tiles, or room for a variant.
+  if (places.size() == classes_.size()) {
+    std::set<std::uint32_t> contested;
+    for (std::uint32_t c = 0; c < classes_.size(); ++c)
+      if (running({&c, 1}) < classes_[c].size()) contested.insert(components.root(places[c]));
+    for (std::vector<std::size_t>& family : running_families()) {
+      std::erase_if(family, [&](std::size_t task) { return contested.contains(components.root(places[class_of_[task]])); });
+      cuts.lower_latencies(family);
+    }
   }
   give_to_first_names();
 }
 
-bool AdmissionSearch::lower_latency(std::size_t task) {
-  const std::vector<Cut>& cuts = demands_.cuts(task);
-  const std::uint32_t before = test_.cut(task);
-  std::uint32_t best = before;
-  const Millis bound_before = test_.latency_bound(task);
-  Millis bound = bound_before;
-  test_.remove(task);
-  std::vector<std::uint32_t> order = cheapest_first(task);
-  std::ranges::stable_sort(order, {}, [&](std::uint32_t cut) { return longest_alone_s(cuts[cut]); });
-  for (const std::uint32_t cut : order) {
-    const double own_s = longest_alone_s(cuts[cut]), best_s = longest_alone_s(cuts[best]);
-    if (own_s > kSameLatency * best_s) break;
-    const bool is_better = kSameLatency * own_s < best_s ||
-                           uplink_traffic(fleet_, demands_, cuts[cut]) < uplink_traffic(fleet_, demands_, cuts[best]);
-    if (!is_better || cuts[cut].routes.size() > cuts[before].routes.size() || !test_.try_add(task, cut)) continue;
-    // A faster machine is no gain if its queue takes the difference.
-    if (const Millis own = test_.latency_bound(task); own <= kSameLatency * bound) std::tie(best, bound) = std::pair(cut, own);
-    test_.remove(task);
-  }
-  // Nor is it one if those whom it joins lose more.
-  std::set<std::size_t> joined;
-  if (best != before)
-    each_visit(cuts[best], [&](const Visit& visit) {
-      for (const std::size_t other : test_.tasks_at(visit.place))
-        if (joined.size() < kWeighedTasks) joined.insert(other);
-    });
-  const auto bounds_with = [&](std::uint32_t cut) {
-    test_.add(task, cut);
-    double sum_ms = 0;
-    for (const std::size_t other : joined) sum_ms += test_.latency_bound(other).count();
-    test_.remove(task);
-    return Millis(coarse(sum_ms));
-  };
-  if (bounds_with(best) + bound > bounds_with(before) + kSameLatency * bound_before) best = before;
-  test_.add(task, best);
-  return best != before;
+bool AdmissionSearch::lower_latency(std::size_t task) { return polish().lower_latency({&task, 1}, running_family_of(task)); }
+
+std::vector<std::size_t> AdmissionSearch::tasks_of(const Classes& classes) const {
+  std::vector<std::size_t> tasks;
+  for (const std::uint32_t c : classes) tasks.insert(tasks.end(), classes_[c].begin(), classes_[c].end());
+  return tasks;
 }
 
 void AdmissionSearch::improve(const Classes& component, std::int64_t priority, double effort) {
@@ -569,28 +602,18 @@ void AdmissionSearch::improve(const Classes& component, std::int64_t priority, d
   }
   if (candidates <= kExhaustiveTasks && Exhaustive(*this, component, priority).run()) return;
   effort *= std::min(1.0, kFullEffortTasks / static_cast<double>(contested_));
-  const auto limit = test_.work() + static_cast<std::uint64_t>(kWorkPerTask * effort * static_cast<double>(of_priority));
-  // A pass over all tasks of higher priorities is worth it only for a fair part of them.
-  if (static_cast<double>(candidates) <= kFullEffortTasks || 4 * of_priority >= candidates)
-    for (const auto& [steepness, urgency] : {std::pair(2.0, 4.0), std::pair(2.0, 0.0), std::pair(1.0, 16.0)})
-      if (running(component) < candidates && test_.work() < limit)
-        restart(component, priority, {.steepness = steepness, .urgency = urgency});
-  // Greedy passes favour light tasks, even if their deadlines then keep a place nearly idle.
-  if (component.size() <= kOfferedClasses)
-    for (const std::uint32_t task_class : component)
-      if (priority_of(task_class) == priority && running({&task_class, 1}) > 0 && running(component) < candidates &&
-          test_.work() < limit)
-        restart(component, priority, {.steepness = 2, .urgency = 2, .last = task_class});
-  LocalSearch(*this, component, priority).run(limit);
-}
-
-// Keeps the new plan only if it has more tasks.
-void AdmissionSearch::restart(const Classes& component, std::int64_t priority, const Pricing& pricing) {
-  const std::size_t mark = journal_.size(), before = running(component);
-  for (const std::uint32_t task_class : component)
-    for (const std::size_t task : classes_[task_class])
-      if (test_.runs(task)) remove(task);
-  if (!refill(component, priority, before + 1, pricing)) undo_to(mark);
+  std::vector<CutAuction::Bidder> bidders;
+  for (const std::uint32_t task_class : component) {
+    TaskClass tasks = classes_[task_class];
+    std::erase_if(tasks, [&](std::size_t task) { return is_refused_[task]; });
+    if (!tasks.empty()) bidders.push_back({tasks, cheapest_first(tasks.front()), priority_of(task_class) > priority});
+  }
+  // An auction of all tasks of higher priorities is worth it only for a fair part of them.
+  const auto paid = static_cast<double>(std::min(candidates, kAuctionShare * of_priority));
+  if (CutAuction(fleet_, demands_, test_, std::move(bidders), cancel_).admit_more(kAuctionWorkPerTask * effort * paid))
+    fill(component, {});
+  LocalSearch(*this, component, priority)
+      .run(test_.work() + static_cast<std::uint64_t>(kWorkPerTask * effort * static_cast<double>(of_priority)));
 }
 
 // Whether all admitted tasks of higher priorities are back, and at least `must_run` tasks of the classes run.
@@ -625,16 +648,19 @@ void AdmissionSearch::give_to_first_names() {
 
 double AdmissionSearch::cost(std::size_t task, std::uint32_t cut, const Pricing& pricing) const {
   const double time_left_s = fleet_.tasks[task].time_left().count() / kMsPerS;
+  const auto price_at = [&](double load) {
+    const double price = 1 / (kPricePole - std::min(1.0, load));
+    return pricing.is_steep ? price * price : price;
+  };
   double sum = 0;
   for (const StreamDemand& stream : demands_.cuts(task)[cut].streams) {
     const double slack_s = std::max(time_left_s - stream.alone_s, 1e-3 * time_left_s);
     for (const Visit& visit : stream.visits) {
-      const double price = 1 / (kPricePole - std::min(1.0, test_.load(visit.place)));
-      sum += visit_load(demands_, visit) * std::pow(price, pricing.steepness) * (1 + pricing.urgency * visit.busy_s / slack_s);
+      sum += demands_.load_of(visit) * price_at(test_.load(visit.place)) * (1 + pricing.urgency * visit.busy_s / slack_s);
     }
   }
   for (const PowerDraw& draw : demands_.cuts(task)[cut].power)
-    sum += draw_load(demands_, draw) / std::pow(kPricePole - std::min(1.0, test_.power_load(draw.node)), pricing.steepness);
+    sum += draw_load(demands_, draw) * price_at(test_.power_load(draw.node));
   // Memory that is not loaded yet is priced like load.
   for (const SegmentMemory& segment : demands_.cuts(task)[cut].memory) {
     const auto limit = static_cast<double>(usable_memory(*fleet_.cluster.nodes[segment.node].memory_bytes));
@@ -646,9 +672,15 @@ double AdmissionSearch::cost(std::size_t task, std::uint32_t cut, const Pricing&
 }
 
 std::vector<std::uint32_t> AdmissionSearch::cheapest_first(std::size_t task) const {
+  std::vector<std::uint32_t> all(demands_.cuts(task).size());
+  std::iota(all.begin(), all.end(), 0U);
+  return cheapest_first(task, all);
+}
+
+std::vector<std::uint32_t> AdmissionSearch::cheapest_first(std::size_t task, std::span<const std::uint32_t> numbers) const {
   const std::vector<Cut>& cuts = demands_.cuts(task);
   std::vector<std::tuple<double, double, double, std::string_view, std::uint32_t>> costs;
-  for (std::uint32_t cut = 0; cut < cuts.size(); ++cut)
+  for (const std::uint32_t cut : numbers)
     costs.emplace_back(cost(task, cut, {}), coarse(cuts[cut].streams.front().alone_s),
                        node_keys_[cuts[cut].routes.front().server], fleet_.cluster.nodes[cuts[cut].routes.front().server].name,
                        cut);
@@ -665,9 +697,11 @@ std::size_t AdmissionSearch::running(std::span<const std::uint32_t> classes) con
   return count;
 }
 
+// Without the tasks that are refused for good.
 std::size_t AdmissionSearch::size(std::span<const std::uint32_t> classes) const {
   std::size_t count = 0;
-  for (const std::uint32_t task_class : classes) count += classes_[task_class].size();
+  for (const std::uint32_t task_class : classes)
+    for (const std::size_t task : classes_[task_class]) count += is_refused_[task] ? 0 : 1;
   return count;
 }
 
@@ -697,6 +731,62 @@ bool AdmissionSearch::admit(std::size_t task) {
   return std::any_of(cuts.begin(), cuts.end(), [&](std::uint32_t cut) { return try_add({&task, 1}, cut, Check::kAll); });
 }
 
+bool AdmissionSearch::admit_arrival(std::size_t task) {
+  const std::vector<std::size_t> family = running_family_of(task);
+  const CutPolish cuts = polish();
+  for (const std::uint32_t cut : cheapest_first(task, demands_.useful_cuts(task)))
+    if (!cuts.is_extra_cut({&task, 1}, cut, family) && test_.try_add(task, cut)) return true;
+  return admit_with_new_cuts(task) || admit(task);
+}
+
+// The other passes of a plan, over the running tasks and this one. Nothing changes unless all of them fit.
+bool AdmissionSearch::place_afresh(const Classes& component, std::size_t task, double work) {
+  const std::vector<std::size_t> tasks = tasks_of(component);
+  const Schedulability::Cuts before = test_.cuts_of(tasks);
+  const std::size_t wanted = running(component) + 1;
+  for (const std::size_t other : tasks) is_refused_[other] = other != task && !test_.runs(other);
+  test_.assign(tasks, Schedulability::Cuts(tasks.size()));
+  const std::int64_t lowest = priority_of(component.back());
+  if (refill(component, lowest, 0, {}))
+    LocalSearch(*this, component, lowest).run(test_.work() + static_cast<std::uint64_t>(work));
+  journal_.clear();
+  is_refused_.assign(is_refused_.size(), false);
+  if (running(component) == wanted && test_.verify()) return true;
+  test_.assign(tasks, before);
+  return false;
+}
+
+bool AdmissionSearch::admit_with_new_cuts(std::size_t task) {
+  Components components(demands_.places());
+  const auto place = components.add(class_of_[task], demands_.cuts(task));
+  if (!place) return false;
+  for (std::uint32_t c = 0; c < classes_.size(); ++c)
+    if (c != class_of_[task] && running({&c, 1}) > 0) components.add(c, demands_.cuts(classes_[c].front()));
+  Classes component = components.members(*place);
+  std::ranges::sort(component);
+  std::vector<CutAuction::Bidder> bidders;
+  std::map<std::size_t, std::uint32_t> before;
+  for (const std::uint32_t c : component) {
+    CutAuction::Bidder& bidder = bidders.emplace_back(CutAuction::Bidder{{}, cheapest_first(classes_[c].front()), true});
+    for (const std::size_t other : classes_[c]) {
+      if (test_.runs(other)) before[other] = test_.cut(other);
+      if (test_.runs(other) || other == task) bidder.tasks.push_back(other);
+    }
+  }
+  const double work = kWorkPerTask * std::clamp(static_cast<double>(before.size()), kLeastEffortTasks, kFullEffortTasks);
+  if (!CutAuction(fleet_, demands_, test_, std::move(bidders), cancel_).admit_more(work) &&
+      !place_afresh(component, task, kArrivalEffort * work))
+    return false;
+  CutPolish cuts = polish();
+  for (std::vector<std::size_t>& family : running_families()) {
+    std::erase_if(family, [&](std::size_t other) { return other != task && !before.contains(other); });
+    cuts.merge_cuts(family);
+    cuts.shrink_tensors(family);
+    cuts.undo_needless_moves(family, before);
+  }
+  return true;
+}
+
 std::vector<std::size_t> AdmissionSearch::neighbours(std::size_t task) const {
   std::vector<std::uint32_t> places;
   for (const Cut& cut : demands_.cuts(task)) each_place(cut, [&](std::uint32_t place) { places.push_back(place); });
@@ -709,7 +799,7 @@ std::vector<std::size_t> AdmissionSearch::neighbours(std::size_t task) const {
       if (other == task) continue;
       const Cut& cut = demands_.cuts(other)[test_.cut(other)];
       each_visit(cut, [&](const Visit& visit) {
-        if (visit.place == place) taken[other] += visit_load(demands_, visit) * test_.load(place);
+        if (visit.place == place) taken[other] += demands_.load_of(visit) * test_.load(place);
       });
       for (const PowerDraw& draw : cut.power)
         if (draw.node == place) taken[other] += draw_load(demands_, draw) * test_.power_load(place);

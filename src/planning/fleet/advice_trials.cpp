@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 #include <utility>
 
 #include "core/platform/memory_ceiling.h"
@@ -19,8 +20,9 @@ constexpr std::size_t kMaxTrialTasks = 300;
 // The budget of all trials, for each admitted task but for no fewer than so many.
 constexpr double kTrialWorkPerTask = 400'000;
 constexpr std::size_t kMinTrialTasks = 25;
-// What the demands of one kind of task cost to compute.
+// What the demands of one kind of task cost to compute, and each of its cuts.
 constexpr double kTrialWorkPerKind = 1000;
+constexpr double kTrialWorkPerCut = 150;
 
 }  // namespace
 
@@ -79,6 +81,9 @@ bool AdviceTrials::admits_all(const Fleet& trial) {
   Schedulability test(trial, demands);
   AdmissionSearch(trial, demands, test, cancel_).admit_all(kTrialEffort);
   budget_ -= static_cast<double>(test.work() + fleet_.tasks.size()) + kTrialWorkPerKind * static_cast<double>(demands.kinds());
+  std::set<std::uint32_t> kinds;
+  for (std::size_t task = 0; task < trial.tasks.size(); ++task)
+    if (kinds.insert(demands.kind(task)).second) budget_ -= kTrialWorkPerCut * static_cast<double>(demands.cuts(task).size());
   for (std::size_t task = 0; task < trial.tasks.size(); ++task)
     if (!test.runs(task)) return false;
   return true;

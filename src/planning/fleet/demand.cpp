@@ -16,6 +16,7 @@
 #include "planning/fleet/sums.h"
 #include "planning/fleet/task_budget.h"
 #include "planning/fleet/task_variants.h"
+#include "planning/fleet/useful_cuts.h"
 
 namespace tideline::fleet {
 namespace {
@@ -158,13 +159,20 @@ Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
   }
   if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
   std::map<std::tuple<TaskKind, bool, bool, std::uint32_t>, std::uint32_t> kinds;
+  std::map<std::vector<double>, std::uint32_t> families;
   for (const FleetTask& task : fleet.tasks) {
     const bool has_no_cuts = task.tiled || !task.may_cut() || (reserved_ && reserved_->conflict(task, {}));
     const bool follows_tiles = reserved_ && reserved_->tiled_first_of(task) != nullptr;
     const auto [entry, is_new] = kinds.try_emplace({kind_of(task), has_no_cuts, follows_tiles, feed(kind_of_.size())},
                                                    static_cast<std::uint32_t>(cuts_.size()));
     kind_of_.push_back(entry->second);
-    if (is_new) cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
+    if (!is_new) continue;
+    cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
+    const std::size_t j = kind_of_.size() - 1;
+    const auto [found, is_first] =
+        families.try_emplace(family_signature(fleet, *this, j), static_cast<std::uint32_t>(families_.size()));
+    family_of_.push_back(found->second);
+    if (is_first) families_.push_back({.cuts = cuts(j).size(), .useful = find_useful_cuts(fleet, *this, j)});
   }
 }
 
@@ -207,6 +215,14 @@ std::vector<Cut> Demands::cuts_in_time(const FleetTask& task) {
   else
     add_replicas(task, cuts);
   return cuts;
+}
+
+double Demands::server_load(const Cut& cut) const {
+  double load = 0;
+  for (std::size_t r = 0; r < cut.routes.size(); ++r)
+    for (const Visit& visit : cut.streams[r].visits)
+      if (visit.place == cut.routes[r].server && visit.place != cut.routes[r].gateway) load += load_of(visit);
+  return coarse(load);
 }
 
 double Demands::peak_load(const Cut& cut) const {

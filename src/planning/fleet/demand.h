@@ -58,6 +58,12 @@ struct Cut {
   std::vector<PowerDraw> power = {};       // by rising node; it may exceed a budget
 };
 
+template <class Function>
+void each_visit(const Cut& cut, const Function& function) {
+  for (const StreamDemand& stream : cut.streams)
+    for (const Visit& visit : stream.visits) function(visit);
+}
+
 class Demands {
  public:
   // REQUIRES: check_profiles().
@@ -83,6 +89,16 @@ class Demands {
   // The ways with which a request that meets no other is in time, but for those that another beats at every place: the cuts on
   // each of the task's paths and then, for a heavy task, sets of replicas.
   const std::vector<Cut>& cuts(std::size_t task) const { return cuts_[kind_of_[task]]; }
+  // The numbers of those that are worth searching (useful_cuts.h), rising.
+  const std::vector<std::uint32_t>& useful_cuts(std::size_t task) const { return families_[family(task)].useful; }
+  // The same for equal tasks on equal machines.
+  std::uint32_t family(std::size_t task) const { return family_of_[kind_of_[task]]; }
+  // Whether all tasks of the family have this cut under this number, which is not so for one that with_routes() has added.
+  bool is_family_cut(std::size_t task, std::uint32_t cut) const { return cut < families_[family(task)].cuts; }
+  // The part of a place's time that these visits take, without the margin.
+  double load_of(const Visit& visit) const { return visit.busy_s * visit.rate_hz / capacity(visit.place); }
+  // The sum of that over the servers of a cut.
+  double server_load(const Cut& cut) const;
   // The busy part of its busiest place, on an idle site.
   double peak_load(const Cut& cut) const;
   // Whether one of the task's cuts takes only the default path of each source.
@@ -100,6 +116,10 @@ class Demands {
     std::vector<SegmentMemory> memory;
     std::map<std::uint32_t, double> joules = {};  // of one request, by node with a power budget
   };
+  struct Family {
+    std::size_t cuts = 0;
+    std::vector<std::uint32_t> useful;
+  };
   std::vector<Cut> cuts_in_time(const FleetTask& task);
   void add_cuts(const FleetTask& task, const std::string& variant, std::vector<Cut>& cuts);
   void add_replicas(const FleetTask& task, std::vector<Cut>& cuts);
@@ -112,12 +132,14 @@ class Demands {
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
-  std::vector<double> workers_;         // by node
-  std::vector<double> capacity_w_;      // by node
-  std::optional<SiteUse> reserved_;     // by tasks in tiles, if there are any
-  std::vector<std::uint32_t> kind_of_;  // by task
-  std::vector<std::uint32_t> feed_of_;  // by task
-  std::vector<std::vector<Cut>> cuts_;  // by kind
+  std::vector<double> workers_;           // by node
+  std::vector<double> capacity_w_;        // by node
+  std::optional<SiteUse> reserved_;       // by tasks in tiles, if there are any
+  std::vector<std::uint32_t> kind_of_;    // by task
+  std::vector<std::uint32_t> feed_of_;    // by task
+  std::vector<std::vector<Cut>> cuts_;    // by kind
+  std::vector<std::uint32_t> family_of_;  // by kind
+  std::vector<Family> families_;
   std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>,
            std::optional<RouteDemand>>
       known_;

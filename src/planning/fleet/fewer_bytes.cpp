@@ -6,6 +6,7 @@
 #include <tuple>
 #include <vector>
 
+#include "planning/fleet/plan_fleet.h"
 #include "planning/fleet/schedulability.h"
 #include "planning/fleet/sums.h"
 #include "planning/fleet/task_budget.h"
@@ -124,7 +125,7 @@ std::pair<double, double> uplink_traffic(const Fleet& fleet, const Demands& dema
 }
 
 bool move_to_fewer_bytes(const Fleet& fleet, const FleetProfiles& profiles, std::string_view policy, Placement& placement) {
-  if (policy != "price" && policy != "exhaustive") return false;
+  if (!searches_freely(policy)) return false;
   if (std::ranges::none_of(fleet.tasks, [](const FleetTask& task) { return task.max_loss.has_value(); })) return false;
   return ByteSaver(fleet, profiles).improve(placement);
 }

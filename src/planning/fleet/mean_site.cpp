@@ -1,6 +1,7 @@
 #include "planning/fleet/mean_site.h"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <map>
 #include <numeric>
@@ -62,6 +63,7 @@ class RouteBound {
     for (std::size_t j = 0; j < fleet.tasks.size(); ++j) kinds_[demands.kind(j)] = {j, kinds_[demands.kind(j)].count + 1};
   }
 
+  // A bound that the plan has stays, with its prices, unless this one allows fewer tasks.
   void add_to(FleetPlan& plan, const CancelToken& cancel) const {
     const double admitted = plan.admitted();
     std::vector<double> prices(demands_.places()), best_prices = prices;
@@ -80,12 +82,14 @@ class RouteBound {
       for (std::size_t p = 0; p < prices.size(); ++p)
         prices[p] = std::max(0.0, prices[p] + damping * (bound - admitted) / squares * excess[p]);
     }
+    if (plan.upper_bound && std::floor(best + kBoundRounding) >= std::floor(*plan.upper_bound)) return;
     plan.upper_bound = best;
     for (FleetResource& resource : plan.resources)
       resource.price = best_prices[resource.is_link ? demands_.up(resource.index) : resource.index] / resource.capacity;
   }
 
  private:
+  static constexpr double kBoundRounding = 1e-6;
   static constexpr int kSteps = 120;
   static constexpr double kDamping = 0.93;  // after a step that did not lower the bound
   struct Kind {
@@ -209,11 +213,13 @@ Status add_bound(const Fleet& fleet, const FleetProfiles& profiles, const Demand
     const schedule::Multipliers prices = schedule::solve_dual(mean.instance, schedule::CutTable(mean.instance),
                                                               {.threads = options.threads, .cancel = options.cancel})
                                              .multipliers;
-    double most = schedule::bound_of(mean.instance, prices).upper_bound;
-    for (const bool of_clouds : {false, true})
-      most = std::min(most, static_cast<double>(mean.tasks.size() - without_room(fleet, demands, of_clouds)));
-    plan.upper_bound = most;
+    plan.upper_bound = schedule::bound_of(mean.instance, prices).upper_bound;
     set_prices(*site, prices, plan);
+    // That instance has no servers, so it would put their price on the gateways.
+    if (searches_freely(options.policy)) RouteBound(fleet, demands).add_to(plan, options.cancel);
+    for (const bool of_clouds : {false, true})
+      plan.upper_bound =
+          std::min(*plan.upper_bound, static_cast<double>(mean.tasks.size() - without_room(fleet, demands, of_clouds)));
   }
   if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
   return {};

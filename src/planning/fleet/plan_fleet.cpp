@@ -40,9 +40,11 @@ class Planning {
   Result<FleetPlan> plan() {
     AdmissionSearch search(fleet_, demands_, test_, options_.cancel);
     std::optional<AdviceTrials> trials;
-    if (options_.policy == "price" || options_.policy == "exhaustive") {
+    std::optional<std::uint32_t> unsplit;
+    if (searches_freely(options_.policy)) {
       search.admit_all();
-      search.lower_latencies();
+      unsplit = compare_with_whole_models();
+      search.polish_cuts();
       trials.emplace(fleet_, profiles_, test_, options_.cancel);
     } else if (is_online(options_.policy)) {
       TIDELINE_CHECK_OK(admit_as_arrivals(search));
@@ -55,6 +57,7 @@ class Planning {
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
     TIDELINE_TRY(FleetPlan plan, report(trials ? &*trials : nullptr));
     TIDELINE_CHECK_OK(add_bound(fleet_, profiles_, demands_, options_, plan));
+    plan.admitted_without_splitting = unsplit;
     return plan;
   }
 
@@ -73,6 +76,32 @@ class Planning {
   const TurnedAway& turned_away() const { return turned_away_; }
 
  private:
+  // Returns how many tasks fit without splitting. The search is a heuristic, so that can be more; it is then the plan, unless it
+  // lacks a task above the lowest priority.
+  std::optional<std::uint32_t> compare_with_whole_models() {
+    std::vector<std::size_t> tasks(fleet_.tasks.size());
+    std::iota(tasks.begin(), tasks.end(), std::size_t{0});
+    const auto count_in = [&](const Schedulability& test) {
+      return static_cast<std::uint32_t>(std::ranges::count_if(tasks, [&](std::size_t j) { return test.runs(j); }));
+    };
+    if (std::ranges::any_of(fleet_.tasks, [](const FleetTask& task) { return task.max_loss.has_value(); })) return std::nullopt;
+    if (!options_.explains_refusals && count_in(test_) == tasks.size()) return std::nullopt;
+    Fleet whole = fleet_;
+    for (FleetTask& task : whole.tasks) task.allowed_cuts = {0, kAllBlocks};
+    const Demands demands(whole, profiles_);
+    Schedulability test(whole, demands);
+    AdmissionSearch(whole, demands, test, options_.cancel).admit_all();
+    if (count_in(test) <= count_in(test_)) return count_in(test);
+    const std::int64_t lowest = std::ranges::min_element(fleet_.tasks, {}, &FleetTask::priority)->priority;
+    Schedulability::Cuts cuts(tasks.size());
+    for (const std::size_t j : tasks) {
+      if (test.runs(j)) cuts[j] = demands_.with_routes(j, demands.cuts(j)[test.cut(j)].routes);
+      if (!cuts[j] && (test.runs(j) || (test_.runs(j) && fleet_.tasks[j].priority > lowest))) return count_in(test);
+    }
+    test_.assign(tasks, cuts);
+    return count_in(test);
+  }
+
   Status admit_as_arrivals(AdmissionSearch& search) {
     const Placement none(fleet_.tasks.size());
     FleetPlanOptions unexplained = options_;

@@ -33,6 +33,8 @@ inline constexpr std::string_view kAllCloud = "all-cloud";
 
 // kInvalidArgument, with the names there are, for what is neither of the two nor a policy of schedule/ that can plan a fleet.
 Status check_policy(std::string_view policy);
+// Whether the queueing model's own search chooses the tasks and their cuts, and not a published policy.
+inline bool searches_freely(std::string_view policy) { return policy == "price" || policy == "exhaustive"; }
 
 struct FleetPlanOptions {
   std::string policy = "price";
@@ -101,7 +103,7 @@ struct FleetResource {
   std::string name;       // "gw1 -> cloud", "gw1"
   double capacity = 0;    // Mbit/s or cores
   double reserved = 0;    // the same
-  double price = 0;       // tasks that one more Mbit/s or core would bring, by the dual; 0 for the cloud
+  double price = 0;       // tasks that one more Mbit/s or core would bring, by the dual
 };
 
 // Of a node with a power budget.
@@ -118,6 +120,9 @@ struct FleetPlan {
   std::vector<FleetResource> resources;  // links, gateways, clouds
   std::optional<double> upper_bound;     // no schedule of this model admits more
   std::vector<PlannedPower> power = {};
+  // By the same search, with each model whole on its gateway or on a server. Only in an explained plan of the default policy, and
+  // not with tiles, variants or `max_loss`.
+  std::optional<std::uint32_t> admitted_without_splitting = {};
   std::uint32_t admitted() const;
 };
 

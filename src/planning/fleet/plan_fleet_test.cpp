@@ -349,5 +349,28 @@ TEST(FleetPlan, DataOfRefusedTasksTakeNoTime) {
   EXPECT_TRUE(*plan_as(*fleet, profiles, placement_of(*plan), {.policy = "price"}));
 }
 
+Result<FleetPlan> plan_with_cuts(const std::string& keys, const FleetPlanOptions& options = {}) {
+  TIDELINE_TRY(const Fleet fleet,
+               fleet_with("  - {name: a, model: net, source: gw1, rate: 1/s, deadline: 1s, allowed_cuts: " + keys + "}"));
+  return plan_fleet(fleet, everywhere(fleet, made_up_profile()), options);
+}
+
+TEST(AllowedCuts, RestrictThePlan) {
+  for (const auto& [cuts, blocks] : {std::pair{"[none]", 0U}, {"[1]", 1U}, {"[2]", 2U}, {"[3]", 3U}, {"[all]", 3U}})
+    for (const char* policy : {"price", "li2018", "fifo"})
+      EXPECT_EQ(plan_with_cuts(cuts, {.policy = policy}).value().tasks[0].routes.at(0).blocks, blocks) << cuts << policy;
+}
+
+TEST(AllowedCuts, AreRefusedWhereTheyCannotHold) {
+  for (const auto& [keys, message] : {std::pair{"[]", "at least one"},
+                                      {"[conv]", "expected none, all, or a number"},
+                                      {"[-1]", "expected none, all, or a number"},
+                                      {"[4]", "has 3 blocks"},
+                                      {"[1], node: cloud", "cannot be used with `node`"},
+                                      {"[1], keep_on_source: 2", "none of its `allowed_cuts`"}})
+    EXPECT_THAT(plan_with_cuts(keys).error().message, testing::HasSubstr(message));
+  EXPECT_THAT(plan_with_cuts("[1]", {.policy = "all-edge"}).error().message, testing::HasSubstr("`allowed_cuts`"));
+}
+
 }  // namespace
 }  // namespace tideline::fleet

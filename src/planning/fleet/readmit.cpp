@@ -29,7 +29,8 @@ class Readmitting {
     for (std::size_t j = 0; j < before_.size(); ++j)
       if (const auto cut = before_[j] ? demands_.with_routes(j, *before_[j]) : std::nullopt) test_.add(j, *cut);
     if (!test_.holds()) return refused("the running tasks no longer fit together");
-    if (search_.admit_with_moves(task_, limits.moves)) {
+    const bool deepens = limits.may_deepen && searches_freely(options_.policy);
+    if ((deepens && search_.admit_arrival(task_)) || search_.admit_with_moves(task_, limits.moves)) {
       // While other tasks wait, room counts for more than latency.
       if (std::ranges::count_if(before_, [](const auto& routes) { return routes.has_value(); }) + 1 >= std::ssize(fleet_.tasks))
         search_.lower_latency(task_);

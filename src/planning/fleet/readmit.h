@@ -3,8 +3,8 @@
 //
 // Every answer is a placement whose plan holds in the queueing model (plan_as()): nobody is let in on a guess. It is found by the
 // steps of admission_search.h: first the task alone is placed, wherever it may be cut; then with others that share a gateway or a
-// link with it, the largest first, cut anew; then in place of tasks of a lower priority. The search is not exhaustive, so a
-// refusal says that none of these was found.
+// link with it, the largest first, cut anew, or with `may_deepen` all of them; then in place of tasks of a lower priority. The
+// search is not exhaustive, so a refusal says that none of these was found.
 //
 // Pure functions; thread-safe.
 //
@@ -24,6 +24,7 @@ struct ReadmitLimits {
   std::uint32_t moves = 0;      // other tasks that may be cut anew
   std::uint32_t evictions = 0;  // tasks of a lower priority that may be put off
   bool may_tile = true;         // if no cut fits, before any eviction; the tiles are in the plan, not in the placement
+  bool may_deepen = false;      // under the default policy, any number of other tasks may get another cut
 };
 
 struct Readmission {

@@ -302,11 +302,11 @@ class Diagnosis {
       }
     };
     apply(true);
-    bool found = false;
     // The cut that fitted last is the likeliest.
-    for (std::size_t n = 0; n < cuts_.size() && !found; ++n) {
-      const auto cut = static_cast<std::uint32_t>((fitting_ + n) % cuts_.size());
-      found = test_.would_fit(task_, cut, variant, check);
+    bool found = test_.would_fit(task_, fitting_, variant, check);
+    for (const std::uint32_t cut : demands_.useful_cuts(task_)) {
+      if (found) break;
+      found = cut != fitting_ && test_.would_fit(task_, cut, variant, check);
       if (found) fitting_ = cut;
     }
     apply(false);
@@ -333,7 +333,24 @@ Refusals::Refusals(const Fleet& fleet, const FleetProfiles& profiles, const Dema
 
 const Refusal& Refusals::of(std::size_t task) {
   const auto [entry, is_new] = known_.try_emplace({demands_.kind(task), fleet_.tasks[task].deadline.count()});
-  if (is_new) entry->second = Diagnosis(fleet_, profiles_, demands_, test_, trials_, task).run();
+  if (!is_new) return entry->second;
+  // An equal task on an equally loaded gateway lacks the same, unless that is something of its own.
+  std::set<std::uint64_t> shapes;
+  std::set<std::string, std::less<>> common{"deadline"};
+  bool is_comparable = fleet_.tasks[task].camera.decoding.empty() && demands_.feed(task) == 0;
+  for (const std::uint32_t number : demands_.useful_cuts(task)) {
+    const Cut& cut = demands_.cuts(task)[number];
+    is_comparable = is_comparable && cut.memory.empty() && cut.power.empty();
+    each_visit(cut, [&](const Visit& visit) { shapes.insert(test_.shape_of(visit.place)); });
+    for (const TaskRoute& route : cut.routes)
+      if (route.server != route.gateway) common.insert(fleet_.cluster.nodes[route.server].name);
+  }
+  const auto key = std::tuple(demands_.family(task), fleet_.tasks[task].deadline.count(), shapes);
+  if (const auto equal = of_equals_.find(key); is_comparable && equal != of_equals_.end()) return entry->second = equal->second;
+  entry->second = Diagnosis(fleet_, profiles_, demands_, test_, trials_, task).run();
+  if (is_comparable &&
+      std::ranges::all_of(entry->second.needs, [&](const FleetNeed& need) { return common.contains(need.what); }))
+    of_equals_[key] = entry->second;
   return entry->second;
 }
 

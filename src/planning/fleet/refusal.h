@@ -7,7 +7,9 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "planning/fleet/advice_trials.h"
@@ -38,6 +40,8 @@ class Refusals {
   Schedulability& test_;
   AdviceTrials* trials_;
   std::map<std::pair<std::uint32_t, double>, Refusal> known_;  // by kind and deadline
+  // By family, deadline, and the loads of its places.
+  std::map<std::tuple<std::uint32_t, double, std::set<std::uint64_t>>, Refusal> of_equals_;
 };
 
 }  // namespace tideline::fleet

@@ -27,6 +27,8 @@ std::optional<TaskPlacement> if_valid(const Fleet& site, const FleetProfiles& pr
 
 // The search for a common rate takes several admissions for each task.
 constexpr std::size_t kEqualTasksMax = 32;
+// Each is a search of the whole site. The review of the plan finds room for the remaining tasks.
+constexpr std::size_t kFailedDeepeningsMax = 2;
 
 class Replanning {
  public:
@@ -172,7 +174,7 @@ class Replanning {
       if (!placement_[j] && !site_.tasks[j].tiled) others.push_back(j);
     for (const std::size_t j : others) site_.tasks[j].model = full_model_of(site_, site_.tasks[j].model);
     std::ranges::stable_sort(others, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
-    const ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
+    ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
     // One of these is not admitted where another was not.
     std::map<Demand, std::string> refused;
     for (const std::size_t j : others) {
@@ -182,6 +184,8 @@ class Replanning {
         continue;
       }
       if (try_home(j)) continue;
+      // Only for new tasks: a fail-over has to be quick.
+      cuts_only.may_deepen = limits_.moves > 0 && !history_[j].home && refused.size() < kFailedDeepeningsMax;
       const auto in = readmit_with_variants(site_, profiles_, placement_, j, cuts_only, unexplained());
       if (!in || !in->admitted) {
         reasons_[j] = refused[key] = in ? in->why : in.error().message;
@@ -427,7 +431,8 @@ std::string equality_key(const Fleet& site, const FleetTask& task, double full_r
   return key;
 }
 
-bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history) {
+bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history,
+                        bool for_latency) {
   std::map<std::int64_t, Service, std::greater<>> gains;
   double log_speedup = 0, best_speedup = 1;
   bool has_loser = false;
@@ -446,7 +451,7 @@ bool is_worth_switching(const Replanned& present, const Replanned& next, const s
     for (std::size_t i = 0; i < gain.size(); ++i)
       if (gain[i] < -kServiceRounding || gain[i] > kServiceGainMin[i]) return gain[i] > 0;
   // No task pays with its rate for the latency of others.
-  return !has_loser && best_speedup > kLatencyGainMin && log_speedup > std::log(kLatencyGainMin);
+  return for_latency && !has_loser && best_speedup > kLatencyGainMin && log_speedup > std::log(kLatencyGainMin);
 }
 
 Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history) {

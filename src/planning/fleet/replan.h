@@ -56,9 +56,10 @@ inline constexpr double kLatencyGainMin = 1.25;
 inline constexpr Millis kLatencySlack{1};
 
 // Whether `next` is worth the switch from `present`. The first difference decides: by falling priority, the tasks at their full
-// rate, the tasks that run, their rates and their accuracy; then the latencies, of one task and of the product of all.
-// REQUIRES: both plans are of the tasks of `history`.
-bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history);
+// rate, the tasks that run, their rates and their accuracy; then, with `for_latency`, the latencies, of one task and of the
+// product of all. REQUIRES: both plans are of the tasks of `history`.
+bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history,
+                        bool for_latency = true);
 
 // The current placements that are possible on the site.
 Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <set>
 
 #include "core/platform/memory_ceiling.h"
 #include "planning/fleet/sums.h"
@@ -22,8 +23,8 @@ constexpr double kAbsorbed = 0.85;
 constexpr int kBoundRefinements = 4;
 // In evaluated flows.
 constexpr std::size_t kWorkOfSum = 6;
-// The caches are emptied at these sizes, about 10 MB each.
-constexpr std::size_t kKnownVerdicts = 250'000;
+// The sizes of the caches: 256 kB and about 10 MB.
+constexpr std::size_t kKnownVerdicts = 1U << 15;
 constexpr std::size_t kKnownWaits = 32'000;
 // The operating system shares a core between a camera's decoder and a run in slices of about this length.
 constexpr double kDecoderSliceS = 0.003;
@@ -36,6 +37,10 @@ std::uint64_t hash_with(std::uint64_t hash, std::uint64_t value) {
   return x ^ (x >> 31);
 }
 std::uint64_t hash_with(std::uint64_t hash, double value) { return hash_with(hash, std::bit_cast<std::uint64_t>(value)); }
+
+std::uint64_t hash_with(std::uint64_t hash, const Flow& flow) {
+  return hash_with(hash_with(hash_with(hash, flow.service_s), flow.rate_hz), flow.deadline_s);
+}
 
 // An integer, so that sums do not depend on their order.
 std::int64_t residual_ps(const Flow& flow) {
@@ -60,7 +65,8 @@ Schedulability::Schedulability(const Fleet& fleet, const Demands& demands)
       nanowatts_(fleet.cluster.nodes.size()),
       groups_(1),
       group_at_(demands.kinds()),
-      group_of_(fleet.tasks.size(), kNone) {
+      group_of_(fleet.tasks.size(), kNone),
+      known_verdicts_(kKnownVerdicts) {
   for (std::uint32_t place = 0; place < resources_.size(); ++place)
     resources_[place].queue = {.is_link = !demands.is_engine(place),
                                .periodic = fleet.periodic,
@@ -132,9 +138,9 @@ void Schedulability::change(std::uint32_t number, int count) {
     Resource& resource = resources_[place];
     resource.queue.add(flow, count);
     if (feed != 0 && (resource.feeds[{feed, flow}] += count) == 0) resource.feeds.erase({feed, flow});
-    const std::uint64_t origin = hash_with(std::uint64_t{from_link} << 32 | from_engine, std::uint64_t{feed});
-    const std::uint64_t hash = hash_with(hash_with(hash_with(origin, flow.service_s), flow.rate_hz), flow.deadline_s);
-    resource.state += hash * static_cast<std::uint64_t>(count);
+    const std::uint64_t hash = hash_with(feed, flow);
+    resource.shape += hash * static_cast<std::uint64_t>(count);
+    resource.state += hash_with(hash, std::uint64_t{from_link} << 32 | from_engine) * static_cast<std::uint64_t>(count);
     for (const std::uint32_t from : {from_link, from_engine})
       if (from != kNone) resource.residual[from] += count * residual_ps(flow);
     resource.residual_total += count * residual_ps(flow);
@@ -175,6 +181,59 @@ void Schedulability::remove(std::size_t task) {
   tasks.pop_back();
   change(group_of_[task], -1);
   group_of_[task] = kNone;
+}
+
+Schedulability::Cuts Schedulability::cuts_of(std::span<const std::size_t> tasks) const {
+  Cuts cuts;
+  for (const std::size_t task : tasks) cuts.push_back(runs(task) ? std::optional(cut(task)) : std::nullopt);
+  return cuts;
+}
+
+void Schedulability::assign(std::span<const std::size_t> tasks, const Cuts& cuts) {
+  work_ += tasks.size();
+  for (std::size_t n = 0; n < tasks.size(); ++n) {
+    const std::optional<std::uint32_t>& wanted = cuts[n];
+    if (runs(tasks[n]) && wanted != cut(tasks[n])) remove(tasks[n]);
+    if (wanted && !runs(tasks[n])) add(tasks[n], *wanted);
+  }
+}
+
+bool Schedulability::try_assign(std::span<const std::size_t> tasks, const Cuts& cuts) {
+  const Cuts before = cuts_of(tasks);
+  assign(tasks, cuts);
+  const auto all_pass = [&] {
+    std::set<std::uint32_t> places;
+    for (const std::size_t task : tasks) {
+      if (!runs(task)) continue;
+      const Group& group = groups_[group_of_[task]];
+      if (!has_room(group, 0) || !passes_with(group_of_[task], Check::kSuspects)) return false;
+      places.insert(group.places.begin(), group.places.end());
+    }
+    return std::ranges::all_of(places, [&](std::uint32_t place) { return all_pass_at(place, resources_[place].groups); });
+  };
+  if (all_pass()) return true;
+  assign(tasks, before);
+  return false;
+}
+
+bool Schedulability::is_late(std::size_t task) { return !passes(groups_[group_of_[task]], kAdmissionLimit); }
+
+double Schedulability::server_load(std::span<const std::size_t> tasks) const {
+  std::map<std::size_t, std::size_t> gateway_of;  // one for each server
+  for (const std::size_t task : tasks)
+    for (const TaskRoute& route : cut_of(groups_[group_of_[task]]).routes)
+      if (route.server != route.gateway) gateway_of[route.server] = route.gateway;
+  double most = 0;
+  for (const auto& link : gateway_of) {
+    const auto is_other = [&](std::uint32_t group) { return cut_of(groups_[group]).routes.front().gateway != link.second; };
+    if (std::ranges::any_of(resources_[link.first].groups, is_other)) most = std::max(most, resources_[link.first].queue.load);
+  }
+  return coarse(most);
+}
+
+std::uint64_t Schedulability::shape_of(std::uint32_t place) const {
+  const Queue& queue = resources_[place].queue;
+  return hash_with(hash_with(resources_[place].shape, queue.scale), queue.is_link ? 0.0 : queue.workers);
 }
 
 bool Schedulability::try_add(std::span<const std::size_t> tasks, std::uint32_t cut, Check check) {
@@ -253,6 +312,11 @@ bool Schedulability::has_room(const Group& group, int count) const {
 bool Schedulability::passes_with(std::uint32_t group, Check check) {
   if (!passes(groups_[group], kAdmissionLimit)) return false;
   const std::vector<std::uint32_t>& places = groups_[group].places;
+  if (check == Check::kLocal)
+    return std::ranges::all_of(places, [&](std::uint32_t place) {
+      const auto serves = [&](const TaskRoute& route) { return route.server == place && route.gateway != place; };
+      return std::ranges::any_of(cut_of(groups_[group]).routes, serves) || all_pass_at(place, resources_[place].groups);
+    });
   for (const std::uint32_t place : places)
     if (!all_pass_at(place, resources_[place].suspects)) return false;
   return check == Check::kSuspects || std::all_of(places.begin(), places.end(), [&](std::uint32_t place) {
@@ -358,16 +422,16 @@ Dependence Schedulability::dependence_at(const Group& group, const Traffic& traf
   return dependence;
 }
 
-WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double slack_s) {
+// Ends early once more than `limit` of the requests are late.
+WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double slack_s, double limit) {
   WaitCdf total;
   total.fill(1);
   for (Hop& hop : stream.hops) {
     const Traffic& traffic = group.traffic[hop.traffic];
     Resource& resource = resources_[traffic.place];
-    if (const std::uint64_t state = hash_with(hash_with(resource.state, resource.queue.scale), slack_s);
-        hop.cached_for != state) {
+    if (const std::uint64_t state = hash_with(shape_of(traffic.place), slack_s); hop.cached_for != state) {
       if (known_waits_.size() >= kKnownWaits) known_waits_.clear();
-      const auto [known, is_new] = known_waits_.try_emplace(hash_with(hash_with(state, group.id), std::uint64_t{hop.traffic}));
+      const auto [known, is_new] = known_waits_.try_emplace(hash_with(state, hash_with(traffic.feed, traffic.flow)));
       if (is_new) {
         known->second = resource.feeds.empty()
                             ? wait_cdf(resource.queue, traffic.flow, slack_s)
@@ -379,6 +443,7 @@ WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double sl
     }
     total = sum_of_waits(total, hop.wait, dependence_at(group, traffic));
     work_ += kWorkOfSum;
+    if (total.back() < 1 - limit) break;
   }
   return total;
 }
@@ -386,11 +451,12 @@ WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double sl
 bool Schedulability::passes(Group& group, double limit) {
   const std::uint64_t state = state_of(group);
   if (group.passed_for == state) return true;
-  if (known_verdicts_.size() >= kKnownVerdicts) known_verdicts_.clear();
-  const auto [known, is_new] = known_verdicts_.try_emplace(hash_with(state, limit));
-  if (is_new) known->second = is_within(group, limit);
-  if (known->second && limit <= kAdmissionLimit) group.passed_for = state;
-  return known->second;
+  const std::uint64_t key = hash_with(state, limit) >> 1;
+  std::uint64_t& known = known_verdicts_[key % kKnownVerdicts];
+  if (known >> 1 != key) known = key << 1 | (is_within(group, limit) ? 1 : 0);
+  const bool is_in_time = (known & 1) != 0;
+  if (is_in_time && limit <= kAdmissionLimit) group.passed_for = state;
+  return is_in_time;
 }
 
 bool Schedulability::is_within(Group& group, double limit) {
@@ -401,7 +467,7 @@ bool Schedulability::is_within(Group& group, double limit) {
     if (slack_s <= 0) return false;
     if (worst_wait_s(group, stream) <= slack_s) continue;
     const double left_s = slack_s - wait_for_siblings_s(group, stream);
-    if (left_s <= 0 || total_wait(group, stream, left_s).back() < 1 - limit) return false;
+    if (left_s <= 0 || total_wait(group, stream, left_s, limit).back() < 1 - limit) return false;
   }
   return true;
 }

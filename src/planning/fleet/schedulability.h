@@ -26,6 +26,9 @@ inline constexpr double kLateLimit = 0.01;
 // Engines have their margin in their load. On links, headers take the rest.
 inline constexpr double kMaxEngineLoad = 0.999;
 inline constexpr double kMaxLinkLoad = 0.98;
+// Lower latencies may load a server that several gateways share up to this. The rest is left for arrivals and for inexact
+// profiles.
+inline constexpr double kRelaxedServerLoad = 0.85;
 
 class Schedulability {
  public:
@@ -35,7 +38,11 @@ class Schedulability {
     kDeferred,
     // The same at all resources.
     kSuspects,
+    // The added tasks, and those that they meet before their servers.
+    kLocal,
   };
+  // For each of some tasks; nothing: it does not run.
+  using Cuts = std::vector<std::optional<std::uint32_t>>;
   // A task as it might have been asked for.
   struct Variant {
     double rate_factor = 1;
@@ -55,6 +62,13 @@ class Schedulability {
   void add(std::size_t task, std::uint32_t cut);
   // REQUIRES: it runs.
   void remove(std::size_t task);
+  Cuts cuts_of(std::span<const std::size_t> tasks) const;
+  // Without a test.
+  void assign(std::span<const std::size_t> tasks, const Cuts& cuts);
+  // The same if all tasks then pass; otherwise nothing changes.
+  bool try_assign(std::span<const std::size_t> tasks, const Cuts& cuts);
+  // Whether it fails the admission test now. REQUIRES: it runs.
+  bool is_late(std::size_t task);
 
   // Whether all running tasks pass. Costs only as much as has changed since it last succeeded.
   bool verify();
@@ -68,6 +82,10 @@ class Schedulability {
   Millis latency_bound(std::size_t task);
   // The busy part of all workers of a place, with the margin.
   double load(std::uint32_t place) const { return resources_[place].queue.load; }
+  // Of the busiest server that these running tasks use and that serves several gateways; 0 if there is none.
+  double server_load(std::span<const std::size_t> tasks) const;
+  // A hash of the load of a place, which is the same for equal places with equal flows.
+  std::uint64_t shape_of(std::uint32_t place) const;
   std::vector<std::size_t> tasks_at(std::uint32_t place) const;
   Bytes memory_used(std::size_t node) const { return memory_[node].used; }
   // What a node would have to load for this cut.
@@ -122,6 +140,7 @@ class Schedulability {
     Queue queue = {};
     FeedFlows feeds = {};
     std::uint64_t state = 0;                              // a hash of the traffic
+    std::uint64_t shape = 0;                              // the same, wherever it comes from
     std::vector<std::uint32_t> groups = {};               // that run here
     std::vector<std::uint32_t> suspects = {};             // groups that were late, the last first
     std::map<std::uint32_t, std::int64_t> residual = {};  // mean residual work in picoseconds, by the places that it comes from
@@ -152,7 +171,7 @@ class Schedulability {
   double worst_wait_s(const Group& group, const Stream& stream);
   double wait_for_siblings_s(const Group& group, const Stream& stream) const;
   Dependence dependence_at(const Group& group, const Traffic& traffic) const;
-  WaitCdf total_wait(const Group& group, Stream& stream, double slack_s);
+  WaitCdf total_wait(const Group& group, Stream& stream, double slack_s, double limit = 1);
 
   const Fleet& fleet_;
   const Demands& demands_;
@@ -164,7 +183,7 @@ class Schedulability {
   std::vector<std::uint32_t> group_of_;               // by task
   std::vector<std::uint32_t> changed_;                // places, since verify()
   // A search returns to the same states again and again. By a hash of all that the value depends on.
-  std::unordered_map<std::uint64_t, bool> known_verdicts_;
+  std::vector<std::uint64_t> known_verdicts_;  // direct-mapped; the lowest bit of an entry is the verdict
   std::unordered_map<std::uint64_t, WaitCdf> known_waits_;
   std::uint64_t groups_built_ = 0;
   std::uint64_t work_ = 0;

@@ -123,7 +123,8 @@ Result<Readmission> readmit_with_variants(Fleet& site, const FleetProfiles& prof
   for (const FleetTask& each : site.tasks) models_before.push_back(each.model);
   VariantSearch search(site, profiles, placement, options);
   // Less accuracy, which a task has agreed to, comes before the eviction of another one.
-  const bool is_admitted = search.admit(task, {.moves = limits.moves}) || search.admit_with_downgrades(task, limits.moves) ||
+  const bool is_admitted = search.admit(task, {.moves = limits.moves, .may_deepen = limits.may_deepen}) ||
+                           search.admit_with_downgrades(task, limits.moves) ||
                            (limits.evictions > 0 && search.admit(task, limits));
   if (!is_admitted) return readmit(site, profiles, placement, task, limits, options);
   search.readmit_evicted(placement);

@@ -19,6 +19,8 @@ namespace {
 constexpr std::chrono::milliseconds kReadmitSearch{50};
 // The longest delay between plans for tasks whose deployments have failed.
 constexpr std::chrono::seconds kReplanDelayMax{10};
+// In switch intervals. A task that comes and goes must not move the others each time.
+constexpr int kRelaxDelay = 6;
 
 // For a task that cannot run even alone, whether only its rate is too high, so that replicas could share it.
 bool needs_more_servers(const Fleet& site, const FleetProfiles& profiles, FleetTask task) {
@@ -248,8 +250,11 @@ void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, cons
                             .cluster = std::make_shared<const Cluster>(input.fleet.cluster),
                             .has_standbys = wanted_.setup().execution.fails_over};
   std::vector<std::pair<double, ManagedTask*>> growth;  // of each admitted task's reservations
+  bool has_arrival = false, has_move = false;
   for (std::size_t i = 0; i < input.tasks.size(); ++i) {
     ManagedTask& task = *wanted_.tasks()[input.tasks[i]];
+    has_arrival = has_arrival || (plan.tasks[i].admitted && !task.assigned.was_admitted);
+    has_move = has_move || (plan.tasks[i].admitted && task.assigned.place && task.assigned.plan.routes != plan.tasks[i].routes);
     task.assigned.plan = plan.tasks[i];
     task.assigned.lacks_capacity = !plan.tasks[i].admitted;
     task.assigned.tile_nodes.clear();
@@ -268,7 +273,9 @@ void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, cons
   std::ranges::stable_sort(growth, {}, &std::pair<double, ManagedTask*>::first);
   for (const auto& [more, task] : growth) deployer_.advance(*task);
   plan_ = plan;
-  review_.schedule(now() + std::chrono::duration_cast<Nanos>(wanted_.setup().switch_interval));
+  const auto interval = std::chrono::duration_cast<Nanos>(wanted_.setup().switch_interval);
+  if (has_arrival && (has_move || now() < relax_at_)) relax_at_ = now() + kRelaxDelay * interval;
+  review_.schedule(now() + interval);
 }
 
 void FleetPlanner::refuse(ManagedTask& task, const PlanningInput& input, std::size_t index, const Reasons& reasons) {
@@ -373,7 +380,9 @@ bool FleetPlanner::adopt_fresh_plan() {
   }
   log_differences(wanted_, input, present, *fresh);
   const bool is_forbidden = preempts && setup.readmit.evictions == 0;
-  if (is_forbidden || !is_worth_switching(present, *fresh, input.history)) {
+  const bool may_relax = now() >= relax_at_;
+  if (!may_relax) review_.schedule(relax_at_);
+  if (is_forbidden || !is_worth_switching(present, *fresh, input.history, may_relax)) {
     log_decision("review: the plan stays, because a fresh one, which admits {} of {} tasks, {}", fresh->plan.admitted(),
                  input.tasks.size(), is_forbidden ? "would preempt a task" : "is not clearly better");
     return false;

@@ -86,6 +86,7 @@ class FleetPlanner {
   bool is_plan_due_ = false;  // Planning has failed, or its inputs have changed without it.
   bool has_retried_ = false;
   SteadyTime retry_at_{};
+  SteadyTime relax_at_{};  // Until then, a lower latency is no reason to undo the moves that an arrival has caused.
   Backoff retry_backoff_;
   PlanLog log_;
   PlanReview review_;

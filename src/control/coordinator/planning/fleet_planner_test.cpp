@@ -74,5 +74,51 @@ TEST_F(PlannerTest, TasksThatWaitForUploadsShareTheirGatewayEqually) {
   EXPECT_NEAR(local.ways[0].rate_share, 0.85 / (2 * 2 * 0.6), 0.02);
 }
 
+// The server needs 360 ms for the model, and 240 ms after the first block. The gateway alone is too slow.
+class ArrivalTest : public PartsTest {
+ protected:
+  static nlohmann::json entry(const std::string& name, const std::string& source) {
+    return {{"name", name},  {"model", "net"},     {"source", source},
+            {"rate", "1/s"}, {"deadline", "1.2s"}, {"frames", {{"camera", name}}}};
+  }
+  void SetUp() override {
+    CoordinatorSetup setup = setup_for("  - " + entry("door", "gw1").dump() + "\n");
+    setup.fleet.cluster.nodes[kGateway].slowdown = 80;
+    setup.fleet.cluster.nodes[kServer].slowdown = 30;
+    for (Link& link : setup.fleet.cluster.links) link.bytes_per_s *= 100;
+    open(std::move(setup));
+    run(1s);
+  }
+  // It takes two thirds of the server.
+  nlohmann::json submit_heavy_task(std::optional<std::uint32_t> moves = {}) {
+    nlohmann::json keys = entry("yard", "gw2");
+    keys.update({{"rate", "1.8/s"}, {"deadline", "5s"}, {"allowed_cuts", {"none"}}});
+    const auto reply =
+        reply_to(make_submission({.command = ControlCommand::kSubmit, .task = keys.dump(), .moves = moves, .name = {}}));
+    run(1s);
+    return reply.value()["tasks"][0];
+  }
+};
+
+TEST_F(ArrivalTest, CutsDeepenAndRelaxOnceTheLoadStaysAway) {
+  ASSERT_EQ(task("door").assigned.plan.blocks, 0U);
+  EXPECT_EQ(submit_heavy_task()["moved"], nlohmann::json::array({"door"}));
+  for (int round = 0; round < 5; ++round) {
+    ASSERT_TRUE(reply_to(make_removal("yard")));
+    run(20s);
+    EXPECT_GT(task("door").assigned.plan.blocks, 0U);
+    EXPECT_EQ(submit_heavy_task()["admitted"], true);
+  }
+  ASSERT_TRUE(reply_to(make_removal("yard")));
+  run(40s);
+  EXPECT_EQ(task("door").assigned.plan.blocks, 0U);
+  EXPECT_EQ(task("door").state(), TaskState::kRunning);
+}
+
+TEST_F(ArrivalTest, AGivenNumberOfMovesIsALimit) {
+  EXPECT_EQ(submit_heavy_task(0)["admitted"], false);
+  EXPECT_EQ(task("door").assigned.plan.blocks, 0U);
+}
+
 }  // namespace
 }  // namespace tideline::fleet

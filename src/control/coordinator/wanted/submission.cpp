@@ -147,7 +147,8 @@ Status Submission::admit(FleetParts& parts, const FleetTask& task, GrowingPlan& 
   growing.placement.emplace_back();
   auto outcome =
       readmit_with_variants(fleet, parts.costs.profiles(), growing.placement, growing.placement.size() - 1,
-                            {.moves = request_.moves, .evictions = request_.evictions}, parts.planner.search_options().quick);
+                            {.moves = request_.moves.value_or(0), .evictions = request_.evictions, .may_deepen = !request_.moves},
+                            parts.planner.search_options().quick);
   if (!outcome || !outcome->admitted) {
     fleet.tasks.pop_back();
     growing.placement.pop_back();
@@ -176,7 +177,7 @@ Status Submission::admit(FleetParts& parts, const FleetTask& task, GrowingPlan& 
 
 // Returns nothing if the default search decides instead. That search also explains why a task could not run even alone.
 std::optional<PolicyDecision> Submission::ask_policy(const FleetParts& parts) const {
-  if (request_.moves > 0 || request_.evictions > 0) return std::nullopt;
+  if (request_.moves.value_or(0) > 0 || request_.evictions > 0) return std::nullopt;
   // A policy might admit a second task without its first.
   if (tasks_.front().then) return std::nullopt;
   std::optional<PolicyDecision> decision = parts.online.decide(tasks_);
@@ -242,8 +243,8 @@ Result<nlohmann::json> Submission::admit_all(FleetParts& parts) const {
     // The tasks of a group are alike, so a refusal holds for all later ones.
     if (verdict["why"].is_null())
       if (const Status valid = admit(parts, task, growing, verdict); !valid && tasks_.size() == 1) return valid.error();
-    log_decision("request: submitted with moves={} evictions={}: {}", request_.moves, request_.evictions,
-                 verdict.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace));
+    log_decision("request: submitted with moves={} evictions={}: {}", request_.moves ? std::to_string(*request_.moves) : "any",
+                 request_.evictions, verdict.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace));
     verdicts.push_back(std::move(verdict));
   }
   if (growing.added.empty()) return verdicts;
