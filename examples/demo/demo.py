@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs an emulated site with Tideline's plan and with two fixed placements, and compares their results on time."""
+"""Runs an emulated site with Tideline, with whole models and with the best fixed cuts, and compares their results on time."""
 import argparse
 import os
 import shutil
@@ -9,47 +9,55 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
+from answers import unsplit_answers
 from costs import HERE, Costs, measure
+from fixed_cuts import best_fixed_cuts
 from page import page
 from program import DemoError, Program
-from report import Report, describe, items
-from scenario import DEPOT, Phase, Scenario, Task
-from sides import SIDES, Placement, Trial
+from report import Report, gateway_percent, server_percent
+from scenario import DEPOT, Scenario, Tasks
+from sides import Placement, Trial, sides
 
 
 def say(text: str) -> None:
     print(text, flush=True)
 
 
-def fits_at_once(scenario: Scenario, costs: Costs) -> bool:
+def fits_at_once(scenario: Scenario, costs: Costs, side_count: int) -> bool:
     """Whether the host could run every task of every side, which is more than admission allows."""
-    cores = len(SIDES) * sum(costs.models[task.model].host_ms for task in scenario.tasks) / 1000
+    cores = side_count * sum(costs.models[task.model].whole_ms for task in scenario.tasks) / (1000 * scenario.period_s)
     return cores <= 0.8 * len(os.sched_getaffinity(0))
 
 
+def show_arrival(scenario: Scenario, costs: Costs, tasks: Tasks, placement: Placement) -> None:
+    if tasks == scenario.steps[0]:
+        say("  time  tasks  server load   share of each task's model on its gateway, in % (- is refused)")
+    shares = [gateway_percent(costs, task, placement) for task in tasks]
+    say(f"{scenario.arrival_s(tasks[-1]):4g} s {len(tasks):6} {server_percent(scenario, costs, placement):10} %"
+        + "".join(f"{'-' if share is None else share:>4}" for share in shares))
+    if tasks == scenario.tasks:
+        say(f"\nAll tasks have arrived. They run until {scenario.duration_s} s.")
+
+
 def run(program: Program, scenario: Scenario, model_folder: Path) -> Report:
-    with tempfile.TemporaryDirectory(prefix="tideline-demo-") as work:
+    with tempfile.TemporaryDirectory(prefix="tideline-demo-") as name:
+        work = Path(name)
         if os.getloadavg()[0] > 2 * (os.cpu_count() or 1):
             say("This host is busy. That distorts the measurements, and may change which tasks are admitted.")
         say("Measuring the models on this host.")
-        costs = measure(program, scenario, model_folder, Path(work))
-        say(f"\n{items(Report(scenario, costs, []).conditions())}\n")
-        at_once = fits_at_once(scenario, costs)
-        say(f"The three sides run {'at the same time' if at_once else 'one after another on this slow host'}, "
-            f"for {scenario.phases[-1].ends_s} s each. This is Tideline's.")
-
-        def on_arrival(task: Task, placement: Placement) -> None:
-            what = f"{task.model} at {task.gateway}{', private' if task.is_private else ''}"
-            why_not = f": {placement.why_not}" if placement.why_not else ""
-            say(f"{task.arrives_s:4} s  {task.name:10} {what:31} {describe(costs, task, placement)}{why_not}")
-
-        def on_phase(phase: Phase) -> None:
-            if phase.fading_mbit_s is not None:
-                say(f"{phase.begins_s:4} s  The uplink of {scenario.fading_gateway} fades to {phase.fading_mbit_s:g} Mbit/s.")
-
-        trials = [Trial(program, scenario, costs, side, Path(work, f"side-{index}")) for index, side in enumerate(SIDES)]
-        trials[0].on_dashboard = lambda address: say(f"Its dashboard, while it runs: {address}\n")
-        trials[0].on_arrival, trials[0].on_phase = on_arrival, on_phase
+        costs = measure(program, scenario, model_folder, work)
+        answers = {model: unsplit_answers(program, model, work) for model in scenario.models}
+        say("Searching for the best fixed cuts.")
+        fixed = best_fixed_cuts(program, scenario, costs, work / "plans")
+        for model, cut in fixed.cut_of.items():
+            say(f"  {model}: {cut} of {len(costs.models[model].blocks)} blocks on the gateway")
+        trials = [Trial(program, scenario, costs, answers, side, work / f"side-{index}")
+                  for index, side in enumerate(sides(fixed.cuts))]
+        at_once = fits_at_once(scenario, costs, len(trials))
+        say(f"\nTideline, whole models and the fixed cuts run {'side by side' if at_once else 'in turn on this slow host'}, "
+            f"each on {len(scenario.tasks)} gateways and one server.")
+        trials[0].on_dashboard = lambda address: say(f"Tideline's dashboard, while it runs: {address}\n")
+        trials[0].on_arrival = lambda tasks, placement: show_arrival(scenario, costs, tasks, placement)
         with ThreadPoolExecutor(len(trials) if at_once else 1) as pool:
             try:
                 futures = [pool.submit(trial.run) for trial in trials]
@@ -83,7 +91,9 @@ def main(words: list[str]) -> Report:
         sys.exit(f"demo: {error}")
     except KeyboardInterrupt:
         sys.exit(130)
-    say(f"\nThe report, with a timeline: {arguments.report.resolve().as_uri()}")
+    say(f"\nThe report, with charts: {arguments.report.resolve().as_uri()}")
+    if any(map(report.wrong, report.outcomes)):
+        sys.exit("demo: some results differ from those of the unsplit models")
     return report
 
 

@@ -8,6 +8,8 @@ from PIL import Image, ImageChops, ImageDraw, ImageFilter, ImageFont
 SIZE = (640, 384)
 PARCEL_PITCH = 330
 CITIES = ("LISBON", "OSLO", "GENOA", "NANTES", "BREMEN", "GDANSK", "BILBAO", "TALLINN")
+ADDRESSES = ("12 Harbour Road", "7 Mill Lane", "305 Station Way", "48 Orchard Row", "91 Bridge Street", "6 Quarry Hill",
+             "220 Canal Walk")
 
 
 def noise(rng: random.Random, size: tuple[int, int], levels: int) -> Image.Image:
@@ -33,15 +35,16 @@ def photograph(rng: random.Random, scene: Image.Image, size: tuple[int, int], fi
 def main(folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     rng = random.Random(1)
-    belt = ImageChops.add(Image.new("RGB", SIZE, (50, 56, 60)), noise(rng, (160, 96), 30).resize(SIZE))
-    for index in range(2):
-        box = parcel(rng)
-        belt.paste(box, (10 + index * PARCEL_PITCH, rng.randint(20, 110)), box)
-    photograph(rng, belt, (320, 192), folder / "detector.jpg")
-    line = Image.new("RGB", (640, 96), (232, 230, 222))
-    ImageDraw.Draw(line).text((20, 10), "12 Harbour Road", font=ImageFont.truetype("DejaVuSans.ttf", 66), fill=(25, 25, 30))
-    photograph(rng, line, (320, 48), folder / "reader.jpg")
-    photograph(rng, line.rotate(180), (192, 48), folder / "orientation.jpg")
+    for number, address in enumerate(ADDRESSES, 1):
+        suffix = f"-{number}.jpg" if number > 1 else ".jpg"
+        belt = ImageChops.add(Image.new("RGB", SIZE, (50, 56, 60)), noise(rng, (160, 96), 30).resize(SIZE))
+        for index in range(2):
+            box = parcel(rng)
+            belt.paste(box, (10 + index * PARCEL_PITCH, rng.randint(20, 110)), box)
+        photograph(rng, belt, (320, 192), folder / f"detector{suffix}")
+        line = Image.new("RGB", (640, 96), (232, 230, 222))
+        ImageDraw.Draw(line).text((20, 10), address, font=ImageFont.truetype("DejaVuSans.ttf", 66), fill=(25, 25, 30))
+        photograph(rng, line, (320, 48), folder / f"reader{suffix}")
 
 
 if __name__ == "__main__":

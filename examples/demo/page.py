@@ -1,12 +1,12 @@
 """The report as one self-contained HTML page."""
 from html import escape
 
-from report import Report, describe
-from scenario import Phase, Task
+from report import Report, gateway_percent, server_percent, table
+from scenario import Task
 from sides import Placement
 
 COLOURS = ("#0b62a4", "#6b6b6b", "#b85c00")
-STEP_S = 5
+PERIODS_PER_STEP = 2
 STYLE = """
 body { font: 16px/1.5 system-ui, sans-serif; color: #1b1f23; max-width: 62rem; margin: 2rem auto; padding: 0 1rem }
 .scroll { overflow-x: auto }
@@ -14,80 +14,106 @@ table { border-collapse: collapse; width: 100% }
 th, td { padding: .3rem .6rem; border-bottom: 1px solid #d8dde2; text-align: left }
 .counts :is(td, th):not(:first-child) { text-align: right; font-variant-numeric: tabular-nums }
 .counts tr:nth-child(3) { font-weight: 600 }
-.tasks { font-size: 14px }
-.tasks td:first-child { white-space: nowrap }
-.refused { color: #a32020 }
-.bar { height: .45rem; background: #9cc7e8 }
-.bar div { height: 100%; background: #1a7f4b }
-svg { width: 100%; font-size: 13px }
+.tasks { font-size: 14px; white-space: nowrap }
+svg { width: 100%; height: auto }
 """
 
 
+def svg(title: str, height: int, parts: list[str]) -> str:
+    return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 960 {height}" role="img" '
+            'font-family="sans-serif" font-size="13">'
+            f'<title>{title}</title><rect width="960" height="{height}" fill="#fff"/>\n' + "\n".join(parts) + "\n</svg>\n")
+
+
+def label(x: float, y: float, text: object, anchor: str = "start") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}">{escape(str(text))}</text>'
+
+
+def cut_chart(report: Report) -> str:
+    """A row for each task, and a column for Tideline's plan after each arrival."""
+    scenario, costs, tasks = report.scenario, report.costs, report.scenario.tasks
+    left, top, height = 230, 52, 22
+    width, bottom = (955 - left) / len(scenario.steps), top + height * len(tasks) + 8
+
+    def cell(x: float, y: float, percent: int | None, colour: str) -> str:
+        box = f'<rect x="{x:.0f}" y="{y}" height="{height - 2}"'
+        return (f'{box} width="{width - 3:.0f}" fill="#eef1f4"/>'
+                f'{box} width="{(width - 3) * (percent or 0) / 100:.0f}" fill="{colour}"/>'
+                + label(x + width / 2 - 1, y + 15, "-" if percent is None else percent, "middle"))
+
+    title = "Share of each model that runs on its gateway as tasks arrive, in % (- is refused)"
+    parts = [label(left, 18, title), label(5, 44, "task"), label(135, 44, "gateway", "end"), label(220, 44, "uplink", "end"),
+             label(5, bottom + 15, "planned load of the server, %")]
+    for line, task in enumerate(tasks):
+        y = top + line * height + 15
+        parts += [label(5, y, task.name), label(135, y, f"{costs.whole_ms(task.model, task.name) / 1000:.1f} s", "end"),
+                  label(220, y, f"{task.uplink_mbit_s:g} Mbit/s", "end")]
+    for column, (present, placement) in enumerate(zip(scenario.steps, report.outcomes[0].placements[:-1], strict=True)):
+        x = left + column * width
+        parts += [label(x + width / 2, 44, f"{len(present)} tasks at {scenario.arrival_s(present[-1]):g} s", "middle"),
+                  cell(x, bottom, server_percent(scenario, costs, placement), "#9cc7e8")]
+        parts += [cell(x, top + line * height, gateway_percent(costs, task, placement), "#7fcfa2")
+                  for line, task in enumerate(present)]
+    return svg(title, bottom + height + 5, parts)
+
+
 def timeline(report: Report) -> str:
-    tasks, end_s = report.scenario.tasks, report.whole.ends_s
-    steps = [Phase("", begin, min(begin + STEP_S, end_s)) for begin in range(0, end_s, STEP_S)]
+    scenario = report.scenario
+    step_s, most = PERIODS_PER_STEP * scenario.period_s, len(scenario.tasks) / scenario.period_s
 
     def x(seconds: float) -> float:
-        return round(30 + 920 * seconds / end_s, 1)
+        return round(30 + 900 * seconds / scenario.duration_s, 1)
 
     def y(rate: float) -> float:
-        return round(260 - 225 * rate / len(tasks), 1)
+        return round(220 - 200 * rate / most, 1)
 
-    parts = []
-    for phase in report.scenario.phases:
-        left, fill = x(phase.begins_s), "#f6f8fa" if phase.fading_mbit_s is None else "#fdf3e4"
-        parts.append(f'<rect x="{left}" width="{x(phase.ends_s) - left - 2:.1f}" height="260" fill="{fill}"/>'
-                     f'<text x="{left + 6}" y="18">{escape(phase.name)}</text><text x="{left}" y="278">{phase.begins_s} s</text>')
-    parts += [f'<text x="22" y="{y(rate) + 4}" text-anchor="end">{rate}</text>' for rate in range(0, len(tasks) + 1, 2)]
-    lines = [("wanted", 'stroke="#1b1f23" stroke-dasharray="3 4"', [report.wanted(tasks, step) for step in steps])]
-    lines += [(outcome.side, f'stroke="{colour}" stroke-width="2.5"', [report.on_time(outcome, tasks, step) for step in steps])
-              for outcome, colour in zip(report.outcomes, COLOURS, strict=True)]
-    for index, (name, stroke, counts) in enumerate(lines):
-        points = " ".join(f"{x((step.begins_s + step.ends_s) / 2)},{y(count / (step.ends_s - step.begins_s))}"
-                          for step, count in zip(steps, counts, strict=True))
-        left = (30, 160, 300, 560)[index]
-        parts.append(f'<polyline points="{points}" fill="none" {stroke}/><path d="M{left} 302h28" {stroke}/>'
-                     f'<text x="{left + 36}" y="306">{escape(name)}</text>')
-    return f'<svg viewBox="0 0 960 315" role="img" aria-label="Results on time per second">{"".join(parts)}</svg>'
+    parts = [label(x(second), 238, f"{second} s", "middle") for second in range(0, scenario.duration_s + 1, 10)]
+    parts += [f'<path d="M30 {y(rate)}h900" stroke="#e3e6ea"/>' + label(22, y(rate) + 4, rate, "end")
+              for rate in range(int(most) + 1)]
+    for index, (outcome, colour) in enumerate(zip(report.outcomes, COLOURS, strict=True)):
+        steps = [result.frame_s // step_s for result in report.timely(outcome)]
+        points = " ".join(f"{x((step + 0.5) * step_s)},{y(steps.count(step) / step_s)}"
+                          for step in range(int(scenario.duration_s / step_s)))
+        stroke, left = f'stroke="{colour}" stroke-width="2.5"', 30 + 170 * index
+        parts += [f'<polyline points="{points}" fill="none" {stroke}/><path d="M{left} 262h28" {stroke}/>',
+                  label(left + 36, 266, outcome.side.name)]
+    return svg("Results on time per second", 275, parts)
 
 
-def placement_cell(report: Report, task: Task, placement: Placement) -> str:
-    text = escape(describe(report.costs, task, placement))
-    if placement.cut is None:
-        return f'<td class="refused" title="{escape(placement.why_not)}">{text}</td>'
-    share = report.costs.models[task.model].share_before(placement.cut)
-    return f'<td>{text}<div class="bar"><div style="width: {share:.1%}"></div></div></td>'
+def describe(report: Report, task: Task, placement: Placement) -> str:
+    model, cut = report.costs.models[task.model], placement.get(task.name)
+    if cut is None:
+        return "refused"
+    if cut == len(model.blocks):
+        return "on the gateway"
+    where = f"cut at {gateway_percent(report.costs, task, placement)} %" if cut else "on the server"
+    return f"{where}, sends {model.cut_bytes[cut] / 1000:.0f} kB"
 
 
-def row(tag: str, cells: list[str], more: str = "") -> str:
-    return f"<tr>{''.join(f'<{tag}>{escape(cell)}</{tag}>' for cell in cells)}{more}</tr>"
+def html_table(kind: str, headings: list[str], rows: list[list[str]]) -> str:
+    def row(tag: str, cells: list[str]) -> str:
+        return f"<tr>{''.join(f'<{tag}>{escape(cell)}</{tag}>' for cell in cells)}</tr>"
 
-
-def bullets(sentences: list[str]) -> str:
-    return f"<ul>{''.join(f'<li>{escape(sentence)}</li>' for sentence in sentences)}</ul>".replace("`", "")
+    body = "".join(row("td", each) for each in rows)
+    return f'<div class="scroll"><table class="{kind}">{row("th", headings)}{body}</table></div>'
 
 
 def page(report: Report) -> str:
-    headings, *counts = report.table()
-    verdict, *details = report.gain()
-    tasks = [row("td", [task.name, task.model + (", private" if task.is_private else ""), task.gateway],
-                 "".join(placement_cell(report, task, outcome.placements[task.name]) for outcome in report.outcomes))
+    headings, *counts = table([report])
+    tasks = [[task.name, task.model, *(describe(report, task, outcome.placements[-1]) for outcome in report.outcomes)]
              for task in report.scenario.tasks]
     return f"""<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>Tideline demo</title>
 <style>{STYLE}</style>
-<h1>A site with and without Tideline</h1>
-<p><strong>{escape(verdict)}</strong></p>
-{bullets(report.conditions())}
+<h1>Many gateways, one busy server</h1>
+{html_table("counts", headings, counts)}
+<ul>{"".join(f"<li>{escape(sentence)}</li>" for sentence in report.conditions())}</ul>
+<h2>Tideline's cuts as the server fills</h2>
+{cut_chart(report)}
 <h2>Results on time, per second</h2>
 {timeline(report)}
-<div class="scroll"><table class="counts">{row("th", headings)}{"".join(row("td", each) for each in counts)}</table></div>
-{bullets([*details, report.agreement()])}
-<h2>Where each task ran before the fade</h2>
-<p>Tasks are in the order of their arrival. A bar divides the model's work between gateway (green) and server (blue).</p>
-<div class="scroll"><table class="tasks">{row("th", ["task", "model", "gateway", *headings[2:]])}{"".join(tasks)}</table></div>
-<h2>Why Tideline placed them there</h2>
-{bullets(report.cuts())}
+<h2>Where each task ran at the end</h2>
+{html_table("tasks", ["task", "model", *headings[1:]], tasks)}
 <p>The models are PP-OCR's, by the PaddleOCR authors (Apache-2.0).</p>
 </html>
 """

@@ -11,12 +11,15 @@ from typing import TypeVar
 T = TypeVar("T")
 # It only ends a demo that hangs, so it is far above what a slow and busy host needs.
 TIMEOUT_S = 300
-# `fleet submit` ends with this code when it refuses a task, and prints the reason as its result.
 REFUSED = 4
 
 
 class DemoError(Exception):
     pass
+
+
+class RefusedError(DemoError):
+    """A task does not fit."""
 
 
 class Program:
@@ -30,8 +33,9 @@ class Program:
                                   timeout=TIMEOUT_S)
         except subprocess.TimeoutExpired as error:
             raise DemoError(f"`tideline {' '.join(words)}` did not end within {TIMEOUT_S} s") from error
-        if done.returncode != 0 and not (done.returncode == REFUSED and '"admitted"' in done.stdout):
-            raise DemoError(f"`tideline {' '.join(words)}` failed with code {done.returncode}:\n{done.stderr}")
+        if done.returncode != 0:
+            kind = RefusedError if done.returncode == REFUSED else DemoError
+            raise kind(f"`tideline {' '.join(words)}` failed with code {done.returncode}:\n{done.stderr}")
         return done.stdout
 
     def sleep(self, seconds: float) -> None:
@@ -50,8 +54,9 @@ class Program:
     def daemon(self, log: Path, *words: str) -> Iterator["Daemon"]:
         """Runs in the folder of its log, until the end of the `with` block."""
         with log.open("w") as output:
-            process = subprocess.Popen([self.path, *words], cwd=log.parent, stdin=subprocess.PIPE, stdout=output, stderr=output,
-                                       bufsize=0)
+            # Linux shares the processors equally between sessions. In one session, all nodes together would get one share.
+            process = subprocess.Popen([self.path, *words], cwd=log.parent, stdin=subprocess.DEVNULL, stdout=output,
+                                       stderr=output, start_new_session=True)
         with process:
             try:
                 yield Daemon(self, process, log)
@@ -78,8 +83,3 @@ class Daemon:
             return re.search(pattern, self.log.read_text())
 
         return self.program.wait_for(f"'{pattern}' from the {self.log.stem} process", search, 0.05)
-
-    def send(self, line: str) -> None:
-        self.check_alive()
-        assert self.process.stdin
-        self.process.stdin.write(f"{line}\n".encode())

@@ -1,84 +1,85 @@
-"""What the demo emulates: machines, links, tasks and the fade. All speeds are absolute, so every host runs the same site."""
+"""What the demo emulates: machines, links and tasks. All speeds are absolute, so every host runs the same site."""
+import math
 from dataclasses import dataclass
 
 SERVER = "server"
-# Each model has NAME.yaml and its input NAME.jpg in this folder. The picture has the size of the model's input, so sending it
-# costs a gateway no work.
-MODEL_FILES = {
-    "detector": "ch_PP-OCRv4_det_infer.onnx",
-    "reader": "ch_PP-OCRv4_rec_infer.onnx",
-    "orientation": "ch_ppocr_mobile_v2.0_cls_infer.onnx",
-}
+# Each model has NAME.yaml and its inputs NAME*.jpg in this folder. The pictures have the size of the model's input, so sending
+# one costs a gateway no work.
+MODEL_FILES = {"detector": "ch_PP-OCRv4_det_infer.onnx", "reader": "ch_PP-OCRv4_rec_infer.onnx"}
 CHARACTERS_FILE = "ppocr_keys_v1.txt"
 
 
 @dataclass(frozen=True)
 class Task:
-    """One frame a second. A task that arrives at 0 is in the fleet file, and the others are submitted."""
+    """A task on a gateway of its own, which has the same name."""
 
     name: str
     model: str
-    gateway: str
-    arrives_s: int
-    is_private: bool = False
+    gateway_ms: float  # The time of the whole model on that gateway.
+    uplink_mbit_s: float
 
 
-@dataclass(frozen=True)
-class Phase:
-    name: str
-    begins_s: int
-    ends_s: int
-    fading_mbit_s: float | None = None  # The bandwidth of the fading gateway's uplink, if it is reduced.
+Tasks = tuple[Task, ...]
 
 
 @dataclass(frozen=True)
 class Scenario:
-    tasks: tuple[Task, ...]
-    phases: tuple[Phase, ...]
-    fading_gateway: str
-    reference_model: str
-    gateway_ms: float  # The time of the reference model on a gateway.
-    server_ms: float
-    uplink_mbit_s: float = 20
+    tasks: Tasks  # In the order of arrival.
+    server_ms: float  # The time of the first task's model on the server.
+    deadline_ms: float
+    period_s: float
+    arrival_gap_s: float
+    duration_s: int
+    group_size: int = 1  # So many tasks arrive together.
     rtt_ms: float = 10
-    deadline_ms: float = 2000
-    # Emulated nodes sleep between runs, so their caches are colder than in a profile.
-    profile_margin: float = 1.15
-
-    @property
-    def gateways(self) -> list[str]:
-        return sorted({task.gateway for task in self.tasks})
+    profile_margin: float = 1.05
 
     @property
     def models(self) -> list[str]:
         return sorted({task.model for task in self.tasks})
 
+    @property
+    def steps(self) -> list[Tasks]:
+        """The tasks that are present after each arrival."""
+        return [self.tasks[:first + self.group_size] for first in range(0, len(self.tasks), self.group_size)]
 
-# A parcel depot. Pictures of belts and product labels may leave a gateway; those of people's addresses may not.
+    def task(self, name: str) -> Task:
+        return next(task for task in self.tasks if task.name == name)
+
+    def arrival_s(self, task: Task) -> float:
+        return self.tasks.index(task) // self.group_size * self.arrival_gap_s
+
+    def frames(self, task: Task) -> int:
+        """The results that the task wants, from its arrival to the end."""
+        return math.ceil((self.duration_s - self.arrival_s(task)) / self.period_s)
+
+
+# A parcel depot: cameras over the belts find labels, and those at the desks read addresses.
 DEPOT = Scenario(
     tasks=(
-        Task("belt", "detector", "north", 0),
-        Task("labels", "reader", "south", 0),
-        Task("sorter", "orientation", "north", 2, is_private=True),
-        Task("letters-1", "reader", "north", 4, is_private=True),
-        Task("returns-1", "reader", "south", 6, is_private=True),
-        Task("letters-2", "reader", "north", 8, is_private=True),
-        Task("dock-1", "detector", "south", 10),
-        Task("letters-3", "reader", "north", 12, is_private=True),
-        Task("returns-2", "reader", "south", 14, is_private=True),
-        Task("letters-4", "reader", "north", 16, is_private=True),
-        Task("dock-2", "detector", "south", 18),
-        Task("letters-5", "reader", "north", 20, is_private=True),
-        Task("letters-6", "reader", "north", 22, is_private=True),
+        Task("desk-1", "reader", 3400, 100),
+        Task("desk-2", "reader", 4400, 100),
+        Task("desk-3", "reader", 3400, 50),
+        Task("belt-1", "detector", 3400, 100),
+        Task("desk-4", "reader", 3400, 100),
+        Task("desk-5", "reader", 4400, 100),
+        Task("belt-2", "detector", 6000, 5),
+        Task("desk-6", "reader", 3400, 100),
+        Task("desk-7", "reader", 1800, 2),
+        Task("belt-3", "detector", 3400, 50),
+        Task("desk-8", "reader", 4400, 100),
+        Task("desk-9", "reader", 3400, 100),
+        Task("belt-4", "detector", 4400, 100),
+        Task("desk-10", "reader", 3400, 100),
+        Task("belt-5", "detector", 3400, 100),
+        Task("desk-11", "reader", 3400, 100),
     ),
-    phases=(
-        Phase("tasks arrive", 0, 25),
-        Phase("all tasks", 25, 60),
-        Phase("one uplink at 3 Mbit/s", 60, 85, 3),
-        Phase("one uplink at 0.5 Mbit/s", 85, 110, 0.5),
-    ),
-    fading_gateway="south",
-    reference_model="reader",
-    gateway_ms=750,
-    server_ms=50,
+    server_ms=335,
+    deadline_ms=3200,
+    period_s=2.5,
+    arrival_gap_s=10,
+    group_size=4,
+    duration_s=110,
+    # A slowdown multiplies the host's noise too.
+    profile_margin=1.15,
 )

@@ -172,8 +172,8 @@ class BareSystem(PackageTest):
         said = run(*self.enter("--unshare-net", "--chdir", "/tmp", "--setenv", "HOME", "/tmp"), "setpriv", "--reuid=nobody",
                    "--regid=nogroup", "--clear-groups", "/usr/share/tideline/demo/demo.py").stdout
         self.assertIn("http://127.0.0.1:", said)
-        self.assertRegex(said, r"tasks admitted +\d+ +[1-9]")
-        self.assertIn("resized JPEG to the server", (self.root / "tmp/tideline-demo.html").read_text())
+        self.assertRegex(said, r"tasks admitted, of \d+ +[1-9]")
+        self.assertIn("best fixed cut", (self.root / "tmp/tideline-demo.html").read_text())
 
     def test_the_training_package_adds_the_training_program(self):
         if not list(PACKAGES.glob(f"tideline-train_*_{native_architecture()}.deb")):
