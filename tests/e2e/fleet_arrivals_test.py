@@ -57,7 +57,7 @@ class FleetArrivals(Case):
         self.wait_for("the cut stays deep", lambda: self.tasks()["g0"]["cut"] == "the input")
         self.wait_for_results()
         events = map(json.loads, (self.folder / "events.jsonl").read_text().split("\n")[:-1])
-        frames = [event["frame"] for event in events if event["task"] == "g0"]
+        frames = [event["number"] for event in events if event["task"] == "g0"]
         self.assertEqual(frames, list(range(frames[0], frames[-1] + 1)))
 
 
