@@ -6,7 +6,6 @@ import json
 import certificates
 import frames
 from harness import Node, Service, tideline, wait_for, write_json
-from harness import own_loopback_address  # noqa: F401
 from harness.disks import Disk
 from receivers import Arrivals, FileReceiver, HttpReceiver, MqttReceiver
 
