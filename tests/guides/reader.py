@@ -174,6 +174,9 @@ class Reader(contextlib.ExitStack):
                 self.wait_for("the dashboard", lambda: "dashboard page at" in command.stderr.read_text())
                 before = self.status(site[1])["tasks"][0]["requests"]
                 self.wait_for("a result", lambda: self.status(site[1])["tasks"][0]["requests"] >= before + self.frames)
+                if following == f"ls {site[1]}":
+                    # The listing has the history, whose file is created with the first visit.
+                    self.wait_for("a visit", (self.folder / site[1] / "fleet.yaml.state.visits").exists)
             else:
                 self.wait_for("an event", lambda: len(command.events()) >= self.frames)
             self.background.remove(command)
