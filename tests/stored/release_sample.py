@@ -270,9 +270,6 @@ class Cluster(operator_test.Operators):
             shutil.copytree(self.store, self.folder / f"{name}.store")
         return super().add_node(name, *arguments)
 
-    def start(self, name, *arguments):
-        self.services[name] = super().start(name, *arguments)
-
     def __enter__(self):
         self.services = {}
         self.setUp()
