@@ -11,6 +11,8 @@ namespace {
 constexpr double kCalmShare = 0.8;
 // A fault spreads to other fields. While an alarm stands, only a gross one counts as another fault.
 constexpr double kFurtherFaultFactor = 3;
+// A field whose score is suddenly so many times its earlier peak has another fault.
+constexpr double kWorseningFactor = 4;
 // While other fields keep the score up, the machine is not well, and a field that has recovered often relapses.
 constexpr std::uint64_t kFieldCalmWindows = 30;
 // An alarm that comes back within this time is an intermittent fault, and must then outlast such pauses.
@@ -47,21 +49,20 @@ bool AlarmLatch::end_calm(const Observation& seen) {
   Recurrence& recurrence = recurrences_[seen.value.name];
   if (recurrence.pause) ++*recurrence.pause;
   const std::uint64_t hold = std::max((seen.window + 1) / 2, recurrence.hold);
-  bool is_any_field_raised = false;
+  const bool has_faulty_field =
+      std::ranges::any_of(seen.fields, [&](const FieldScore& field) { return seen.exceeds(field.score, 1); });
   for (LatchedAlarm& each : standing_) {
     if (each.alarm.value != seen.value.name) continue;
     // A model that names only its worst field does not show that another has recovered.
-    const bool is_field_raised =
-        seen.fields.size() < 2 || std::ranges::any_of(seen.fields, [&](const FieldScore& field) {
-          return seen.exceeds(field.score, kCalmShare) && std::ranges::count(each.fields, field.reason.field) > 0;
-        });
+    const bool is_field_raised = seen.fields.size() < 2 || std::ranges::any_of(seen.fields, [&](const FieldScore& field) {
+                                   return seen.exceeds(field.score, kCalmShare) && field.reason.field == each.alarm.field;
+                                 });
     ++each.age;
     if (seen.value.is_alert.value_or(false)) each.model = seen.model;
     each.calm = is_raised ? 0 : each.calm + 1;
     recurrence.pause = each.calm;
     each.fields_calm = is_field_raised ? 0 : each.fields_calm + 1;
     if (is_raised) each.raised_ms = seen.clock_ms;
-    is_any_field_raised |= is_field_raised;
   }
   return 0 < std::erase_if(standing_, [&](const LatchedAlarm& each) {
            if (each.alarm.value != seen.value.name) return false;
@@ -70,8 +71,33 @@ bool AlarmLatch::end_calm(const Observation& seen) {
            if (each.calm >= hold && (seen.window > kTimedResultsMax || seen.clock_ms - each.raised_ms > kCalmMs)) return true;
            // The scores of fields leave relations out.
            const bool is_of_relation = each.alarm.reason && each.alarm.reason->check.ends_with("relation");
-           return is_any_field_raised && !is_of_relation && each.fields_calm >= kFieldCalmWindows * seen.window;
+           return has_faulty_field && !is_of_relation && each.fields_calm >= kFieldCalmWindows * seen.window;
          });
+}
+
+// Otherwise a mild alarm would hide a gross fault of its field, and accepting the former would learn the latter.
+bool AlarmLatch::restart_worsened(const Observation& seen) {
+  for (auto each = standing_.begin(); each != standing_.end(); ++each) {
+    const auto field =
+        std::ranges::find_if(seen.fields, [&](const FieldScore& one) { return one.reason.field == each->alarm.field; });
+    if (each->alarm.value != seen.value.name || field == seen.fields.end()) continue;
+    // A step takes a window to reach its full score, so the comparison looks back further than that.
+    auto& [peak, recent, earlier] = each->peaks;
+    if (earlier > 0 && field->score > kWorseningFactor * earlier && seen.exceeds(field->score, kWorseningFactor)) {
+      each->alarm.start_ms = seen.taken_ms;
+      each->alarm.reason = field->reason;
+      each->alarm.text = describe(field->reason);
+      each->age = 0;
+      each->peaks = {};
+      std::rotate(each, each + 1, standing_.end());
+      return true;
+    }
+    peak = std::max(peak, field->score);
+    if (each->age % seen.window != 0) continue;
+    earlier = recent > 0 ? recent : peak;
+    recent = peak;
+  }
+  return false;
 }
 
 bool AlarmLatch::start_new(const Observation& seen) {
@@ -131,6 +157,7 @@ bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, Steady
     const FieldScore worst{value.value, value.reason.value_or(AlertReason())};
     if (value.reason) seen.fields = scoring.fields.empty() ? std::span(&worst, 1) : std::span(scoring.fields);
     has_changed |= end_calm(seen);
+    has_changed |= restart_worsened(seen);
     has_changed |= start_new(seen);
   }
   return has_changed;

@@ -1,6 +1,7 @@
 // AlarmLatch: turns the results of one sensor into alarms that start once and end once (docs/reference/alarms.md). A value.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <span>
@@ -33,8 +34,10 @@ struct LatchedAlarm {
   // In results:
   std::uint64_t age = 0;
   std::uint64_t calm = 0;         // since the value was last raised
-  std::uint64_t fields_calm = 0;  // since one of `fields` was
+  std::uint64_t fields_calm = 0;  // since alarm.field was
   std::int64_t raised_ms = 0;     // on the latch's clock
+  // The highest score of alarm.field: so far, and up to the last two ends of a window. They are not stored.
+  std::array<double, 3> peaks = {};
 };
 
 class AlarmLatch {
@@ -55,6 +58,7 @@ class AlarmLatch {
     std::uint64_t hold = 0;                   // the calm that ends an alarm which has come back
   };
   bool end_calm(const Observation& seen);
+  bool restart_worsened(const Observation& seen);
   bool start_new(const Observation& seen);
 
   answers::FrameClock clock_;

@@ -123,6 +123,20 @@ TEST_F(Alarms, AWorseFaultHidesNoOtherField) {
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "1059 end value heat"));
 }
 
+TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
+  start("changes: true");
+  report(100, 1.5);
+  report(200, 20);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "100 start value flow"));
+}
+
+TEST_F(Alarms, ALastingFaultIsNamedOnceTheFirstFieldHasRecovered) {
+  start("changes: true");
+  report(10, 5, 2);
+  report(1000, 0.3, 2);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "969 end value flow", "969 start value heat"));
+}
+
 TEST_F(Alarms, FieldsThatStartTogetherAreOneAlarm) {
   start("changes: true");
   report(3, 2);

@@ -63,6 +63,8 @@ void ReadingArchive::add(const answers::Event& event, const std::vector<std::str
   const std::lock_guard lock(mutex_);
   if (waiting_bytes_ > kWaitingBytesMax) return;
   if (waiting_.empty() && !pool_.post([this] { flush(); }, deadline_in(kFlushPeriod))) return;
+  // Until a new alarm is written, `--accept` would take the previous one for the latest.
+  if (alarm_ms != 0 && alarm_ms == event.taken_ms) (void)pool_.post([this] { flush(); });
   std::vector<series::KeptBatch>& batches = waiting_[{event.task, fields}][event.sensor];
   if (batches.empty() || batches.back().alarm_ms != alarm_ms) batches.push_back({event.sensor, alarm_ms});
   batches.back().values.insert(batches.back().values.end(), rows.begin(), rows.end());

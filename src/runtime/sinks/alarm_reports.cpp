@@ -43,7 +43,9 @@ std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standi
     if (std::ranges::any_of(
             standing, [&](const Alarm& alarm) { return alarm.start_ms == entry.second && alarm_key(alarm) == entry.first; }))
       return false;
-    if (!has_cooldown) due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second)});
+    // A field with a newer alarm is not normal again.
+    const bool is_replaced = std::ranges::any_of(standing, [&](const Alarm& alarm) { return alarm_key(alarm) == entry.first; });
+    if (!has_cooldown && !is_replaced) due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second)});
     return true;
   });
   for (const Alarm& alarm : standing) {
