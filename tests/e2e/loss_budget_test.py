@@ -619,8 +619,12 @@ class DetectorBudget(BudgetSite):
         self.write_fleet(profiles={"gateway": "server.json"})
         with self.fleet():
             self.assertNotIn("h264", self.wait_for_line("within the budget: .*follow.*")[0])
-            wait_for(self.log, lambda: any(each["followed"] > 0 for each in self.door()["agreement"]))
-            self.assertNotRegex(" ".join(self.door()["notes"]), "exact|no lossy option")
+
+            def following_door():
+                door = self.door()
+                return any(each["followed"] > 0 for each in door["agreement"]) and door
+
+            self.assertNotRegex(" ".join(wait_for(self.log, following_door)["notes"]), "exact|no lossy option")
 
     def test_a_nodes_camera_is_fitted_followed_and_checked(self):
         camera = self.start_site_with_camera()
