@@ -324,7 +324,7 @@ class AdmissionSearch::LocalSearch {
     const Demands& demands = search_.demands_;
     const std::vector<Cut>& cuts = demands.cuts(tasks.front());
     std::set<std::uint32_t>& favourites = favourites_[demands.family(tasks.front())];
-    for (std::uint32_t c = 0; c < cuts.size(); ++c)
+    for (std::uint32_t c = 0; demands.is_family_cut(tasks.front(), c); ++c)
       if (cuts.size() <= kFewCuts || cuts[c].blocks == 0 || demands.server_load(cuts[c]) == 0 ||
           cuts[c].routes.size() > search_.fleet_.tasks[tasks.front()].sources.size())
         favourites.insert(c);
