@@ -13,7 +13,7 @@
 #include "busy_server.h"
 #include "fleet_referee.h"
 #include "planning/fleet/demand.h"
-#include "planning/fleet/readmit.h"
+#include "planning/fleet/replan.h"
 
 namespace tideline::fleet {
 namespace {
@@ -116,6 +116,17 @@ TEST_F(Splitting, ArrivalsDeepenTheCutsOfRunningTasks) {
     EXPECT_LE(cuts_in(placement).size(), 2U);
   }
   EXPECT_FALSE(cuts_in(placement).contains(0));
+}
+
+TEST_F(Splitting, ASlowerServerDeepensCutsInsteadOfStoppingTasks) {
+  SiteNumbers site = readers(12);
+  site.cloud_slowdown *= 0.8;
+  std::vector<TaskHistory> history;
+  for (const auto& routes : placement_of(planned_site(site, false))) history.push_back({.current = routes, .home = routes});
+  site.cloud_slowdown *= 2;
+  ASSERT_EQ(planned_site(site, false).admitted(), 12U);
+  const AskedFleet slower = as_fleet(site);
+  EXPECT_EQ(replan(slower.fleet, slower.profiles, history, {.moves = 4}, {}).value().plan.admitted(), 12U);
 }
 
 }  // namespace

@@ -73,6 +73,7 @@ class AdmissionSearch {
   std::size_t size(std::span<const std::uint32_t> classes) const;
   void fill(std::span<const std::uint32_t> classes, const Pricing& pricing);
   void improve(const Classes& component, std::int64_t priority, double effort);
+  void search_locally(const Classes& component, std::int64_t priority, double work);
   bool admit_with_new_cuts(std::size_t task);
   bool place_afresh(const Classes& component, std::size_t task, double work);
   CutPolish polish();

@@ -113,9 +113,7 @@ class ReplicaSearch {
  private:
   // Of those that leave the same load, the fastest. `others` has null for open slots.
   std::pair<const Cut*, double> best_beside(const std::vector<const Cut*>& others) const {
-    const auto load_of = [&](const Visit& visit) {
-      return visit.busy_s * visit.rate_hz / demands_.capacity(visit.place) / static_cast<double>(others.size());
-    };
+    const auto load_of = [&](const Visit& visit) { return demands_.load_of(visit) / static_cast<double>(others.size()); };
     // A power budget counts as one more place. The replicas share one decoder.
     const auto watts_of = [&](const PowerDraw& draw) { return draw.requests_w / static_cast<double>(others.size()); };
     std::map<std::uint32_t, double> loads, watts;
@@ -229,8 +227,7 @@ double Demands::peak_load(const Cut& cut) const {
   std::map<std::uint32_t, double> loads;
   double peak = 0;
   for (const StreamDemand& stream : cut.streams)
-    for (const Visit& visit : stream.visits)
-      peak = std::max(peak, loads[visit.place] += visit.busy_s * visit.rate_hz / capacity(visit.place));
+    for (const Visit& visit : stream.visits) peak = std::max(peak, loads[visit.place] += load_of(visit));
   for (const PowerDraw& draw : cut.power) peak = std::max(peak, draw.watts() / capacity_w(draw.node));
   return peak;
 }

@@ -64,6 +64,13 @@ void each_visit(const Cut& cut, const Function& function) {
     for (const Visit& visit : stream.visits) function(visit);
 }
 
+// Where it can meet other tasks. A power budget has the place of its node's engine.
+template <class Function>
+void each_place(const Cut& cut, const Function& function) {
+  each_visit(cut, [&](const Visit& visit) { function(visit.place); });
+  for (const PowerDraw& draw : cut.power) function(draw.node);
+}
+
 class Demands {
  public:
   // REQUIRES: check_profiles().

@@ -100,7 +100,7 @@ class RouteBound {
   template <class Add>
   void each_load(const Cut& cut, const Add& add) const {
     for (const StreamDemand& stream : cut.streams)
-      for (const Visit& visit : stream.visits) add(visit.place, visit.busy_s * visit.rate_hz / demands_.capacity(visit.place));
+      for (const Visit& visit : stream.visits) add(visit.place, demands_.load_of(visit));
   }
 
   // Adds the loads of the cheapest cuts to `excess`.

@@ -163,8 +163,7 @@ class QueueingShares {
       for (const auto& [node, cores] : fleet.tasks[j].camera.decoding)
         loads_[node] += cores / demands.capacity(static_cast<std::uint32_t>(node));
       for (const StreamDemand& stream : demands.cuts(j)[*verdicts[j].cut].streams)
-        for (const Visit& visit : stream.visits)
-          loads_[visit.place] += visit.busy_s * visit.rate_hz / demands.capacity(visit.place);
+        for (const Visit& visit : stream.visits) loads_[visit.place] += demands.load_of(visit);
     }
   }
 

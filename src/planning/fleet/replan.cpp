@@ -29,6 +29,8 @@ std::optional<TaskPlacement> if_valid(const Fleet& site, const FleetProfiles& pr
 constexpr std::size_t kEqualTasksMax = 32;
 // Each is a search of the whole site. The review of the plan finds room for the remaining tasks.
 constexpr std::size_t kFailedDeepeningsMax = 2;
+// The same for those that succeed, counted in the tasks that they search.
+constexpr std::size_t kDeepenedTasksMax = 1000;
 
 class Replanning {
  public:
@@ -177,6 +179,7 @@ class Replanning {
     ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
     // One of these is not admitted where another was not.
     std::map<Demand, std::string> refused;
+    std::size_t deepenings = 0;
     for (const std::size_t j : others) {
       const Demand key = demand_of(site_.tasks[j]);
       if (const auto known = refused.find(key); known != refused.end()) {
@@ -184,14 +187,17 @@ class Replanning {
         continue;
       }
       if (try_home(j)) continue;
-      // Only for new tasks: a fail-over has to be quick.
-      cuts_only.may_deepen = limits_.moves > 0 && !history_[j].home && refused.size() < kFailedDeepeningsMax;
+      // A fail-over has to be quick.
+      const bool is_fail_over = history_[j].home && !homes_[j];
+      cuts_only.may_deepen = limits_.moves > 0 && !is_fail_over && refused.size() < kFailedDeepeningsMax &&
+                             deepenings * site_.tasks.size() < kDeepenedTasksMax;
       const auto in = readmit_with_variants(site_, profiles_, placement_, j, cuts_only, unexplained());
       if (!in || !in->admitted) {
         reasons_[j] = refused[key] = in ? in->why : in.error().message;
         continue;
       }
       placement_ = in->placement;
+      if (!in->moved.empty()) ++deepenings;
       for (const std::size_t evicted : in->evicted) reasons_[evicted] = fmt::format("preempted by '{}'", site_.tasks[j].name);
     }
     place_tiles();
