@@ -12,6 +12,7 @@ target_link_libraries(tideline_cli PUBLIC
 # main(), `local run` and `node`, and the options and reports that other commands share with them.
 add_library(tideline_cli_run STATIC
   main.cpp diagnose/cmd_devices.cpp local/cmd_local.cpp node/cmd_node.cpp shell/completion.cpp local/fixed_plans.cpp
+  node/slowdown_profiles.cpp
   options/http_options.cpp options/hub_models.cpp options/metrics_option.cpp options/model_options.cpp node/node_private.cpp
   plan/plan_page.cpp plan/plan_print.cpp plan/plan_question.cpp plan/private_report.cpp node/quota_options.cpp
   run/run_answers.cpp run/run_page.cpp run/run_reader.cpp run/run_report.cpp run/run_session.cpp run/run_timeline.cpp

@@ -67,8 +67,8 @@ class Report:
         return [f"{len(tasks)} emulated gateways share one server for {scenario.duration_s} s. Their tasks arrive in groups of "
                 f"{scenario.group_size}, {scenario.arrival_gap_s:g} s apart. Each wants a result every {scenario.period_s:g} s, "
                 f"within {scenario.deadline_ms / 1000:g} s.",
-                f"A whole model takes {gateway_s} s on a gateway, and {server_s} s on the server. Uplinks have "
-                f"{span(task.uplink_mbit_s for task in tasks)} Mbit/s.",
+                f"A whole model takes {gateway_s} s on a gateway, and {server_s} s on the server, exactly as profiled. "
+                f"Uplinks have {span(task.uplink_mbit_s for task in tasks)} Mbit/s.",
                 "The rivals have the same admission and dispatcher. Whole models run on the gateway or the server; the fixed cut "
                 "of each model is chosen with hindsight.",
                 "The site is chosen so that splitting pays: the server is busy, most uplinks are wide, and most gateways alone "

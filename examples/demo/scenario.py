@@ -33,6 +33,7 @@ class Scenario:
     group_size: int = 1  # So many tasks arrive together.
     rtt_ms: float = 10
     profile_margin: float = 1.05
+    has_steady_nodes: bool = True  # Otherwise a node's speed varies with the host's.
 
     @property
     def models(self) -> list[str]:
@@ -80,6 +81,4 @@ DEPOT = Scenario(
     arrival_gap_s=10,
     group_size=4,
     duration_s=110,
-    # A slowdown multiplies the host's noise too.
-    profile_margin=1.15,
 )

@@ -55,12 +55,12 @@ class Trial:
     costs: Costs
     answers: dict[str, list[Any]]  # Of the unsplit models.
     side: Side
-    folder: Path  # A new one, inside the folder that `measure` has filled.
+    folder: Path  # An empty one, inside the folder that `measure` has filled.
     on_dashboard: Callable[[str], None] | None = None
     on_arrival: Callable[[Tasks, Placement], None] = lambda _tasks, _placement: None
 
     def run(self) -> Outcome:
-        self.folder.mkdir()
+        self.folder.mkdir(exist_ok=True)
         with ExitStack() as stack:
             nodes = {name: stack.enter_context(self.program.daemon(self.folder / f"{name}.log", *self.node_command(name)))
                      for name in self.costs.slowdowns}
@@ -97,6 +97,8 @@ class Trial:
     def node_command(self, name: str) -> list[str]:
         words = ["node", "--name", name, "--listen", "127.0.0.1:0", "--store", name, "--workers", "1",
                  "--slowdown", f"{self.costs.slowdowns[name]:.3f}"]
+        if self.scenario.has_steady_nodes:
+            words += [f"--slowdown-profile=../{model}.profile.json" for model in self.scenario.models]
         if name == SERVER:
             return words
         mbit_s = self.scenario.task(name).uplink_mbit_s

@@ -39,6 +39,7 @@
 #include "options/train_options.h"
 #include "options/trust_option.h"
 #include "quota_options.h"
+#include "slowdown_profiles.h"
 
 namespace tideline::app {
 namespace {
@@ -73,6 +74,7 @@ struct NodeArguments {
   bool uses_idle_cores = false;
   std::size_t connections = 0;  // not given
   double slowdown = 1;
+  std::vector<std::string> slowdown_profiles;
   bool follows_input = false;
   MetricsArguments metrics;
   PrivateNodeArguments privately;
@@ -232,6 +234,7 @@ Status run_node(NodeArguments options, Context& context) {
   node_options.credentials = context.credentials;
   node_options.store_folder = options.store;
   node_options.slowdown = options.slowdown;
+  TIDELINE_TRY(node_options.segment_times, read_slowdown_profiles(options.slowdown_profiles));
   set_workers(options, node_options);
   const std::size_t connections = node_options.connections_max = connections_max(options);
   // The others stay for everybody else.
@@ -404,6 +407,10 @@ void add_node_command(CLI::App& app, Context& context) {
   command->add_option("--slowdown", options->slowdown, "Emulate a slower host: stretch measured compute time by this factor")
       ->check(CLI::Range(1.0, limits::kNodeSlowdownMax))
       ->capture_default_str();
+  command
+      ->add_option("--slowdown-profile", options->slowdown_profiles,
+                   "Stretch the times of this profile instead of measured ones, for a steady speed (repeatable)")
+      ->type_name("FILE");
   command->add_option("--allow-next", options->allow_next,
                       "Forward only to this HOST or HOST:PORT (repeatable; default: any node that a plan names)");
   command->add_option("--next-rtt", options->next_rtt, "Emulate this round-trip time to the next node")->capture_default_str();
@@ -459,7 +466,7 @@ void add_node_command(CLI::App& app, Context& context) {
   // Not on_run(): joining creates the trust folder that it would open.
   auto* idle_cores = command->add_flag("--idle-cores", options->uses_idle_cores,
                                        "Give a lone request the cores of all workers; weights then take twice the memory");
-  for (const char* other : {"--threads", "--device", "--slowdown", "--memory"}) idle_cores->excludes(other);
+  for (const char* other : {"--threads", "--device", "--slowdown", "--slowdown-profile", "--memory"}) idle_cores->excludes(other);
   command->callback([options, command, &context] {
     options->has_name = command->get_option("--name")->count() > 0;
     if (context.quiet) set_default_log_level(LogLevel::kError);

@@ -32,8 +32,8 @@ struct NodeCore {
            std::unique_ptr<KeptAnswers> kept_answers)
       : options(node_options),
         onward(to_next),
-        slow_engine(options.slowdown > 1 || options.load != nullptr
-                        ? make_slow_engine(node_engine, options.slowdown, options.load)
+        slow_engine(options.slowdown > 1 || options.load != nullptr || options.segment_times
+                        ? make_slow_engine(node_engine, options.slowdown, options.load, options.segment_times)
                         : nullptr),
         engine(slow_engine ? *slow_engine : node_engine),
         store(std::move(segment_store)),

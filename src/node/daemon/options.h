@@ -14,6 +14,7 @@
 #include "net/transport/transport.h"
 #include "node/daemon/cache_sharing.h"
 #include "node/daemon/quotas.h"
+#include "node/daemon/segment_times.h"
 #include "node/daemon/streams.h"
 #include "node/daemon/video.h"
 
@@ -31,6 +32,7 @@ struct NodeOptions {
   Bytes memory_bytes = 0;                // of loaded segments; 0: no limit of their own
   Bytes request_bytes = Bytes{1} << 30;  // of one request's tensors, and of one result's
   double slowdown = 1;
+  SegmentTimes segment_times = nullptr;
   const std::atomic<double>* load = nullptr;  // an emulated factor on the slowdown, which may change; outlives the server
   // Emulated links: what carries the calls to the next nodes of these names, instead of `onward`. They outlive the server.
   std::map<std::string, Transport*> links;

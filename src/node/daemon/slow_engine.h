@@ -10,11 +10,14 @@
 
 #include "core/base/units.h"
 #include "models/engine/engine.h"
+#include "node/daemon/segment_times.h"
 
 namespace tideline {
 
-// `load`: a further factor that may change, and outlives the engine; null: none. REQUIRES: factor >= 1.
-std::unique_ptr<Engine> make_slow_engine(Engine& inner, double factor, const std::atomic<double>* load = nullptr);
+// `load`: a further factor that may change, and outlives the engine; null: none. `times` replace the measured ones of the
+// segments that they know. REQUIRES: factor >= 1.
+std::unique_ptr<Engine> make_slow_engine(Engine& inner, double factor, const std::atomic<double>* load = nullptr,
+                                         SegmentTimes times = nullptr);
 
 // When something began: by the clock, and by what this thread had computed.
 struct Beginning {
