@@ -4,6 +4,7 @@
 //   bench_splitting rivals [FLEETS] [FIRST]     admitted tasks, against fixed cuts and other restrictions
 //   bench_splitting arrivals [FLEETS] [FIRST]   tasks submitted one at a time, against the plan made in advance
 //   bench_splitting time [FLEETS] [FIRST]       processor time of whole plans of 24 and 1,000 tasks
+//   bench_splitting replans [FLEETS] [FIRST]    the same of re-plans, when the server dies, slows down or returns
 //
 // Fleets with odd numbers are mixed. A line for each fleet goes to standard error.
 #include <algorithm>
@@ -22,6 +23,8 @@
 
 #include "busy_server.h"
 #include "planning/fleet/admission_search.h"
+#include "planning/fleet/outage.h"
+#include "planning/fleet/replan.h"
 
 namespace tideline::fleet {
 namespace {
@@ -123,6 +126,42 @@ void planning_time(std::size_t number, Summary& summary) {
   }
 }
 
+// The admitted tasks of a plan run at their homes, and may lower their rates.
+double seconds_to_replan(const AskedFleet& asked, const Placement& homes, const Outage& outage, Placement& current) {
+  Fleet site = without(asked.fleet, outage);
+  std::vector<TaskHistory> history;
+  for (std::size_t j = 0; j < homes.size(); ++j) {
+    if (!homes[j]) continue;
+    site.tasks.push_back(asked.fleet.tasks[j]);
+    history.push_back({.current = current.empty() ? homes[j] : current[history.size()],
+                       .home = homes[j],
+                       .full_rate_hz = site.tasks.back().rate_hz,
+                       .may_lower_rate = true});
+  }
+  const double began = cpu_seconds();
+  current = placement_of(replan(site, asked.profiles, history, {.moves = 4, .evictions = 4}, {}).value().plan);
+  return cpu_seconds() - began;
+}
+
+void replanning_time(std::size_t number, Summary& summary) {
+  for (const std::size_t gateways : {9U, 90U}) {
+    const SiteNumbers site = numbered_fleet(number, {.gateways_min = gateways, .gateways_max = gateways, .tasks_each = 11});
+    const AskedFleet asked = as_fleet(site);
+    const FleetPlan plan = planned_site(site, false);
+    const std::size_t server = node_index(asked.fleet.cluster, "cloud");
+    const std::vector<std::pair<std::string_view, Outage>> events{
+        {"death", {.nodes = {server}}},
+        {"return", {}},
+        {"half speed", {.slow = {{SiteResource::engine(server), {.factor = 2}}}}}};
+    Placement current;
+    for (const auto& [event, outage] : events) {
+      const double seconds = seconds_to_replan(asked, placement_of(plan), outage, current);
+      fmt::print(stderr, "fleet {}: {} tasks, {}: {:.2f} s\n", number, plan.admitted(), event, seconds);
+      summary.add(type_of(number), fmt::format("the server's {}, {} gateways", event, gateways), seconds);
+    }
+  }
+}
+
 int run(std::string_view what, std::size_t count, std::size_t first) {
   struct Part {
     void (*measure)(std::size_t, Summary&);
@@ -131,9 +170,10 @@ int run(std::string_view what, std::size_t count, std::size_t first) {
   };
   const std::map<std::string_view, Part> parts{{"rivals", {rivals, "admitted tasks, over", 200}},
                                                {"arrivals", {arrivals, "admitted tasks, over the plan made in advance", 40}},
-                                               {"time", {planning_time, "processor seconds for", 12}}};
+                                               {"time", {planning_time, "processor seconds for", 12}},
+                                               {"replans", {replanning_time, "processor seconds for", 6}}};
   if (!parts.contains(what)) {
-    fmt::print(stderr, "usage: bench_splitting rivals|arrivals|time [FLEETS] [FIRST]\n");
+    fmt::print(stderr, "usage: bench_splitting rivals|arrivals|time|replans [FLEETS] [FIRST]\n");
     return 2;
   }
   const Part& part = parts.at(what);

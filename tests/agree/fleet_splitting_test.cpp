@@ -12,6 +12,7 @@
 
 #include "busy_server.h"
 #include "fleet_referee.h"
+#include "planning/fleet/admission_state.h"
 #include "planning/fleet/demand.h"
 #include "planning/fleet/replan.h"
 
@@ -127,6 +128,28 @@ TEST_F(Splitting, ASlowerServerDeepensCutsInsteadOfStoppingTasks) {
   ASSERT_EQ(planned_site(site, false).admitted(), 12U);
   const AskedFleet slower = as_fleet(site);
   EXPECT_EQ(replan(slower.fleet, slower.profiles, history, {.moves = 4}, {}).value().plan.admitted(), 12U);
+}
+
+TEST_F(Splitting, AKeptAdmissionStateAgreesWithANewPlan) {
+  AskedFleet asked = as_fleet(readers(8));
+  FleetPlanOptions options;
+  options.explains_refusals = false;
+  AdmissionState state(asked.fleet, asked.profiles, options);
+  Placement placement(asked.fleet.tasks.size());
+  schedule::Random random(3);
+  std::set<bool> verdicts;
+  for (int step = 0; step < 30; ++step) {
+    const std::size_t task = random.below(8);
+    asked.fleet.tasks[task].rate_hz = 0.5 * (1 + random.below(5));
+    const bool fits = state.fits(placement);
+    verdicts.insert(fits);
+    ASSERT_EQ(fits, plan_as(asked.fleet, asked.profiles, placement, options).value().has_value()) << step;
+    placement[task].reset();
+    const Readmission fresh = readmit(asked.fleet, asked.profiles, placement, task, {}, options).value();
+    EXPECT_EQ(state.admit(placement, task, {}).value().is_admitted, fresh.admitted) << step;
+    ASSERT_EQ(placement, fresh.placement) << step;
+  }
+  EXPECT_EQ(verdicts.size(), 2U);
 }
 
 }  // namespace

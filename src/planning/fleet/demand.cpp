@@ -156,22 +156,23 @@ Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
     capacity_w_.push_back(has_power_budget(fleet, node) ? watts_for_tasks(fleet, node) : std::numeric_limits<double>::infinity());
   }
   if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
-  std::map<std::tuple<TaskKind, bool, bool, std::uint32_t>, std::uint32_t> kinds;
-  std::map<std::vector<double>, std::uint32_t> families;
-  for (const FleetTask& task : fleet.tasks) {
-    const bool has_no_cuts = task.tiled || !task.may_cut() || (reserved_ && reserved_->conflict(task, {}));
-    const bool follows_tiles = reserved_ && reserved_->tiled_first_of(task) != nullptr;
-    const auto [entry, is_new] = kinds.try_emplace({kind_of(task), has_no_cuts, follows_tiles, feed(kind_of_.size())},
-                                                   static_cast<std::uint32_t>(cuts_.size()));
-    kind_of_.push_back(entry->second);
-    if (!is_new) continue;
-    cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
-    const std::size_t j = kind_of_.size() - 1;
-    const auto [found, is_first] =
-        families.try_emplace(family_signature(fleet, *this, j), static_cast<std::uint32_t>(families_.size()));
-    family_of_.push_back(found->second);
-    if (is_first) families_.push_back({.cuts = cuts(j).size(), .useful = find_useful_cuts(fleet, *this, j)});
-  }
+  kind_of_.resize(fleet.tasks.size());
+  for (std::size_t task = 0; task < fleet.tasks.size(); ++task) update(task);
+}
+
+void Demands::update(std::size_t task) {
+  const FleetTask& own = fleet_.tasks[task];
+  const bool has_no_cuts = own.tiled || !own.may_cut() || (reserved_ && reserved_->conflict(own, {}));
+  const bool follows_tiles = reserved_ && reserved_->tiled_first_of(own) != nullptr;
+  const auto [entry, is_new] =
+      kind_numbers_.try_emplace({kind_of(own), has_no_cuts, follows_tiles, feed(task)}, static_cast<std::uint32_t>(cuts_.size()));
+  kind_of_[task] = entry->second;
+  if (!is_new) return;
+  cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(own));
+  const auto [found, is_first] =
+      family_numbers_.try_emplace(family_signature(fleet_, *this, task), static_cast<std::uint32_t>(families_.size()));
+  family_of_.push_back(found->second);
+  if (is_first) families_.push_back({.cuts = cuts(task).size(), .useful = find_useful_cuts(fleet_, *this, task)});
 }
 
 // Several sources take their paths of the same rank and the same cut: all combinations would be too many.

@@ -1,7 +1,7 @@
 // What the requests of a fleet's tasks take of a site: for every way to run a task, how long each engine and each direction of a
 // link is busy with one request, how long a request takes that meets no other (planning/cost/cost.h), the memory and the power.
 //
-// Pure; thread-safe once made, but for with_routes(). Refers to the fleet and its profiles.
+// Pure; thread-safe once made, but for with_routes() and update(). Refers to the fleet and its profiles.
 #pragma once
 
 #include <cstdint>
@@ -96,6 +96,7 @@ class Demands {
   // The ways with which a request that meets no other is in time, but for those that another beats at every place: the cuts on
   // each of the task's paths and then, for a heavy task, sets of replicas.
   const std::vector<Cut>& cuts(std::size_t task) const { return cuts_[kind_of_[task]]; }
+  const std::vector<Cut>& cuts_of_kind(std::uint32_t kind) const { return cuts_[kind]; }
   // The numbers of those that are worth searching (useful_cuts.h), rising.
   const std::vector<std::uint32_t>& useful_cuts(std::size_t task) const { return families_[family(task)].useful; }
   // The same for equal tasks on equal machines.
@@ -115,6 +116,8 @@ class Demands {
   // The number among cuts() of exactly this placement, which is added if need be and may be one that is late. Nothing: it is not
   // valid on this cluster, its nodes lack the memory, or tiles rule it out.
   std::optional<std::uint32_t> with_routes(std::size_t task, const TaskPlacement& routes);
+  // Gives the task the kind of its present rate and model. Kinds keep their numbers.
+  void update(std::size_t task);
 
  private:
   // Of one route, without the rates.
@@ -147,6 +150,9 @@ class Demands {
   std::vector<std::vector<Cut>> cuts_;    // by kind
   std::vector<std::uint32_t> family_of_;  // by kind
   std::vector<Family> families_;
+  // By what the task asks, whether it has no cuts, whether it follows a task in tiles, and its feed.
+  std::map<std::tuple<TaskKind, bool, bool, std::uint32_t>, std::uint32_t> kind_numbers_;
+  std::map<std::vector<double>, std::uint32_t> family_numbers_;  // by signature
   std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>,
            std::optional<RouteDemand>>
       known_;

@@ -151,12 +151,12 @@ class Planning {
 };
 
 // By falling priority. Returns whether the placement has changed.
-bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanOptions options, const TurnedAway& turned_away,
-                         Placement& placement) {
+bool admit_refused_tasks(Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options,
+                         const TurnedAway& turned_away, Placement& placement) {
   // As a coordinator's defaults. Evictions let a variant take the place that a less important task got in the meantime.
   constexpr ReadmitLimits kLimits{.moves = 4, .evictions = limits::kFleetMovesMax, .may_tile = false};
   if (std::ranges::none_of(fleet.tasks, [](const FleetTask& task) { return task.min_accuracy.has_value(); })) return false;
-  options.explains_refusals = false;
+  AdmissionState state(fleet, profiles, options);
   std::vector<std::size_t> order(placement.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return fleet.tasks[j].priority; });
@@ -167,14 +167,13 @@ bool admit_with_variants(Fleet& fleet, const FleetProfiles& profiles, FleetPlanO
     auto key = std::tuple(kind_of(task), task.priority, task.min_accuracy);
     if (turned_away.contains(j)) continue;
     if (placement[j] || !task.may_cut() || refused.contains(key) || options.cancel.cancelled()) continue;
-    if (auto in = readmit_with_variants(fleet, profiles, placement, j, kLimits, options); in && in->admitted) {
-      placement = std::move(in->placement);
+    if (const auto in = admit_with_variants(fleet, profiles, state, placement, j, kLimits); in && in->is_admitted) {
       has_changed = true;
     } else {
       refused.insert(std::move(key));
     }
   }
-  upgrade_variants(fleet, profiles, placement, options);
+  upgrade_variants(fleet, profiles, state, placement);
   return has_changed;
 }
 
@@ -183,7 +182,7 @@ Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& prof
                                           const TurnedAway& turned_away, FleetPlan cuts) {
   for (const auto& [j, why] : turned_away) fleet.tasks[j].allows_tiles = false;
   Placement placement = placement_of(cuts);
-  const bool has_variants = admit_with_variants(fleet, profiles, options, turned_away, placement);
+  const bool has_variants = admit_refused_tasks(fleet, profiles, options, turned_away, placement);
   if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
   tile_others(fleet, profiles, placement);
   const bool has_same_tasks = !has_variants && !has_tiled_tasks(fleet);

@@ -21,6 +21,7 @@ constexpr double kPeriodicRoom = 1.25;
 constexpr double kRandomRoom = 4;
 // The same of a server, and of a link between gateways that it only passes.
 constexpr double kServerRoom = 1.25;
+constexpr double kServerRoomSteps = 20;
 constexpr double kMbitPerByte = 8e-6;
 
 // The part of a task's plan that is the same in all latency models.
@@ -177,7 +178,7 @@ class QueueingShares {
       FleetShare& share = shares[r];
       share.cores = room(route.gateway, most) * rate_hz *
                     with_handling_ms(run_ms(fleet_, profiles_, own, route.gateway, 0, route.blocks)) / kMsPerSecond;
-      share.server_cores *= room(route.server, kServerRoom);
+      share.server_cores *= server_room(route.server);
       if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)
         share.mbit_s = room(demands_.up(way.uplink), most) * rate_hz * kMbitPerByte * sparse_factor(task, route, rate_hz) *
@@ -199,9 +200,15 @@ class QueueingShares {
     double least = kRandomRoom;
     for (const Visit& visit : stream.visits) {
       const bool is_servers = visit.place == route.server && route.server != route.gateway;
-      least = std::min(least, room(visit.place, is_servers ? kServerRoom : kRandomRoom));
+      least = std::min(least, is_servers ? server_room(visit.place) : room(visit.place, kRandomRoom));
     }
     return std::ceil(4.2 / std::log(std::max(least, 1.02)));
+  }
+
+  // In steps, so that most arrivals leave the shares of the server's other tasks as they are. Admission keeps the margin free.
+  double server_room(std::size_t node) const {
+    const double stepped = std::floor(room(node, kServerRoom) * kServerRoomSteps) / kServerRoomSteps;
+    return std::max(stepped, room(node, std::min(kServerRoom, fleet_.profile_margin)));
   }
 
   double room(std::size_t place, double most) const { return std::min(most, 1 / std::max(loads_[place], 1e-9)); }

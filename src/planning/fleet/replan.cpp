@@ -31,12 +31,18 @@ constexpr std::size_t kEqualTasksMax = 32;
 constexpr std::size_t kFailedDeepeningsMax = 2;
 // The same for those that succeed, counted in the tasks that they search.
 constexpr std::size_t kDeepenedTasksMax = 1000;
+constexpr std::size_t kQuickSearchTasksMax = 100;
 
 class Replanning {
  public:
   Replanning(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history, const ReadmitLimits& limits,
              const FleetPlanOptions& options)
-      : site_(std::move(site)), profiles_(profiles), history_(history), limits_(limits), options_(options) {
+      : site_(std::move(site)),
+        profiles_(profiles),
+        history_(history),
+        limits_(limits),
+        options_(options),
+        state_(site_, profiles, options) {
     for (std::size_t j = 0; j < history.size(); ++j)
       homes_.push_back(if_valid(site_, profiles, with_variant(site_, site_.tasks[j], ""), history[j].home));
   }
@@ -46,13 +52,13 @@ class Replanning {
     placement_ = current_placement(site_, profiles_, history_);
     restore_rates();
     restore_models();
-    TIDELINE_TRY(FleetPlan plan, shed_until_it_fits());
+    shed_until_it_fits();
     return_home();
     admit_others();
     lower_rates();
-    upgrade_variants(site_, profiles_, placement_, options_);
-    TIDELINE_TRY(plan, shed_until_it_fits());
-    return finish(std::move(plan));
+    upgrade_variants(site_, profiles_, state_, placement_);
+    shed_until_it_fits();
+    return finish();
   }
 
   Result<Replanned> first(const FleetPlanOptions& full) {
@@ -60,17 +66,16 @@ class Replanning {
     restore_models();
     placement_ = homes_;
     restore_tiles();
-    std::optional<FleetPlan> plan;
-    if (has_tiled_tasks(site_) || std::ranges::any_of(homes_, [](const auto& home) { return home.has_value(); })) {
-      TIDELINE_TRY(plan, plan_as(site_, profiles_, placement_, options_));
+    const auto is_placed = [](const auto& routes) { return routes.has_value(); };
+    if ((has_tiled_tasks(site_) || std::ranges::any_of(homes_, is_placed)) && state_.fits(placement_)) {
+      // Tasks without a home: their node was down, or there was no capacity then.
+      if (!std::ranges::all_of(homes_, is_placed)) {
+        admit_others();
+        lower_rates();
+        shed_until_it_fits();
+      }
+      return finish();
     }
-    // Tasks without a home: their node was down, or there was no capacity then.
-    if (plan && std::ranges::find(placement_, std::optional<TaskPlacement>()) != placement_.end()) {
-      admit_others();
-      lower_rates();
-      TIDELINE_TRY(plan, shed_until_it_fits());
-    }
-    if (plan) return finish(std::move(*plan));
     for (FleetTask& task : site_.tasks) {
       task.tiled.reset();
       task.model = full_model_of(site_, task.model);
@@ -78,13 +83,12 @@ class Replanning {
     // A running fleet keeps its placement, so its refusals are those of plan_as().
     FleetPlanOptions search = full;
     search.explains_refusals = false;
-    TIDELINE_TRY(plan, plan_at_full_rates(search));
-    site_ = with_variants(std::move(site_), *plan);
-    for (std::size_t j = 0; j < site_.tasks.size(); ++j) site_.tasks[j].tiled = plan->tasks[j].tiled;
-    placement_ = placement_of(*plan);
+    TIDELINE_TRY(FleetPlan plan, plan_at_full_rates(search));
+    site_ = with_variants(std::move(site_), plan);
+    for (std::size_t j = 0; j < site_.tasks.size(); ++j) site_.tasks[j].tiled = plan.tasks[j].tiled;
+    placement_ = placement_of(plan);
     lower_rates();
-    TIDELINE_TRY(auto exact, plan_as(site_, profiles_, placement_, options_));
-    return finish(std::move(exact ? *exact : *plan));
+    return finish(std::move(plan));
   }
 
  private:
@@ -94,13 +98,15 @@ class Replanning {
 
   std::string key_of(std::size_t task) const { return equality_key(site_, site_.tasks[task], history_[task].full_rate_hz); }
 
-  // `plan` is that of the present placement.
-  Replanned finish(FleetPlan plan) {
-    if (move_to_fewer_bytes(site_, profiles_, options_.policy, placement_))
-      if (auto smaller = plan_as(site_, profiles_, placement_, options_); smaller && *smaller) plan = std::move(**smaller);
+  // Writes the only report. `other`: the plan of another latency model, whose placement need not pass the admission test.
+  Result<Replanned> finish(std::optional<FleetPlan> other = {}) {
+    (void)move_to_fewer_bytes(site_, profiles_, options_.policy, placement_);
+    TIDELINE_TRY(std::optional<FleetPlan> plan, plan_as(site_, profiles_, placement_, options_));
+    if (!plan) plan = std::move(other);
+    if (!plan) return Error{ErrorCode::kInternal, "[fleet] no plan holds even without tasks"};
     for (auto& [j, why] : reasons_)
-      if (!plan.tasks[j].admitted) plan.tasks[j].why = std::move(why);
-    return {.fleet = std::move(site_), .plan = std::move(plan)};
+      if (!plan->tasks[j].admitted && !why.empty()) plan->tasks[j].why = std::move(why);
+    return Replanned{.fleet = std::move(site_), .plan = std::move(*plan)};
   }
 
   // plan_fleet() fails for a task that can run only at a lower rate, so it does not get to see those.
@@ -123,30 +129,18 @@ class Replanning {
     return plan;
   }
 
-  // For the plans on the way, of which only the placement is used.
-  FleetPlanOptions unexplained() const {
-    FleetPlanOptions options = options_;
-    options.explains_refusals = false;
-    return options;
+  // The least important tasks go first, and of equal ones the last.
+  void shed_until_it_fits() {
+    std::vector<std::size_t> order = by_falling_priority();
+    std::erase_if(order, [&](std::size_t j) { return !placement_[j]; });
+    for (; !order.empty() && !state_.fits(placement_); order.pop_back()) placement_[order.back()].reset();
   }
 
-  bool adopt_if_it_fits(const Placement& placement) {
-    const auto plan = plan_as(site_, profiles_, placement, unexplained());
-    if (!plan || !*plan) return false;
-    placement_ = placement;
-    return true;
-  }
-
-  Result<FleetPlan> shed_until_it_fits() {
-    while (true) {
-      TIDELINE_TRY(std::optional<FleetPlan> plan, plan_as(site_, profiles_, placement_, options_));
-      if (plan) return std::move(*plan);
-      std::optional<std::size_t> least;
-      for (std::size_t j = 0; j < placement_.size(); ++j)
-        if (placement_[j] && (!least || site_.tasks[j].priority <= site_.tasks[*least].priority)) least = j;
-      if (!least) return Error{ErrorCode::kInternal, "[fleet] no plan holds even without tasks"};
-      placement_[*least].reset();
-    }
+  std::vector<std::size_t> by_falling_priority() const {
+    std::vector<std::size_t> order(placement_.size());
+    std::iota(order.begin(), order.end(), std::size_t{0});
+    std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
+    return order;
   }
 
   // All at once if possible, which takes no search; or at least those that run; or one by one.
@@ -157,7 +151,9 @@ class Replanning {
       Placement again = placement_;
       for (std::size_t j = 0; j < again.size(); ++j)
         if (homes_[j] && (again[j] || with_stopped)) again[j] = homes_[j];
-      if (again == placement_ || adopt_if_it_fits(again)) return;
+      if (!state_.fits(again)) continue;
+      placement_ = std::move(again);
+      return;
     }
     for (std::size_t j = 0; j < placement_.size(); ++j)
       if (placement_[j]) (void)try_home(j);
@@ -165,17 +161,16 @@ class Replanning {
 
   bool try_home(std::size_t task) {
     if (!homes_[task] || placement_[task] == homes_[task]) return false;
-    Placement again = placement_;
-    again[task] = homes_[task];
-    return adopt_if_it_fits(again);
+    std::optional<TaskPlacement> routes = std::exchange(placement_[task], homes_[task]);
+    if (state_.fits(placement_)) return true;
+    placement_[task] = std::move(routes);
+    return false;
   }
 
   void admit_others() {
-    std::vector<std::size_t> others;
-    for (std::size_t j = 0; j < placement_.size(); ++j)
-      if (!placement_[j] && !site_.tasks[j].tiled) others.push_back(j);
+    std::vector<std::size_t> others = by_falling_priority();
+    std::erase_if(others, [&](std::size_t j) { return placement_[j] || site_.tasks[j].tiled; });
     for (const std::size_t j : others) site_.tasks[j].model = full_model_of(site_, site_.tasks[j].model);
-    std::ranges::stable_sort(others, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
     ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
     // One of these is not admitted where another was not.
     std::map<Demand, std::string> refused;
@@ -187,16 +182,15 @@ class Replanning {
         continue;
       }
       if (try_home(j)) continue;
-      // A fail-over has to be quick.
-      const bool is_fail_over = history_[j].home && !homes_[j];
-      cuts_only.may_deepen = limits_.moves > 0 && !is_fail_over && refused.size() < kFailedDeepeningsMax &&
+      // The response to a fault has to be quick.
+      const bool is_urgent = history_[j].home && (!homes_[j] || site_.tasks.size() > kQuickSearchTasksMax);
+      cuts_only.may_deepen = limits_.moves > 0 && !is_urgent && refused.size() < kFailedDeepeningsMax &&
                              deepenings * site_.tasks.size() < kDeepenedTasksMax;
-      const auto in = readmit_with_variants(site_, profiles_, placement_, j, cuts_only, unexplained());
-      if (!in || !in->admitted) {
+      const auto in = admit_with_variants(site_, profiles_, state_, placement_, j, cuts_only);
+      if (!in || !in->is_admitted) {
         reasons_[j] = refused[key] = in ? in->why : in.error().message;
         continue;
       }
-      placement_ = in->placement;
       if (!in->moved.empty()) ++deepenings;
       for (const std::size_t evicted : in->evicted) reasons_[evicted] = fmt::format("preempted by '{}'", site_.tasks[j].name);
     }
@@ -225,9 +219,7 @@ class Replanning {
   // By falling priority, each task that is left out gets the highest rate that fits, together with the tasks that are equal to
   // it. They may displace less important tasks, whose turn comes later.
   void lower_rates() {
-    std::vector<std::size_t> order(placement_.size());
-    std::iota(order.begin(), order.end(), std::size_t{0});
-    std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
+    const std::vector<std::size_t> order = by_falling_priority();
     const auto may_lower = [&](std::size_t j) { return !site_.tasks[j].tiled && history_[j].may_lower_rate; };
     std::map<std::string, std::vector<std::size_t>> equals;
     for (const std::size_t j : order)
@@ -302,9 +294,8 @@ class Replanning {
       tried.placement = placement_;
       for (const std::size_t j : group) tried.placement[j].reset();
       for (const std::size_t j : group) {
-        auto in = readmit(site_, profiles_, tried.placement, j, cuts_only, unexplained());
-        if (!in || !in->admitted) return std::nullopt;
-        tried.placement = std::move(in->placement);
+        const auto in = state_.admit(tried.placement, j, cuts_only);
+        if (!in || !in->is_admitted) return std::nullopt;
         for (const std::size_t evicted : in->evicted)
           tried.evictions[evicted] = fmt::format("preempted by '{}'", site_.tasks[j].name);
       }
@@ -386,15 +377,10 @@ class Replanning {
       // Its own nodes are free for it, and those of other tiles are not.
       task.tiled.reset();
       if (task.may_cut())
-        if (const auto cut = readmit(site_, profiles_, placement_, j, {.may_tile = false}, unexplained()); cut && cut->admitted) {
-          placement_ = cut->placement;
-          continue;
-        }
+        if (const auto cut = state_.admit(placement_, j, {.may_tile = false}); cut && cut->is_admitted) continue;
       if (auto tiled = find_tiles(site_, profiles_, task, SiteUse(site_, placement_))) task.tiled = std::move(*tiled);
       if (task.tiled || !task.min_accuracy) continue;
-      if (const auto in = readmit_with_variants(site_, profiles_, placement_, j, {.may_tile = false}, unexplained());
-          in && in->admitted)
-        placement_ = in->placement;
+      (void)admit_with_variants(site_, profiles_, state_, placement_, j, {.may_tile = false});
     }
     tile_others(site_, profiles_, placement_);
   }
@@ -404,9 +390,10 @@ class Replanning {
   const std::vector<TaskHistory>& history_;
   const ReadmitLimits& limits_;
   const FleetPlanOptions& options_;
+  AdmissionState state_;
   Placement homes_;  // those that are possible on the site
   Placement placement_;
-  std::map<std::size_t, std::string> reasons_;  // by task, of refusals and evictions
+  std::map<std::size_t, std::string> reasons_;  // by task, of refusals and evictions; empty: the report has it
 };
 
 // What a plan gives a task, by falling weight: its full rate, any rate, the share of its rate, accuracy.

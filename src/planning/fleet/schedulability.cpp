@@ -64,7 +64,6 @@ Schedulability::Schedulability(const Fleet& fleet, const Demands& demands)
       memory_(fleet.cluster.nodes.size()),
       nanowatts_(fleet.cluster.nodes.size()),
       groups_(1),
-      group_at_(demands.kinds()),
       group_of_(fleet.tasks.size(), kNone),
       known_verdicts_(kKnownVerdicts) {
   for (std::uint32_t place = 0; place < resources_.size(); ++place)
@@ -75,11 +74,12 @@ Schedulability::Schedulability(const Fleet& fleet, const Demands& demands)
 }
 
 std::uint32_t Schedulability::group_for(std::size_t task, std::uint32_t cut) {
+  group_at_.resize(demands_.kinds());
   std::vector<std::uint32_t>& known = group_at_[demands_.kind(task)];
   if (known.size() <= cut) known.resize(cut + 1, kNone);
   if (known[cut] == kNone) {
     known[cut] = static_cast<std::uint32_t>(groups_.size());
-    groups_.push_back({.example = task, .cut = cut});
+    groups_.push_back({.example = task, .kind = demands_.kind(task), .cut = cut});
     build(groups_.back(), {});
   }
   return known[cut];
@@ -254,7 +254,7 @@ bool Schedulability::try_add(std::span<const std::size_t> tasks, std::uint32_t c
 }
 
 bool Schedulability::would_fit(std::size_t task, std::uint32_t cut, const Variant& variant, Check check) {
-  groups_[0] = {.example = task, .cut = cut};
+  groups_[0] = {.example = task, .kind = demands_.kind(task), .cut = cut};
   build(groups_[0], variant);
   if (!has_room(groups_[0], 1)) return false;
   change(0, 1);
@@ -353,7 +353,13 @@ bool Schedulability::verify() {
 bool Schedulability::holds() {
   for (std::uint32_t place = 0; place < resources_.size(); ++place)
     if (is_overloaded(place) || (demands_.is_engine(place) && (is_out_of_memory(place) || is_over_budget(place)))) return false;
-  return std::all_of(groups_.begin(), groups_.end(), [&](Group& group) { return group.count == 0 || passes(group, kLateLimit); });
+  // A long search has built far more groups than run.
+  for (std::size_t task = 0; task < group_of_.size(); ++task) {
+    if (!runs(task)) continue;
+    Group& group = groups_[group_of_[task]];
+    if (group.tasks.front() == task && !passes(group, kLateLimit)) return false;
+  }
+  return true;
 }
 
 std::vector<std::size_t> Schedulability::tasks_at(std::uint32_t place) const {

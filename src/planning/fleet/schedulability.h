@@ -122,8 +122,9 @@ class Schedulability {
   };
   // The running tasks of one kind and cut, which all have the same verdict.
   struct Group {
-    std::size_t example = 0;  // a task of the kind
-    std::uint64_t id = 0;     // never used twice
+    std::size_t example = 0;  // a task that was of the kind when the group was built
+    std::uint32_t kind = 0;
+    std::uint64_t id = 0;  // never used twice
     std::uint32_t cut = 0;
     double time_left_s = 0;
     std::vector<Stream> streams = {};
@@ -155,7 +156,7 @@ class Schedulability {
 
   std::uint32_t group_for(std::size_t task, std::uint32_t cut);
   void build(Group& group, const Variant& variant);
-  const Cut& cut_of(const Group& group) const { return demands_.cuts(group.example)[group.cut]; }
+  const Cut& cut_of(const Group& group) const { return demands_.cuts_of_kind(group.kind)[group.cut]; }
   void change(std::uint32_t group, int count);
   void mark_changed(std::uint32_t place);
   bool is_overloaded(std::uint32_t place, double more = 0) const;

@@ -17,12 +17,8 @@ constexpr std::size_t kDowngradesMax = 16;
 
 class VariantSearch {
  public:
-  VariantSearch(Fleet& site, const FleetProfiles& profiles, Placement before, FleetPlanOptions options)
-      : site_(site), profiles_(profiles), options_(std::move(options)), placement_(std::move(before)) {
-    options_.explains_refusals = false;
-  }
-
-  Placement& placement() { return placement_; }
+  VariantSearch(Fleet& site, const FleetProfiles& profiles, AdmissionState& state, Placement& placement)
+      : site_(site), profiles_(profiles), state_(state), placement_(placement) {}
 
   // On the most accurate model that fits.
   bool admit(std::size_t task, const ReadmitLimits& limits) {
@@ -66,15 +62,12 @@ class VariantSearch {
   // Also of a task that runs. After a refusal nothing has changed.
   bool place(std::size_t task, std::size_t model, ReadmitLimits limits) {
     limits.may_tile = false;
-    Placement without = placement_;
-    without[task].reset();
+    std::optional<TaskPlacement> routes = std::exchange(placement_[task], std::nullopt);
     const std::size_t previous = std::exchange(site_.tasks[task].model, model);
-    auto in = readmit(site_, profiles_, without, task, limits, options_);
-    if (in && in->admitted)
-      placement_ = std::move(in->placement);
-    else
-      site_.tasks[task].model = previous;
-    return in && in->admitted;
+    if (const auto outcome = state_.admit(placement_, task, limits); outcome && outcome->is_admitted) return true;
+    placement_[task] = std::move(routes);
+    site_.tasks[task].model = previous;
+    return false;
   }
 
   // Of the task's models, the one that takes the least time on the last node of its route.
@@ -110,45 +103,52 @@ class VariantSearch {
 
   Fleet& site_;
   const FleetProfiles& profiles_;
-  FleetPlanOptions options_;
-  Placement placement_;
+  AdmissionState& state_;
+  Placement& placement_;
 };
 
 }  // namespace
 
-Result<Readmission> readmit_with_variants(Fleet& site, const FleetProfiles& profiles, const Placement& placement,
-                                          std::size_t task, const ReadmitLimits& limits, const FleetPlanOptions& options) {
-  if (std::ranges::none_of(site.tasks, changes_model)) return readmit(site, profiles, placement, task, limits, options);
+Result<AdmissionState::Outcome> admit_with_variants(Fleet& site, const FleetProfiles& profiles, AdmissionState& state,
+                                                    Placement& placement, std::size_t task, const ReadmitLimits& limits) {
+  if (std::ranges::none_of(site.tasks, changes_model)) return state.admit(placement, task, limits);
+  const Placement before = placement;
   std::vector<std::size_t> models_before;
   for (const FleetTask& each : site.tasks) models_before.push_back(each.model);
-  VariantSearch search(site, profiles, placement, options);
+  VariantSearch search(site, profiles, state, placement);
   // Less accuracy, which a task has agreed to, comes before the eviction of another one.
   const bool is_admitted = search.admit(task, {.moves = limits.moves, .may_deepen = limits.may_deepen}) ||
                            search.admit_with_downgrades(task, limits.moves) ||
                            (limits.evictions > 0 && search.admit(task, limits));
-  if (!is_admitted) return readmit(site, profiles, placement, task, limits, options);
-  search.readmit_evicted(placement);
-  Readmission in{.admitted = true, .placement = std::move(search.placement()), .plan = {}, .moved = {}, .evicted = {}, .why = ""};
+  if (!is_admitted) return state.admit(placement, task, limits);
+  search.readmit_evicted(before);
+  AdmissionState::Outcome outcome{.is_admitted = true};
   for (std::size_t j = 0; j < placement.size(); ++j)
-    if (j != task && (in.placement[j] != placement[j] || site.tasks[j].model != models_before[j]))
-      (in.placement[j] ? in.moved : in.evicted).push_back(j);
-  TIDELINE_TRY(in.plan, plan_as(site, profiles, in.placement, options));
-  return in;
+    if (j != task && (placement[j] != before[j] || site.tasks[j].model != models_before[j]))
+      (placement[j] ? outcome.moved : outcome.evicted).push_back(j);
+  return outcome;
 }
 
-void upgrade_variants(Fleet& site, const FleetProfiles& profiles, Placement& placement, const FleetPlanOptions& options) {
+Result<Readmission> readmit_with_variants(Fleet& site, const FleetProfiles& profiles, const Placement& placement,
+                                          std::size_t task, const ReadmitLimits& limits, const FleetPlanOptions& options) {
+  AdmissionState state(site, profiles, options);
+  Placement next = placement;
+  TIDELINE_TRY(AdmissionState::Outcome outcome, admit_with_variants(site, profiles, state, next, task, limits));
+  return state.report(std::move(next), task, std::move(outcome));
+}
+
+void upgrade_variants(Fleet& site, const FleetProfiles& profiles, AdmissionState& state, Placement& placement) {
   std::vector<std::size_t> order;
   for (std::size_t j = 0; j < placement.size(); ++j)
     if (placement[j] && !site.models[site.tasks[j].model].variant.empty()) order.push_back(j);
   std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return site.tasks[j].priority; });
-  VariantSearch search(site, profiles, std::move(placement), options);
+  VariantSearch search(site, profiles, state, placement);
   // One of these does not fit where another did not.
   std::set<std::pair<TaskKind, TaskPlacement>> refused;
   for (const std::size_t j : order) {
-    auto key = std::pair(kind_of(site.tasks[j]), *search.placement()[j]);
+    auto key = std::pair(kind_of(site.tasks[j]), *placement[j]);
     if (!refused.contains(key) && !search.upgrade(j)) refused.insert(std::move(key));
   }
-  placement = std::move(search.placement());
 }
 
 }  // namespace tideline::fleet

@@ -5,7 +5,7 @@
 
 #include <cstddef>
 
-#include "planning/fleet/readmit.h"
+#include "planning/fleet/admission_state.h"
 
 namespace tideline::fleet {
 
@@ -14,8 +14,11 @@ namespace tideline::fleet {
 // `site` is unchanged, and the reason is the full model's. REQUIRES: as readmit(), and the task is on its full model.
 Result<Readmission> readmit_with_variants(Fleet& site, const FleetProfiles& profiles, const Placement& placement,
                                           std::size_t task, const ReadmitLimits& limits, const FleetPlanOptions& options);
+// The same without a report. REQUIRES here and below: `state` is that of `site`.
+Result<AdmissionState::Outcome> admit_with_variants(Fleet& site, const FleetProfiles& profiles, AdmissionState& state,
+                                                    Placement& placement, std::size_t task, const ReadmitLimits& limits);
 
 // By falling priority, each task that runs a variant gets the most accurate model that fits beside the others as they are.
-void upgrade_variants(Fleet& site, const FleetProfiles& profiles, Placement& placement, const FleetPlanOptions& options);
+void upgrade_variants(Fleet& site, const FleetProfiles& profiles, AdmissionState& state, Placement& placement);
 
 }  // namespace tideline::fleet
