@@ -58,12 +58,14 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
   const page::VisitRetention retention;
   command
       .add_option("--history-days", arguments.history_days,
-                  fmt::format("Days for which the dashboard keeps visits and their snapshots; 0: none are recorded (default: {})",
+                  fmt::format("Days for which the dashboard keeps visits and their snapshots; 0: none are recorded (default: as "
+                              "last given, or {})",
                               std::chrono::duration_cast<std::chrono::days>(retention.age).count()))
       ->check(CLI::Range(0, kHistoryDaysMax));
   command
       .add_option("--history-bytes", arguments.history_bytes,
-                  fmt::format("Size of that history; the oldest visits are deleted (default: {})", format_bytes(retention.bytes)))
+                  fmt::format("Size of that history; the oldest visits are deleted (default: as last given, or {})",
+                              format_bytes(retention.bytes)))
       ->type_name("SIZE");
   add_http_options(command, arguments.http);
 }

@@ -82,17 +82,22 @@ void VisitHistory::store(const answers::Event& event) {
 Result<std::int64_t> VisitHistory::connect() {
   if (!store_ || !store_->is_in_place()) {
     store_.reset();
+    has_retention_ = false;
     TIDELINE_TRY(store_, VisitStore::open(settings_.file));
   }
+  if (!has_retention_) {
+    TIDELINE_TRY(retention_, store_->update_retention(settings_.retention));
+    has_retention_ = true;
+  }
   const std::int64_t now_ms = wall_ms();
-  TIDELINE_CHECK_OK(store_->follow_clock(settings_.retention, now_ms, std::chrono::steady_clock::now()));
+  TIDELINE_CHECK_OK(store_->follow_clock(retention_, now_ms, std::chrono::steady_clock::now()));
   return now_ms;
 }
 
 Status VisitHistory::write(const VisitRecord& visit, const std::string& jpeg) {
   TIDELINE_TRY(const std::int64_t now_ms, connect());
   TIDELINE_CHECK_OK(store_->put(visit, jpeg, now_ms));
-  if (const auto deleted = store_->prune(settings_.retention, now_ms); !deleted) return deleted.error();
+  if (const auto deleted = store_->prune(retention_, now_ms); !deleted) return deleted.error();
   return {};
 }
 
@@ -104,7 +109,7 @@ void VisitHistory::expire() {
   const bool was_open = store_.has_value();
   const auto now_ms = connect();
   if (!now_ms) return report(now_ms.error(), false);
-  const auto deleted = store_->prune(settings_.retention, *now_ms);
+  const auto deleted = store_->prune(retention_, *now_ms);
   report(deleted ? Status() : Status(deleted.error()), !was_open || (deleted && *deleted > 0));
 }
 

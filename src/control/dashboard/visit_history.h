@@ -18,7 +18,7 @@ namespace tideline::page {
 
 struct HistorySettings {
   std::string file = {};  // empty: in memory
-  VisitRetention retention = {};
+  GivenRetention retention = {};
   bool records_all = false;  // also of cameras without a zone or a sink that wants visits
 };
 
@@ -61,6 +61,8 @@ class VisitHistory {
   LogLimit log_limit_;
   std::mutex store_mutex_;
   std::optional<VisitStore> store_;  // guarded by store_mutex_
+  VisitRetention retention_;         // the same
+  bool has_retention_ = false;       // the same. A store on a full disk can still be read.
   mutable std::mutex summary_mutex_;
   Summary summary_;  // guarded by summary_mutex_
   ThreadPool pool_{1};

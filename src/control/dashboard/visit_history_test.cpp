@@ -13,6 +13,7 @@
 #include "control/dashboard/visit_routes.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::page {
 namespace {
@@ -51,6 +52,28 @@ TEST(VisitStore, AStoredClockGivesTheAgeOfItsVisits) {
   ASSERT_TRUE(store.follow_clock(retention, now_ms, {}));
   EXPECT_EQ(store.prune(retention, now_ms + 11 * kDayMs).value(), 0U);
   EXPECT_EQ(store.prune(retention, now_ms + 12 * kDayMs).value(), 1U);
+}
+
+TEST(VisitHistory, AStartWithoutLimitsKeepsThoseThatWereLastGiven) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string file = folder.path() + "/visits";
+  VisitHistory({.file = file, .retention = {.age = std::chrono::days(365)}}).record(visit_event("new", "person", 1));
+  ASSERT_TRUE(VisitStore::open(file).value().put({.id = "old"}, "", wall_ms() - 100 * kDayMs));
+  const auto visits_with = [&](const GivenRetention& given) {
+    return VisitHistory({.file = file, .retention = given}).list({}).value().size();
+  };
+  EXPECT_EQ(visits_with({}), 2U);
+  EXPECT_EQ(visits_with({.bytes = 5'000'000}), 2U);
+  EXPECT_EQ(visits_with({.age = std::chrono::days(30)}), 1U);
+  EXPECT_EQ(VisitStore::open(file).value().update_retention({}).value().bytes, 5'000'000U);
+}
+
+TEST(VisitStore, ASearchMatchesEachWord) {
+  VisitStore store = VisitStore::open("").value();
+  ASSERT_TRUE(store.put({.id = "a", .task = "door", .zone = "drive", .label = "person"}, "", 0));
+  for (const char* text : {" ", "Person  door ", "door drive person", "person in drive"})
+    EXPECT_EQ(store.list({.text = text}).value().size(), 1U) << text;
+  for (const char* text : {"person gate", "%", "' OR 1"}) EXPECT_TRUE(store.list({.text = text}).value().empty()) << text;
 }
 
 TEST(VisitStore, AnEnterThatIsSentAgainKeepsTheEndAndTheSnapshot) {

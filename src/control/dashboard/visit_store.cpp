@@ -23,6 +23,7 @@ constexpr sqlite::Format kVisitFormat{
         "CREATE TABLE IF NOT EXISTS snapshots (number INTEGER PRIMARY KEY, jpeg BLOB);"
         "CREATE TABLE IF NOT EXISTS boxes (number INTEGER PRIMARY KEY, x1 REAL, y1 REAL, x2 REAL, y2 REAL);"
         "CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, time_ms INTEGER);"
+        "CREATE TABLE IF NOT EXISTS retention (name TEXT PRIMARY KEY, value INTEGER);"
         "CREATE TRIGGER IF NOT EXISTS delete_box AFTER DELETE ON visits BEGIN DELETE FROM boxes WHERE number = old.number; END",
     .shrinks = true};
 
@@ -32,8 +33,22 @@ constexpr std::int64_t kSnapshotSlackBytes = 2048;
 // A smaller difference between the clocks is not worth rewriting every row.
 constexpr std::int64_t kClockStepMsMin = 10'000;
 constexpr int kRetentionPerDowntime = 10;
+// Keeps a damaged value from overflowing.
+constexpr std::chrono::hours kRetentionAgeMax = std::chrono::days(36'500);
+// Further words of a search are taken as one phrase.
+constexpr std::size_t kSearchWordsMax = 16;
 
 std::int64_t or_any(std::int64_t limit) { return limit > 0 ? limit : std::numeric_limits<std::int64_t>::max(); }
+
+std::vector<std::string> search_words(const std::string& text) {
+  std::vector<std::string> words;
+  for (std::size_t first = text.find_first_not_of(' '); first != std::string::npos;) {
+    const std::size_t end = words.size() + 1 < kSearchWordsMax ? text.find(' ', first) : std::string::npos;
+    words.push_back(text.substr(first, end - first));
+    first = text.find_first_not_of(' ', end);
+  }
+  return words;
+}
 
 // Deletes the visits that `select` returns as (number, bytes), until `is_enough`. Returns their number.
 template <typename IsEnough>
@@ -71,6 +86,28 @@ Result<VisitStore> VisitStore::open(const std::string& path) {
     store.bytes_ = db.execAndGet("SELECT coalesce(sum(bytes), 0) FROM visits").getInt64();
   }));
   return store;
+}
+
+Result<VisitRetention> VisitStore::update_retention(const GivenRetention& given) {
+  VisitRetention retention;
+  TIDELINE_CHECK_OK(database_->transaction([&](SQLite::Database& db) {
+    const auto write = [&](const char* name, std::int64_t value) {
+      SQLite::Statement replace(db, "REPLACE INTO retention VALUES (?, ?)");
+      replace.bind(1, name);
+      replace.bind(2, value);
+      replace.exec();
+    };
+    if (given.age) write("hours", given.age->count());
+    if (given.bytes)
+      write("bytes", static_cast<std::int64_t>(std::min<Bytes>(*given.bytes, std::numeric_limits<std::int64_t>::max())));
+    for (SQLite::Statement select(db, "SELECT name, value FROM retention"); select.executeStep();) {
+      const std::string name = select.getColumn(0).getString();
+      const std::int64_t value = select.getColumn(1).getInt64();
+      if (name == "hours" && value > 0) retention.age = std::min(std::chrono::hours(value), kRetentionAgeMax);
+      if (name == "bytes" && value > 0) retention.bytes = static_cast<Bytes>(value);
+    }
+  }));
+  return retention;
 }
 
 Status VisitStore::put(const VisitRecord& visit, const std::string& jpeg, std::int64_t now_ms) {
@@ -156,17 +193,18 @@ Result<std::size_t> VisitStore::prune(const VisitRetention& retention, std::int6
 Result<std::vector<VisitRecord>> VisitStore::list(const VisitQuery& query) {
   std::vector<VisitRecord> visits;
   TIDELINE_CHECK_OK(database_->run([&](SQLite::Database& db) {
-    // The searched text ends with the title that the page shows: "person in drive".
-    SQLite::Statement select(
-        db,
+    const std::vector<std::string> words = search_words(query.text);
+    std::string sql =
         "SELECT number, id, task, source, zone, label, track, start_ms, end_ms, reason, snapshot_ms, x1, y1, x2, y2"
-        " FROM visits LEFT JOIN boxes USING (number) WHERE number < ? AND start_ms <= ?"
-        " AND instr(lower(task || ' ' || zone || ' ' || label || ' in ' || zone), lower(?)) > 0"
-        " ORDER BY number DESC LIMIT ?");
-    select.bind(1, or_any(query.before));
-    select.bind(2, or_any(query.until_ms));
-    select.bind(3, query.text);
-    select.bind(4, static_cast<std::int64_t>(query.count));
+        " FROM visits LEFT JOIN boxes USING (number) WHERE number < ? AND start_ms <= ?";
+    // The searched text ends with the title that the page shows: "person in drive".
+    for (std::size_t i = 0; i < words.size(); ++i)
+      sql += " AND instr(lower(task || ' ' || label || ' in ' || zone), lower(?)) > 0";
+    SQLite::Statement select(db, sql + " ORDER BY number DESC LIMIT ?");
+    int position = 0;
+    for (const std::int64_t limit : {query.before, query.until_ms}) select.bind(++position, or_any(limit));
+    for (const std::string& word : words) select.bind(++position, word);
+    select.bind(++position, static_cast<std::int64_t>(query.count));
     while (select.executeStep()) {
       const auto text = [&](int column) { return select.getColumn(column).getString(); };
       const auto number = [&](int column) { return select.getColumn(column).getInt64(); };

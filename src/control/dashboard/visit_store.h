@@ -25,6 +25,12 @@ struct VisitRetention {
   Bytes bytes = 200'000'000;
 };
 
+// The limits that the owner has given for this run.
+struct GivenRetention {
+  std::optional<std::chrono::hours> age = {};
+  std::optional<Bytes> bytes = {};
+};
+
 struct VisitRecord {
   std::int64_t number = 0;  // in the order of arrival, and never used again; set by the store
   std::string id = {};
@@ -41,7 +47,7 @@ struct VisitRecord {
 struct VisitQuery {
   std::int64_t before = 0;    // only lower numbers; 0: any
   std::int64_t until_ms = 0;  // only visits that started by then; 0: any
-  std::string text = {};      // a part of task, zone or label, in any case of ASCII
+  std::string text = {};      // each word is a part of task, zone or label, in any case of ASCII
   std::size_t count = 24;
 };
 
@@ -53,6 +59,8 @@ class VisitStore {
   VisitStore& operator=(VisitStore&&) noexcept;
   ~VisitStore();
 
+  // Stores the given limits. The others are those that were last given, or the defaults.
+  Result<VisitRetention> update_retention(const GivenRetention& given);
   // Adds the visit, or updates the one with its id. An end stays, and so does a snapshot if `jpeg` is empty.
   Status put(const VisitRecord& visit, const std::string& jpeg, std::int64_t now_ms);
   // Keeps the ages of the stored visits free of steps of the wall clock. Call it before put() and prune(), with their `now_ms`.
