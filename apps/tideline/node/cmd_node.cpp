@@ -20,6 +20,7 @@
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
 #include "core/platform/memory_ceiling.h"
+#include "core/platform/open_files.h"
 #include "models/engine/devices.h"
 #include "net/authority/caller_watch.h"
 #include "net/authority/folder.h"
@@ -82,6 +83,8 @@ struct NodeArguments {
 
 // For the cloud of the largest fleet that a coordinator keeps: three connections of each of its tasks, a quarter for others.
 constexpr std::size_t kConnectionsMost = limits::kNodeConnectionsMax + 4 * limits::kCoordinatedTasksMax;
+// Its socket, and those of its calls to the next nodes.
+constexpr std::uint64_t kFilesPerConnection = 4;
 
 // Connections over the node's own limit are accepted for as long as it takes to say that there is no room.
 constexpr std::size_t kPlacesForRefusals = limits::kNodeRefusalsMax;
@@ -190,7 +193,8 @@ struct Emulation {
 // A camera with a fall-back plan takes twice the connections, and both of their ends are in this process.
 std::size_t connections_max(const NodeArguments& options) {
   if (options.connections > 0) return options.connections;
-  return (options.cameras.empty() ? 1 : 2) * limits::kNodeConnectionsMax;
+  const std::size_t least = (options.cameras.empty() ? 1 : 2) * limits::kNodeConnectionsMax;
+  return std::clamp<std::uint64_t>(open_file_limit() / kFilesPerConnection, least, kConnectionsMost);
 }
 
 // With TLS the certificate names the node.
@@ -375,9 +379,9 @@ void add_node_command(CLI::App& app, Context& context) {
                    "with --threads, --slowdown or an accelerator)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   command
-      ->add_option(
-          "--connections", options->connections,
-          "Maximum number of client connections; allow four per offloaded task source (default: 256, or 512 with --cameras)")
+      ->add_option("--connections", options->connections,
+                   "Maximum number of client connections; allow four per offloaded task source (default: a quarter of the "
+                   "open-file limit)")
       ->check(CLI::Range(std::size_t{16}, kConnectionsMost));
   command->add_option("--store", options->store, "Folder for model segments; kept between runs")->capture_default_str();
   command->add_option("--store-bytes", options->store_bytes, "Maximum size of that folder")->capture_default_str();

@@ -14,14 +14,14 @@ constexpr rlim_t kOpenFilesWanted = 131'072;
 // A sink takes up to four: a connection, a name lookup, and a spool with its log.
 constexpr rlim_t kReservedFilesMax = 256;
 
-rlim_t open_file_limit() {
-  rlimit files{};
-  return ::getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : RLIM_INFINITY;
-}
-
 rlim_t reserved_of(rlim_t limit) { return std::min(limit / 8, kReservedFilesMax); }
 
 }  // namespace
+
+std::uint64_t open_file_limit() {
+  rlimit files{};
+  return ::getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : RLIM_INFINITY;
+}
 
 void raise_open_file_limit() {
   rlimit files{};
