@@ -16,7 +16,7 @@ add_library(tideline_cli_run STATIC
   options/http_options.cpp options/hub_models.cpp options/metrics_option.cpp options/model_options.cpp node/node_private.cpp
   plan/plan_page.cpp plan/plan_print.cpp plan/plan_question.cpp plan/private_report.cpp node/quota_options.cpp
   run/run_answers.cpp run/run_page.cpp run/run_reader.cpp run/run_report.cpp run/run_session.cpp run/run_timeline.cpp
-  options/task_options.cpp)
+  options/task_options.cpp run/run_results.cpp)
 target_link_libraries(tideline_cli_run PUBLIC
   tideline_cli tideline_api tideline_autoconfig tideline_explain tideline_health tideline_http tideline_hub tideline_local
   tideline_private_plan tideline_readings tideline_streams)
@@ -30,7 +30,7 @@ add_executable(tideline
   watch/cmd_watch.cpp
   research/cmd_schedule.cpp
   research/cmd_reproduce.cpp research/cmd_simulate.cpp research/cmd_simulate_cluster.cpp
-  plan/cmd_plan.cpp plan/plan_group.cpp
+  plan/cmd_plan.cpp plan/plan_command.cpp plan/plan_group.cpp
   plan/cmd_sweep.cpp
   serve/cmd_detector.cpp
   diagnose/cmd_config.cpp

@@ -322,6 +322,7 @@ void bind_session(nb::module_& module) {
       .def("inputs", [](const Session& self) { return specs_of(self.get()->inputs()); })
       .def("outputs", [](const Session& self) { return specs_of(self.get()->outputs()); })
       .def("placement", [](const Session& self) { return stages_of(self.get()->placed()); })
+      .def("route", [](const Session& self) { return text_of(self.get()->route()); })
       .def("notes", [](const Session& self) { return texts_of(self.get()->notes()); })
       .def("predicted_ms", &predicted_ms)
       .def("switches", &switches_of)
@@ -342,12 +343,13 @@ nb::tuple candidate_of(const PlannedWay& way) {
 
 nb::tuple make_plan(const std::string& model, const std::string& cluster, const std::string& table, const std::string& config,
                     const std::vector<std::string>& shapes, const std::string& sample, const std::vector<std::string>& profiles,
-                    const std::string& objective, const std::vector<std::string>& limits, const std::string& planner) {
+                    const std::vector<std::pair<std::string, std::string>>& settings) {
   const auto [reply, note] = interruptible([&](const CancelToken& cancel) -> Result<PlanResult> {
+    TaskSpec spec{.entry = kAtLibrary};
+    for (const auto& [name, value] : settings) set_option(spec, name, value);
+    if (const Status read = spec.bad_values.status(); !read) return respelled(read.error(), kAtLibrary);
     PlanQuery query{
-        .table = table, .cluster = cluster, .model = model, .config = config, .profiles = profiles, .planner = planner};
-    TIDELINE_TRY(query.question.objective, parse_objective(objective));
-    for (const std::string& limit : limits) TIDELINE_CHECK_OK(add_limit(limit, query.question.limits));
+        table, cluster, model, config, profiles, spec.choice.question, spec.choice.planner, spec.choice.keep_on_source};
     return plan_request({std::move(query), shapes, sample}, {.cancel = cancel});
   });
   nb::list others;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "control/api/missing_profiles.h"
 #include "control/api/request_model.h"
 #include "models/hub/resolve.h"
 #include "planning/choose/ask_loaded_plan.h"
@@ -30,7 +31,10 @@ Result<PlanResult> plan_request(PlanRequest request, const Control& control) {
     if (request.shapes.empty() && request.sample.empty()) return plan_as_queried(query, control);
     named.cut_width.reset();
   }
+  if (has_kept_profiles(query.cluster)) named.cut_width.reset();
   TIDELINE_TRY(RequestModel model, load_request_model(std::move(named), true, control));
+  if (query.profiles.empty() && model.loaded.variants.empty())
+    query.profiles = kept_profiles({.cluster = query.cluster, .choice = {.question = query.question}}, cluster, model.loaded);
   TIDELINE_TRY(PlanReply reply, ask_loaded_plan(query, model.arguments, model.loaded, cluster, control));
   return PlanResult{std::move(reply), std::move(model.note)};
 }

@@ -8,7 +8,7 @@ from .errors import InvalidArgumentError
 
 Path = str | os.PathLike[str]
 Shapes = Mapping[str, Sequence[int | None]]  # None: the dimension stays open
-Option = bool | float | Path | Iterable[int] | Iterable[Path] | None
+Option = bool | float | Path | Iterable[int | Path] | None
 
 
 def path_of(name: str, value: Path | None) -> str:

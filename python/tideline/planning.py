@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from . import _native
-from ._arguments import Path, Shapes, path_of, shapes_of, texts_of
+from ._arguments import Path, Shapes, path_of, settings_of, shapes_of, texts_of
 from .errors import InvalidArgumentError
 
 
@@ -50,11 +50,13 @@ def _candidate(fields: "_native._Candidate") -> Candidate:
 def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path | None = None, config: Path | None = None,
          shapes: Shapes | None = None, sample: Path | None = None, profiles: Path | Iterable[Path] = (),
          objective: Literal["latency", "energy", "period", "upload", "accuracy"] = "latency",
-         limits: str | Iterable[str] = (), planner: str = "auto") -> Plan:
+         limits: str | Iterable[str] = (), planner: str = "auto", tolerance: float | None = None,
+         keep_on_source: int | str | None = None) -> Plan:
     """Places a model on a cluster, or plans from a table of measured times. Contacts no node.
 
-    `profiles` are FILE or NODE=FILE; without any the model is measured on this machine. `limits` are as `--limit` takes them,
-    such as "latency=200ms". Raises InfeasibleError if no plan meets them. `shapes` and `sample` are as in InferenceSession;
+    `profiles` are FILE or NODE=FILE; without any, those that commands have kept beside `cluster` are used, or else the model is
+    measured on this machine. `limits` are as `--limit` takes them, such as "latency=200ms". Raises InfeasibleError if no plan
+    meets them. `shapes` and `sample` are as in InferenceSession;
     a RuntimeWarning names the sizes that were assumed for open dimensions.
     """
     profile_files = texts_of("profiles", profiles)
@@ -62,9 +64,13 @@ def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path 
         raise InvalidArgumentError("a table has its own times: leave out model, config and profiles")
     if model is None and (shapes or sample is not None):
         raise InvalidArgumentError("shapes and sample need a model")
+    if table is not None and tolerance is not None:
+        raise InvalidArgumentError("tolerance needs a model: a table states the accuracy loss of its own codecs")
+    settings = settings_of({"objective": objective, "limits": limits, "planner": planner, "tolerance": tolerance,
+                            "keep_on_source": keep_on_source})
     best, others, verdict, changes, details, note = _native.plan(
         path_of("model", model), path_of("cluster", cluster), path_of("table", table), path_of("config", config),
-        shapes_of(shapes), path_of("sample", sample), profile_files, objective, texts_of("limits", limits), planner)
+        shapes_of(shapes), path_of("sample", sample), profile_files, settings)
     if note:
         warnings.warn(note, RuntimeWarning, stacklevel=2)
     return Plan(_candidate(best), [_candidate(other) for other in others], verdict, changes, json.loads(details))

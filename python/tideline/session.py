@@ -98,15 +98,15 @@ class InferenceSession:
     """A model that is ready for requests. Thread-safe; a forked process must create its own.
 
     The positional arguments are onnxruntime's. Without `cluster` the model runs in this process. The other keywords are the
-    options of docs/reference/feature-support.md, such as cuts=[3], adapt=True or then="plates.onnx". `sample` is the --input of
-    `tideline run`, and plain times are seconds.
+    options of docs/reference/feature-support.md, such as cuts="Conv_44", adapt=True or then="plates.onnx". `sample` is the
+    --input of `tideline run`, and plain times are seconds.
     """
 
     def __init__(self, path_or_bytes: Path | bytes, sess_options: SessionOptions | None = None,
                  providers: Providers | None = None, provider_options: Sequence[Mapping[str, Any]] | None = None, *,
                  cluster: Path | None = None, trust: Path | None = None, config: Path | None = None,
                  sample: Path | None = None, shapes: Shapes | None = None, plan: Path | None = None,
-                 cuts: Iterable[int] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
+                 cuts: str | Iterable[int | str] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
                  profile_time: float | str | None = None, tiles: str | None = None, keep_on_source: int | str | None = None,
                  adapt: bool | None = None, timeout: float | str = 30, **task_options: Option) -> None:
         _check_providers(providers, provider_options, cluster is not None)
@@ -237,6 +237,11 @@ class InferenceSession:
     def placement(self) -> list[Stage]:
         """Of the first plan; empty without a cluster."""
         return [Stage(*stage) for stage in self._session.placement()]
+
+    @property
+    def route(self) -> str:
+        """The first plan as `tideline plan` words it; empty without a cluster."""
+        return self._session.route()
 
     @property
     def predicted_ms(self) -> float | None:

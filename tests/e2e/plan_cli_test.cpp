@@ -233,10 +233,11 @@ TEST_F(PlanCli, TheBestSplitCutsTheNetworkWithTheSourceFirst) {
   // It computes for 99 ms longer and sends 20 kB less, which is equal at 1.6 Mbit/s.
   EXPECT_NEAR(json["best_split_loss_ms"].get<double>(), 79, 1);
   const std::string machines = "--bandwidth 8Mbit/s --slowdown 10";
-  EXPECT_THAT(plan(machines).out, HasSubstr("The best split: blocks 0-1 on gateway, the rest on server"));
-  EXPECT_THAT(plan(machines).out, HasSubstr("It would win with a link of 1.6 Mbit/s"));
+  EXPECT_THAT(plan(machines).out, HasSubstr("split after b1 from gateway to server"));
+  EXPECT_THAT(plan(machines + " --split").out, testing::EndsWith(" --cuts b1\n"));
+  EXPECT_THAT(plan(machines).out, HasSubstr("the best split would win with a link of 1.6 Mbit/s"));
   detector.cuts[2].bytes = 200'000;
-  EXPECT_THAT(plan(machines).out, HasSubstr("No bandwidth would make it the best plan."));
+  EXPECT_THAT(plan(machines).out, HasSubstr("the best split: no change of one link"));
 }
 
 TEST_F(PlanCli, AVariantGainsOnlyInTheBlocksThatItChanges) {
@@ -383,10 +384,10 @@ TEST_F(PlanCli, FiguresOfAPlan) {
   // Split, with the cut that it has among all cuts, and what would change the plan.
   const std::string text_of_plan = text_of_page(page);
   for (const char* text :
-       {"Where <b>toy</b> should run", "Split: ", "Each cut between camera and server", "* 0", "would win with"})
+       {"Where <b>toy</b> should run", "Split: ", "The fastest cuts between camera and server", "* after b0", "would win with"})
     EXPECT_THAT(text_of_plan, HasSubstr(text));
   const std::string site = slurp(out + "/site.svg");
-  for (const char* text : {"camera", "server", "blocks 1-3", "up 1 kB: 1.00 ms", "8 Mbit/s, rtt 5.00 ms"})
+  for (const char* text : {"camera", "server", "b1 ..", "up 1 kB: 1.00 ms", "8 Mbit/s, rtt 5.00 ms"})
     EXPECT_THAT(site, HasSubstr(text));
   const std::string bars = slurp(out + "/bars.svg");
   for (const char* text : {"Latency breakdown", "camera - server", "everything on camera", ">137 ms<"})

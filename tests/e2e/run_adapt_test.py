@@ -150,8 +150,7 @@ class Adapt(Case):
     def test_settings_that_cannot_work_are_refused(self):
         for options, exit_code, cause in [("--switch-interval 1s", 3, "needs --adapt"),
                                           ("--adapt --switch-interval 1ms", 3, "100ms to 1h"),
-                                          ("--adapt --deadline 1s", 2, "--deadline"),
-                                          ("--adapt --plan plan.json", 2, "--plan")]:
+                                          ("--adapt --deadline 1s", 2, "--deadline")]:
             self.assertIn(cause, self.tideline(f"{RUN} {options}", exit_code=exit_code).stderr)
 
     def test_the_simulator_reports_its_seeds(self):

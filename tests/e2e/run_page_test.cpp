@@ -24,7 +24,8 @@ TEST_F(RunPageTest, ShowsTheTextThatStandsOnThePhotograph) {
   ASSERT_EQ(outcome.exit_code, 0) << outcome.err;
   EXPECT_THAT(outcome.out, HasSubstr("Region-based segmentation"));
   const std::string page = text_of_page(path("page.html"));
-  for (const char* shown : {"Region-based segmentation", "predicted", "Each cut between"}) EXPECT_THAT(page, HasSubstr(shown));
+  for (const char* shown : {"Region-based segmentation", "predicted", "The fastest cuts between"})
+    EXPECT_THAT(page, HasSubstr(shown));
   const auto answer = nlohmann::json::parse(slurp(path("answers/answer.json")));
   const auto has_title = [](const nlohmann::json& box) { return box.value("text", "") == "Region-based segmentation"; };
   EXPECT_TRUE(std::any_of(answer["boxes"].begin(), answer["boxes"].end(), has_title)) << answer;

@@ -90,6 +90,16 @@ class Guides(unittest.TestCase):
         self.assert_photo(self.folder / "photo.found.jpg")
         self.assert_person(json.loads((self.folder / "results/answer.json").read_text())["boxes"])
         self.assertIn("person", (self.folder / "run.html").read_text())
+        plan, run, serve, server = (self.command(f"^tideline {words}") for words in ("plan", "run", "serve", "node --name server"))
+        self.assertTrue(run.text.startswith(plan.lines()[-1].strip()))
+        route = re.search(r"split after \S+ from gateway to server", plan.lines()[0])[0]
+        self.assertIn(route, run.lines()[0])
+        self.assertIn(route, serve.stderr.read_text())
+        self.reader.stop(server)
+        reply = self.reader.run(self.command("^curl").text)
+        self.assert_person(json.loads(reply.stdout.read_text())["result"]["boxes"])
+        self.reader.stop(serve)
+        self.reader.type(server.text + " &")
 
     def first_camera(self):
         self.reader.start_hub()

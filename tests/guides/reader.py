@@ -189,6 +189,11 @@ class Reader(contextlib.ExitStack):
             return command
         return self.finish(self.spawn(line, with_stderr))
 
+    def stop(self, command):
+        self.background.remove(command)
+        command.process.kill()
+        command.process.wait()
+
     def wait_until_ready(self, command):
         line = command.text
         if server := re.match(r"tideline (?:node|detector) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):

@@ -29,10 +29,11 @@ UNIT = r"(?:[kMG]?B|[kMG]?bit/s|[kMG]|[mu]?s|min|m?W|%)"
 # These match the form that shape() gives a line, so words lack their last s.
 DEPEND_ON_TIMES = re.compile("|".join([
     # The chosen plan and the candidates that cut the model.
-    r"\S+ # = # compute \+ # transfer, planned by ", r"\w+ block #", r"\w+ forward",
-    r"\| ", r"route ", r"(best )?split ", r"send ",
+    r"(Best|Plan): ", r"\w+ \S+( \.\. \S+)? #$", r"\w+ \S+ \.\. #$", r"\w+ -> \w+ # up", r"route ", r"split after ",
+    r"network on ", r"tideline run ",
     # The verdict, and what would change it.
-    r"Split", r"Do not split", r"what would change the plan", r".* would win with ", r".*: no change of one link",
+    r"Split", r"Do not split", r"Not the best plan", r"what would change the plan",
+    r".* would win with ", r".*: no change of one link",
     r"the search wa cut short", r"(In # tile|Divided by neuron) on ",
     # The stages of a run, the placements of a fleet's tasks, and the rate of `watch`.
     r"\w+ compute ", r"\w+ -> \w+ #$", r"\w+ queue #", r"\w+( # task\))? running ", r"note: # per source",

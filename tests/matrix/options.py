@@ -28,7 +28,8 @@ from option_site import BOXES, CUT_BYTES, OFFSETS, PIXELS, SIZE, VIDEO_FRAMES, S
 
 COLUMNS = dict(zip(("run", "serve", "detector", "C++, Python", "watch", "Fleet"), ENTRIES, strict=True))
 # Flags of the command itself, which have the name of an option.
-OWN_FLAGS = {("rate", WATCH), ("profile-time", WATCH), ("timeout", DETECTOR)}
+OWN_FLAGS = {("rate", WATCH), ("profile-time", WATCH), ("timeout", DETECTOR), ("tolerance", WATCH), ("tolerance", FLEET)}
+RUN_OWN = ("--deadline", "--rate", "--tolerance")
 
 
 @dataclasses.dataclass
@@ -80,6 +81,9 @@ RECIPES = [
            effect=lambda seen: "out/net.json" in seen.files),
     Recipe({"planner": "native"}, effect=lambda seen: seen.requests["gateway"] and not seen.sent),
     Recipe({"cuts": 5}, effect=cut_behind("b")),
+    Recipe({"cuts": "b", "adapt": True}, effect=cut_behind("b")),
+    Recipe({"objective": "upload"}, effect=lambda seen: seen.requests["gateway"] and not seen.sent),
+    Recipe({"tolerance": 0.01}, effect=cut_behind("a", 0.5)),
     # An exception from the table: the library allows both, and the cuts win.
     Recipe({"plan": "b.plan", "cuts": 6}, effect=cut_behind("c"), at=(LIBRARY,)),
     Recipe({"allowed-cuts": [6]}, effect=cut_behind("c"), at=(FLEET,)),
@@ -135,7 +139,8 @@ RECIPES = [
            effect=lambda seen: seen.requests["server"] and not seen.sent and not seen.requests["gateway"]),
     Recipe(PRIVATE | {"frames": {"camera": "door"}}, cluster="parties", results=1, at=(FLEET,),
            effect=lambda seen: seen.requests["server"] and not seen.sent and seen.requests["gateway"]),
-    Recipe({"timeout": "50ms", "cuts": 5}, cluster="far", error="deadline|timed out"),
+    Recipe({"timeout": "50ms", "cuts": 5}, cluster="far", error="deadline|timed out", at=(RUN, LIBRARY)),
+    Recipe({"timeout": "0.001ms"}, cluster=None, error="deadline|timed out|timeout", at=(SERVE,)),
     Recipe({"in-flight": 3}, effect=lambda seen: seen.report["in_flight"] == 3),
     Recipe({"camera-timeout": "300ms"}, source="late", error="not responded for 0.3 s"),
     Recipe({"hwaccel": "vaapi:/dev/null"}, source="long.mp4", effect=lambda seen: "vaapi:/dev/null is not used" in seen.log),
@@ -266,12 +271,12 @@ def absent_cells():
 
 
 def task_with(feature, entry):
-    """None if this entry point cannot ask for the feature. In `run`, --deadline and --rate do not limit the plan."""
+    """None if this entry point cannot ask for the feature. In `run`, the flags of RUN_OWN exclude no plan."""
     if entry == FLEET and feature in FLEET_TRAITS:
         return FLEET_TRAITS[feature]
     if feature in TRAITS:
         return TRAITS[feature] if entry != FLEET or TRAITS[feature].cluster else None
-    if feature in (NOT_COVERED | FLEET_TRAITS.keys()) - FEATURES.keys() or (entry == RUN and feature in ("--deadline", "--rate")):
+    if feature in (NOT_COVERED | FLEET_TRAITS.keys()) - FEATURES.keys() or (entry == RUN and feature in RUN_OWN):
         return None
     require(feature in FEATURES or feature[2:] in VALUES, f"add '{feature}' to FEATURES or TRAITS")
     options = FEATURES.get(feature) or {feature[2:]: VALUES[feature[2:]]}

@@ -120,7 +120,7 @@ class Arrays(Site):
             self.write_two_inputs(nodes, **default)
             options = "--cut-width 2 --input x=ones.npy --keep-on-source 1"
             done = self.tideline(f"run m.onnx {options} --input z=x.npy --cluster site.yaml {QUICK} -n 1 --split --verify")
-            self.assertIn("blocks 0-2 (through mid) stay on the source", done.stdout + done.stderr)
+            self.assertIn("the layers through mid stay on the source", done.stdout + done.stderr)
             self.assertFalse(self.has_leaked())
             self.assertEqual(self.kept_blocks(f"{options} --config constant.yaml"), 1)
 

@@ -90,7 +90,7 @@ class Installation(WheelCase):
     def test_types_reach_a_type_checker(self):
         # The manual's example scripts are no modules of the package, and import libraries that it does not depend on.
         run(sys.executable, "-m", "mypy", "--strict", "--exclude", "/share/doc/", "-p", "tideline", cwd=self.folder)
-        (self.folder / "user.py").write_text("import tideline\ntideline.InferenceSession('m.onnx', cuts='3')\n")
+        (self.folder / "user.py").write_text("import tideline\ntideline.InferenceSession('m.onnx', cuts=3.5)\n")
         done = subprocess.run([sys.executable, "-m", "mypy", "user.py"], cwd=self.folder, capture_output=True, text=True)
         self.assertIn('Argument "cuts"', done.stdout)
 

@@ -152,7 +152,7 @@ class Routes(Task):
             numpy.testing.assert_allclose(found, numpy.maximum(x[:-1, :-1] - x[1:, 1:], 0).ravel(), atol=tolerance)
             if "--cuts" in options:
                 self.server.stop(signal.SIGKILL)
-                self.assertNotEqual(self.request("edge/ready")[0], 200)
+                self.assertEqual(self.request("edge/infer", body)[1]["outputs"][0]["data"], found)
             service.stop(signal.SIGTERM)
 
     def test_exits_and_feature_caches_need_no_cluster(self):

@@ -1,5 +1,4 @@
 // tideline inspect: what a model consists of and where it can be cut; with --extract, a piece of it as an ONNX file.
-#include <charconv>
 #include <memory>
 #include <set>
 
@@ -9,10 +8,12 @@
 
 #include "commands.h"
 #include "control/api/found_config.h"
+#include "control/api/load_for_cuts.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/report/table.h"
 #include "models/engine/probe.h"
+#include "models/load/block_names.h"
 #include "models/load/variants.h"
 #include "models/model/random_ops.h"
 #include "models/model/segment.h"
@@ -33,16 +34,16 @@ struct Range {
   std::uint32_t last = 0;
 };
 
-Result<Range> parse_range(const std::string& text) {
-  Range range;
-  const char* const end = text.data() + text.size();
-  const auto first = std::from_chars(text.data(), end, range.first);
-  const bool colon = first.ec == std::errc() && first.ptr != end && *first.ptr == ':';
-  const auto last = colon ? std::from_chars(first.ptr + 1, end, range.last) : first;
-  if (!colon || last.ec != std::errc() || last.ptr != end)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("--extract expects FIRST:LAST, two block numbers such as 0:4, found {}", printable(text))};
-  return range;
+// A layer's name may have colons too, so each is tried.
+Result<Range> parse_range(const LoadedModel& loaded, const std::string& text) {
+  Error why{ErrorCode::kInvalidArgument, fmt::format("found {}", printable(text))};
+  for (std::size_t colon = text.find(':'); colon != std::string::npos; colon = text.find(':', colon + 1)) {
+    const auto first = find_block(loaded.model.graph(), loaded.chain, text.substr(0, colon));
+    const auto last = find_block(loaded.model.graph(), loaded.chain, text.substr(colon + 1));
+    if (first && last) return Range{*first, *last};
+    why = first ? last.error() : first.error();
+  }
+  return with_context(why, "--extract expects FIRST:LAST, two block numbers or names such as 0:4");
 }
 
 // A picture's size is not the model's: without a sample image cuts 0 and 1 are open.
@@ -66,7 +67,7 @@ Result<std::string> open_part(LoadedModel& loaded, const Range& range) {
 
 Result<std::optional<Extracted>> extract(LoadedModel& loaded, const InspectArguments& arguments) {
   if (arguments.extract.empty()) return std::optional<Extracted>();
-  TIDELINE_TRY(Range range, parse_range(arguments.extract));
+  TIDELINE_TRY(Range range, parse_range(loaded, arguments.extract));
   TIDELINE_TRY(std::string bytes, extract_onnx(loaded.model, loaded.chain, range.first, range.last));
   // The steps of the input and output sections are not ONNX.
   while (loaded.chain.blocks[range.first].is_step()) ++range.first;
@@ -85,8 +86,9 @@ Result<std::optional<Extracted>> extract(LoadedModel& loaded, const InspectArgum
 }
 
 // Of the blocks that were asked for, those that no ONNX file can hold.
-std::string steps_left_out(const Chain& chain, const Extracted& extracted, const std::string& asked) {
-  const auto range = parse_range(asked);
+std::string steps_left_out(const LoadedModel& loaded, const Extracted& extracted, const std::string& asked) {
+  const Chain& chain = loaded.chain;
+  const auto range = parse_range(loaded, asked);
   std::vector<std::string_view> names;
   for (std::uint32_t k = range->first; k <= range->last; ++k)
     if (k < extracted.range.first || k > extracted.range.last) names.push_back(chain.blocks[k].name);
@@ -331,15 +333,14 @@ Error as_bad_input(Error error) {
 Status run_inspect(const Context& context, InspectArguments arguments) {
   if (arguments.extract.empty() != arguments.out.empty())
     return Error{ErrorCode::kInvalidArgument, "--extract FIRST:LAST and --out FILE go together"};
-  if (!arguments.extract.empty()) TIDELINE_CHECK_OK(parse_range(arguments.extract));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
   // Scripts pass block numbers to --extract and --cuts, which count single-tensor cuts.
   const bool reads_once = arguments.model.model == "-" || arguments.model.config == "-";
-  if ((!arguments.extract.empty() || (reads_once && !is_prose(context))) && !arguments.model.cut_width)
-    arguments.model.cut_width = 1;
-  auto loaded = load_model(arguments.model, StepBar(context).control());
+  const std::vector<std::string> ends = arguments.extract.empty() ? std::vector<std::string>() : split(arguments.extract, ':');
+  if ((has_block_number(ends) || (reads_once && !is_prose(context))) && !arguments.model.cut_width) arguments.model.cut_width = 1;
+  auto loaded = load_for_cuts(arguments.model, ends, caller_of(context));
   nlohmann::json planned;
-  if (loaded && !loaded->width_note.empty() && !is_prose(context)) {
+  if (loaded && !loaded->width_note.empty() && ends.empty() && !is_prose(context)) {
     planned = to_json(*loaded, std::nullopt, arguments);
     planned["cut_width"] = loaded->cut_width;
     arguments.model.cut_width = 1;
@@ -363,7 +364,7 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
   if (extracted && !context.quiet) {
     fmt::print(stderr, "blocks {} to {} are in {} ({})\n", extracted->range.first, extracted->range.last,
                printable(arguments.out), format_bytes(extracted->bytes));
-    if (const std::string steps = steps_left_out(loaded->chain, *extracted, arguments.extract); !steps.empty())
+    if (const std::string steps = steps_left_out(*loaded, *extracted, arguments.extract); !steps.empty())
       fmt::print(stderr, "note: {}\n", steps);
     if (!extracted->fixed.empty()) fmt::print(stderr, "note: {}\n", extracted->fixed);
   }
@@ -378,7 +379,7 @@ void add_inspect_command(CLI::App& app, Context& context) {
   arguments->model.needs_sample = false;
   add_model_options(*command, arguments->model);
   add_ungrouped_option(*command, arguments->model);
-  command->add_option("--extract", arguments->extract, "Write blocks FIRST to LAST as a separate ONNX model")
+  command->add_option("--extract", arguments->extract, "Write blocks FIRST to LAST, by name or number, as a separate ONNX model")
       ->type_name("FIRST:LAST");
   command->add_option("--out", arguments->out, "Output file for --extract")->type_name("FILE");
   add_output_option(*command, context, true);

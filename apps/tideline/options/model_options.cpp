@@ -13,12 +13,7 @@
 
 namespace tideline::app {
 
-void add_model_options(CLI::App& command, ModelArguments& arguments) {
-  command.add_option("model", arguments.model, kModelHelp)->required()->type_name("MODEL");
-  command
-      .add_option("--config", arguments.config,
-                  "model.yaml (docs/formats/model.md). Default, except for arrays: NAME.yaml beside NAME.onnx, or else inferred")
-      ->type_name("FILE");
+void add_sample_options(CLI::App& command, ModelArguments& arguments) {
   command
       .add_option("--shape", arguments.shapes,
                   "Shape of a dynamic input: NAME=1,3,224,224 (repeatable); use ? for a dimension that varies between requests")
@@ -52,6 +47,15 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
       ->type_name("FILE|DIR|NAME=FILE")
       ->further(CLI::has_equals)
       ->take_all();
+}
+
+void add_model_options(CLI::App& command, ModelArguments& arguments) {
+  command.add_option("model", arguments.model, kModelHelp)->required()->type_name("MODEL");
+  command
+      .add_option("--config", arguments.config,
+                  "model.yaml (docs/formats/model.md). Default, except for arrays: NAME.yaml beside NAME.onnx, or else inferred")
+      ->type_name("FILE");
+  add_sample_options(command, arguments);
   command.add_option("--threads", arguments.threads, "Threads per inference run")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))
       ->capture_default_str()

@@ -16,6 +16,8 @@ namespace tideline::app {
 
 // MODEL, --config, --shape, --cut-width, --input and --threads.
 void add_model_options(CLI::App& command, ModelArguments& arguments);
+// --shape, --cut-width and --input alone.
+void add_sample_options(CLI::App& command, ModelArguments& arguments);
 // Two words of a command line that runs a model, in either order: `cluster.yaml model.onnx`, or the model beside --cluster FILE.
 // `cluster_first`: how they are meant where the names do not tell. Refuses the command line without a model.
 void settle_words(const std::string& first, const std::string& second, bool cluster_first, std::string& model,

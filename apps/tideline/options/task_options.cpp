@@ -26,6 +26,8 @@ void take_value(TaskSpec& spec, const TaskOption& option, const std::string& tex
 // Whether a word behind the option's first value is another one, and not the command's own argument.
 bool continues_values(const TaskOption& option, const std::string& word) {
   if (option.form == OptionForm::kPairs) return CLI::has_equals(word) || (option.feature == Feature::kLimit && word == "memory");
+  // Any word could be a layer's name.
+  if (option.flag.ends_with("cuts")) return word.find_first_not_of("0123456789,") == std::string::npos;
   TaskSpec scratch;
   return option.form == OptionForm::kList && set_option(scratch, option, word);
 }

@@ -1,11 +1,13 @@
 // tideline plan: where each block should run, and why.
 #include <algorithm>
+#include <cstdio>
 #include <memory>
 
 #include <fmt/format.h>
 
 #include "commands.h"
 #include "control/api/found_config.h"
+#include "control/api/load_for_cuts.h"
 #include "control/api/loss_budget.h"
 #include "control/api/missing_profiles.h"
 #include "core/base/text.h"
@@ -16,6 +18,7 @@
 #include "options/model_options.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
+#include "plan_command.h"
 #include "plan_group.h"
 #include "plan_overview.h"
 #include "plan_page.h"
@@ -54,11 +57,19 @@ Status check_overview_options(const Options& options, const PlanChoice& choice) 
   if (!choice.max_loss) return {};
   if (options.inputs.model.model.empty() || options.inputs.model.input.empty())
     CLI::refuse(flag, "needs a MODEL, and a camera, a video or a folder of images as --input");
-  if (choice.question.tolerance) CLI::refuse(flag, "replaces --tolerance: give only one");
   if (!options.plan_out.empty()) CLI::refuse(flag, "its measurements expire, so it has no --plan-out: use `run --max-loss`");
   TaskSpec spec = static_cast<const TaskSpec&>(options);
   spec.choice = choice;
   return check_features(features_of(spec).set(Feature::kPlanner, choice.planner != "auto"));
+}
+
+void check_placement_options(const CLI::App& command, const Options& options) {
+  for (const std::string& flag : command.given_options()) {
+    const bool needs_model = flag == "--cuts" || flag == "--exit";
+    if (!needs_model && flag != "--split" && flag != "--codec" && flag != "--rate") continue;
+    if (!options.table.empty() || (needs_model && options.inputs.model.model.empty())) CLI::refuse(flag, "needs a MODEL");
+    if (!options.choice.question.pareto.empty()) CLI::refuse(flag, "is for a single plan: remove --pareto");
+  }
 }
 
 Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
@@ -74,7 +85,7 @@ Status print_notes(const Context& context, const Options& options, const PlanAns
   for (const std::string& note : answer.inputs.notes) fmt::print(stderr, "note: {}\n", note);
   TIDELINE_TRY(const Routes routes, routes_of(answer.cluster));
   for (const std::string& note : notes_on(answer.cluster, routes)) fmt::print(stderr, "note: {}\n", note);
-  if (is_prose(context) && !options.choice.max_loss && !options.inputs.model.input.empty() && !options.question.is_given &&
+  if (is_prose(context) && !options.choice.max_loss && !options.inputs.model.input.empty() && !has_goals(options) &&
       answer.cluster.nodes.size() > 1 && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
     print_note(context, "with a video as --input, --max-loss 3% also tries int8, JPEG, H.264 and a bottleneck");
   if (!options.plan_out.empty()) fmt::print(stderr, "wrote {}\n", options.plan_out);
@@ -130,13 +141,20 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
     if (is_front) CLI::refuse("--planner", "min-cut optimises one --objective: remove --pareto");
     if (arguments.model.model.empty()) CLI::refuse("--planner", "min-cut needs a MODEL");
   }
-  if (choice.planner == "min-cut" || choice.max_loss) {
+  // Given profiles need no sample, but the errors of codecs do.
+  const bool measures_codecs =
+      choice.question.tolerance && !arguments.model.model.empty() && (!has_profile || !arguments.model.input.empty());
+  if (choice.planner == "min-cut" || choice.max_loss || choice.is_given() || !choice.exit.empty() || measures_codecs) {
     arguments.model.known_chains = known_chains(idle, arguments.profiles, "");
-    TIDELINE_TRY(loaded, load_model(arguments.model, StepBar(context).control()));
+    TIDELINE_TRY(loaded, load_for_cuts(arguments.model, choice.cuts, caller_of(context)));
   }
   if (choice.max_loss)
     TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, idle, *loaded, choice, caller_of(context)));
   TIDELINE_TRY(PlanAnswer answer, choose_plan(choice, arguments, loaded ? &*loaded : nullptr, idle, StepBar(context).control()));
+  if (!answer.is_predicted && answer.why_not.empty() && answer.front.empty())
+    return Error{ErrorCode::kInvalidArgument, answer.inputs.notes.back()};
+  // Whoever asks for a cut needs no offer of tiles.
+  if ((choice.split || choice.is_given()) && !answer.plan.tiling) answer.tiles.reset();
   if (group && answer.why_not.empty() && answer.front.empty()) answer.inputs.notes.push_back(group->text(answer));
   return answer;
 }
@@ -144,14 +162,14 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
 Result<PlanAnswer> plan_table(const Context& context, const Options& options, PlanChoice choice) {
   TIDELINE_TRY(const Table table, read_table(options.table));
   TIDELINE_TRY(choice.loads, loads_of(options.question, table.devices));
-  choice.over_walks = options.question.is_given || options.question.has_loads();
+  choice.over_walks = has_goals(options) || options.question.has_loads();
   return choose_plan(choice, table, context.interrupted);
 }
 
-Status plan(Context& context, const Options& options) {
+Status plan(Context& context, const CLI::App& command, const Options& options) {
   PlanChoice choice = options.choice;
-  choice.question = options.question.question;
-  choice.keep_on_source = options.question.keep_on_source;
+  TIDELINE_CHECK_OK(options.bad_values.status());
+  check_placement_options(command, options);
   if (!choice.compare.empty() && !choice.question.pareto.empty())
     CLI::refuse("--compare", "needs a single plan to compare with: remove --pareto");
   TIDELINE_CHECK_OK(check_overview_options(options, choice));
@@ -174,12 +192,16 @@ Status plan(Context& context, const Options& options) {
   } else {
     if (!options.plan_out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.plan_out, write_plan(answer.plan)));
     TIDELINE_CHECK_OK(write_plan_files(context, options.question, answer));
-    if (options.shows_overview())
-      TIDELINE_CHECK_OK(print_overview(context, answer, choice.lossy.get()));
+    if (!is_table && (is_prose(context) || options.shows_overview()))
+      TIDELINE_CHECK_OK(print_overview(context, answer, choice));
     else
       print_plan(context, answer);
   }
-  return is_table ? Status() : print_notes(context, options, answer);
+  if (is_table) return {};
+  std::fflush(stdout);
+  TIDELINE_CHECK_OK(print_notes(context, options, answer));
+  if (is_prose(context) && answer.front.empty()) print_run_command(context, command, answer);
+  return {};
 }
 
 }  // namespace
@@ -195,7 +217,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   add_two_machine_options(*command, options->machines);
   options->entry = kAtPlan;
-  options->choice = {.with_candidates = true, .with_routes = true, .with_changes = true};
+  options->choice = {.with_candidates = true, .with_routes = true, .with_changes = true, .measures_given = true};
   add_task_options(*command, *options);
   command->add_option("--planner", options->choice.planner, "One of " + planner_names())->type_name("NAME");
   command->add_flag("--pairs,--all", options->choice.with_pairs, "Also list the best cut for each pair of nodes");
@@ -216,13 +238,13 @@ void add_plan_command(CLI::App& app, Context& context) {
       ->add_option("--table", options->table,
                    "Plan a table of measured times instead of a model (docs/internals/formats/table.md)")
       ->type_name("FILE");
-  add_question_options(*command, options->question);
-  add_front_options(*command, options->question);
+  add_load_option(*command, options->question);
+  add_front_options(*command, options->choice.question, options->question);
   const auto privately = add_private_plan_options(*command);
   add_output_option(*command, context, true);
   command->footer(
-      "Each candidate is shown with its cost breakdown and the change that would make it win (docs/internals/what-if.md).\n"
-      "The verdict is \"do not split\" when running everything on one node is best.\n"
+      "It prints the verdict, the options, what would change the choice, and the command that runs it.\n"
+      "The verdict is \"do not split\" when running the whole network on one node is best.\n"
       "MODEL is optional when every node has a profile. The exit code is 4 if no placement fits the memory limits.\n\n"
       "Examples:\n"
       "  tideline plan det.onnx --input street.mp4 --bandwidth 1Mbit/s --slowdown 8 --max-loss 3%\n"
@@ -240,14 +262,13 @@ void add_plan_command(CLI::App& app, Context& context) {
       "  tideline plan --table examples/tables/site.json --pareto latency,energy,accuracy");
   add_trust_option(*command, context);
   on_run(*command, context, [&context, options, command, privately]() -> Status {
-    TIDELINE_CHECK_OK(check_private_flags(*command, *options, {"--cuts", "--public-out", "--weights-out"}));
+    TIDELINE_CHECK_OK(check_private_flags(*command, *options, {"--public-out", "--weights-out"}));
     for (const std::string flag : {"--server", "--dealer", "--public-out", "--weights-out"})
       if (!options->is_private && command->get_option(flag)->count() > 0)
         return Error{ErrorCode::kInvalidArgument, flag + " needs --private"};
-    if (!options->is_private && !privately->cuts.empty()) CLI::refuse("--cuts", "needs --private; `run` places by hand");
     TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
     if (options->is_private) return plan_privately(context, *privately, *options);
-    return plan(context, *options);
+    return plan(context, *command, *options);
   });
 }
 

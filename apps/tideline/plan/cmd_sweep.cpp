@@ -231,12 +231,12 @@ Status sweep(const Context& context, const SweepOptions& options) {
   const VaryOptions vary{.range = {}, .points = options.points, .is_sweep = options.vary.empty()};
   if (!vary.is_sweep && !is_table && options.cluster.empty())
     CLI::refuse("--vary", "needs --cluster FILE or --table, whose parameter it varies");
-  if (vary.is_sweep && (options.question.is_given || options.question.has_loads()))
+  if (vary.is_sweep && (has_goals(options) || options.question.has_loads()))
     CLI::refuse("--vary",
                 "the default bandwidth sweep optimises latency only: with --objective, --limit, --keep-on-source or --load, add "
                 "--vary, as in --vary links:bandwidth=1..100Mbit/s");
-  PlanChoice choice{.planner = options.planner, .result_to = options.choice.result_to, .question = options.question.question};
-  choice.keep_on_source = options.question.keep_on_source;
+  PlanChoice choice{.planner = options.planner, .result_to = options.choice.result_to, .question = options.choice.question};
+  choice.keep_on_source = options.choice.keep_on_source;
   choice.counts_energy = !vary.is_sweep;
   return is_table ? sweep_table(context, options, choice, vary) : sweep_model(context, options, choice, vary);
 }
@@ -265,6 +265,7 @@ void add_sweep_command(CLI::App& app, Context& context) {
       ->add_option("--input-bytes", options->input_bytes,
                    "Override the size of the input that is sent when everything is offloaded")
       ->type_name("SIZE");
+  options->entry = kAtPlan;
   add_task_options(*command, *options, {"--profile", "--measure-here", "--profile-out", "--profile-time", "--result-to"});
   command->add_option("--table", options->table, "Sweep a table of measured times instead (docs/internals/formats/table.md)")
       ->type_name("FILE");
@@ -278,7 +279,8 @@ void add_sweep_command(CLI::App& app, Context& context) {
       ->type_name("WHAT=FROM..TO")
       ->excludes("--from")
       ->excludes("--to");
-  add_question_options(*command, options->question);
+  add_task_options(*command, *options, {"--objective", "--tolerance", "--limit", "--leakage-file", "--keep-on-source"});
+  add_load_option(*command, options->question);
   command->add_option("--points", options->points, "Number of points, evenly spaced on a logarithmic axis")
       ->check(CLI::Range(2, static_cast<int>(limits::kSweepPointsMax)))
       ->capture_default_str();

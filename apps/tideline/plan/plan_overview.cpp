@@ -1,6 +1,7 @@
 #include "plan_overview.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 
 #include "core/base/quantities.h"
 #include "core/report/table.h"
+#include "plan_print.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/plan/image_cuts.h"
 #include "planning/planner/exits.h"
@@ -27,8 +29,13 @@ struct OverviewRow {
   bool is_exact = true;
   std::string ruled_out;
   std::string lossy_option = {};  // its option_name()
+  Plan plan = {};
+  bool is_tie = false;
 };
 
+bool is_exact_plan(const Plan& plan) { return plan.variant.empty() && !plan.exit && lossy_codecs(plan).empty(); }
+
+// As JSON and CSV have it.
 std::string option_name(const PlanAnswer& answer, const Plan& plan) {
   const auto image = std::ranges::find_if(plan.codecs, is_image_codec);
   const PlanSegment& last = plan.segments.back();
@@ -71,11 +78,11 @@ Result<std::vector<Plan>> plans_of_file(const PlanAnswer& answer, const Profile&
   return plans;
 }
 
-// The chosen plan, then the others by latency.
-Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool with_images, const CancelToken& cancel) {
-  const auto is_exact = [](const Plan& plan) { return plan.variant.empty() && !plan.exit && lossy_codecs(plan).empty(); };
+// The chosen plan, then the others by latency. Rows that differ only in a tensor codec have one name: `keeps_all` keeps them.
+Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool with_images, bool keeps_all,
+                                               const CancelToken& cancel) {
   std::vector<OverviewRow> rows{{answer.plan.tiling ? answer.where : option_name(answer, answer.plan), answer.values, true,
-                                 is_exact(answer.plan), "", tideline::option_name(answer.plan)}};
+                                 is_exact_plan(answer.plan), "", tideline::option_name(answer.plan), answer.plan}};
   std::vector<const Profile*> files{&answer.profile()};
   for (const Profile& variant : answer.profile().variants) files.push_back(&variant);
   for (const Profile* file : files) {
@@ -87,32 +94,45 @@ Result<std::vector<OverviewRow>> overview_rows(const PlanAnswer& answer, bool wi
                                  const auto limit = answer.question.limits.of(objective);
                                  return !limit || keeps(objective, values.limited(objective), *limit);
                                });
-      if (std::string name = option_name(answer, plan); std::ranges::count(rows, name, &OverviewRow::name) == 0)
-        rows.push_back(
-            {std::move(name), values, false, is_exact(plan), is_possible ? "" : "breaks a limit", tideline::option_name(plan)});
+      if (std::string name = option_name(answer, plan); keeps_all || std::ranges::count(rows, name, &OverviewRow::name) == 0)
+        rows.push_back({std::move(name), values, false, is_exact_plan(plan), is_possible ? "" : "breaks a limit",
+                        tideline::option_name(plan), plan});
     }
   }
   std::ranges::stable_sort(rows.begin() + 1, rows.end(), {}, [](const OverviewRow& row) { return row.values.latency_ms; });
   return rows;
 }
 
-double frames_per_s(const Values& values) { return 1e3 / std::max(values.period_ms, 1e-6); }
-
-void print_overview_verdict(const PlanAnswer& answer, const std::vector<OverviewRow>& rows) {
-  const auto say = [](std::string_view title, const OverviewRow& row) {
-    fmt::print("{}: {} ({}, {:.1f} frames/s).\n", title, row.name, format_millis(Millis(row.values.latency_ms)),
-               frames_per_s(row.values));
-  };
-  say("Best", rows.front());
-  const auto exact = std::ranges::find_if(rows, [](const OverviewRow& row) { return row.is_exact && row.ruled_out.empty(); });
-  if (exact != rows.end() && !exact->is_chosen) say("Fastest exact option", *exact);
-  if (const std::string bandwidth = best_split_bandwidth_text(answer); !bandwidth.empty()) {
-    const Candidate& split = *best_split_of(answer);
-    const bool has_variants = !answer.profile().variants.empty();
-    say(has_variants ? "The best split of the same model file" : "The best split",
-        {option_name(answer, split.plan), split.values, false, false, ""});
-    fmt::print("{}{}\n", bandwidth, has_variants ? " Splits of the other files are in the table." : "");
+// The chosen plan, then the allowed options by the objective, then the forbidden ones.
+Result<std::vector<OverviewRow>> rows_for_people(const PlanAnswer& answer, bool has_budget, const CancelToken& cancel) {
+  std::vector<Candidate> options{static_cast<const Candidate&>(answer)};
+  options.front().is_chosen = true;
+  if (answer.best_cuts) options.emplace_back(*answer.best_cuts).is_chosen = false;
+  options.insert(options.end(), answer.candidates.begin(), answer.candidates.end());
+  // The candidates have their best codecs, and so may lack the exact plans.
+  if (has_budget || answer.question.tolerance) {
+    TIDELINE_TRY(const std::vector<OverviewRow> others, overview_rows(answer, has_budget, true, cancel));
+    for (const OverviewRow& row : others) options.push_back({.plan = row.plan, .values = row.values, .ruled_out = row.ruled_out});
   }
+  std::vector<OverviewRow> rows;
+  for (const Candidate& one : options) {
+    if (!is_worth_listing(answer, one) || (!one.ruled_out.empty() && has_budget && !is_exact_plan(one.plan))) continue;
+    if (std::string label = label_of(answer, one); std::ranges::count(rows, label, &OverviewRow::name) == 0)
+      rows.push_back({std::move(label), one.values, rows.empty(), is_exact_plan(one.plan),
+                      one.ruled_out.empty() ? "" : "not possible: " + one.ruled_out, tideline::option_name(one.plan), one.plan,
+                      one.is_tie});
+  }
+  std::ranges::stable_sort(rows.begin() + 1, rows.end(), {}, [&](const OverviewRow& row) {
+    return std::pair(!row.ruled_out.empty(), cost_of(answer.question.objective, row.values));
+  });
+  return rows;
+}
+
+void print_overview_verdict(const PlanAnswer& answer, const std::vector<OverviewRow>& rows, bool is_manual) {
+  print_headline(is_manual ? "Plan" : "Best", rows.front().name, rows.front().values);
+  fmt::print("{}\n", verdict_of(answer));
+  const auto exact = std::ranges::find_if(rows, [](const OverviewRow& row) { return row.is_exact && row.ruled_out.empty(); });
+  if (exact != rows.end() && !exact->is_chosen) print_headline("Best exact option", exact->name, exact->values);
   fmt::print("\n");
 }
 
@@ -156,6 +176,70 @@ void print_rejected(const LossyOptions& lossy) {
   if (!rejected.empty()) fmt::print("\nNot safely within the budget: {}\n", fmt::join(rejected, ", "));
 }
 
+// Only --max-loss measures it for a plan that is not exact.
+std::optional<double> agreement_of(const PlanAnswer& answer, const OverviewRow& row, const LossyOptions* lossy) {
+  if (!row.is_exact && lossy == nullptr) return std::nullopt;
+  return 1 - (answer.profile().accuracy - row.values.accuracy);
+}
+
+report::Table::Cell agreement_cell(const PlanAnswer& answer, const OverviewRow& row, const LossyOptions* lossy) {
+  const std::optional<double> agreement = agreement_of(answer, row, lossy), strict = strict_agreement(row, lossy);
+  if (!agreement) {
+    const bool has_error =
+        row.plan.variant.empty() && !row.plan.exit && !row.plan.tiling && std::isfinite(row.values.output_error);
+    return {has_error ? fmt::format("error {:.2g}", row.values.output_error) : "?", std::string()};
+  }
+  if (row.is_exact) return {"exact", *agreement};
+  return {fmt::format("{:.1f} %{}", 100 * *agreement, strict ? fmt::format(" (strictly {:.1f} %)", 100 * *strict) : ""),
+          *agreement};
+}
+
+// `more`: further columns.
+report::Table overview_table(const PlanAnswer& answer, const std::vector<OverviewRow>& rows, const LossyOptions* lossy,
+                             const std::vector<Objective>& more) {
+  std::vector<report::Table::Column> columns{{"", "mark", report::Table::kLeft},
+                                             {"option", "option", report::Table::kLeft},
+                                             {"latency", "latency_ms"},
+                                             {"frames/s", "frames_per_s"},
+                                             {"upload", "upload_bytes"}};
+  for (const Objective quantity : more) columns.push_back({std::string(to_string(quantity)), std::string(key_of(quantity))});
+  columns.insert(columns.end(), {{"agreement", "agreement"}, {"", "not_possible", report::Table::kLeft}});
+  report::Table table(std::move(columns));
+  for (const OverviewRow& row : rows) {
+    const Values& values = row.values;
+    const char* const tie = row.is_tie ? "=" : " ";
+    std::vector<report::Table::Cell> cells{row.is_chosen ? "*" : tie,
+                                           row.name,
+                                           {format_millis(Millis(values.latency_ms)), values.latency_ms},
+                                           {fmt::format("{:.1f}", frames_per_s(values)), frames_per_s(values)},
+                                           {format_bytes(static_cast<Bytes>(values.upload_bytes)), values.upload_bytes}};
+    for (const Objective quantity : more) cells.emplace_back(format_value(quantity, values.of(quantity)));
+    cells.push_back(agreement_cell(answer, row, lossy));
+    cells.emplace_back(row.ruled_out);
+    table.add(std::move(cells));
+  }
+  return table;
+}
+
+nlohmann::ordered_json overview_json(const PlanAnswer& answer, const std::vector<OverviewRow>& rows, const LossyOptions* lossy) {
+  auto document = nlohmann::ordered_json::parse(plan_json(answer));
+  const nlohmann::ordered_json unknown;
+  for (const OverviewRow& row : rows) {
+    const std::optional<double> agreement = agreement_of(answer, row, lossy);
+    document["options"].push_back(
+        {{"option", row.name},
+         {"chosen", row.is_chosen},
+         {"latency_ms", row.values.latency_ms},
+         {"frames_per_s", frames_per_s(row.values)},
+         {"upload_bytes", row.values.upload_bytes},
+         {"agreement", agreement ? nlohmann::ordered_json(*agreement) : unknown},
+         {"possible", row.ruled_out.empty()},
+         {"strict_agreement", agreement ? nlohmann::ordered_json(strict_agreement(row, lossy).value_or(*agreement)) : unknown}});
+  }
+  if (lossy != nullptr) document["following"] = following_json(*lossy);
+  return document;
+}
+
 Result<double> parse_gateway_slowdown(std::string_view word) {
   const std::string text(word);
   char* end = nullptr;
@@ -193,52 +277,28 @@ void add_two_machine_options(CLI::App& command, TwoMachines& machines) {
   add("--rtt", "DURATION", machines.rtt, parse_latency, "With --bandwidth: the link's round-trip time (default: 20ms)");
 }
 
-Status print_overview(const Context& context, const PlanAnswer& answer, const LossyOptions* lossy) {
-  TIDELINE_TRY(const std::vector<OverviewRow> rows, overview_rows(answer, lossy != nullptr, context.interrupted));
-  report::Table table({{"", "mark", report::Table::kLeft},
-                       {"option", "option", report::Table::kLeft},
-                       {"latency", "latency_ms"},
-                       {"frames/s", "frames_per_s"},
-                       {"upload", "upload_bytes"},
-                       {"agreement", "agreement"},
-                       {"", "not_possible", report::Table::kLeft}});
-  auto document = nlohmann::ordered_json::parse(plan_json(answer));
-  for (const OverviewRow& row : rows) {
-    const auto& [name, values, is_chosen, is_exact, ruled_out, lossy_option] = row;
-    // Only --max-loss measures it.
-    const bool is_known = is_exact || lossy != nullptr;
-    const double agreement = 1 - (answer.profile().accuracy - values.accuracy);
-    const std::optional<double> strict = strict_agreement(row, lossy);
-    const std::string measured =
-        fmt::format("{:.1f} %{}", 100 * agreement, strict ? fmt::format(" (strictly {:.1f} %)", 100 * *strict) : "");
-    using Field = report::Table::Cell;
-    table.add({std::string(is_chosen ? "*" : " "),
-               name,
-               {format_millis(Millis(values.latency_ms)), values.latency_ms},
-               {fmt::format("{:.1f}", frames_per_s(values)), frames_per_s(values)},
-               {format_bytes(static_cast<Bytes>(values.upload_bytes)), values.upload_bytes},
-               is_known ? Field(is_exact ? "exact" : measured, agreement) : Field(std::string("?"), std::string()),
-               ruled_out});
-    document["options"].push_back(
-        {{"option", name},
-         {"chosen", is_chosen},
-         {"latency_ms", values.latency_ms},
-         {"frames_per_s", frames_per_s(values)},
-         {"upload_bytes", values.upload_bytes},
-         {"agreement", is_known ? nlohmann::ordered_json(agreement) : nlohmann::ordered_json()},
-         {"possible", ruled_out.empty()},
-         {"strict_agreement", is_known ? nlohmann::ordered_json(strict.value_or(agreement)) : nlohmann::ordered_json()}});
-  }
-  if (lossy != nullptr) document["following"] = following_json(*lossy);
-  if (context.output == Output::kJson) {
-    fmt::print("{}\n", document.dump(2));
+Status print_overview(const Context& context, const PlanAnswer& answer, const PlanChoice& choice) {
+  const LossyOptions* const lossy = choice.lossy.get();
+  if (!is_prose(context)) {
+    TIDELINE_TRY(const std::vector<OverviewRow> rows, overview_rows(answer, lossy != nullptr, false, context.interrupted));
+    if (is_csv(context))
+      print_table(context, overview_table(answer, rows, lossy, {}));
+    else
+      fmt::print("{}\n", overview_json(answer, rows, lossy).dump(2));
     return {};
   }
-  if (is_prose(context)) print_overview_verdict(answer, rows);
-  print_table(context, table);
-  if (!is_prose(context) || lossy == nullptr) return {};
-  print_following(*lossy);
-  print_rejected(*lossy);
+  TIDELINE_TRY(const std::vector<OverviewRow> rows, rows_for_people(answer, lossy != nullptr, context.interrupted));
+  const bool has_tiles = choice.tiles != "auto" && choice.tiles != "off";
+  print_overview_verdict(answer, rows, choice.is_fixed() || has_tiles || !choice.codecs.empty());
+  std::vector<Objective> more = shown_quantities(answer);
+  std::erase_if(more,
+                [&](Objective one) { return one != Objective::kEnergy && (one != Objective::kAccuracy || lossy != nullptr); });
+  print_table(context, overview_table(answer, rows, lossy, more));
+  if (lossy != nullptr) {
+    print_following(*lossy);
+    print_rejected(*lossy);
+  }
+  print_plan_details(context, answer);
   return {};
 }
 

@@ -1,4 +1,4 @@
-// The short form of `plan`: a gateway and a server without a cluster file, and a verdict with one table of the options.
+// A model's plan as a verdict with one table of the options; and a gateway and a server without a cluster file.
 #pragma once
 
 #include <optional>
@@ -20,7 +20,6 @@ struct TwoMachines {
 // --bandwidth, --slowdown and --rtt.
 void add_two_machine_options(CLI::App& command, TwoMachines& machines);
 
-// `lossy` may be null.
-Status print_overview(const Context& context, const PlanAnswer& answer, const LossyOptions* lossy);
+Status print_overview(const Context& context, const PlanAnswer& answer, const PlanChoice& choice);
 
 }  // namespace tideline::app

@@ -11,6 +11,8 @@
 #include "core/report/bars_figure.h"
 #include "core/report/front_figure.h"
 #include "core/report/site_figure.h"
+#include "plan_print.h"
+#include "planning/choose/layer_text.h"
 #include "planning/explain/cut_costs.h"
 #include "planning/explain/plan_figures.h"
 
@@ -81,7 +83,7 @@ report::FrontFigure figure_of(const PlanAnswer& answer) {
                             : format_value(objective, values[i].of(objective)));
     figure.points.push_back({.x = x.factor * values[i].of(question.pareto[0]),
                              .y = y.factor * values[i].of(question.pareto[1]),
-                             .name = description_of(answer.front[i]),
+                             .name = label_of(answer, answer.front[i]),
                              .values = fmt::format("{}", fmt::join(numbers, ", ")),
                              .shade = shade_of(question, values, values[i])});
   }
@@ -126,16 +128,15 @@ report::BarsFigure bars_of(const PlanAnswer& answer) {
              other->plan.exit == one.plan.exit && other->plan.variant == one.plan.variant &&
              other->plan.codecs == one.plan.codecs && (!one.walk || other->walk->walk == one.walk->walk);
     });
-    if (is_known) continue;
+    if (is_known || !is_worth_listing(answer, one)) continue;
     drawn.push_back(&one);
     const bool has_name = answer.is_of_table() && !answer.is_placement;
     bars.push_back(
-        {(has_name ? one.name + ": " : "") + description_of(one), shares_of(answer, one), one.ruled_out, one.is_chosen});
+        {(has_name ? one.name + ": " : "") + label_of(answer, one), shares_of(answer, one), one.ruled_out, one.is_chosen});
     has_chosen = has_chosen || one.is_chosen;
   }
   if (!has_chosen)
-    bars.push_back(
-        {answer.is_of_table() ? answer.where : "the plan of " + answer.plan.planner, shares_of(answer, answer), "", true});
+    bars.push_back({answer.is_of_table() ? answer.where : label_of(answer, answer), shares_of(answer, answer), "", true});
   return bars_figure(answer.question.objective, std::move(bars));
 }
 
@@ -143,7 +144,8 @@ report::BarsFigure bars_of(const PlanAnswer& answer) {
 const Plan* split_to_show(const PlanAnswer& answer) {
   if (answer.is_of_table()) return nullptr;
   const Plan& plan = answer.plan;
-  if (answer.splits() && std::ranges::find(plan.route, plan.segments[1].node) - plan.route.begin() > plan.segments[0].at)
+  if (answer.splits() && network_node(answer.profile_of(plan), plan).empty() &&
+      std::ranges::find(plan.route, plan.segments[1].node) - plan.route.begin() > plan.segments[0].at)
     return &plan;
   const Candidate* split = best_split_of(answer);
   return split != nullptr ? &split->plan : nullptr;
@@ -155,26 +157,10 @@ void add_site(const PlanAnswer& answer, report::Page& page) {
   page.heading("Placement");
   report::SiteFigure site = site_of(answer);
   site.height = 240;
-  page.figure(render(site), "Nodes with their blocks, links with their traffic");
+  page.figure(render(site), "Nodes with their layers, links with their traffic");
 }
 
-Status add_rivals(const PlanAnswer& answer, report::Page& page) {
-  const std::vector<std::string> changes = changes_of(answer);
-  if (!changes.empty()) page.heading("What would change the plan");
-  page.list(changes);
-  std::vector<MovedCut> cuts;
-  const Plan* split = split_to_show(answer);
-  if (split != nullptr) {
-    TIDELINE_TRY(cuts, cut_costs(answer.inputs.cost(answer.cluster), *split));
-  }
-  if (!cuts.empty()) page.heading("Cost of each cut");
-  for (const MovedCut& cut : cuts) {
-    if (cut.costs.size() > 1)
-      page.figure(
-          render(cuts_chart(answer.cluster, cut, split == &answer.plan ? "the planned cut" : "the cut of the best split")),
-          "The network from its first block to its last");
-    page.table(cuts_table(cut));
-  }
+void add_comparison(const PlanAnswer& answer, report::Page& page) {
   report::BarsFigure bars = bars_of(answer);
   if (bars.bars.size() > 1) {
     page.heading("Alternatives");
@@ -183,6 +169,25 @@ Status add_rivals(const PlanAnswer& answer, report::Page& page) {
   }
   if (!answer.given.empty()) page.heading("Your plans");
   page.list(compared_lines(answer));
+  const std::vector<std::string> changes = changes_of(answer);
+  if (!changes.empty()) page.heading("What would change the plan");
+  page.list(changes);
+}
+
+Status add_cut_costs(const PlanAnswer& answer, report::Page& page) {
+  const Plan* split = split_to_show(answer);
+  if (split == nullptr) return {};
+  TIDELINE_TRY(const std::vector<MovedCut> cuts, cut_costs(answer.request(CancelToken::none()), *split));
+  std::optional<BarOf> winner;
+  if (split != &answer.plan)
+    winner = {label_of(answer, answer),
+              answer.plan.tiling ? shares_of(answer, answer) : time_shares(answer.cluster, answer.estimate), "", true};
+  if (!cuts.empty()) page.heading("Cost of each cut");
+  for (const MovedCut& cut : cuts) {
+    if (cut.costs.size() > 1)
+      page.figure(render(cuts_chart(answer.cluster, cut, winner)), "Sizes are before any codec; pale bars break a limit");
+    page.table(cuts_table(cut));
+  }
   return {};
 }
 
@@ -198,8 +203,9 @@ Status write_plan_files(const Context& context, const QuestionArguments& argumen
                                          : fmt::format("Where {} should run", answer.profile().model_name));
   page.lead(verdict_of(answer));
   if (const std::string slower = slower_text(answer); !slower.empty()) page.paragraph(slower);
+  add_comparison(answer, page);
   add_site(answer, page);
-  TIDELINE_CHECK_OK(add_rivals(answer, page));
+  TIDELINE_CHECK_OK(add_cut_costs(answer, page));
   return write_page(context, arguments.report, std::move(page));
 }
 

@@ -10,10 +10,10 @@
 
 namespace tideline::app {
 
-// Sections of a page: what runs where; what would have to change for the others to win, and what each cut and each other plan
-// would cost.
+// Sections of a page: the plan beside the others, and when they would win; what runs where; what each cut would cost.
+void add_comparison(const PlanAnswer& answer, report::Page& page);
 void add_site(const PlanAnswer& answer, report::Page& page);
-Status add_rivals(const PlanAnswer& answer, report::Page& page);
+Status add_cut_costs(const PlanAnswer& answer, report::Page& page);
 
 // Where `arguments` name a folder, site.svg and bars.svg, or of a trade-off front.csv, front.json and front.svg; where they name
 // a page, all of it. Make the folder when it is not there, and say on standard error what they wrote.

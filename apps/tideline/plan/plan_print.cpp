@@ -9,11 +9,11 @@
 #include "core/base/text.h"
 #include "core/report/table.h"
 #include "plan_page.h"
+#include "planning/choose/layer_text.h"
+#include "planning/plan/image_cuts.h"
 
 namespace tideline::app {
 namespace {
-
-constexpr std::size_t kLabelWidth = 58;
 
 using Column = report::Table::Column;
 using Cell = report::Table::Cell;
@@ -44,17 +44,15 @@ report::Table candidate_table(const PlanAnswer& answer, const std::vector<Candid
     if (one.kind == Candidate::Kind::kRoute && !answer.is_of_table())
       where = fmt::format("{}: {}", fmt::join(one.via, " > "), where);
     const std::string text = one.sends.empty() ? where : fmt::format("{}: {}", where, one.sends);
-    const bool fits = text.size() <= kLabelWidth || one.sends.empty();
     std::vector<Cell> cells{std::string(1, one.is_chosen ? '*'
                                            : one.is_tie  ? '='
                                                          : ' '),
-                            {fits ? text : where, text},
+                            {answer.is_of_table() ? text : label_of(answer, one), text},
                             time_cell(one.estimate.latency)};
     if (!is_of_walks(answer)) cells.insert(cells.end(), {time_cell(one.estimate.compute), time_cell(one.estimate.transfer)});
     add_cells(more, one.values, cells);
     if (!answer.is_placement) cells.emplace_back(one.ruled_out.empty() ? "" : "not possible: " + one.ruled_out, one.ruled_out);
     table.add(std::move(cells));
-    if (!fits) table.add_note("      " + one.sends);
   }
   return table;
 }
@@ -76,66 +74,49 @@ bool only_goes_up(const Plan& plan) {
 
 std::string in_codec(const std::string& codec) { return codec == "raw" ? "" : " in " + codec; }
 
-void print_hop(const PlanAnswer& answer, const HopEstimate& hop) {
-  const Link& link = answer.cluster.links[hop.link];
-  fmt::print("  {:<16} {:<45} {:>10}\n", "   |",
+void add_hop(const PlanAnswer& answer, const HopEstimate& hop, report::Table& table) {
+  table.add({hop.from + " -> " + hop.to,
              fmt::format("{} up{}, {} back{} at {}, rtt {}", format_bytes(hop.bytes), in_codec(hop.codec),
-                         format_bytes(hop.result_bytes), in_codec(hop.back_codec), format_bandwidth(link.bytes_per_s),
-                         format_millis(hop.rtt)),
-             format_millis(hop.total()));
+                         format_bytes(hop.result_bytes), in_codec(hop.back_codec),
+                         format_bandwidth(answer.cluster.links[hop.link].bytes_per_s), format_millis(hop.rtt)),
+             time_cell(answer.plan.tiling ? hop.forward + hop.back : hop.total())});
 }
 
-void print_stages(const PlanAnswer& answer) {
-  const Estimate& estimate = answer.estimate;
-  const std::vector<BlockProfile> blocks = answer.profile_of(answer.plan).blocks;
-  // Where it says more than the nodes that compute.
-  if (!only_goes_up(answer.plan) || (!is_chain(answer.cluster) && answer.plan.route.size() > 1))
-    fmt::print("  route {}\n", fmt::join(answer.plan.route, " > "));
-  for (const StageEstimate& stage : estimate.stages) {
-    for (const HopEstimate& hop : estimate.hops)
-      if (hop.at + 1 == stage.at) print_hop(answer, hop);
-    if (!stage.has_segment) {
-      fmt::print("  {:<16} forwards\n", stage.node);
-      continue;
-    }
-    const std::string names = stage.first_block == stage.last_block
-                                  ? blocks[stage.first_block].name
-                                  : fmt::format("{} .. {}", blocks[stage.first_block].name, blocks[stage.last_block].name);
-    fmt::print("  {:<16} {:<45} {:>10}  {}\n", stage.node,
-               fmt::format("blocks {}-{} ({:.34})", stage.first_block, stage.last_block, names), format_millis(stage.compute),
-               format_bytes(stage.memory_bytes));
+// Along the route. Tiles run side by side, so their links come last.
+report::Table stage_table(const PlanAnswer& answer) {
+  const Profile blocks = answer.profile_of(answer.plan);
+  const bool is_tiled = answer.plan.tiling.has_value();
+  report::Table table({{"stage", "stage", report::Table::kLeft},
+                       {"work", "work", report::Table::kLeft},
+                       {"time", "time_ms"},
+                       {"memory", "memory"}});
+  for (const StageEstimate& stage : answer.estimate.stages) {
+    for (const HopEstimate& hop : answer.estimate.hops)
+      if (!is_tiled && hop.at + 1 == stage.at) add_hop(answer, hop, table);
+    if (!stage.has_segment) continue;
+    const bool is_divided = is_tiled && stage.at != kStageBeforeTiles && stage.at != kStageBehindTiles;
+    table.add({stage.node, (is_divided ? "its part of " : "") + layer_range(blocks, stage.first_block, stage.last_block),
+               time_cell(stage.compute), format_bytes(stage.memory_bytes)});
   }
+  for (const HopEstimate& hop : answer.estimate.hops)
+    if (is_tiled) add_hop(answer, hop, table);
+  return table;
 }
 
-// The source before, the nodes side by side, their links, and the source behind.
-void print_tiled_stages(const PlanAnswer& answer) {
+void print_tiling(const PlanAnswer& answer) {
   const PlanTiling& tiling = *answer.plan.tiling;
   fmt::print("  {}{}: {} side by side\n", answer.where, tiling.reuse ? ", reusing overlaps" : "",
              format_millis(answer.tiles->in_tiles));
-  if (tiling.neurons) fmt::print("  divided by neurons: block {}\n", fmt::join(tiling.neurons->blocks, ", "));
-  for (const StageEstimate& stage : answer.estimate.stages) {
-    if (!stage.has_segment) continue;
-    const bool is_divided = stage.at != kStageBeforeTiles && stage.at != kStageBehindTiles;
-    fmt::print("  {:<16} {:<45} {:>10}  {}\n", stage.node,
-               fmt::format("{}blocks {}-{}", is_divided ? "its part of " : "", stage.first_block, stage.last_block),
-               format_millis(stage.compute), format_bytes(stage.memory_bytes));
-  }
-  for (const HopEstimate& hop : answer.estimate.hops)
-    fmt::print("  {:<16} {:<45} {:>10}\n", "   |",
-               fmt::format("{} -> {}: {} up, {} back", hop.from, hop.to, format_bytes(hop.bytes), format_bytes(hop.result_bytes)),
-               format_millis(hop.forward + hop.back));
+  if (!tiling.neurons) return;
+  std::vector<std::string> layers;
+  for (const std::uint32_t block : tiling.neurons->blocks) layers.push_back(layer_range(answer.profile(), block, block));
+  fmt::print("  divided by neurons: {}\n", fmt::join(layers, ", "));
 }
 
-void print_model_plan(const PlanAnswer& answer) {
-  const std::vector<std::string> counted = energy_of(answer);
-  if (asks_more(answer) || !counted.empty()) {
-    std::vector<std::string> parts;
-    for (const Objective objective : shown_quantities(answer))
-      parts.push_back(fmt::format("{} {}{}", to_string(objective), format_value(objective, answer.values.of(objective)),
-                                  objective == Objective::kEnergy ? fmt::format(" of {}", fmt::join(counted, ", ")) : ""));
-    fmt::print("  {}\n", fmt::join(parts, "; "));
-  }
-  answer.plan.tiling ? print_tiled_stages(answer) : print_stages(answer);
+void print_changes(const PlanAnswer& answer) {
+  const std::vector<std::string> changes = changes_of(answer);
+  if (!changes.empty()) fmt::print("\nwhat would change the plan\n");
+  for (const std::string& line : changes) fmt::print("  {}\n", line);
 }
 
 // "ops 0-3 (c1 .. p2)" for each run of ops on one device, in the order of the chain.
@@ -170,7 +151,7 @@ void print_walk(const PlanAnswer& answer) {
 
 }  // namespace
 
-void print_plan(const Context& context, const PlanAnswer& answer, bool with_changes) {
+void print_plan(const Context& context, const PlanAnswer& answer) {
   if (context.output == Output::kJson) return fmt::print("{}\n", plan_json(answer));
   if (is_csv(context))
     return print_table(context, candidate_table(answer, answer.pairs.empty() ? answer.candidates : answer.pairs, "candidate"));
@@ -178,27 +159,57 @@ void print_plan(const Context& context, const PlanAnswer& answer, bool with_chan
     print_walk(answer);
   } else {
     const Estimate& estimate = answer.estimate;
-    fmt::print("{}{} = {} compute + {} transfer, planned by {}\n", answer.is_of_table() ? "" : answer.profile().model_name + ": ",
-               format_millis(estimate.latency), format_millis(estimate.compute), format_millis(estimate.transfer),
-               answer.plan.planner);
-    if (const std::string leaving = leaving_text(estimate); !leaving.empty()) fmt::print("on average: {}\n", leaving);
+    fmt::print("{} = {} compute + {} transfer, planned by {}\n", format_millis(estimate.latency), format_millis(estimate.compute),
+               format_millis(estimate.transfer), answer.plan.planner);
     if (!answer.stats.note.empty()) fmt::print("({})\n", answer.stats.note);
-    answer.is_of_table() ? print_placement(answer) : print_model_plan(answer);
+    print_placement(answer);
   }
-  const auto routes = std::find_if(answer.candidates.begin(), answer.candidates.end(), [&](const Candidate& one) {
-    return one.kind == Candidate::Kind::kRoute && !answer.is_of_table();
-  });
-  print_candidates(context, answer, {answer.candidates.begin(), routes}, "candidate");
-  print_candidates(context, answer, {routes, answer.candidates.end()}, "best along each route");
-  print_candidates(context, answer, answer.pairs,
-                   answer.is_of_table() ? "best cut per pair of devices" : "best cut per pair of nodes");
-  const std::vector<std::string> changes = with_changes ? changes_of(answer) : std::vector<std::string>{};
-  if (!changes.empty()) fmt::print("\nwhat would change the plan\n");
-  for (const std::string& line : changes) fmt::print("  {}\n", line);
+  print_candidates(context, answer, answer.candidates, "candidate");
+  print_candidates(context, answer, answer.pairs, "best cut per pair of devices");
+  print_changes(answer);
   fmt::print("\n{}\n", verdict_of(answer));
-  if (const std::string tiles = tiles_text(answer); !tiles.empty()) fmt::print("{}\n", tiles);
   for (const std::string& line : compared_lines(answer)) fmt::print("{}\n", line);
-  if (const std::string slower = slower_text(answer); !slower.empty()) fmt::print("\n{}\n", slower);
+}
+
+double frames_per_s(const Values& values) { return 1e3 / std::max(values.period_ms, 1e-6); }
+
+void print_headline(std::string_view title, const std::string& label, const Values& values) {
+  fmt::print("{}: {} ({}, {:.1f} frames/s).\n", title, label, format_millis(Millis(values.latency_ms)), frames_per_s(values));
+}
+
+void print_plan_details(const Context& context, const PlanAnswer& answer) {
+  print_candidates(context, answer, answer.pairs, "best cut per pair of nodes");
+  fmt::print("\n");
+  print_table(context, stage_table(answer), "  ");
+  if (context.output == Output::kMarkdown) fmt::print("\n");
+  if (answer.plan.tiling)
+    print_tiling(answer);
+  else if (!only_goes_up(answer.plan) || (!is_chain(answer.cluster) && answer.plan.route.size() > 1))
+    fmt::print("  route {}\n", fmt::join(answer.plan.route, " > "));
+  if (const std::string leaving = leaving_text(answer.estimate); !leaving.empty()) fmt::print("  on average: {}\n", leaving);
+  if (const auto names = energy_of(answer); !names.empty()) fmt::print("  energy of {}\n", fmt::join(names, ", "));
+  if (!answer.stats.note.empty()) fmt::print("  ({})\n", answer.stats.note);
+  print_changes(answer);
+  std::vector<std::string> remarks = compared_lines(answer);
+  remarks.insert(remarks.end(), {tiles_text(answer), slower_text(answer)});
+  std::erase(remarks, "");
+  if (!remarks.empty()) fmt::print("\n{}\n", fmt::join(remarks, "\n"));
+}
+
+bool is_worth_listing(const PlanAnswer& answer, const Candidate& candidate) {
+  const Plan& plan = candidate.plan;
+  if (answer.is_of_table() || candidate.is_chosen || plan.tiling) return true;
+  if (plan.variant.starts_with("bottleneck") && plan.segments.size() == 1) return false;
+  const std::string node = network_node(answer.profile_of(plan), plan);
+  if (node.empty() || plan.segments.size() == 1) return true;
+  if (plan.variant.starts_with("bottleneck")) return false;
+  if (std::ranges::any_of(plan.codecs, is_image_codec)) return true;
+  const Objective goal = answer.question.objective;
+  return std::ranges::none_of(answer.candidates, [&](const Candidate& whole) {
+    return whole.kind == Candidate::Kind::kNative && whole.plan.segments.front().node == node && whole.plan.exit == plan.exit &&
+           whole.plan.variant == plan.variant && whole.ruled_out.empty() &&
+           cost_of(goal, whole.values) <= cost_of(goal, candidate.values);
+  });
 }
 
 Status print_front(const Context& context, const QuestionArguments& arguments, const PlanAnswer& answer) {
@@ -213,7 +224,7 @@ Status print_front(const Context& context, const QuestionArguments& arguments, c
   for (const Candidate& plan : answer.front) {
     std::vector<Cell> cells;
     if (answer.is_of_table()) cells.emplace_back(" ");
-    cells.emplace_back(description_of(plan));
+    cells.emplace_back(label_of(answer, plan), description_of(plan));
     add_cells(quantities, plan.values, cells);
     if (answer.is_of_table()) cells.emplace_back("");
     table.add(std::move(cells));

@@ -114,9 +114,6 @@ void print_private_plan(const Context& context, const PrivateModel& parts, const
 
 std::shared_ptr<PrivateArguments> add_private_plan_options(CLI::App& command) {
   auto arguments = std::make_shared<PrivateArguments>();
-  command.add_option("--cuts", arguments->cuts, "With --private: the first block whose weights are hidden (default: all are)")
-      ->delimiter(',')
-      ->type_name("K");
   command.add_option("--public-out", arguments->public_out, "With --private: write the file for devices, without hidden weights")
       ->type_name("FILE");
   command
@@ -137,7 +134,7 @@ Status plan_privately(const Context& context, const PrivateArguments& arguments,
     return Error{ErrorCode::kInvalidArgument, "--server, --dealer and -o csv need --cluster"};
   }
   model.needs_sample = false;
-  TIDELINE_TRY(const LoadedPrivateModel split, load_private_model(caller_of(context), std::move(model), arguments.cuts));
+  TIDELINE_TRY(const LoadedPrivateModel split, load_private_model(caller_of(context), std::move(model), spec.choice.cuts));
   if (prediction) {
     TIDELINE_TRY(prediction->times, predict_private(split.parts.device.circuit, prediction->roles));
     print_note(context, "times are this host's, multiplied by each node's `slowdown`, without the blocks that run in the clear");

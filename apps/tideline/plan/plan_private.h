@@ -10,7 +10,6 @@
 namespace tideline::app {
 
 struct PrivateArguments {
-  std::vector<std::uint32_t> cuts;
   std::string public_out;
   std::string weights_out;
 };

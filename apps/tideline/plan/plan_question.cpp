@@ -1,6 +1,7 @@
 #include "plan_question.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 #include <fmt/format.h>
@@ -44,70 +45,16 @@ void read_loads(const std::vector<std::string>& list, QuestionArguments& argumen
   }
 }
 
-double read_share(const std::string& text) {
-  double share = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, share);
-  if (error != std::errc{} || stop != end || !(share >= 0 && share <= 1e9))
-    CLI::refuse("--tolerance",
-                fmt::format("expected a fraction of the largest output value, as in 0.01, found '{}'", printable(text)));
-  return share;
-}
-
-void add_limit_option(CLI::App& command, Limits& limits, const std::function<void()>& when_given) {
-  command
-      .add_option_function<std::vector<std::string>>(
-          "--limit",
-          [&limits, when_given](const std::vector<std::string>& list) {
-            for (const std::string& text : list)
-              if (const Status status = add_limit(text, limits); !status) CLI::refuse("--limit", status.error().message);
-            when_given();
-          },
-          std::string(find_option("--limit", kAtRun)->help))
-      ->type_name("LIMIT")
-      ->further([](const std::string& word) { return CLI::has_equals(word) || word == "memory"; })
-      ->take_all();
-  command.add_option("--leakage-file", limits.leakage_file, std::string(find_option("--leakage-file", kAtRun)->help))
-      ->type_name("FILE");
-}
-
 }  // namespace
 
-void add_question_options(CLI::App& command, QuestionArguments& arguments) {
-  Question& question = arguments.question;
-  command
-      .add_option_function<std::string>(
-          "--objective",
-          [&](const std::string& text) {
-            const auto objective = parse_objective(text);
-            if (!objective) CLI::refuse("--objective", objective.error().message);
-            question.objective = *objective;
-            arguments.is_given = true;
-          },
-          "What to optimise: latency (the default), energy, period (the time between results of a stream), upload, accuracy")
-      ->type_name("QUANTITY");
-  add_limit_option(command, question.limits, [&arguments] { arguments.is_given = true; });
-  command
-      .add_option_function<std::string>(
-          "--tolerance",
-          [&](const std::string& text) {
-            question.tolerance = read_share(text);
-            arguments.is_given = true;
-          },
-          "Error allowed for lossy codecs, as a fraction of the largest output value (as profiled). Without this option or an "
-          "accuracy objective or limit, only lossless codecs are used")
-      ->type_name("SHARE");
-  command
-      .add_option_function<std::string>(
-          "--keep-on-source",
-          [&](const std::string& text) {
-            arguments.keep_on_source = text;
-            arguments.is_given = true;
-          },
-          "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
-          "blocks or the name of the last one can keep more. An early cut can be inverted to recover the input; see --limit "
-          "leakage")
-      ->type_name("N|input|NAME");
+bool has_goals(const TaskSpec& spec) {
+  using enum Feature;
+  constexpr std::array kGoals{kObjective, kTolerance, kLimit, kMinAccuracy, kKeepOnSource};
+  const auto is_goal = [&](const TaskOption* option) { return std::ranges::count(kGoals, option->feature) > 0; };
+  return !spec.choice.question.pareto.empty() || std::ranges::any_of(spec.given, is_goal);
+}
+
+void add_load_option(CLI::App& command, QuestionArguments& arguments) {
   command
       .add_option_function<std::vector<std::string>>(
           "--load", [&](const std::vector<std::string>& list) { read_loads(list, arguments); },
@@ -118,8 +65,7 @@ void add_question_options(CLI::App& command, QuestionArguments& arguments) {
       ->take_all();
 }
 
-void add_front_options(CLI::App& command, QuestionArguments& arguments) {
-  Question& question = arguments.question;
+void add_front_options(CLI::App& command, Question& question, QuestionArguments& arguments) {
   command
       .add_option_function<std::string>(
           "--pareto",
@@ -127,7 +73,6 @@ void add_front_options(CLI::App& command, QuestionArguments& arguments) {
             auto objectives = parse_objectives(text);
             if (!objectives) CLI::refuse("--pareto", objectives.error().message);
             question.pareto = std::move(*objectives);
-            arguments.is_given = true;
           },
           "List all Pareto-optimal plans for two or three quantities, as in latency,energy")
       ->type_name("A,B[,C]");

@@ -1,8 +1,6 @@
-// The options of `plan` that say what to plan for: --objective, --limit, --keep-on-source, --pareto. What they say wrongly is a
-// wrong command line.
+// The options of `plan` and `sweep` that no task has: --load, --pareto, and the files to write.
 #pragma once
 
-#include <functional>
 #include <span>
 #include <string>
 #include <vector>
@@ -10,15 +8,13 @@
 #include "command.h"
 #include "planning/cluster/cluster.h"
 #include "planning/planner/question.h"
+#include "planning/task/task_spec.h"
 
 namespace tideline::app {
 
 struct QuestionArguments {
-  Question question;
-  bool is_given = false;       // any of the options
-  std::string keep_on_source;  // "", "3", "input" or a block's name
-  std::string out;             // the folder for the figures, or for the files of a trade-off
-  std::string report;          // the page
+  std::string out;     // the folder for the figures, or for the files of a trade-off
+  std::string report;  // the page
   struct Load {
     std::string node;
     double share = 0;
@@ -28,10 +24,11 @@ struct QuestionArguments {
   bool has_loads() const { return loads_are_measured || !loads.empty(); }
   bool loads_are_measured = false;  // of every node that `loads` does not name
 };
-// --objective, --limit, --tolerance, --keep-on-source, --load.
-void add_question_options(CLI::App& command, QuestionArguments& arguments);
+// Whether the options ask for more than the least latency.
+bool has_goals(const TaskSpec& spec);
+void add_load_option(CLI::App& command, QuestionArguments& arguments);
 // --pareto, --out and --report.
-void add_front_options(CLI::App& command, QuestionArguments& arguments);
+void add_front_options(CLI::App& command, Question& question, QuestionArguments& arguments);
 
 // How busy each of the nodes is, one share for each name; empty when nobody is. Their times are divided by 1 - load: the mean
 // time in a server that is shared equally among what is in it (processor sharing, M/G/1; Kleinrock 1967). kInvalidArgument for a

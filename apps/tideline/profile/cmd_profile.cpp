@@ -36,6 +36,7 @@
 #include "planning/choose/tile_offer.h"
 #include "planning/measure/measure.h"
 #include "planning/measure/power_bench.h"
+#include "planning/profile/host_load.h"
 #include "planning/profile/short_profile.h"
 #include "planning/profile/variant_profiles.h"
 #include "profile_nodes.h"
@@ -209,6 +210,8 @@ void print_summary(const Profile& profile) {
     fmt::print(
         "wall-clock time {}: other load makes this host {:.1f} times slower, which also affects other measurements on it\n",
         format_millis(profile.whole_wall), profile.whole_wall / profile.whole);
+  if (is_from_busy_host(profile))
+    fmt::print("the host was busy, so the times of single layers may be wrong: profile again when it is idle\n");
 }
 
 nlohmann::json check_json(const ProfileCheck& check) {

@@ -19,6 +19,7 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
   if (is_on_output && !is_prose(context))
     return Error{ErrorCode::kInvalidArgument, "--events - and -o both write to standard output: send the events to a file"};
   TIDELINE_TRY(opened.publisher_, open_task_publisher(std::move(sinks), model));
+  opened.uses_standard_output_ = is_on_output;
   if (is_on_output) {
     std::fflush(stdout);
     (void)::dup2(STDERR_FILENO, STDOUT_FILENO);

@@ -15,11 +15,13 @@ class RunAnswers {
   // Before anything is printed: where events go to standard output (`-`), all the rest goes to standard error from now on.
   static Result<RunAnswers> open(const Context& context, const std::vector<std::string>& answers, const std::string& model);
   EventPublisher* publisher() const { return publisher_.get(); }
+  bool uses_standard_output() const { return uses_standard_output_; }
   // Delivers what is queued while the sinks make progress, and prints their counters on standard error.
   void finish(const Context& context) const;
 
  private:
   std::unique_ptr<EventPublisher> publisher_;  // null: nobody asked for it
+  bool uses_standard_output_ = false;
 };
 
 }  // namespace tideline::app

@@ -129,16 +129,19 @@ Status write_run_page(const Context& context, const RunArguments& arguments, con
     page.paragraph(fmt::format("The first {} of {} images.", kPicturesShown, pictures.size()));
   // Both sections explain one plan under the conditions of the cluster file.
   const bool explains_plan = plan.is_predicted && !(report.adaptation && !report.adaptation->switches.empty());
-  if (explains_plan) add_site(plan, page);
+  if (explains_plan) {
+    add_comparison(plan, page);
+    add_site(plan, page);
+  }
   page.heading(report.plans.size() > 1 ? "Latency breakdown of the most used plan" : "Latency breakdown");
-  page.figure(render(time_figure(report)), "Measured and predicted; hatched parts are network transfers");
+  page.figure(render(time_figure(report, cluster)), "Measured and predicted; hatched parts are network transfers");
   page.table(time_table(report));
   if (std::string verified = verification_text(report); !verified.empty()) {
     verified[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(verified[0])));
     page.paragraph(verified + ".");
   }
   page.list(advice);
-  if (explains_plan) TIDELINE_CHECK_OK(add_rivals(plan, page));
+  if (explains_plan) TIDELINE_CHECK_OK(add_cut_costs(plan, page));
   return write_page(context, arguments.report, std::move(page));
 }
 

@@ -17,9 +17,11 @@
 #include "core/report/table.h"
 #include "plan/plan_print.h"
 #include "plan/private_report.h"
+#include "planning/choose/layer_text.h"
 #include "planning/plan/tiling.h"
 #include "run_page.h"
 #include "run_reader.h"
+#include "run_results.h"
 #include "runtime/executors/private_executor.h"
 #include "runtime/gating/gate_counts.h"
 
@@ -250,6 +252,9 @@ struct TimeRow {
   double measured = 0;
   std::optional<double> predicted = std::nullopt;
   bool is_link = false;
+  std::string node = {};       // that computes, or at the far end of the link
+  std::string by_layers = {};  // `what` for people; empty: the same
+  const std::string& label() const { return by_layers.empty() ? what : by_layers; }
 };
 
 // The divided part is one row: its nodes and links work side by side.
@@ -293,6 +298,16 @@ std::vector<TimeRow> private_time_rows(const RunReport& report) {
   return rows;
 }
 
+// "gateway computes decode .. Conv_44"; empty if the plan has no layers there.
+std::string computed_layers(const RunReport& report, const StageReport& stage) {
+  const std::uint32_t plan = report.main_plan();
+  for (const PlanSegment& segment : report.plans.at(plan).segments)
+    if (segment.at == stage.stage)
+      return fmt::format("{} computes {}", stage.node,
+                         layer_range(report.outlines.at(plan), segment.first_block, segment.last_block));
+  return {};
+}
+
 // Of each stage, hop and wait; together they are what a request takes.
 std::vector<TimeRow> time_rows(const RunReport& report) {
   if (report.tiling) return tiled_time_rows(report);
@@ -323,7 +338,8 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
                                 : fmt::format("{} forwards", shape[i].node);
     const double compute = typical.mean(i, &StageReport::compute);
     accounted += compute;
-    rows.push_back({what, compute, stage != nullptr ? std::optional(stage->compute.count()) : std::nullopt});
+    rows.push_back({what, compute, stage != nullptr ? std::optional(stage->compute.count()) : std::nullopt, false, shape[i].node,
+                    computed_layers(report, shape[i])});
     const double queue = typical.mean(i, &StageReport::queue);
     if (queue > 0.05) rows.push_back({fmt::format("{} queue", shape[i].node), queue, 0});
     accounted += queue;
@@ -334,7 +350,7 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
     if (i + 1 < shape.size() && (hop != nullptr || send > 0)) {
       accounted += send;
       rows.push_back({fmt::format("{} -> {} ({})", shape[i].node, shape[i + 1].node, format_bytes(mean_bytes(report, shape[i]))),
-                      send, hop != nullptr ? std::optional(hop->on_link().count()) : std::nullopt, true});
+                      send, hop != nullptr ? std::optional(hop->on_link().count()) : std::nullopt, true, shape[i + 1].node});
     }
   }
   rows.push_back({"everything else", std::max(0.0, typical.mean(&RunAnswer::latency) - accounted)});
@@ -362,7 +378,7 @@ report::Table time_table(const RunReport& report, bool is_csv) {
     cells.emplace_back(*predicted > 0 ? fmt::format("{:.2f}", ratio) : "", ratio);
     table.add(std::move(cells));
   };
-  for (const TimeRow& row : time_rows(report)) add(row.what, row.measured, row.predicted);
+  for (const TimeRow& row : time_rows(report)) add(is_csv ? row.what : row.label(), row.measured, row.predicted);
   const std::vector<double> all = latencies(report);
   const Percentiles latency = percentiles(all);
   std::optional<double> predicted;
@@ -413,14 +429,15 @@ std::string verification_text(const RunReport& report) {
   return fmt::format("DIFFERENT from the unsplit model: largest difference {:.3g}", v.difference.absolute);
 }
 
-report::BarsFigure time_figure(const RunReport& report) {
+report::BarsFigure time_figure(const RunReport& report, const Cluster& cluster) {
   report::BarsFigure figure{
       .title = "Time per stage", .subtitle = fmt::format("median request of {}", report.answered), .unit = "ms", .height = 0};
   report::Bar measured{.name = "measured"};
   report::Bar predicted{.name = "predicted"};
   for (const TimeRow& row : time_rows(report)) {
     if (std::max(row.measured, row.predicted.value_or(0)) <= 0) continue;
-    figure.parts.push_back({row.what, row.is_link});
+    const std::size_t node = node_index(cluster, row.node);
+    figure.parts.push_back({row.label(), row.is_link, node < cluster.nodes.size() ? std::optional(node) : std::nullopt});
     measured.values.push_back(row.measured);
     predicted.values.push_back(row.predicted.value_or(0));
   }
@@ -487,8 +504,16 @@ std::string progress_of(const RunReport& report) {
 
 }  // namespace
 
-void print_choice(const Context& context, const PlanAnswer& chosen) {
-  if (is_prose(context) && chosen.is_predicted) print_plan(context, chosen, false);
+void print_choice(const Context& context, const Task& task) {
+  const PlanAnswer& chosen = task.chosen;
+  if (is_prose(context) && chosen.is_predicted) {
+    print_headline("Plan", label_of(chosen, chosen), chosen.values);
+    // A given plan may answer another question than the least latency.
+    if (!task.spec.choice.is_given()) fmt::print("{}\n", verdict_of(chosen));
+    if (const std::string tiles = tiles_text(chosen); !tiles.empty() && !task.spec.choice.is_fixed()) fmt::print("{}\n", tiles);
+  } else if (is_prose(context) && !chosen.plan.segments.empty()) {
+    fmt::print("Plan: {}.\n", plan_label(task.cluster, outline_of(task.loaded, chosen.plan), chosen.plan));
+  }
   if (context.quiet) return;
   for (const std::string& note : chosen.inputs.notes) fmt::print(stderr, "note: {}\n", note);
 }
@@ -520,6 +545,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
     fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
     return;
   }
+  print_results(context, report);
   if (!is_csv(context)) fmt::print("\n");
   print_table(context, time_table(report, is_csv(context)), "  ");
   if (is_csv(context)) return;
@@ -567,6 +593,11 @@ Status finish_run(Context& context, const RunArguments& arguments, const RunRepo
   // It judges a prediction for requests that run to the end.
   if (!context.interrupted.cancelled() && !report.has_early_answers() && !report.deadline && !has_switched(report))
     if (auto given = advise(report, chosen, cluster, StepBar(context).control())) advice = std::move(*given);
+  // A given plan may keep limits of which this run knows nothing, such as --keep-on-source.
+  if (advice.correction && arguments.choice.is_given() && arguments.inputs.profiles.empty() && arguments.corrected_plan.empty()) {
+    std::erase(advice.sentences, describe(*advice.correction));
+    advice.correction.reset();
+  }
   print_run(context, report, emulation, advice, replay);
   context.exit_code = exit_code_after(report);
   TIDELINE_CHECK_OK(read_texts(context, arguments, answers));

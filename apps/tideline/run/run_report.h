@@ -16,13 +16,13 @@ namespace tideline::app {
 // `is_csv`: with the ratio by its older name too.
 report::Table time_table(const RunReport& report, bool is_csv = false);
 // The same as two bars, predicted beside measured.
-report::BarsFigure time_figure(const RunReport& report);
+report::BarsFigure time_figure(const RunReport& report, const Cluster& cluster);
 
 // Whether the answers are the unsplit model's; empty where nothing was compared.
 std::string verification_text(const RunReport& report);
 
-// The plan and its candidates on a table (nothing with -o json, or when there is nothing to predict from), and notes.
-void print_choice(const Context& context, const PlanAnswer& chosen);
+// For people, the plan and its verdict; and notes.
+void print_choice(const Context& context, const Task& task);
 
 // On standard error: why it ended early, inputs that were skipped, and notes.
 void print_run_notes(const Context& context, const RunReport& report);

@@ -15,6 +15,7 @@
 #include "options/task_options.h"
 #include "run_reader.h"
 #include "run_report.h"
+#include "run_results.h"
 
 namespace tideline::app {
 namespace {
@@ -22,6 +23,7 @@ namespace {
 Result<RunSettings> settings_of(const RunArguments& arguments) {
   RunSettings settings = arguments.settings;
   TIDELINE_CHECK_OK(check_task(arguments, settings.features()));
+  if (arguments.choice.question.tolerance) settings.tolerance = arguments.choice.question.tolerance;
   settings.rate_per_s = arguments.choice.rate_per_s;
   TIDELINE_TRY(settings.drop, drop_rule_from(arguments.drop.empty() ? "none" : arguments.drop));
   if (settings.drop != DropRule::kNone && settings.rate_per_s == 0)
@@ -83,18 +85,14 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
   add_ungrouped_option(command, arguments.inputs.model);
   add_measured_task_options(command, arguments);
   command
-      .add_option("-n,--requests", arguments.settings.requests, "Requests to measure (default: 20, or until --duration is over)")
+      .add_option("-n,--requests", arguments.settings.requests,
+                  "Requests to measure (default: 20, or until --duration is over; with --events, each file of a folder once)")
       ->check(CLI::Range(1U, 10'000'000U))
       ->type_name("N");
   command.add_option("--warmup", arguments.settings.warmup, "Warm-up requests, which are not measured")
       ->capture_default_str()
       ->type_name("N");
   command.add_flag("--verify", arguments.settings.verify, "Compare every output with the unsplit model's, run in this process");
-  command
-      .add_option("--tolerance", arguments.settings.tolerance,
-                  "With --verify: allowed difference, as a fraction of the output's largest value (default: rounding error)")
-      ->check(CLI::Range(0.0, 1e9))
-      ->type_name("SHARE");
   command
       .add_option("--corrected-plan", arguments.corrected_plan,
                   "If the times measured in this run lead to a different plan, write it to this file")
@@ -122,8 +120,8 @@ Status checked_run(const CLI::App& command, RunArguments& arguments, const std::
                                        1)
     CLI::refuse("--cluster", "the name of the file is empty");
   TIDELINE_CHECK_OK(check_private_flags(command, arguments,
-                                        {"--requests", "--warmup", "--duration", "--tolerance", "--verify", "--save-output",
-                                         "--report", "--reader", "--characters", "--links", "--store", "--logs"}));
+                                        {"--requests", "--warmup", "--duration", "--verify", "--save-output", "--report",
+                                         "--reader", "--characters", "--links", "--store", "--logs"}));
   arguments.settings.delivers_warmup = !command.given_values("--warmup").empty();
   const Status status = body();
   return status ? status : respelled(status.error(), kAtRun);
@@ -142,7 +140,12 @@ Result<RunSession> RunSession::open(Context& context, RunArguments arguments, st
   TIDELINE_TRY(run.task, load_task(arguments, caller_of(context), settings.features()));
   const Task& task = *run.task;
   // A live source has no default request limit.
-  if (settings.requests == 0 && settings.duration.count() == 0 && !task.live) settings.requests = requests;
+  if (settings.requests == 0 && settings.duration.count() == 0 && !task.live) {
+    settings.requests = requests;
+    settings.reads_once = settings.publisher != nullptr && settings.rate_per_s == 0 && is_folder(task.spec.inputs.model.input);
+  }
+  // --reader prints the text of the boxes instead.
+  if (is_prose(context) && !run.events_.uses_standard_output() && arguments.reader.empty()) settings.results_kept = kResultsShown;
   // The warm-up would have a synthetic window, which need not be in the model's range.
   if (task.two_party && task.live && task.loaded.chain.signal) settings.warmup = 0;
   if (settings.save_output.empty() && !task.live && !(arguments.report.empty() && arguments.reader.empty())) {
@@ -150,14 +153,14 @@ Result<RunSession> RunSession::open(Context& context, RunArguments arguments, st
     settings.save_output = run.results_->path();
   }
   note_made_up(context, task.loaded.made_up_inputs);
-  note_left_out(context, task.loaded, task.spec.inputs.model.input, settings.requests);
+  note_left_out(context, task.loaded, task.spec.inputs.model.input, settings.reads_once ? 0 : settings.requests);
   run.settings = std::move(settings);
   return run;
 }
 
 Status RunSession::plan() {
   TIDELINE_CHECK_OK(plan_task(*task, caller_of(context_)));
-  print_choice(context_, task->chosen);
+  print_choice(context_, *task);
   if (task->second)
     print_note(context_, fmt::format("the second model runs on {}{}", nodes_of_second(task->second->chosen.plan),
                                      settings.verify ? "; --verify checks only the first" : ""));

@@ -9,6 +9,7 @@
 #include "core/base/module_tags.h"
 #include "core/base/statistics.h"
 #include "core/report/timeline_figure.h"
+#include "planning/choose/layer_text.h"
 
 namespace tideline::app {
 namespace {
@@ -115,7 +116,7 @@ std::vector<TimelineFigure::Lane> placement_lanes(const RunReport& report, const
     const double from = (report.finished_ms[first] - report.answers[first].latency.count()) / 1e3;
     for (const PlanSegment& segment : plan->second.segments) {
       const bool is_whole = plan->second.segments.size() == 1 && !plan->second.tiling;
-      std::string label = is_whole ? "all layers" : fmt::format("blocks {}-{}", segment.first_block, segment.last_block);
+      std::string label = is_whole ? "all layers" : layer_range(report.outlines.at(id), segment.first_block, segment.last_block);
       const std::vector<std::string>& codecs = plan->second.codecs;
       if (segment.at < codecs.size() && codecs[segment.at] != "raw") label += ", " + codecs[segment.at];
       lanes.at(node_index(cluster, segment.node)).spans.push_back({from, report.finished_ms[last] / 1e3, std::move(label)});

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "commands.h"
+#include "control/api/found_config.h"
 #include "control/serve/inference_service.h"
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
@@ -13,15 +14,18 @@
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
 #include "models/hub/reference.h"
+#include "models/load/config_lookup.h"
 #include "options/http_options.h"
 #include "options/hub_models.h"
 #include "options/log_option.h"
+#include "options/model_options.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/task/rules.h"
 #include "run/run_answers.h"
+#include "runtime/pipeline/live_input.h"
 
 namespace tideline::app {
 namespace {
@@ -54,6 +58,7 @@ Status place_served_models(const ServeArguments& arguments, const Context& conte
   TIDELINE_CHECK_OK(check_task(task));
   if (task.cluster.empty()) {
     if (context.credentials) return refused("--trust needs --cluster");
+    task.inputs.model.cut_width = task.inputs.model.cut_width.value_or(1);
     const int cores = std::min(allowed_cores(), limits::kEngineThreadsMax);
     const int workers = arguments.workers.value_or(cores);
     const int threads = arguments.threads.value_or(cores);
@@ -92,6 +97,7 @@ Result<serve::Repository> served_models(const ServeArguments& arguments, const s
     repository.entries.front().error.reset();
     repository.entries.front().config = arguments.config;
   }
+  if (const std::string& input = arguments.task.inputs.model.input; !input.empty()) repository.entries.front().sample = input;
   // Most files of the hub are called model.onnx.
   if (const auto reference = hub::parse_reference(given); reference && hub::is_reference(given))
     repository.entries.front().name = reference->name;
@@ -138,9 +144,32 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
   return {};
 }
 
-Status run_serve(const ServeArguments& arguments, Context& context) {
+// Finds the sample and its model.yaml as `plan` does.
+Result<FoundConfig> settle_sample(ServeArguments& arguments, const Context& context) {
+  ModelArguments& given = arguments.task.inputs.model;
+  if (given.input.empty() && given.values.empty() && given.shapes.empty()) return FoundConfig();
+  if (std::error_code ignored; arguments.model.empty() || std::filesystem::is_directory(arguments.model, ignored))
+    CLI::refuse(given.shapes.empty() ? "--input" : "--shape", "needs one MODEL");
+  if (!given.values.empty())
+    CLI::refuse("--input", "clients send all inputs, so it takes no NAME=FILE: give a folder of requests");
+  if (given.input.empty()) return FoundConfig();
+  if (std::error_code ignored; !is_live_input(given.input) && !std::filesystem::exists(given.input, ignored))
+    return Error{ErrorCode::kNotFound, fmt::format("--input: there is no '{}'", shown_value(given.input, 400))};
+  ModelArguments named = given;
+  named.model = arguments.model;
+  named.config = arguments.config;
+  TIDELINE_CHECK_OK(fetch_model(context, named.model));
+  if (named.config.empty()) TIDELINE_CHECK_OK(find_config(named.model).noise);
+  TIDELINE_TRY(FoundConfig found, FoundConfig::find(caller_of(context), named));
+  arguments.config = named.config;
+  given.input = named.input;
+  return found;
+}
+
+Status run_serve(ServeArguments arguments, Context& context) {
   if (arguments.model.empty() == arguments.models.empty()) CLI::refuse("--models", "give either a MODEL or --models");
   if (context.quiet) set_default_log_level(LogLevel::kError);
+  TIDELINE_TRY(const FoundConfig found, settle_sample(arguments, context));
   TIDELINE_TRY(serve::ServeOptions options, serve_options_of(arguments, context));
   TIDELINE_TRY(RunAnswers events, RunAnswers::open(context, options.task.events, "serve"));
   options.publisher = events.publisher();
@@ -169,6 +198,10 @@ void add_serve_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   command->add_option("--config", arguments->config, "model.yaml of MODEL (default: NAME.yaml beside NAME.onnx)")
       ->type_name("FILE");
+  add_sample_options(*command, arguments->task.inputs.model);
+  command->get_option("--input")->description(
+      "Sample to plan with, as for `tideline plan`. With an image, a video or sound, the model takes only files of that kind "
+      "(default: NAME.sample.* beside the model, or synthetic data)");
   command->add_option("--listen", arguments->listen, "Address to listen on")->type_name("HOST:PORT")->capture_default_str();
   command
       ->add_option("--public-url", arguments->public_url, "Address at which web pages reach the server through a reverse proxy")
@@ -192,6 +225,7 @@ void add_serve_command(CLI::App& app, Context& context) {
   command->footer(
       "Examples:\n"
       "  tideline serve resnet50.onnx\n"
+      "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --cuts Conv_44\n"
       "  tideline serve --models models --cluster cluster.yaml --listen 192.0.2.10:8000 --api-key-file keys\n"
       "SIGTERM or Ctrl-C drains: accepted requests finish within --timeout, new connections are refused.");
   on_run(*command, context, [arguments, &context] { return run_serve(*arguments, context); });

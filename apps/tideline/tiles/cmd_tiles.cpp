@@ -8,6 +8,7 @@
 #include "control/api/found_config.h"
 #include "core/base/text.h"
 #include "core/report/table.h"
+#include "models/load/block_names.h"
 #include "models/tiles/tiling.h"
 #include "options/hub_models.h"
 #include "options/log_option.h"
@@ -29,15 +30,23 @@ constexpr std::uint32_t kTilesRequests = 10;
 struct TilesArguments {
   RunArguments run;
   std::string grid;
-  std::optional<std::uint32_t> last_block;
+  std::optional<std::string> last_block;
   std::vector<std::string> nodes;
   bool strips = false;
   std::string reuse = "no";
   TileSourceOptions shared;
   bool neurons = false;
   PlanNeurons layers;
+  std::vector<std::string> divided;  // the blocks of `layers`
   std::string partition = "clusters";
 };
+
+Result<std::optional<std::uint32_t>> last_tiled_block(const TilesArguments& arguments, const LoadedModel& loaded) {
+  if (!arguments.last_block) return std::optional<std::uint32_t>();
+  const auto block = find_block(loaded.model.graph(), loaded.chain, *arguments.last_block);
+  if (!block) return with_context(block.error(), "--last-block");
+  return std::optional(*block);
+}
 
 Result<std::optional<TileGrid>> grid_of(const TilesArguments& arguments) {
   const std::optional<TileGrid> grid = parse_tile_grid(arguments.grid);
@@ -74,6 +83,7 @@ Status print_grids(const Context& context, const TilesArguments& arguments, cons
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), model));
   TIDELINE_TRY(const LoadedModel loaded, load_model(model, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);
+  TIDELINE_TRY(const auto last_block, last_tiled_block(arguments, loaded));
   std::vector<TileGrid> grids{{2, 2}, {3, 3}, {4, 4}, {5, 5}};
   if (given) grids = {*given};
   report::Table table({{"grid", "grid", report::Table::kLeft},
@@ -85,8 +95,7 @@ Status print_grids(const Context& context, const TilesArguments& arguments, cons
                        {"work", "work"}});
   json list = json::array();
   for (const TileGrid& grid : grids) {
-    const auto tiling =
-        best_tiling(loaded.model, loaded.chain, grid, arguments.last_block, std::size_t{grid.rows} * grid.columns);
+    const auto tiling = best_tiling(loaded.model, loaded.chain, grid, last_block, std::size_t{grid.rows} * grid.columns);
     if (!tiling && list.empty()) return tiling.error();
     if (!tiling) break;
     const TiledPart& part = tiling->part;
@@ -120,22 +129,27 @@ Status print_grids(const Context& context, const TilesArguments& arguments, cons
 // The tiling of the command line. `printed`: its keys that need no run.
 Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optional<TileGrid>& given, const LoadedModel& loaded,
                              const Cluster& cluster, json& printed) {
+  TIDELINE_TRY(const auto last_block, last_tiled_block(arguments, loaded));
   if (arguments.neurons) {
     PlanTiling tiling{.kind = arguments.strips ? PlanTiling::Kind::kStrips : PlanTiling::Kind::kNeurons,
-                      .last_block = arguments.last_block,
+                      .last_block = last_block,
                       .nodes = arguments.nodes,
                       .neurons = arguments.layers};
     tiling.neurons->clusters = arguments.partition == "clusters";
+    for (const std::string& layer : arguments.divided) {
+      const auto block = find_block(loaded.model.graph(), loaded.chain, layer);
+      if (!block) return with_context(block.error(), "--layers");
+      tiling.neurons->blocks.push_back(*block);
+    }
     std::ranges::sort(tiling.neurons->blocks);
     if (arguments.nodes.empty())
       for (const Node& node : cluster.nodes) tiling.nodes.push_back(node.name);
     return tiling;
   }
-  if (arguments.strips)
-    return PlanTiling{.kind = PlanTiling::Kind::kStrips, .last_block = arguments.last_block, .nodes = arguments.nodes};
+  if (arguments.strips) return PlanTiling{.kind = PlanTiling::Kind::kStrips, .last_block = last_block, .nodes = arguments.nodes};
   const std::size_t workers = arguments.nodes.empty() ? cluster.nodes.size() : arguments.nodes.size();
   const TileGrid grid = given.value_or(grid_for(workers));
-  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, grid, arguments.last_block, workers));
+  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, grid, last_block, workers));
   printed = tiling_json(grid, tiling, loaded);
   return PlanTiling{.rows = grid.rows,
                     .columns = grid.columns,
@@ -204,9 +218,12 @@ void add_stealing_options(CLI::App& command, TileSourceOptions& options) {
 void add_neuron_options(CLI::App& command, TilesArguments& arguments) {
   command.add_flag("--neurons", arguments.neurons,
                    "Divide the fully connected layers among the nodes by output neurons, alone or behind --strips");
-  command.add_option("--layers", arguments.layers.blocks, "With --neurons: the blocks to divide (default: all that can be)")
+  command
+      .add_option("--layers", arguments.divided,
+                  "With --neurons: the blocks to divide, by name or number (default: all that can be)")
       ->delimiter(',')
-      ->type_name("N,..");
+      ->further([](const std::string& word) { return block_number(word).has_value(); })
+      ->type_name("LAYER,..");
   command
       .add_option("--shares", arguments.layers.shares,
                   "With --neurons: each node's relative share of the neurons (default: its speed in the cluster file)")
@@ -273,11 +290,11 @@ void add_tiles_command(CLI::App& app, Context& context) {
                    "Split every layer into one strip per node instead; nodes exchange border rows and compute nothing twice");
   command
       .add_option("--last-block", arguments->last_block,
-                  "Last tiled block, as `tideline inspect` lists it at the same --cut-width (default: the fastest choice for the "
+                  "Last tiled block, by name or number as `tideline inspect` lists it at the same --cut-width (default: the "
+                  "fastest choice for the "
                   "number of nodes; with "
                   "--strips, the last block that can be split)")
-      ->check(CLI::Range(0U, 1'000'000U))
-      ->type_name("N");
+      ->type_name("LAYER");
   command.add_option("--nodes", arguments->nodes, "Nodes that compute the tiles (default: all)")
       ->delimiter(',')
       ->type_name("NAME,..");

@@ -103,8 +103,9 @@ Result<Advice> advise(const RunReport& report, const PlanAnswer& chosen, const C
     advice.sentences.push_back(std::move(sentence));
   }
   if (advice.hosts.empty()) return advice;
-  PlanRequest request{
-      .cost = chosen.inputs.cost(cluster), .question = {.tolerance = chosen.plan.tolerance}, .cancel = control.cancel};
+  PlanRequest request{.cost = chosen.inputs.cost(cluster),
+                      .question = {.objective = chosen.question.objective, .tolerance = chosen.plan.tolerance},
+                      .cancel = control.cancel};
   request.question.keep_on_source = chosen.question.keep_on_source;
   request.question.private_blocks = chosen.question.private_blocks;
   // The full model may fit nowhere.

@@ -83,7 +83,7 @@ TEST_F(AdviceTest, ASlowHostIsNamedAndAnotherPlanOffered) {
   EXPECT_NEAR(given.correction->as_it_is.count(), 76, 0.1);
   EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("1.9 times slower")));
   EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("times the predicted latency")));
-  EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("a better plan is server 0-3")));
+  EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("a better plan is everything on server")));
 }
 
 TEST_F(AdviceTest, ASlowHostThatIsStillTheBestKeepsItsPlan) {

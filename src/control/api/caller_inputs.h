@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "models/load/open_constants.h"
 #include "models/load/signal_input.h"
 
 namespace tideline {
@@ -15,7 +16,7 @@ class CallerInputs {
  public:
   CallerInputs() = default;
   // `loaded` must outlive it. `gives_state`: the caller carries the state.
-  CallerInputs(const LoadedModel& loaded, bool gives_state) : sample_(&loaded.sample) {
+  CallerInputs(const LoadedModel& loaded, bool gives_state) : loaded_(&loaded) {
     for (const TensorSpec& spec : loaded.chain.cuts.front().tensors)
       is_given_.push_back(std::ranges::find(loaded.named_inputs, spec.name) == loaded.named_inputs.end());
     for (const StateLink& link : state_links(loaded.chain)) is_given_[link.input] = gives_state;
@@ -38,17 +39,18 @@ class CallerInputs {
   }
 
   // The inverse. REQUIRES: one for each input of the caller.
-  std::vector<Tensor> complete(std::vector<Tensor> given) const {
+  Result<std::vector<Tensor>> complete(std::vector<Tensor> given) const {
     for (std::size_t i = 0; i < is_given_.size(); ++i) {
       if (is_given_[i]) continue;
-      Buffer data = Buffer::copy_of((*sample_)[i].data.span());
-      given.insert(given.begin() + static_cast<std::ptrdiff_t>(i), Tensor{(*sample_)[i].spec, std::move(data)});
+      Buffer data = Buffer::copy_of(loaded_->sample[i].data.span());
+      given.insert(given.begin() + static_cast<std::ptrdiff_t>(i), Tensor{loaded_->sample[i].spec, std::move(data)});
     }
+    TIDELINE_CHECK_OK(fit_constants(*loaded_, given));
     return given;
   }
 
  private:
-  const std::vector<Tensor>* sample_ = nullptr;
+  const LoadedModel* loaded_ = nullptr;
   std::vector<bool> is_given_;
 };
 

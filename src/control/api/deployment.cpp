@@ -23,6 +23,7 @@
 #include "models/load/variants.h"
 #include "models/model/file_facts.h"
 #include "net/transport/tls.h"
+#include "planning/choose/layer_text.h"
 #include "planning/profile/variant_profiles.h"
 #include "planning/task/options.h"
 #include "runtime/events/model_signature.h"
@@ -253,6 +254,11 @@ const ModelSignature& Deployment::signature() const { return state_->signature; 
 
 const std::vector<Deployment::Placed>& Deployment::placed() const { return state_->placed; }
 
+std::string Deployment::route() const {
+  const Plan& plan = state_->chosen.plan;
+  return plan.segments.empty() ? "" : plan_label(state_->task->cluster, outline_of(state_->loaded, plan), plan);
+}
+
 std::optional<Millis> Deployment::predicted() const {
   if (!state_->chosen.is_predicted) return std::nullopt;
   return state_->chosen.estimate.latency;
@@ -314,8 +320,11 @@ Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, co
 Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, Millis timeout, const CancelToken& cancel) const {
   if (!(timeout.count() > 0)) return Error{ErrorCode::kInvalidArgument, "a timeout must be above 0"};
   TIDELINE_CHECK_OK(state_->check(inputs));
-  const SharedInputs complete =
-      state_->of_caller.is_all() ? borrow_inputs(inputs) : share_inputs(state_->of_caller.complete(copies_of(inputs)));
+  SharedInputs complete = borrow_inputs(inputs);
+  if (!state_->of_caller.is_all()) {
+    TIDELINE_TRY(std::vector<Tensor> all, state_->of_caller.complete(copies_of(inputs)));
+    complete = share_inputs(std::move(all));
+  }
   const InferRequest request{.inputs = complete,
                              .frame = {.number = state_->requests++,
                                        .arrived = std::chrono::steady_clock::now(),
@@ -339,7 +348,8 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
   const auto read_inputs_of = [&](std::uint64_t number) -> Result<SharedInputs> {
     TIDELINE_TRY(std::vector<Tensor> inputs, source(number));
     TIDELINE_CHECK_OK(state_->check(inputs));
-    return share_inputs(state_->of_caller.complete(std::move(inputs)));
+    TIDELINE_TRY(inputs, state_->of_caller.complete(std::move(inputs)));
+    return share_inputs(std::move(inputs));
   };
   const PipelineEnd end = run_pipeline(
       {.source = std::make_shared<NamedSource>(ClockSource(pace, std::chrono::steady_clock::now(), read_inputs_of),
@@ -370,7 +380,8 @@ Result<std::vector<Tensor>> Deployment::run_unsplit(const std::vector<Tensor>& i
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*planned));
   if (state_->of_caller.is_all()) return unsplit.run(inputs, {});
   TIDELINE_CHECK_OK(state_->check(inputs));
-  TIDELINE_TRY(std::vector<Tensor> outputs, unsplit.run(state_->of_caller.complete(copies_of(inputs)), {}));
+  TIDELINE_TRY(const std::vector<Tensor> all, state_->of_caller.complete(copies_of(inputs)));
+  TIDELINE_TRY(std::vector<Tensor> outputs, unsplit.run(all, {}));
   outputs.resize(outputs.size() - state_->kept_outputs);
   return outputs;
 }

@@ -43,7 +43,7 @@ struct DeploymentOptions {
   std::string cluster{};              // cluster.yaml: the nodes with their addresses, and the links; empty: this process
   // How to place it: a *.plan.json, or the first block of each next node of a chain, or (neither) the best plan by the profiles.
   std::string plan{};
-  std::vector<std::uint32_t> cuts{};
+  std::vector<std::uint32_t> cuts{};    // by layer: {"cuts", "Conv_44"} among the `settings`
   std::vector<std::string> codecs{};    // by hand, as `run --codec` takes them; empty: as the plan says
   std::vector<std::string> profiles{};  // FILE for every node, or NODE=FILE
   double profile_seconds = 5;           // how long to measure where a profile is missing
@@ -52,7 +52,8 @@ struct DeploymentOptions {
   // request at a time, also in stream().
   std::string tiles = "auto";
   std::string keep_on_source{};  // as `run --keep-on-source`: blocks that no plan moves off the source
-  // Re-plan when nodes or links change, and retry failed requests on another route. Not with `plan`, `codecs` or tiles.
+  // Re-plan when nodes or links change, and retry failed requests on another route. A given plan or cut stays, and fails over
+  // to the source. Not with tiles.
   bool adapt = false;
   Millis switch_interval{5000};  // the least time before a planned switch
   std::string trust{};           // as `--trust`: the folder with this caller's certificate, for nodes that require TLS
@@ -60,7 +61,8 @@ struct DeploymentOptions {
   bool dynamic_shapes = false;
   // Requests come from unrelated clients. A gate that cannot work, such as a motion filter, is switched off with a note.
   bool is_shared = false;
-  // Missing profiles are measured on the nodes and kept beside `cluster`, as commands do. Otherwise this host stands in for them.
+  // Missing profiles are measured on the nodes and kept beside `cluster`, as commands do. Otherwise those that commands have
+  // kept there are used, or else this host stands in for the nodes.
   bool profiles_on_nodes = false;
   // Without a cluster: the threads of one request (0: one for each core), and how many requests the caller runs at once.
   int threads = 0;
@@ -141,6 +143,8 @@ class Deployment {
   // Of the first plan; empty without a cluster. Of a tiled plan the divided blocks are listed once for each of their nodes,
   // where there is a prediction.
   const std::vector<Placed>& placed() const;
+  // The same as `tideline plan` words it: "split after Conv_44 from gateway to server". Empty in this process.
+  std::string route() const;
   std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
   std::vector<Switch> switches() const;

@@ -49,8 +49,9 @@ Result<ModelRoute> HostedTask::route_of(const Task& task, const Hosting& hosting
   if (spec.cluster.empty()) return ModelRoute(LocalRoute{engine_of(spec)});
   if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline, spec.choice.codecs});
   if (!spec.adapts) return ModelRoute(PlanRoute{task.chosen.plan});
-  return ModelRoute(AdaptiveRoute{&task.chosen, spec.switch_interval.value_or(adapt::kSwitchIntervalDefault),
-                                  spec.choice.rate_per_s, spec.choice.codecs, may_drop_frames(task)});
+  const Millis interval = spec.switch_interval.value_or(adapt::kSwitchIntervalDefault);
+  if (!spec.replans()) return ModelRoute(FailOverRoute{&task.chosen, interval});
+  return ModelRoute(AdaptiveRoute{&task.chosen, interval, spec.choice.rate_per_s, spec.choice.codecs, may_drop_frames(task)});
 }
 
 Result<DeployReport> HostedTask::deploy(const Task& task, const Hosting& hosting, const TaskHostOptions& options,

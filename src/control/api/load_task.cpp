@@ -1,6 +1,8 @@
 #include <utility>
 
+#include "control/api/load_for_cuts.h"
 #include "control/api/loss_budget.h"
+#include "control/api/missing_profiles.h"
 #include "control/api/private_task.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
@@ -67,16 +69,17 @@ Status settle_config(TaskSpec& spec, const TaskCaller& caller) {
   return {};
 }
 
-// Has the model cut as the given profiles, plan or block numbers mean it.
+// Has the model cut as the given profiles or plan have it, or else as commands cut it.
 void keep_known_cuts(const Cluster& cluster, TaskSpec& spec) {
   ModelArguments& model = spec.inputs.model;
   model.known_chains = known_chains(cluster, spec.inputs.profiles, spec.choice.plan);
-  // Commands may have chosen a wider cut for the plan or the profiles.
-  const bool shares_profiles = !spec.cluster.empty() && spec.profile_source != ProfileSource::kThisHost;
-  if (spec.takes_requests() && (!model.known_chains.empty() || shares_profiles)) model.cut_width.reset();
-  // Blocks are counted as in the profile at hand; without one as `inspect` counts them.
-  const bool counts_blocks = !spec.choice.cuts.empty() && spec.entry != kAtLibrary;
-  if (counts_blocks && !model.cut_width && model.known_chains.empty()) model.cut_width = 1;
+  if (!spec.takes_requests() || spec.entry == kAtServe || spec.cluster.empty()) return;
+  // A library that measures for itself has cuts of one tensor, and so have the blocks that its caller counts.
+  const std::string& kept = spec.choice.keep_on_source;
+  const bool shares_profiles =
+      spec.profile_source != ProfileSource::kThisHost || (has_kept_profiles(spec.cluster) && !block_number(kept));
+  const bool names_layer = !kept.empty() && kept != "input" && !block_number(kept);
+  if (!model.known_chains.empty() || shares_profiles || names_layer || !spec.choice.cuts.empty()) model.cut_width.reset();
 }
 
 Result<RequestModel> load_for_requests(const TaskSpec& spec, const TaskCaller& caller) {
@@ -101,6 +104,14 @@ Result<Task> load_plain(TaskSpec spec, const TaskCaller& caller) {
   }
   TIDELINE_TRY(LoadedModel loaded, load_model(named, caller.control));
   return Task{.spec = std::move(spec), .loaded = std::move(loaded), .config = std::move(config)};
+}
+
+Result<Task> load_with_cuts(TaskSpec spec, const TaskCaller& caller) {
+  const auto load = [&] { return load_plain(spec, caller); };
+  // With `profiles_on_nodes`, the library's numbers are those of `plan`.
+  if (spec.entry == kAtLibrary && spec.profile_source == ProfileSource::kNode && has_block_number(spec.choice.cuts))
+    return load();
+  return load_for_cuts(spec.inputs.model, spec.choice.cuts, caller, load);
 }
 
 // A repository has one budget for all its models, and exact results are within it.
@@ -131,7 +142,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
     TIDELINE_TRY(live, open_live_input(spec, caller.control));
   }
   if (!spec.is_private && spec.entry != kAtTiles) keep_known_cuts(cluster, spec);
-  TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_plain(spec, caller));
+  TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_with_cuts(spec, caller));
   if (spec.choice.max_loss && spec.entry == kAtServe) drop_unusable_budget(task, caller);
   TIDELINE_CHECK_OK(check_task(spec.choice.max_loss ? task.spec : spec, known | features_of(task.loaded)));
   if (!spec.takes_requests())

@@ -7,9 +7,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/api/profile_cache.h"
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
+#include "models/load/inputs.h"
 #include "net/transport/tls.h"
+#include "planning/choose/measure_model.h"
 
 namespace tideline {
 
@@ -55,6 +58,25 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
     }
     return files;
   };
+}
+
+bool has_kept_profiles(const std::string& cluster_file) {
+  return !cluster_file.empty() && is_folder(profiles_folder(cluster_file));
+}
+
+std::vector<std::string> kept_profiles(const TaskSpec& spec, const Cluster& cluster, const LoadedModel& loaded) {
+  const PlanChoice& choice = spec.choice;
+  const std::vector<std::string>& codecs = choice.question.tolerance && !choice.is_given() ? measured_codecs() : choice.codecs;
+  std::vector<std::string> profiles;
+  for (const Node& node : cluster.nodes) {
+    const ProfileCache cache(profiles_folder(spec.cluster), loaded,
+                             spec.profile_source == ProfileSource::kEmulation ? "" : node.name, codecs);
+    auto entry = node.profile.empty() ? cache.find("") : ProfileCache::Entry{.file = node.profile};
+    if (!entry) entry = cache.derive("");
+    if (!entry) return {};
+    profiles.push_back(node.name + "=" + entry->file);
+  }
+  return profiles;
 }
 
 void note_profiles(const TaskCaller& caller, const std::vector<SiteProfile>& found, const std::string& folder,

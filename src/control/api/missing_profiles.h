@@ -20,6 +20,12 @@ inline constexpr std::string_view kHostProfiledNote = "profiling this host inste
 // measurement, for the next command to collect. That refers to the model which the finder was given.
 FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine = nullptr);
 
+// Whether commands have kept profiles beside this cluster file.
+bool has_kept_profiles(const std::string& cluster_file);
+// NODE=FILE for every node, from the cluster file and the profiles that are kept beside it; empty unless all have one. Measures
+// nothing and contacts no node.
+std::vector<std::string> kept_profiles(const TaskSpec& spec, const Cluster& cluster, const LoadedModel& loaded);
+
 // A measurement of at most this time is waited for: a short one first would gain nothing.
 constexpr double kWaitedSecondsMax = 1;
 

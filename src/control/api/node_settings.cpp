@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "net/client/client.h"
+#include "net/wire/engine_slowdown.h"
 #include "planning/choose/profile_file.h"
 #include "planning/cost/workers.h"
 #include "planning/profile/profile.h"
@@ -38,6 +39,11 @@ std::vector<std::string> setting_mismatches(const Node& stated, const wire::Node
         fmt::format("node '{0}' runs with --device {1}, but the cluster file says device: {2}; start it with --device {2}, or "
                     "change the file",
                     stated.name, device, stated.device));
+  // Profiles are measured without it.
+  if (const auto slowdown = wire::slowdown_of_engine(running.engine); slowdown && *slowdown != stated.slowdown)
+    notes.push_back(
+        fmt::format("node '{0}' runs with --slowdown {1}, but plans assume {2}; write slowdown: {1} in the cluster file",
+                    stated.name, *slowdown, stated.slowdown));
   return notes;
 }
 

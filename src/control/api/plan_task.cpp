@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/load_for_cuts.h"
 #include "control/api/missing_profiles.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
@@ -17,6 +18,7 @@
 #include "models/load/sample_picture.h"
 #include "net/client/old_nodes.h"
 #include "planning/choose/lossy_options.h"
+#include "planning/choose/standby_plan.h"
 #include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"
 #include "runtime/cascade/cascade.h"
@@ -36,8 +38,10 @@ PlanChoice choice_of(const Task& task) {
     choice.lossy = usable;
   }
   choice.is_pipelined = spec.in_flight > 1 || spec.takes_requests();
-  choice.question.prefers_full_model = spec.adapts && !choice.max_loss;
-  if ((spec.adapts || choice.max_loss || (spec.takes_requests() && has_open_inputs(task.loaded))) && choice.tiles == "auto")
+  choice.question.prefers_full_model = spec.replans() && !choice.max_loss;
+  // `run` also takes a tolerance for --verify alone.
+  if (choice.is_given() || !choice.codecs.empty() || choice.max_loss) choice.question.tolerance.reset();
+  if ((spec.replans() || choice.max_loss || (spec.takes_requests() && has_open_inputs(task.loaded))) && choice.tiles == "auto")
     choice.tiles = "off";
   if (!spec.exit_deadline) return choice;
   const Limits& given = spec.choice.question.limits;
@@ -72,7 +76,7 @@ Result<std::string> exit_of_local_plan(const std::string& file, const LoadedMode
 // Re-planning compares predictions. A service that has none for its codec keeps its first plan.
 Status check_codec_is_measured(Task& task, const TaskCaller& caller) {
   TaskSpec& spec = task.spec;
-  if (!(spec.adapts || spec.exit_deadline) || spec.choice.codecs.empty()) return {};
+  if (!(spec.replans() || spec.exit_deadline) || spec.choice.codecs.empty()) return {};
   const std::string& codec = spec.choice.codecs.front();
   const auto has_codec = [&](const Profile* profile) { return codec_profile(*profile, codec) != nullptr; };
   if (codec == "raw" || names_scaled_video(codec) || std::ranges::all_of(task.chosen.inputs.by_node, has_codec)) return {};
@@ -81,6 +85,24 @@ Status check_codec_is_measured(Task& task, const TaskCaller& caller) {
   caller.note(why);
   spec.adapts = false;
   return {};
+}
+
+// A service without a standby is ready only while all its nodes are. Tiles fail over by themselves.
+void settle_standby(Task& task, const TaskCaller& caller) {
+  TaskSpec& spec = task.spec;
+  const Plan& plan = task.chosen.plan;
+  if (!spec.adapts || spec.replans() || source_standby(task.chosen, task.loaded, task.cluster)) return;
+  if (!plan.tiling && plan.segments.back().at > 0)
+    caller.note("this plan cannot fail over: the whole model does not fit the source's memory");
+  if ((spec.entry & (kAtServe | kAtDetector)) != 0) spec.adapts = false;
+}
+
+// A given plan, and a library that asks no node, use the profiles that commands have kept. Those of variants are kept apart.
+bool takes_kept_profiles(const Task& task) {
+  const TaskSpec& spec = task.spec;
+  if (!spec.inputs.profiles.empty() || spec.inputs.measures_here || !spec.inputs.profile_out.empty()) return false;
+  if (spec.choice.is_given()) return spec.choice.plan != kStandardInput;
+  return spec.profile_source == ProfileSource::kThisHost && task.loaded.variants.empty() && !spec.choice.max_loss;
 }
 
 Status plan_model(Task& task, const TaskCaller& caller) {
@@ -103,7 +125,12 @@ Status plan_model(Task& task, const TaskCaller& caller) {
     // The planner asks whether the caller is on the source, and here it is, whatever the file's address.
     if (spec.profile_source == ProfileSource::kEmulation)
       planned.nodes[static_cast<std::size_t>(planned.source)].host = "127.0.0.1";
-    TIDELINE_TRY(task.chosen, choose_plan(choice, inputs, &task.loaded, planned, caller.control));
+    if (takes_kept_profiles(task)) inputs.profiles = kept_profiles(spec, planned, task.loaded);
+    Result<PlanAnswer> chosen = choose_plan(choice, inputs, &task.loaded, planned, caller.control);
+    // A given plan also runs where those profiles cannot predict it.
+    if (!chosen && choice.is_given() && inputs.profiles != spec.inputs.profiles)
+      chosen = choose_plan(choice, spec.inputs, &task.loaded, planned, caller.control);
+    TIDELINE_TRY(task.chosen, std::move(chosen));
     return {};
   };
   overrides_result_to(task, task.cluster.result_to, choice, caller);
@@ -124,6 +151,7 @@ Status plan_model(Task& task, const TaskCaller& caller) {
     return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};
   // It has the power that was measured with the profiles.
   if (spec.profile_source != ProfileSource::kEmulation) task.cluster = std::move(planned);
+  settle_standby(task, caller);
   return check_codec_is_measured(task, caller);
 }
 
@@ -137,7 +165,7 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
       .profile_source = given.profile_source == ProfileSource::kNodeQuickly ? ProfileSource::kNode : given.profile_source,
       .engine = given.engine,
       .timeout = given.timeout,
-      .adapts = given.adapts && given.then.cuts.empty(),
+      .adapts = given.adapts,
       .switch_interval = given.switch_interval};
   spec.choice = {.cuts = given.then.cuts, .result_to = "source", .tiles = "off"};
   spec.inputs.profile_seconds = given.inputs.profile_seconds;
@@ -154,7 +182,8 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
     model.input += ".png";
     TIDELINE_CHECK_OK(write_synthetic_image(model.input, kSampleCropWidth, kSampleCropHeight));
   }
-  TIDELINE_TRY(LoadedModel loaded, load_model(model, caller.control));
+  if (!given.then.cuts.empty()) model.cut_width.reset();
+  TIDELINE_TRY(LoadedModel loaded, load_for_cuts(model, given.then.cuts, caller));
   TIDELINE_CHECK_OK(cascade::check_second_model(loaded));
   TIDELINE_CHECK_OK(check_real_inputs(loaded));
   Task second{.spec = std::move(spec),

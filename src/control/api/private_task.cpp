@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/load_for_cuts.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -40,10 +41,14 @@ Result<LoadedPrivateModel> load_public_file(const TaskCaller& caller, const Mode
   return LoadedPrivateModel{std::move(*loaded), std::move(parts)};
 }
 
-Result<LoadedPrivateModel> load_and_split(const TaskCaller& caller, ModelArguments& model, std::optional<std::uint32_t> cut) {
+Result<LoadedPrivateModel> load_and_split(const TaskCaller& caller, ModelArguments& model, const std::vector<std::string>& cuts) {
   TIDELINE_CHECK_OK(check_single_view(model.model));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller, model));
-  TIDELINE_TRY(LoadedModel loaded, load_model(model, caller.control));
+  TIDELINE_TRY(LoadedModel loaded, load_for_cuts(model, cuts, caller));
+  std::optional<std::uint32_t> cut;
+  if (!cuts.empty()) {
+    TIDELINE_TRY(cut, blocks_before_cut(loaded.model.graph(), loaded.chain, cuts.front()));
+  }
   TIDELINE_TRY(PrivateModel parts, split_for_private(loaded, cut));
   return LoadedPrivateModel{std::move(loaded), std::move(parts)};
 }
@@ -80,19 +85,17 @@ void note_private_limits(const TaskCaller& caller, const PrivateRun& run, bool i
 }  // namespace
 
 Result<LoadedPrivateModel> load_private_model(const TaskCaller& caller, ModelArguments model,
-                                              const std::vector<std::uint32_t>& cuts) {
+                                              const std::vector<std::string>& cuts) {
   if (cuts.size() > 1)
-    return Error{ErrorCode::kInvalidArgument, "with --private, --cuts is one number: the first block whose weights are hidden"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "with --private, --cuts is one number or layer: the weights behind that cut are hidden"};
   const auto header = peek_private_file(model.model);
   if (header && header->kind == PrivateFileKind::kWeights)
     return Error{ErrorCode::kInvalidArgument, "this is the server's weights file: give the public file, or the ONNX model"};
   if (header && !cuts.empty())
     return Error{ErrorCode::kInvalidArgument, "the owner has fixed the cut of a public file: leave out --cuts"};
-  // Blocks are counted as `inspect` counts them.
-  model.cut_width = model.cut_width.value_or(1);
-  TIDELINE_TRY(LoadedPrivateModel result,
-               header ? load_public_file(caller, model)
-                      : load_and_split(caller, model, cuts.empty() ? std::nullopt : std::optional(cuts.front())));
+  if (cuts.empty()) model.cut_width = model.cut_width.value_or(1);
+  TIDELINE_TRY(LoadedPrivateModel result, header ? load_public_file(caller, model) : load_and_split(caller, model, cuts));
   for (const std::string& approximation : result.parts.device.approximations) caller.note(approximation);
   if (!result.parts.device.scales)
     caller.note(

@@ -16,7 +16,7 @@ struct LoadedPrivateModel {
 };
 // `model.model` is a whole model or a public file. Notes what is approximated or not used.
 Result<LoadedPrivateModel> load_private_model(const TaskCaller& caller, ModelArguments model,
-                                              const std::vector<std::uint32_t>& cuts);
+                                              const std::vector<std::string>& cuts);
 
 // Two steps of load_task().
 Status check_private_task(const TaskSpec& spec, const Cluster& cluster, Features known, const TaskCaller& caller);

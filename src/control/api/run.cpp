@@ -20,8 +20,10 @@
 #include "models/load/verdict.h"
 #include "models/model/streamed.h"
 #include "models/output/same_answer.h"
+#include "planning/choose/layer_text.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/camera/camera.h"
+#include "runtime/events/decode_result.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/saved_answers.h"
 #include "runtime/executors/private_executor.h"
@@ -230,6 +232,17 @@ class Run {
     return live_ == nullptr && ++failed_in_a_row_ >= kFailedWindowsMax * settings_.in_flight ? Status(error) : Status();
   }
 
+  void keep_result(const Request& asked, const InferResponse& response, std::uint64_t number) {
+    if (settings_.results_kept == 0 || response.outputs.empty()) return;
+    if (live_ == nullptr && (number >= requests_.size() || ++report_.inputs > settings_.results_kept)) return;
+    ModelResult result = decode_result(events_.signature, response.outputs, asked.pictures);
+    if (live_ != nullptr) {
+      if (const auto* boxes = boxes_of(result); boxes != nullptr && boxes->empty() && !report_.results.empty()) return;
+      report_.results.clear();
+    }
+    report_.results.push_back({asked.name, with_second_results(std::move(result), response.second.get())});
+  }
+
   Status take(Completion& done) {
     failed_in_a_row_ = 0;
     InferResponse& response = *done.response;
@@ -243,6 +256,7 @@ class Run {
                    reference_state_.run(unsplit_.at(variant), done.request, response.is_from_source(), control_.cancel));
     }
     if (settings_.verify) judge(asked, response);
+    keep_result(asked, response, frame.number);
     make_room(response.outputs.size());
     if (!settings_.save_output.empty())
       TIDELINE_CHECK_OK(save_answer(folder_of(asked, frame.number), loaded_, events_.signature, response.outputs, asked.pictures,
@@ -250,9 +264,9 @@ class Run {
     if (settings_.publisher != nullptr) {
       // A repeated result has passed no node.
       if (!response.stages.empty()) events_.source = response.stages.front().node;
-      if (takes_sound(loaded_.chain) && live_ == nullptr && !asked.name.empty()) {
+      if (live_ == nullptr && !asked.name.empty()) {
         done.request.frame.file = asked.name;
-        if (loaded_.chain.signal->crop != ClipCrop::kCentre) done.request.frame.position_ms = 0;
+        if (takes_sound(loaded_.chain) && loaded_.chain.signal->crop != ClipCrop::kCentre) done.request.frame.position_ms = 0;
       }
       settings_.publisher->publish(events_, done);
     }
@@ -343,12 +357,12 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Ta
   verification.narrowest = narrowest_float(planned->model.graph());
   verification.lossy_codecs = lossy_codecs(chosen.plan);
   // A later plan may use any of them.
-  if (route.adaptive && chosen.is_predicted && chosen.question.may_lose_accuracy()) {
+  if (route.plans && (chosen.question.may_lose_accuracy() || chosen.question.tolerance)) {
     Plan any;
     for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
     verification.lossy_codecs = lossy_codecs(any);
   }
-  if (route.adaptive && !task.spec.choice.codecs.empty())
+  if (route.plans && !task.spec.choice.codecs.empty())
     verification.lossy_codecs = lossy_codecs({.codecs = task.spec.choice.codecs});
   if (std::ranges::any_of(verification.lossy_codecs, is_image_codec) && loaded.exit_gates.empty())
     verification.box_threshold = box_threshold(loaded.chain.output_steps);
@@ -382,7 +396,7 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Ta
 // What the route has counted, and the plans that the results took.
 void report_route(const RouteReporters& route, const LoadedModel& loaded, const PlanAnswer& chosen, SteadyTime began,
                   RunReport& report) {
-  const auto& [adaptive, plans, by_deadline, two_party, group] = route;
+  const auto& [adaptive, plans, ranked, by_deadline, two_party, group] = route;
   if (two_party) report.two_party = std::make_shared<const PrivateReport>(two_party->report());
   if (by_deadline) {
     report.deadline = by_deadline->finish();
@@ -397,14 +411,19 @@ void report_route(const RouteReporters& route, const LoadedModel& loaded, const 
     report.adaptation = adaptive->report();
     for (adapt::Switch& one : report.adaptation->switches)
       one.at = std::max(Millis(0), one.at - Millis(began - report.adaptation->began));
+  }
+  if (ranked) report.predicted = ranked->known(report.main_plan()).predicted;
+  if (plans) {
     const adapt::KnownPlan& most_taken = plans->known(report.main_plan());
     report.predicted = most_taken.estimate;
     report.planner = most_taken.plan.planner;
   }
   for (const RunAnswer& answer : report.answers)
-    report.plans.try_emplace(answer.plan, adaptive          ? plans->known(answer.plan).plan
+    report.plans.try_emplace(answer.plan, plans             ? plans->known(answer.plan).plan
+                                          : ranked          ? ranked->known(answer.plan).plan
                                           : report.deadline ? report.deadline->plans[answer.plan].plan.plan
                                                             : chosen.plan);
+  for (const auto& [id, plan] : report.plans) report.outlines[id] = outline_of(loaded, plan);
 }
 
 }  // namespace
@@ -459,7 +478,7 @@ Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers, const std::map<s
   return slowest;
 }
 
-Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Hosting hosting, const Control& control) {
+Result<RunReport> run_requests(RunSettings settings, const Task& task, Hosting hosting, const Control& control) {
   const LoadedModel& loaded = task.loaded;
   const Cluster& cluster = hosting.nodes;
   const PlanAnswer& chosen = hosting.fixed != nullptr ? *hosting.fixed : task.chosen;
@@ -474,6 +493,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Ho
                    .tiling = chosen.plan.tiling,
                    .private_run = task.two_party};
   TIDELINE_TRY(std::vector<Request> requests, read_requests(task.spec.inputs.model.input, loaded, report.unread, control));
+  if (settings.reads_once) report.settings.requests = settings.requests = static_cast<std::uint32_t>(requests.size());
   hosting.fetches = settings.verify || !settings.save_output.empty() || settings.publisher != nullptr || task.second;
   // --verify compares every result with the files of one plan.
   if (task.spec.choice.lossy && !settings.verify && hosting.fixed == nullptr) {

@@ -15,6 +15,7 @@
 #include "core/series/reading_counts.h"
 #include "models/load/compare.h"
 #include "net/client/client.h"
+#include "net/results/model_result.h"
 #include "planning/cost/cost.h"
 #include "runtime/adapt/deadline_executor.h"
 #include "runtime/events/measured_agreement.h"
@@ -49,6 +50,9 @@ struct RunSettings {
   double rate_per_s = 0;  // of the source; 0: as fast as the route takes them
   Millis duration{0};     // 0: until `requests` are over
   DropRule drop = DropRule::kNone;
+
+  bool reads_once = false;       // one request for each input of a folder, instead of `requests`
+  std::size_t results_kept = 0;  // for RunReport::results
 
   Features features() const { return Features().set(Feature::kVerify, verify).set(Feature::kSaveOutput, !save_output.empty()); }
   bool is_stream() const { return in_flight > 1 || rate_per_s > 0 || duration.count() > 0; }
@@ -103,6 +107,15 @@ struct RunReport {
   std::shared_ptr<const PrivateRun> private_run = nullptr;
   std::vector<MeasuredAgreement> agreement = {};  // with --max-loss
 
+  // Of the first inputs; of a live input, its latest result, unless that has no boxes and an earlier one had.
+  struct Found {
+    std::string input;  // empty: the only one
+    ModelResult result;
+  };
+  std::vector<Found> results = {};
+  std::size_t inputs = 0;                          // different ones that were answered
+  std::map<std::uint32_t, Profile> outlines = {};  // of `plans` (planning/choose/layer_text.h)
+
   // Whether some answers came early: latencies are then no longer those of the plan alone.
   bool has_early_answers() const;
   // The plan that most of the answers came by (RunAnswer::plan). REQUIRES: !answers.empty().
@@ -113,7 +126,7 @@ struct RunReport {
 
 // A folder's files are taken in turn. An error that comes after the first measured answer is in the report; one before it is
 // returned. The end of a live input, and its interruption, are no errors.
-Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Hosting hosting, const Control& control);
+Result<RunReport> run_requests(RunSettings settings, const Task& task, Hosting hosting, const Control& control);
 
 // REQUIRES: !answers.empty().
 Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers, const std::map<std::string, int>& workers = {});

@@ -13,6 +13,8 @@
 #include "core/base/text.h"
 #include "core/image/image.h"
 #include "core/tensor/strings.h"
+#include "models/load/block_names.h"
+#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
 #include "models/signal/wav.h"
@@ -66,13 +68,6 @@ bool takes_strings(const Deployment& deployment, const std::string& input) {
                              [&](const TensorSpec& spec) { return spec.name == input && spec.dtype == DType::kString; });
 }
 
-std::string placement_text(const Deployment& deployment) {
-  std::vector<std::string> parts;
-  for (const Deployment::Placed& placed : deployment.placed())
-    parts.push_back(fmt::format("{} {}-{}", placed.node, placed.first_block, placed.last_block));
-  return parts.empty() ? "in this process" : fmt::format("on {}", fmt::join(parts, " | "));
-}
-
 // Ultralytics' client reads class names and the image size from it as a Python literal, which a JSON object of strings is.
 std::string client_metadata(const Deployment& deployment) {
   auto metadata = deployment.metadata();
@@ -87,7 +82,7 @@ Result<TaskSpec> tensor_task(TaskSpec task, const Configured& configured) {
   using enum Feature;
   if (configured.noise) return Error{ErrorCode::kUnsupported, "tensors would bypass its `noise`"};
   for (const Feature feature : {kPlan, kCuts, kExit, kExitDeadline, kLeakageLimit, kPrivate})
-    if (features_of(task).has(feature))
+    if (features_of(task).has(feature) && (feature != kCuts || has_block_number(task.choice.cuts)))
       return Error{ErrorCode::kUnsupported, fmt::format("{} refers to the blocks of its model.yaml", feature_name(feature))};
   // There is no image to crop.
   task.then = {};
@@ -107,9 +102,11 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
 
 Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& model, const std::string& config,
                                                          const std::string& sample, const Control& control) const {
-  task.inputs.model = {.model = model, .config = config};
+  ModelArguments& named = task.inputs.model;
+  named.model = model;
+  named.config = config;
   // A sample serves planning and the probe of model.yaml; the file alone needs neither.
-  if (!config.empty() || !task.cluster.empty()) task.inputs.model.input = sample;
+  named.input = config.empty() && task.cluster.empty() ? "" : sample;
   TIDELINE_TRY(Deployment deployment,
                open_deployment(task, {.control = control, .credentials = options_.credentials}, {options_.publisher, name()}));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
@@ -121,11 +118,12 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   const std::optional<std::size_t> file = deployment.image_input() ? deployment.image_input() : deployment.sound_input();
   if (file) inputs[*file] = {inputs[*file].name, DType::kString, {1}};
   const std::string title = fmt::format("model '{}' version {}", printable(name()), version());
-  log(LogLevel::kInfo, fmt::format("{} takes {} {}", title,
-                                   deployment.image_input() ? "images"
-                                   : file                   ? "sound"
-                                                            : "tensors",
-                                   placement_text(deployment)));
+  log(LogLevel::kInfo,
+      fmt::format("{} takes {} {}", title,
+                  deployment.image_input() ? "images"
+                  : file                   ? "sound"
+                                           : "tensors",
+                  deployment.route().empty() ? "in this process" : fmt::format("on the cluster: {}", deployment.route())));
   for (const std::string& note : deployment.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", title, printable(note, 800)));
   return Entrance{std::move(deployment), std::move(inputs), file};
 }
@@ -151,9 +149,13 @@ Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const
     TIDELINE_TRY(loaded->tensors, open_entrance(options_.task, entry.model, entry.config, entry.sample, control));
     return loaded;
   }
-  const bool has_tensor_sample = !entry.sample.empty() && (is_folder(entry.sample) || is_array_file(entry.sample));
+  const bool has_input = !options_.task.inputs.model.input.empty();
+  const bool has_tensor_sample = is_folder(entry.sample) ? !has_input || first_image(entry.sample).empty()
+                                                         : !entry.sample.empty() && is_array_file(entry.sample);
   TIDELINE_TRY(loaded->images,
                open_entrance(options_.task, entry.model, entry.config, has_tensor_sample ? "" : entry.sample, control));
+  // --input shows what clients will send.
+  if (has_input && !has_tensor_sample) return loaded;
   // Tensors run without model.yaml.
   const Result<TaskSpec> task = tensor_task(options_.task, configured);
   Result<Entrance> plain =

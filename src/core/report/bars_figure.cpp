@@ -32,13 +32,14 @@ class BarsDrawing {
         canvas_(figure.width, height_, figure.title) {}
 
   std::string run() {
+    // Named by colour, because the figures of a page share their ids.
     for (std::size_t part = 0; part < figure_.parts.size(); ++part)
       if (figure_.parts[part].is_link)
         canvas_.raw(
             fmt::format("<defs><pattern id=\"part{0}\" width=\"8\" height=\"8\" patternUnits=\"userSpaceOnUse\" "
                         "patternTransform=\"rotate(45)\"><rect width=\"8\" height=\"8\" fill=\"#ffffff\"/><rect "
                         "width=\"5\" height=\"8\" fill=\"{1}\"/></pattern></defs>\n",
-                        part, colour_of(part)));
+                        shade_of(part), colour_of(part)));
     const auto [top, bottom] = draw_heads(canvas_, figure_.title, figure_.subtitle, figure_.note, height_);
     draw_part_legend(top);
     double most = 0;
@@ -54,9 +55,22 @@ class BarsDrawing {
  private:
   static constexpr double kLegendRow = 22;
 
-  static std::string_view colour_of(std::size_t part) { return kPartColours[part % kPartColours.size()]; }
+  // Nodes take the colours from the first on, and other parts from the last.
+  std::size_t shade_of(std::size_t part) const {
+    if (const auto node = figure_.parts[part].node) return *node % kPartColours.size();
+    std::size_t nodes = 0, others = 0;
+    for (std::size_t i = 0; i < figure_.parts.size(); ++i) {
+      if (const auto node = figure_.parts[i].node)
+        nodes = std::max(nodes, *node + 1);
+      else if (i < part)
+        ++others;
+    }
+    if (nodes == 0 || nodes >= kPartColours.size()) return others % kPartColours.size();
+    return kPartColours.size() - 1 - others % (kPartColours.size() - nodes);
+  }
+  std::string_view colour_of(std::size_t part) const { return kPartColours[shade_of(part)]; }
   std::string fill_of_part(std::size_t part) const {
-    return figure_.parts[part].is_link ? fmt::format("url(#part{})", part) : std::string(colour_of(part));
+    return figure_.parts[part].is_link ? fmt::format("url(#part{})", shade_of(part)) : std::string(colour_of(part));
   }
   double value_of(const Bar& bar, std::size_t part) const {
     const double value = part < bar.values.size() ? bar.values[part] : 0;
@@ -132,7 +146,7 @@ class BarsDrawing {
     const double middle = left + width / 2;
     const bool is_link = figure_.parts[part].is_link;
     if (is_link) canvas_.rectangle(middle - room / 2, top + 5, room, kBarHeight - 10, "#ffffff");
-    const bool is_light = part % kPartColours.size() == 1 || part % kPartColours.size() == 4 || part % kPartColours.size() == 6;
+    const bool is_light = shade_of(part) == 1 || shade_of(part) == 4 || shade_of(part) == 6;
     canvas_.text(middle, top + kBarHeight / 2 + 4.5, text,
                  {.size = 12.5, .anchor = "middle", .colour = is_link || is_light ? kInk : "#ffffff"});
   }

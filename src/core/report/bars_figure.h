@@ -8,6 +8,7 @@
 // The chosen one is marked and bold; what is not possible is pale, with its reason. The page grows with the bars.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,8 @@ namespace tideline::report {
 struct BarsPart {
   std::string name;
   bool is_link = false;  // drawn with a hatch, so that what computes and what travels differ without colours
+  // The position of its node, or of a link's far end, which has the same colour in every figure. Nothing: any other colour.
+  std::optional<std::size_t> node = {};
 };
 
 struct Bar {

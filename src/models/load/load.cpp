@@ -20,10 +20,12 @@
 #include "models/load/answer_checks.h"
 #include "models/load/characters.h"
 #include "models/load/configured.h"
+#include "models/load/cut_width.h"
 #include "models/load/exit_gates.h"
 #include "models/load/fixed_inputs.h"
 #include "models/load/inputs.h"
 #include "models/load/multi_view.h"
+#include "models/load/open_constants.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/result_parts.h"
 #include "models/load/signal_input.h"
@@ -344,26 +346,6 @@ Result<Configured> configure(const ModelArguments& arguments) {
 
 namespace {
 
-// Of the work of all blocks that of the largest one, which no plan divides.
-double largest_part(const Chain& chain) {
-  double all = 0;
-  double largest = 0;
-  for (const Block& block : chain.blocks) {
-    all += static_cast<double>(block.flops);
-    largest = std::max(largest, static_cast<double>(block.flops));
-  }
-  return all > 0 ? largest / all : 0;
-}
-
-constexpr std::uint32_t kChosenWidthMax = 4;
-// A decoder also passes its mask, its lengths and its rotary tables from layer to layer.
-constexpr std::uint32_t kDecoderWidthMax = 8;
-
-std::uint32_t chosen_width_max(const Model& model, const ChainOptions& options) {
-  const bool may_be_decoder = has_many_ends(model.graph()) || model.graph().parameter_bytes >= kLargeModelBytes;
-  return may_be_decoder && !options.input ? kDecoderWidthMax : kChosenWidthMax;
-}
-
 // As one of the profiles and plans that are at hand has it. Where none fits: as wide as asked, or a single tensor.
 Result<Chain> cut_as_known(const Model& model, ChainOptions& options, const ModelArguments& arguments) {
   const std::vector<Sha256>& known = arguments.known_chains;
@@ -379,30 +361,6 @@ Result<Chain> cut_as_known(const Model& model, ChainOptions& options, const Mode
     }
   options.cut_width = first;
   return std::move(*narrow);
-}
-
-// Wider than a single tensor when more than half of the work lies in one block, until none has more than a quarter.
-Result<Chain> cut_by_work(const Model& model, ChainOptions& options, std::string& note) {
-  constexpr double kFewPlaces = 0.5;
-  constexpr double kEnoughPlaces = 0.25;
-  options.cut_width = 1;
-  TIDELINE_TRY(Chain chain, make_chain(model.graph(), model.sha256(), options));
-  if (largest_part(chain) <= kFewPlaces) return chain;
-  const std::size_t narrow = chain.blocks.size();
-  std::uint32_t chosen = 1;
-  for (options.cut_width = 2; options.cut_width <= chosen_width_max(model, options) && largest_part(chain) > kEnoughPlaces;
-       ++options.cut_width) {
-    if (options.cut_width > kChosenWidthMax && largest_part(chain) <= kFewPlaces) break;
-    TIDELINE_TRY(Chain wider, make_chain(model.graph(), model.sha256(), options));
-    if (2 * largest_part(wider) > largest_part(chain)) continue;
-    chain = std::move(wider);
-    chosen = options.cut_width;
-  }
-  options.cut_width = chosen;
-  if (chosen > 1)
-    note = fmt::format("allowing cuts of up to {0} tensors (--cut-width {0}), which gives {1} blocks instead of {2}", chosen,
-                       chain.blocks.size(), narrow);
-  return chain;
 }
 
 Result<Chain> cut(const Model& model, ChainOptions& options, const ModelArguments& arguments, std::string& note) {
@@ -446,6 +404,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   TIDELINE_TRY(GivenInputs given, gather_inputs(arguments, model, section ? &*section : nullptr,
                                                 options.signal ? &*options.signal : nullptr, fixed));
   TIDELINE_CHECK_OK(add_fixed_inputs(model.graph(), configured, given));
+  TIDELINE_CHECK_OK(size_constants(model, configured, given));
   std::vector<std::string> made_up;
   std::optional<SignalSample> window;
   if (options.signal) {
@@ -588,10 +547,7 @@ Status leave_by(LoadedModel& loaded, const std::string& exit) {
 
 std::optional<std::string> width_hint(const LoadedModel& loaded) {
   if (!loaded.width_note.empty()) return loaded.width_note;
-  ChainOptions options{.cut_width = loaded.cut_width, .input = loaded.chain.input};
-  for (const LoadedExit& exit : loaded.exits) options.exits.push_back(exit.chain.exit->output);
-  for (const LoadedGate& gate : loaded.exit_gates) options.exits.push_back(gate.chain.exit->output);
-  const auto wider = wider_cuts(loaded.model.graph(), loaded.chain, options);
+  const auto wider = wider_cuts(loaded.model.graph(), loaded.chain, chain_options_of(loaded));
   if (!wider) return std::nullopt;
   return fmt::format("--cut-width {} gives {} blocks instead of {}", wider->width, wider->blocks, loaded.chain.blocks.size());
 }
@@ -663,6 +619,7 @@ Result<std::vector<Tensor>> read_input_bytes(const LoadedModel& loaded, std::str
                                                           tensors.size())};
   if (own.empty()) return tensors;
   TIDELINE_TRY(tensors[own[0]], parse_value(bytes, declared_inputs(loaded)[own[0]], name));
+  TIDELINE_CHECK_OK(fit_constants(loaded, tensors));
   return tensors;
 }
 
@@ -688,6 +645,7 @@ Result<std::vector<Tensor>> read_input(const LoadedModel& loaded, const std::str
                      fmt::format("{} has no {}", printable(path, 400), printable(input_file_name(specs[i].name)))};
       TIDELINE_TRY(tensors[i], read_value(file, specs[i]));
     }
+    TIDELINE_CHECK_OK(fit_constants(loaded, tensors));
     return tensors;
   }
   if (!is_picture && !is_array_file(path)) return no_array(path);

@@ -17,6 +17,7 @@
 #include "net/trust/names.h"
 #include "net/wire/code_streams.h"
 #include "net/wire/compact_frame.h"
+#include "net/wire/engine_slowdown.h"
 #include "net/wire/group_sinks.h"
 #include "net/wire/stored_tiles.h"
 #include "net/wire/stream_cursor.h"
@@ -240,7 +241,7 @@ wire::NodeStatus NodeConnection::status() const {
   wire::NodeStatus status;
   status.name = core_.options.name;
   status.version = version();
-  status.engine = core_.engine.version();
+  status.engine = wire::with_slowdown(core_.engine.version(), core_.options.slowdown);
   status.threads = static_cast<std::uint32_t>(core_.engine.threads());
   status.uptime_ms = nanoseconds(Clock::now() - core_.started_at) / 1'000'000;
   status.memory_bytes = resident_bytes();

@@ -17,7 +17,7 @@ PlannedWay site_path_of(const Candidate& plan) {
 Result<PlanChoice> plan_choice_of(const PlanQuery& query) {
   if (!query.question.pareto.empty())
     return Error{ErrorCode::kUnsupported, "[plan] the API returns one plan: give an objective instead of a trade-off"};
-  PlanChoice choice{.planner = query.planner, .question = query.question};
+  PlanChoice choice{.planner = query.planner, .question = query.question, .keep_on_source = query.keep_on_source};
   choice.tiles = "off";  // a PlannedWay cannot express them
   choice.with_candidates = choice.with_routes = choice.with_changes = true;
   return choice;
@@ -35,7 +35,8 @@ Result<PlanAnswer> answer_of(const PlanQuery& query, const Control& control) {
   TIDELINE_TRY(PlanChoice choice, plan_choice_of(query));
   if (!query.table.empty()) {
     TIDELINE_TRY(const Table table, read_table(query.table));
-    choice.over_walks = query.question.objective != Objective::kLatency || query.question.limits.any();
+    choice.over_walks =
+        query.question.objective != Objective::kLatency || query.question.limits.any() || !query.keep_on_source.empty();
     return choose_plan(choice, table, control.cancel);
   }
   TIDELINE_TRY(Cluster cluster, read_cluster(query.cluster));

@@ -23,6 +23,7 @@ struct PlanQuery {
   std::vector<std::string> profiles = {};  // and FILE for every node, or NODE=FILE; a model without is measured here
   Question question = {};                  // what to plan for, and within which limits; the least latency unless said otherwise
   std::string planner = "auto";
+  std::string keep_on_source = {};  // as --keep-on-source: "input", a layer's name or a number of blocks
 };
 
 struct PlannedWay {

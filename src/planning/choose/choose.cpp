@@ -13,13 +13,17 @@
 #include "core/codec/codec.h"
 #include "core/codec/video.h"
 #include "core/platform/source.h"
+#include "models/load/block_names.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
+#include "planning/choose/codec_errors.h"
 #include "planning/choose/exit_curve.h"
+#include "planning/choose/layer_text.h"
 #include "planning/choose/leakage_limit.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/manual_codecs.h"
+#include "planning/choose/measure_model.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/op_cuts.h"
 #include "planning/choose/tiled_choice.h"
@@ -33,7 +37,7 @@ namespace tideline {
 namespace {
 
 // The plan of --cuts. A node whose range is empty passes on.
-Result<Plan> plan_by_hand(const std::vector<std::uint32_t>& cuts, const LoadedModel& loaded, const Chain& chain,
+Result<Plan> plan_by_hand(const std::vector<std::string>& cuts, const LoadedModel& loaded, const Chain& chain,
                           const Cluster& cluster) {
   if (cuts.size() >= cluster.nodes.size())
     return Error{ErrorCode::kInvalidArgument, fmt::format("--cuts: {} cuts need {} nodes, the cluster has {}", cuts.size(),
@@ -43,14 +47,14 @@ Result<Plan> plan_by_hand(const std::vector<std::uint32_t>& cuts, const LoadedMo
   if (chain.exit) plan.exit = chain.exit->output;
   std::uint32_t next = 0;
   for (std::size_t i = 0; i <= cuts.size(); ++i) {
-    const std::uint32_t end = i < cuts.size() ? cuts[i] : count;
-    if (end < next || end > count) {
-      // Without --cuts a wider cut may have been chosen, whose block numbers `run` printed.
-      const auto hint = end > count ? width_hint(loaded) : std::nullopt;
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("--cuts: {} is out of order or above the {} blocks of the model{}", end, count,
-                               hint ? "; block numbers depend on --cut-width: " + *hint : "")};
-    }
+    const auto cut = i < cuts.size() ? blocks_before_cut(loaded.model.graph(), chain, cuts[i]) : Result<std::uint32_t>(count);
+    if (!cut) return with_context(cut.error(), "--cuts");
+    const std::uint32_t end = *cut;
+    if (end < next || end > count)
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("--cuts: {} is out of order or above the {} blocks of the model{}", printable(cuts[i]), count,
+                      end > count ? "; block numbers depend on --cut-width, so give the name of the layer before the cut" : "")};
     if (end > next) plan.segments.push_back({.node = cluster.nodes[i].name, .first_block = next, .last_block = end - 1});
     next = end;
   }
@@ -146,9 +150,20 @@ Status add_video(Bytes bytes, PlanInputs& inputs) {
   return {};
 }
 
+// Where the network cannot be split within the limits, any plan on several nodes.
+Result<PlanResult> split_network(const PlanRequest& request) {
+  TIDELINE_TRY(PlanResult several, plan_best_split(request));
+  if (network_node(*request.cost.profiles[0], several.plan).empty()) return several;
+  TIDELINE_TRY(std::vector<Candidate> cuts, cut_candidates(request));
+  for (Candidate& cut : cuts)
+    if (cut.ruled_out.empty() && cut.plan.exit == several.plan.exit)
+      return PlanResult{std::move(cut.plan), std::move(cut.estimate), std::move(several.stats), cut.values};
+  return several;
+}
+
 // The planner's own plan where that is a split; otherwise the best split of those that it looks at, as another finds it.
 Result<PlanResult> split_by(const PlanRequest& request, const std::string& planner) {
-  if (planner == "auto") return plan_best_split(request);
+  if (planner == "auto") return split_network(request);
   TIDELINE_TRY(PlanResult own, run_planner(request, planner));
   if (own.plan.segments.size() > 1) return own;
   PlanRequest of_splits = request;
@@ -301,8 +316,7 @@ Status look_beside(PlanAnswer& answer, const PlanChoice& choice, const Cluster& 
   TIDELINE_CHECK_OK(marked(answer.candidates));
   for (Candidate& candidate : answer.candidates)
     if (is_second_split(answer, candidate)) candidate.where = "best " + candidate.where;
-  const bool is_best = choice.planner == "auto" && !choice.split && choice.plan.empty() && choice.cuts.empty() &&
-                       choice.codecs.empty() && choice.exit.empty();
+  const bool is_best = !choice.is_fixed() && choice.codecs.empty() && choice.exit.empty();
   if (choice.with_changes && is_best) {
     PlanRequest of_idle = request;
     of_idle.cost.cluster = &idle;
@@ -391,8 +405,8 @@ Status keep_inputs_on_source(ModelArguments model, const LoadedModel* loaded, co
   }
   answer.question.keep_on_source = std::max(asked, kept);
   if (kept > asked)
-    answer.inputs.notes.push_back(fmt::format("blocks 0-{} (through {}) stay on the source: an earlier cut would send the input",
-                                              kept - 1, printable(profile.blocks[kept - 1].name)));
+    answer.inputs.notes.push_back(fmt::format("the layers through {} stay on the source: an earlier cut would send the input",
+                                              printable(profile.blocks[kept - 1].name)));
   if (kept < profile.blocks.size() && profile.noise_cut == 0 && answer.question.limits.leakage.value_or(1) >= 1)
     answer.inputs.notes.emplace_back(
         "an early cut can be inverted to recover the input; --limit leakage chooses the cut by what `tideline privacy` recovers");
@@ -414,6 +428,8 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
     TIDELINE_CHECK_OK(check_source_is_meant(cluster));
     restricted.policy = {.kept_blocks = 1, .sources = {static_cast<std::size_t>(cluster.source)}};
   }
+  const bool chooses_codecs = choice.question.tolerance > 0.0 && !choice.is_given() && choice.codecs.empty();
+  if (chooses_codecs) restricted.codecs.insert(restricted.codecs.end(), measured_codecs().begin(), measured_codecs().end());
   TIDELINE_TRY(answer.inputs, load_plan_inputs(cluster, restricted, loaded, control));
   if (answer.inputs.by_node[0]->noise_cut > 0) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
   answer.inputs.result_to = result_to;
@@ -431,6 +447,12 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   TIDELINE_CHECK_OK(apply_leakage_limit(arguments, choice.exit, answer.inputs, answer.question));
   TIDELINE_CHECK_OK(keep_inputs_on_source(arguments.model, loaded, control, answer));
   keep_noise_on_source(answer);
+  if (!chooses_codecs) return answer;
+  if (std::ranges::any_of(answer.inputs.by_node, [](const Profile* profile) { return profile->codecs.empty(); }))
+    answer.inputs.notes.emplace_back(
+        "a profile has no codecs for --tolerance to choose from: measure them with `tideline profile`");
+  else if (loaded != nullptr)
+    TIDELINE_CHECK_OK(measure_needed_errors(*loaded, answer, control));
   return answer;
 }
 
@@ -456,7 +478,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   }
   PlanAnswer answer;
   // With a plan in hand nothing needs to be measured; without profiles there is then nothing to predict from.
-  if (given && arguments.profiles.empty()) {
+  if (given && arguments.profiles.empty() && !choice.measures_given) {
     answer.inputs.result_to = given->result_to;
     if (!loaded->variants.empty() && given->variant.empty())
       answer.inputs.notes.emplace_back("the variants of model.yaml are not used: the given placement is of the full model");

@@ -17,8 +17,8 @@ namespace tideline {
 struct LossyOptions;
 
 struct PlanChoice {
-  std::string plan;                 // a *.plan.json; empty: plan now
-  std::vector<std::uint32_t> cuts;  // place by hand: the first block of each next node; instead of `plan`
+  std::string plan;               // a *.plan.json; empty: plan now
+  std::vector<std::string> cuts;  // place by hand, instead of `plan` (models/load/block_names.h)
   // Codecs by hand, instead of the plan's own: one for every move up to the last block (the result comes home raw), one for each
   // of those moves, or one for each move of the route. Empty: as the plan says.
   std::vector<std::string> codecs;
@@ -54,6 +54,12 @@ struct PlanChoice {
   std::optional<double> max_loss = {};
   std::shared_ptr<const LossyOptions> lossy = nullptr;
   bool may_follow = true;  // whether the budget may be spent on following boxes
+
+  bool measures_given = false;  // measure the profiles that a given plan lacks, instead of leaving it without a prediction
+
+  bool is_given() const { return !plan.empty() || !cuts.empty(); }
+  // The user has chosen the placement, or how to find it, so it is never planned again.
+  bool is_fixed() const { return is_given() || split || planner != "auto"; }
 };
 
 // The names of the codecs of a plan that lose something, each once.

@@ -6,6 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "planning/choose/layer_text.h"
+#include "planning/profile/variant_profiles.h"
+
 namespace tideline {
 Result<std::optional<Correction>> correct(const PlanRequest& request, std::span<const HostFactor> hosts, const Plan& plan) {
   PlanRequest now = request;
@@ -27,20 +30,23 @@ Result<std::optional<Correction>> correct(const PlanRequest& request, std::span<
   const Values after = values_of(best.estimate);
   const double gain = cost_of(objective, before) - cost_of(objective, after);
   if (gain <= 0 && keeps_limits(request.question, before)) return std::optional<Correction>();
+  Profile blocks = variant_or_own(*now.cost.profiles[0], best.plan.variant);
+  if (best.plan.exit && !blocks.exit) {
+    TIDELINE_TRY(blocks, at_exit(blocks, *best.plan.exit));
+  }
+  std::string label = plan_label(cluster, blocks, best.plan);
   return std::optional(Correction{
       .plan = std::move(best.plan),
       .latency = best.estimate.latency,
       .as_it_is = same.latency,
       .gain = fmt::format("{} instead of {}", format_value(objective, after.of(objective)),
                           format_value(objective, before.of(objective))),
+      .label = std::move(label),
   });
 }
 
 std::string describe(const Correction& correction) {
-  std::string placement;
-  for (const PlanSegment& segment : correction.plan.segments)
-    placement += fmt::format("{}{} {}-{}", placement.empty() ? "" : " | ", segment.node, segment.first_block, segment.last_block);
-  return fmt::format("with the measured times, a better plan is {}: {}", placement, correction.gain);
+  return fmt::format("with the measured times, a better plan is {}: {}", correction.label, correction.gain);
 }
 
 }  // namespace tideline

@@ -20,6 +20,7 @@ struct Correction {
   Millis as_it_is{0};  // of the plan that was asked about, with them
   // What the two cost by the question's objective, as people read it: "40 ms instead of 76 ms".
   std::string gain;
+  std::string label = {};  // of the plan (layer_text.h)
 };
 
 // The best plan for the request when each of these hosts is so much slower than its profile; nothing when that is `plan`, or no

@@ -63,6 +63,8 @@ struct PlanAnswer : Candidate {
 void name_plan(const PlanAnswer& answer, Candidate& candidate);
 // "split camera 0-3 | server 4-30: sends 25.1 kB after relu4".
 std::string description_of(const Candidate& candidate);
+// The same for people: of a model by layer names (layer_text.h).
+std::string label_of(const PlanAnswer& answer, const Candidate& candidate);
 // Whose energy is counted.
 std::vector<std::string> energy_of(const PlanAnswer& answer);
 // More than the least latency was asked for.
@@ -79,8 +81,6 @@ std::string leaving_text(const Estimate& estimate);
 std::vector<std::string> changes_of(const PlanAnswer& answer);
 // The candidate that cuts the network of the plan's own exit and variant; null if there is none.
 const Candidate* best_split_of(const PlanAnswer& answer);
-// "It would win with a link of ...", or that no bandwidth helps; empty if it is the plan, or nobody looked.
-std::string best_split_bandwidth_text(const PlanAnswer& answer);
 // "mine.plan.json: 61.2 ms, 12.4 ms more than the answer (split camera 0-3 | server 4-30)", a line each.
 std::vector<std::string> compared_lines(const PlanAnswer& answer);
 // That this host is slower now than in its profile, and what follows; empty when it is not.

@@ -23,6 +23,7 @@
 #include "planning/measure/pieces.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/gates.h"
+#include "planning/profile/host_load.h"
 #include "planning/profile/input_sizes.h"
 #include "planning/profile/shared_blocks.h"
 #include "planning/profile/variant_profiles.h"
@@ -289,6 +290,17 @@ void note_made_up(PlanInputs& inputs) {
         inputs.made_up_inputs.push_back(name);
 }
 
+void note_busy_hosts(const Cluster& cluster, PlanInputs& inputs) {
+  std::vector<std::string> busy;
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node)
+    if (is_from_busy_host(*inputs.by_node[node])) busy.push_back(cluster.nodes[node].name);
+  if (busy.empty()) return;
+  inputs.notes.push_back(
+      fmt::format("the profile of {} is from a busy host, so the times of single layers may be wrong: run "
+                  "`tideline profile` when it is idle",
+                  fmt::join(busy, ", ")));
+}
+
 Status measure_missing(const Cluster& cluster, const PlanInputArguments& arguments, const LoadedModel& loaded,
                        const Control& control, PlanInputs& inputs) {
   inputs.input_name = input_name_of(loaded.chain);
@@ -481,6 +493,7 @@ Result<PlanInputs> load_plan_inputs(const Cluster& cluster, const PlanInputArgum
   TIDELINE_CHECK_OK(add_variants(cluster, arguments, model, files, control, inputs));
   for (const auto& profile : inputs.profiles) share_block_times(*profile);
   note_made_up(inputs);
+  note_busy_hosts(cluster, inputs);
   return inputs;
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "planning/choose/layer_text.h"
 #include "planning/choose/placement_text.h"
 #include "planning/choose/plan_answer.h"
 #include "planning/profile/variant_profiles.h"
@@ -15,23 +16,27 @@ namespace {
 
 using Kind = Candidate::Kind;
 
-// " by gateway" for the nodes on the way that only pass on, where the cluster leaves a choice.
-std::string by_way_of(const Cluster& cluster, const Plan& plan) {
-  if (is_chain(cluster)) return "";
-  std::vector<std::string> names;
-  for (std::uint32_t at = 1; at < plan.segments.back().at; ++at) {
-    const auto computes = [&](const PlanSegment& segment) { return segment.node == plan.route[at]; };
-    if (plan.route[at] == plan.route[0] || std::any_of(plan.segments.begin(), plan.segments.end(), computes)) continue;
-    if (std::find(names.begin(), names.end(), plan.route[at]) == names.end()) names.push_back(plan.route[at]);
-  }
-  return names.empty() ? "" : fmt::format(" via {}", fmt::join(names, ", "));
-}
-
 std::string variant_words(const Plan& plan) { return plan.variant.empty() ? "" : fmt::format(" (variant {})", plan.variant); }
 
 // In which codec the move from there is.
 std::string in_codec(const Plan& plan, std::uint32_t at) {
   return plan.codecs.empty() || plan.codecs[at] == "raw" ? "" : " in " + plan.codecs[at];
+}
+
+// "everything on server", "the network on server"; empty for a split.
+std::string unsplit_words(const PlanAnswer& answer, const Plan& plan) {
+  if (plan.segments.size() == 1) return "everything on " + plan.segments[0].node;
+  const std::string node = answer.is_of_table() ? "" : network_node(answer.profile_of(plan), plan);
+  return node.empty() ? "" : "the network on " + node;
+}
+
+// Beside the best split, the best plan on several nodes is mentioned only if it wins.
+bool is_unlisted(const PlanAnswer& answer, const Candidate& candidate) {
+  return !answer.is_of_table() && candidate.kind == Kind::kSplit;
+}
+
+std::string name_in_verdict(const PlanAnswer& answer, const Candidate& candidate) {
+  return is_unlisted(answer, candidate) ? label_of(answer, candidate) : candidate.name;
 }
 
 // Those that are as good as the answer: "everything on b", or "everything on b (235 ms)" where people see another number.
@@ -45,7 +50,7 @@ Tied tied_with(const PlanAnswer& answer) {
   Tied tied;
   std::vector<std::string> names;
   for (const Candidate& candidate : answer.candidates) {
-    if (candidate.kind == Kind::kRoute || !candidate.is_tie) continue;
+    if (candidate.kind == Kind::kRoute || !candidate.is_tie || is_unlisted(answer, candidate)) continue;
     const std::string theirs = format_value(objective, candidate.values.of(objective));
     names.push_back(candidate.name + (theirs == ours ? "" : fmt::format(" ({})", theirs)));
     tied.is_about = tied.is_about || theirs != ours;
@@ -85,11 +90,11 @@ std::string verdict_within(const PlanAnswer& answer) {
       answer.question.limits.any() || answer.question.keep_on_source || answer.question.tolerance ? " within the limits" : "";
   std::string text;
   if (const Candidate* better = better_than_chosen(answer))
-    text = fmt::format("Not the best plan: {} has a better {}{}.", better->name, objective, within);
-  else if (answer.splits())
+    text = fmt::format("Not the best plan: {} has a better {}{}.", name_in_verdict(answer, *better), objective, within);
+  else if (unsplit_words(answer, answer.plan).empty())
     text = fmt::format("Split: this plan has the best {}{}.", objective, within);
   else
-    text = fmt::format("Do not split: everything on {} has the best {}{}.", answer.plan.segments[0].node, objective, within);
+    text = fmt::format("Do not split: {} has the best {}{}.", unsplit_words(answer, answer.plan), objective, within);
   if (const auto block = answer.question.edge_block())
     text += fmt::format("\nOnly plans with block {} on an edge node count, so that devices share the cache there.", *block);
   if (const Tied tied = tied_with(answer); !tied.names.empty())
@@ -109,9 +114,10 @@ std::string tiled_verdict(const PlanAnswer& answer) {
   const Objective objective = answer.question.objective;
   const double gain = answer.best_cuts->values.of(objective) - answer.values.of(objective);
   if (gain < 0)
-    return fmt::format("Not the best plan: {} would be {} faster.", answer.best_cuts->where, format_value(objective, -gain));
+    return fmt::format("Not the best plan: {} would be {} faster.", label_of(answer, *answer.best_cuts),
+                       format_value(objective, -gain));
   return fmt::format("Divide the {}: {} are {} faster than the best plan without them ({}).", divided, answer.where,
-                     format_value(objective, gain), answer.best_cuts->where);
+                     format_value(objective, gain), label_of(answer, *answer.best_cuts));
 }
 
 // Of a link, of a node, of a limit.
@@ -160,6 +166,17 @@ Profile PlanAnswer::profile_of(const Plan& of) const {
   return variant_or_own(profile(), of.variant);
 }
 
+std::string by_way_of(const Cluster& cluster, const Plan& plan) {
+  if (is_chain(cluster)) return "";
+  std::vector<std::string> names;
+  for (std::uint32_t at = 1; at < plan.segments.back().at; ++at) {
+    const auto computes = [&](const PlanSegment& segment) { return segment.node == plan.route[at]; };
+    if (plan.route[at] == plan.route[0] || std::any_of(plan.segments.begin(), plan.segments.end(), computes)) continue;
+    if (std::find(names.begin(), names.end(), plan.route[at]) == names.end()) names.push_back(plan.route[at]);
+  }
+  return names.empty() ? "" : fmt::format(" via {}", fmt::join(names, ", "));
+}
+
 std::string placement_text(const Cluster& cluster, const Plan& plan) {
   std::string text = plan.segments.size() == 1 ? "everything on " + plan.segments[0].node : "split";
   for (std::size_t i = 0; i < plan.segments.size() && plan.segments.size() > 1; ++i) {
@@ -169,12 +186,14 @@ std::string placement_text(const Cluster& cluster, const Plan& plan) {
   return text + by_way_of(cluster, plan) + (plan.exit ? fmt::format(" up to exit {}", *plan.exit) : "") + variant_words(plan);
 }
 
-std::string route_text(const Cluster& cluster, const Plan& plan) {
+std::string codecs_text(const Plan& plan) {
   std::vector<std::string> codecs;
   for (const std::string& codec : plan.codecs)
     if (codec != "raw" && std::ranges::count(codecs, codec) == 0) codecs.push_back(codec);
-  return fmt::format("{}{}{}", placement_text(cluster, plan), codecs.empty() ? "" : " in ", fmt::join(codecs, " and "));
+  return fmt::format("{}{}", codecs.empty() ? "" : " in ", fmt::join(codecs, " and "));
 }
+
+std::string route_text(const Cluster& cluster, const Plan& plan) { return placement_text(cluster, plan) + codecs_text(plan); }
 
 void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   const Plan& plan = candidate.plan;
@@ -204,6 +223,11 @@ void name_plan(const PlanAnswer& answer, Candidate& candidate) {
 
 std::string description_of(const Candidate& candidate) {
   return candidate.sends.empty() ? candidate.where : candidate.where + ": " + candidate.sends;
+}
+
+std::string label_of(const PlanAnswer& answer, const Candidate& candidate) {
+  if (answer.is_of_table()) return description_of(candidate);
+  return plan_label(answer.cluster, answer.profile_of(candidate.plan), candidate.plan);
 }
 
 std::vector<std::string> energy_of(const PlanAnswer& answer) {
@@ -240,12 +264,12 @@ std::string verdict_of(const PlanAnswer& answer) {
                                             : tied.is_about ? " would take about as long (within the measurement noise)"
                                                             : " would take as long");
   const Candidate* better = is_of_walks ? nullptr : better_than_chosen(answer);
-  if (better != nullptr) return fmt::format("Not the best plan: {} would be {} faster.", better->name, difference(*better));
-  if (!answer.splits()) {
-    const std::string node =
-        answer.plan.segments[0].node + (answer.plan.exit && is_of_walks ? fmt::format(" (exit {})", *answer.plan.exit) : "");
-    std::string text = tied.names.empty() ? fmt::format("Do not split: everything on {} is best.", node)
-                                          : fmt::format("Do not split: everything on {} is as {} as any other plan; {}.", node,
+  if (better != nullptr)
+    return fmt::format("Not the best plan: {} would be {} faster.", name_in_verdict(answer, *better), difference(*better));
+  if (const std::string unsplit = unsplit_words(answer, answer.plan); !unsplit.empty()) {
+    const std::string place = unsplit + (answer.plan.exit && is_of_walks ? fmt::format(" (exit {})", *answer.plan.exit) : "");
+    std::string text = tied.names.empty() ? fmt::format("Do not split: {} is best.", place)
+                                          : fmt::format("Do not split: {} is as {} as any other plan; {}.", place,
                                                         is_of_walks ? "good" : "fast", as_good);
     const Candidate* split = best_of(answer, answer.is_of_table() ? Kind::kSplit : Kind::kCut);
     if (split != nullptr && !split->is_tie)
@@ -275,12 +299,15 @@ std::vector<std::string> changes_of(const PlanAnswer& answer) {
   if (!answer.what_if) return lines;
   for (std::size_t i = 0; i < answer.candidates.size(); ++i) {
     const Candidate& candidate = answer.candidates[i];
-    if (is_no_rival(answer, candidate)) continue;
+    const bool is_other_file = !candidate.plan.variant.empty() && candidate.plan.variant != answer.plan.variant;
+    const bool is_idle_bottleneck = candidate.plan.variant.starts_with("bottleneck") && candidate.kind == Kind::kNative;
+    if (is_no_rival(answer, candidate) || is_unlisted(answer, candidate) || is_other_file || is_idle_bottleneck) continue;
     if (const std::vector<WouldWin>& changes = answer.what_if->changes[i]; !changes.empty())
       lines.push_back(fmt::format(
           "{} would win with {}", candidate.name,
           candidate.kind == Kind::kCut ? changes_for_cut(changes, answer.what_if->is_complete) : in_a_sentence(changes)));
-    else if (answer.what_if->is_complete && candidate.kind != Kind::kRoute)
+    else if (answer.what_if->is_complete &&
+             (answer.is_of_table() ? candidate.kind != Kind::kRoute : candidate.kind == Kind::kCut))
       lines.push_back(fmt::format("{}: no change of one link, node or limit would make it win", candidate.name));
   }
   if (!answer.what_if->is_complete)
@@ -295,17 +322,6 @@ const Candidate* best_split_of(const PlanAnswer& answer) {
   return found == answer.candidates.end() ? nullptr : &*found;
 }
 
-std::string best_split_bandwidth_text(const PlanAnswer& answer) {
-  const Candidate* split = best_split_of(answer);
-  if (split == nullptr || !answer.what_if || is_no_rival(answer, *split)) return "";
-  const std::vector<WouldWin>& changes = answer.what_if->changes[static_cast<std::size_t>(split - answer.candidates.data())];
-  if (const auto link = std::ranges::find_if(changes, is_of_bandwidth); link != changes.end())
-    return fmt::format("It would win with {}.", link->text);
-  return answer.what_if->is_complete
-             ? "No bandwidth would make it the best plan."
-             : "The search for a bandwidth at which it wins was cut short; `tideline sweep` has no such limit.";
-}
-
 std::vector<std::string> compared_lines(const PlanAnswer& answer) {
   const Objective objective = answer.question.objective;
   const double ours = answer.values.of(objective);
@@ -317,7 +333,7 @@ std::vector<std::string> compared_lines(const PlanAnswer& answer) {
                                        ? "as good as the chosen plan"
                                        : fmt::format("{} {} than the chosen plan", format_value(objective, std::abs(own - ours)),
                                                      own > ours ? "more" : "less");
-    const std::string where = description_of(one);
+    const std::string where = label_of(answer, one);
     lines.push_back(fmt::format("{}: {} {}, {}{}{}", printable(answer.given_files[i], 200), to_string(objective),
                                 format_value(objective, own), difference, where.empty() ? "" : fmt::format(" ({})", where),
                                 one.ruled_out.empty() ? "" : "; not possible: " + one.ruled_out));

@@ -1,27 +1,29 @@
 // What each cut of a split plan would cost: two neighbouring segments with the cut between them at every place where it could be.
 // Values in, values out; any thread.
 //
-//   TIDELINE_TRY(const auto cuts, cut_costs(cost, split));
+//   TIDELINE_TRY(const auto cuts, cut_costs(request, split));
 //   for (const CutCost& cut : cuts[0].costs) show(cut.block_name, cut.estimate.latency);
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "core/report/svg.h"
+#include "core/report/bars_figure.h"
 #include "core/report/table.h"
-#include "planning/cost/cost.h"
+#include "planning/explain/plan_figures.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 
 struct CutCost {
-  std::uint32_t after = 0;  // the last block before the cut
-  std::string block_name;   // of that block
-  Bytes bytes = 0;          // what crosses the cut, before a codec makes it smaller
-  Estimate estimate;        // of the plan with this cut
-  bool is_chosen = false;   // where the plan has it
+  std::uint32_t after = 0;     // the last block before the cut
+  std::string block_name;      // of that block
+  Bytes bytes = 0;             // what crosses the cut, before a codec makes it smaller
+  Estimate estimate;           // of the plan with this cut
+  bool is_chosen = false;      // where the plan has it
+  std::string ruled_out = {};  // by the question's limits; empty: it is allowed
 };
 
 // The cut between two neighbouring segments; all others stay where they are.
@@ -36,11 +38,11 @@ inline constexpr std::size_t kCutsShown = 40;
 
 // One for each two neighbouring segments of the plan; none of a plan that does not split. A cut is left out where it cannot be
 // judged, as a codec of the plan was not measured there. Errors of estimate() for the plan itself.
-Result<std::vector<MovedCut>> cut_costs(const CostInput& cost, const Plan& plan);
+Result<std::vector<MovedCut>> cut_costs(const PlanRequest& request, const Plan& plan);
 
-// `marked` says what the plan's own cut is: "the cut that was planned".
-report::BarChart cuts_chart(const Cluster& cluster, const MovedCut& cut, std::string_view marked);
-// The fastest ones, in the order of the network.
+// The fastest allowed cuts, and the fastest forbidden ones. `winner`: the chosen plan, unless that is the split itself.
+report::BarsFigure cuts_chart(const Cluster& cluster, const MovedCut& cut, const std::optional<BarOf>& winner);
+// In the order of the network.
 report::Table cuts_table(const MovedCut& cut);
 
 }  // namespace tideline

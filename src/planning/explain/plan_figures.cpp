@@ -50,10 +50,6 @@ std::vector<std::uint32_t> columns_of(std::uint32_t nodes, std::uint32_t source,
   return columns;
 }
 
-std::string blocks_text(std::string_view what, std::size_t first, std::size_t last) {
-  return first == last ? fmt::format("{} {}", what, first) : fmt::format("{}s {}-{}", what, first, last);
-}
-
 std::string bytes_text(double bytes) { return format_bytes(static_cast<Bytes>(std::max(0.0, bytes) + 0.5)); }
 
 std::vector<std::string> link_lines(const Bill::LinkShare& carried, double bytes_per_s, Millis rtt) {
@@ -63,13 +59,13 @@ std::vector<std::string> link_lines(const Bill::LinkShare& carried, double bytes
           fmt::format("back {}: {}", bytes_text(carried.bytes[1]), format_millis(Millis{carried.ms[1]})), speed};
 }
 
-void add_part(Shares& shares, std::string name, double value, bool is_link) {
+void add_part(Shares& shares, std::string name, double value, bool is_link, std::optional<std::size_t> node = {}) {
   for (Shares::Part& part : shares.parts)
     if (part.name == name) {
       part.value += value;
       return;
     }
-  shares.parts.push_back({std::move(name), value, is_link});
+  shares.parts.push_back({std::move(name), value, is_link, node});
 }
 
 // Whatever must stay on the source.
@@ -92,14 +88,14 @@ Shares time_shares(const Bill& bill, const SiteNames& names, const VisitOrder& w
   std::vector<bool> has_link(names.links.size());
   const auto add_node = [&](std::size_t node) {
     if (!has_node[node] && bill.nodes[node].busy_ms > 0)
-      add_part(shares, names.nodes[node] + " computes", bill.nodes[node].busy_ms, false);
+      add_part(shares, names.nodes[node] + " computes", bill.nodes[node].busy_ms, false, node);
     has_node[node] = true;
   };
   const auto add_link = [&](std::size_t link) {
     const Bill::LinkShare& share = bill.links[link];
     const auto& [from, to] = names.links[link];
     if (!has_link[link] && share.crossings > 0)
-      add_part(shares, names.nodes[from] + " - " + names.nodes[to], share.ms[0] + share.ms[1] + share.wait_ms, true);
+      add_part(shares, names.nodes[from] + " - " + names.nodes[to], share.ms[0] + share.ms[1] + share.wait_ms, true, to);
     has_link[link] = true;
   };
   for (std::size_t i = 0; i < way.nodes.size(); ++i) {
@@ -117,7 +113,7 @@ Shares energy_shares(const Bill& bill, const std::vector<std::string>& names) {
     const Bill::NodeShare& share = bill.nodes[node];
     if (!share.power) continue;
     const Power& power = *share.power;
-    add_part(shares, names[node] + " computes", (power.compute_w - power.idle_w) * share.busy_ms / 1e3, false);
+    add_part(shares, names[node] + " computes", (power.compute_w - power.idle_w) * share.busy_ms / 1e3, false, node);
     add_part(shares, names[node] + " sends", (power.transmit_w - power.idle_w) * share.sends_ms / 1e3, true);
     add_part(shares, names[node] + " receives", (power.receive_w - power.idle_w) * share.receives_ms / 1e3, true);
     add_part(shares, names[node] + " idles", power.idle_w * bill.latency_ms() / 1e3, false);
@@ -168,9 +164,12 @@ report::SiteFigure site_figure(const Cluster& cluster, const Profile& of_model, 
   for (const std::string& name : plan.route)
     if (const std::size_t node = node_index(cluster, name); node < cluster.nodes.size()) figure.nodes[node].carries = true;
   for (const StageEstimate& stage : estimate.stages)
-    if (stage.has_segment)
-      run_there(figure.nodes[node_index(cluster, stage.node)], blocks_text("block", stage.first_block, stage.last_block),
-                stage.compute);
+    if (stage.has_segment) {
+      // Two names are too long for one line of a box.
+      report::SiteNode& node = figure.nodes[node_index(cluster, stage.node)];
+      if (stage.first_block < stage.last_block) node.lines.push_back(profile.blocks[stage.first_block].name + " ..");
+      run_there(node, profile.blocks[stage.last_block].name, stage.compute);
+    }
   for (std::size_t i = 0; i < cluster.links.size(); ++i)
     carry(figure.links[i], estimate.bill.links[i], cluster.links[i].bytes_per_s, cluster.links[i].rtt);
   return figure;
@@ -234,8 +233,13 @@ report::BarsFigure bars_figure(Objective objective, std::vector<BarOf> bars) {
     for (const Shares::Part& part : bar.shares.parts) {
       if (std::find(names.begin(), names.end(), part.name) != names.end()) continue;
       names.push_back(part.name);
-      figure.parts.push_back({part.name, part.is_link});
+      figure.parts.push_back({part.name, part.is_link, part.node});
     }
+  // In the order of the nodes, each behind the link that leads to it.
+  if (std::ranges::all_of(figure.parts, [](const report::BarsPart& part) { return part.node.has_value(); })) {
+    std::ranges::stable_sort(figure.parts, {}, [](const report::BarsPart& part) { return std::pair(*part.node, !part.is_link); });
+    std::ranges::transform(figure.parts, names.begin(), &report::BarsPart::name);
+  }
   for (BarOf& bar : bars) {
     report::Bar drawn{.name = std::move(bar.name), .values = std::vector<double>(names.size())};
     for (const Shares::Part& part : bar.shares.parts) {

@@ -5,6 +5,7 @@
 //   const report::BarsFigure bars = bars_figure(cluster, Objective::kLatency, {{"everything on camera", estimate, "", true}});
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,7 @@ struct Shares {
     std::string name;  // "camera computes", "camera - server"
     double value = 0;
     bool is_link = false;
+    std::optional<std::size_t> node = {};  // as in report::BarsPart
   };
   std::vector<Part> parts;
   double sum() const;

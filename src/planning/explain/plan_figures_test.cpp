@@ -34,7 +34,7 @@ TEST(PlanFigures, OfAModel) {
   ASSERT_EQ(figure.nodes.size(), 3u);
   EXPECT_EQ(figure.nodes[2].column, 2u);
   EXPECT_TRUE(figure.nodes[0].runs);
-  EXPECT_THAT(figure.nodes[0].lines, ElementsAre("block 0", "100 ms"));
+  EXPECT_THAT(figure.nodes[0].lines, ElementsAre("b0", "100 ms"));
   EXPECT_THAT(figure.links[0].lines, ElementsAre("up 1 kB: 1.00 ms", "back 1 kB: 2.00 ms", "8 Mbit/s, rtt 4.00 ms"));
   EXPECT_NEAR(time_shares(sample.cluster, plan->estimate).sum(), plan->estimate.latency.count(), 1e-9);
   EXPECT_NEAR(energy_shares(sample.cluster, plan->estimate).sum(), plan->values.energy_j, 1e-12);
@@ -46,25 +46,26 @@ TEST(PlanFigures, CutsAreThosePlansWouldHave) {
   const auto split = plan_best_split({.cost = sample.cost()});
   ASSERT_TRUE(split) << split.error().message;
   ASSERT_EQ(split->plan.segments.size(), 2u);
-  const auto cuts = cut_costs(sample.cost(), split->plan);
+  const auto cuts = cut_costs({.cost = sample.cost(), .question = {.keep_on_source = 2}}, split->plan);
   ASSERT_TRUE(cuts) << cuts.error().message;
   ASSERT_EQ(cuts->size(), 1u);
   ASSERT_EQ(cuts->front().costs.size(), 3u);
   for (const CutCost& cut : cuts->front().costs) {
     EXPECT_EQ(cut.is_chosen, cut.after == split->plan.segments[0].last_block);
     EXPECT_EQ(cut.bytes, sample.profile.cuts[cut.after + 1].bytes);
+    EXPECT_EQ(cut.ruled_out.empty(), cut.after > 0);
     if (cut.is_chosen)
       EXPECT_EQ(cut.estimate, split->estimate);
     else
       EXPECT_GE(cut.estimate.latency, split->estimate.latency);
   }
-  const report::BarChart chart = cuts_chart(sample.cluster, cuts->front(), "the plan's");
-  EXPECT_EQ(chart.categories, (std::vector<std::string>{"* 0", "1", "2"}));
-  for (std::size_t i = 0; i < 3; ++i) {
-    double sum = 0;
-    for (const report::BarSeries& series : chart.series) sum += i < series.values.size() ? series.values[i] : 0;
-    EXPECT_NEAR(sum, cuts->front().costs[i].estimate.latency.count(), 1e-9);
-  }
+  const report::BarsFigure chart = cuts_chart(sample.cluster, cuts->front(), BarOf{.name = "winner", .chosen = true});
+  ASSERT_EQ(chart.bars.size(), 4u);
+  EXPECT_TRUE(chart.bars[0].chosen && !chart.bars[1].chosen && !chart.bars[1].why_not.empty());
+  EXPECT_TRUE(chart.bars[1].name.starts_with("after " + sample.profile.blocks[0].name));
+  EXPECT_EQ(chart.bars[1].total, format_millis(split->estimate.latency));
+  for (const report::BarsPart& part : chart.parts)
+    EXPECT_NE(part.name.find(sample.cluster.nodes[part.node.value()].name), std::string::npos);
 }
 
 // A direct line beside the way over the gateway does not move the server beside the gateway; circles end.

@@ -202,6 +202,10 @@ class Measurement {
           {name, std::vector<Bytes>(cuts), std::vector<Millis>(cuts), std::vector<Millis>(cuts), errors, errors, errors, {}});
     }
     if (codecs_.empty()) return std::move(result_);
+    if (options_.only_cut) {
+      TIDELINE_CHECK_OK(measure_answers_of(*options_.only_cut));
+      return std::move(result_);
+    }
     for (std::size_t cut = 0; cut < cuts; ++cut) {
       TIDELINE_CHECK_OK(step(0.5 * static_cast<double>(cut) / static_cast<double>(cuts)));
       TIDELINE_TRY(const std::vector<const Tensor*> tensors, bench_.cut_values(cut));

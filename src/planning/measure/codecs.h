@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,7 +40,8 @@ struct CodecMeasureOptions {
   Millis answers_time{-1};
   int threads = 1;  // of the engine: with one, times are of the processor
   const CancelToken* cancel = nullptr;
-  std::function<void(double)> progress;  // how much of it is done, 0 to 1; may be empty
+  std::function<void(double)> progress;      // how much of it is done, 0 to 1; may be empty
+  std::optional<std::size_t> only_cut = {};  // measures only the errors of this cut, and no sizes or times
 };
 
 // One for each codec, with one value for each cut. REQUIRES: bench.fill_cuts() has been called. kUnsupported for an unknown

@@ -329,6 +329,25 @@ Result<KernelShares> kernel_shares(SegmentBench& bench, const Model& model, cons
   return attribute_kernels(model.graph(), chain, kernels);
 }
 
+// The engine times kernels by the wall clock, so on a busy host the longest ones include waits for the processor. While they add
+// up to more than the whole model's processor time, the longest blocks are limited to the processor time that they take alone.
+Status remove_waits(SegmentBench& bench, Millis whole, std::vector<Millis>& priors) {
+  constexpr double kExcessMax = 1.1;
+  constexpr Millis kWaitMin{1};
+  constexpr std::size_t kBlocksAtOnce = 4;
+  std::vector<SegmentRange> longest;
+  for (std::uint32_t k = 0; k < priors.size(); ++k)
+    if (priors[k] > kWaitMin) longest.push_back({k, k});
+  std::ranges::sort(longest, {}, [&](const SegmentRange& block) { return priors[block.first]; });
+  while (!longest.empty() && std::reduce(priors.begin(), priors.end()) > kExcessMax * whole + kWaitMin) {
+    std::vector<SegmentRange> batch;
+    for (; !longest.empty() && batch.size() < kBlocksAtOnce; longest.pop_back()) batch.push_back(longest.back());
+    TIDELINE_TRY(const std::vector<SegmentTiming> alone, bench.measure(batch, {.rounds_min = 3, .rounds_max = 3}));
+    for (std::size_t i = 0; i < batch.size(); ++i) priors[batch[i].first] = std::min(priors[batch[i].first], alone[i].time);
+  }
+  return {};
+}
+
 // A few runs of each step alone, and of each range of ops as one segment. Its time is divided by the engine's kernel times.
 Result<Profile> measure_ranges(Engine& engine, const Model& model, const Chain& chain, SegmentBench& bench, ProfilePieces pieces,
                                const MeasureOptions& options) {
@@ -490,6 +509,8 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
   // Kernel times are the CPU's. On an accelerator they say only how the time divides among blocks.
   const bool is_accelerated = engine.device() != "cpu";
   if (is_accelerated) priors = scaled_priors(std::move(priors), reference.time);
+  if (!is_accelerated && engine.threads() == 1 && !costs_are_frozen())
+    TIDELINE_CHECK_OK(remove_waits(bench, reference.time, priors));
   CodecMeasureOptions coding{.codecs = options.codecs,
                              .answers_time = options.all_answers ? Millis(-1) : kAnswersShare * options.time,
                              .threads = engine.threads(),

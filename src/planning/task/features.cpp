@@ -46,6 +46,8 @@ std::string_view feature_name(Feature feature) {
     case kResultNowhere: return "--result-to nowhere";
     case kAdapt: return "--adapt";
     case kPrivate: return "--private";
+    case kObjective: return "--objective";
+    case kTolerance: return "--tolerance";
     case kLimit: return "--limit";
     case kCostLimit: return "any --limit but leakage";
     case kLeakageLimit: return "--limit leakage";

@@ -31,6 +31,8 @@ enum class Feature : std::uint8_t {
   kAdapt,
   kPrivate,
   // Goals
+  kObjective,
+  kTolerance,
   kLimit,
   kCostLimit,
   kLeakageLimit,

@@ -102,6 +102,21 @@ Status read_kept_blocks(Spec spec, Text text) {
                number_in<std::uint32_t>(text == "input" ? "1" : text, 0, limits::kInstanceLayersMax));
 }
 
+// Whatever reads as a number must be a block's; names are looked up once the model is loaded.
+Status read_cut(std::vector<std::string>& cuts, Text text) {
+  char* end = nullptr;
+  (void)std::strtod(text.c_str(), &end);
+  if (*end != '\0') return store(cuts, text);
+  TIDELINE_TRY(const std::uint32_t block, number_in<std::uint32_t>(text));
+  return store(cuts, std::to_string(block));
+}
+
+Status read_tolerance(Spec spec, Text text) {
+  const auto share = number_in(text, 0.0, 1e9);
+  return share ? store(spec.choice.question.tolerance, share)
+               : bad_value("a fraction of the largest output value, as in 0.01", text);
+}
+
 // Elsewhere, choose_plan() checks it.
 Status read_tiles(Spec spec, Text text) {
   if (is_admitted(spec) && text != "auto" && text != "off" && !tiling_named(text) && !parse_tile_grid(text))
@@ -172,12 +187,11 @@ Rows placement_rows() {
        }, kNone, kCluster},
       {"--planner", kSingle, kWord, "NAME", "Use only this planner (see `tideline plan --help`)",
        [](Spec spec, Text text) { return store(spec.choice.planner, text); }, kPlanner, kCluster},
-      {"--cuts", kSingle, kList, "K,K,...",
-       "Manual placement: the first block of each following node. 3,40 puts blocks 0..2 on the first node and 3..39 on the "
-       "second",
-       [](Spec spec, Text text) { return store(spec.choice.cuts.emplace_back(), number_in<std::uint32_t>(text)); },
-       kCuts, kCluster, kPrivateSafe},
-      {"--exit", kButDetector | kAtWatch | kTask, kWord, "NAME",
+      {"--cuts", kSingle | kAtPlan, kList, "LAYER,...",
+       "Manual placement: the last layer of each node but the last, such as Conv_44. A number is the first block of the next "
+       "node. With --private: the weights behind the cut are hidden",
+       [](Spec spec, Text text) { return read_cut(spec.choice.cuts, text); }, kCuts, kCluster, kPrivateSafe},
+      {"--exit", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NAME",
        "Stop at this early exit of model.yaml (an output name)",
        [](Spec spec, Text text) { return store(spec.choice.exit, text); }, kExit},
       {"--result-to", kAtRun | kAtPlan, kWord, "NODE|source|nowhere",
@@ -188,9 +202,9 @@ Rows placement_rows() {
        "Divide each image among the nodes (docs/guides/tiles.md): auto (the default: where notably faster, or nothing else "
        "fits), off, strips, a grid such as 3x3, neurons (fully connected layers), or strips+neurons",
        read_tiles, kTiles},
-      {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
+      {"--split", kSingle | kAtPlan, kSwitch, "", "Use the best split of the network, even if not splitting is better",
        [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
-      {"--codec", kSingle | kAtWatch | kTask | kAtThen, kList, codec_choices(),
+      {"--codec", kSingle | kAtPlan | kAtWatch | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
          // Admission needs a profile of the codec.
@@ -199,7 +213,8 @@ Rows placement_rows() {
          return store(spec.choice.codecs, text);
        }, kCodec, kCluster, false, "", "codecs"},
       {"--adapt", kAtRun | kAtLibrary, kSwitch, "",
-       "Move the split when nodes or links change, and retry failed requests on another route",
+       "Move the split when nodes or links change, and retry failed requests on another route. A given plan or cut stays, and "
+       "fails over to the source",
        [](Spec spec, Text text) { return store(spec.adapts, text); }, kAdapt, kCluster},
       {"--switch-interval", kSingle, kSetting, "DURATION",
        "With re-planning: the least time before a planned switch (default: 5s)",
@@ -209,14 +224,23 @@ Rows placement_rows() {
 
 Rows goal_rows() {
   return {
-      {"--limit", kSingle | kAtWatch | kAtFleet, kPairs, "LIMIT",
+      {"--objective", kSingle | kAtPlan, kWord, "QUANTITY",
+       "What to optimise: latency (the default), energy, period (the time between results of a stream), upload, accuracy",
+       [](Spec spec, Text text) { return store(spec.choice.question.objective, parse_objective(text)); }, kObjective, kCluster},
+      {"--tolerance", kServices | kAtPlan, kWord, "SHARE",
+       "Error allowed for lossy codecs, as a fraction of the largest output value. Measures fp16, int8 and JPEG on the sample",
+       read_tolerance, kTolerance, kCluster},
+      {"--tolerance", kAtRun, kWord, "SHARE",
+       "Error allowed, as a fraction of the largest output value: for the lossy codecs that a plan may choose, and for --verify "
+       "(default: rounding error)", read_tolerance, kNone, kNone, kPrivateSafe},
+      {"--limit", kSingle | kAtPlan | kAtWatch | kAtFleet, kPairs, "LIMIT",
        "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
        "memory",
        read_limit, kLimit, kCluster, false, "", "limits"},
-      {"--leakage-file", kSingle | kAtWatch | kAtFleet, kWord, "FILE",
+      {"--leakage-file", kSingle | kAtPlan | kAtWatch | kAtFleet, kWord, "FILE",
        "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)",
        [](Spec spec, Text text) { return store(spec.choice.question.limits.leakage_file, text); }, kNone, kCluster},
-      {"--min-accuracy", kSingle | kAtWatch | kTask | kAtThen, kSetting, "SHARE",
+      {"--min-accuracy", kSingle | kAtPlan | kAtWatch | kTask | kAtThen, kSetting, "SHARE",
        "Allow the variants of model.yaml with at least this accuracy; with re-planning, only while the full model is too slow",
        [](Spec spec, Text text) -> Status {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
@@ -239,9 +263,9 @@ Rows goal_rows() {
       {"--exit-deadline", kAtServe | kAtLibrary, kSetting, "DURATION",
        "Each request takes the most accurate exit of model.yaml that is predicted to finish within this time",
        read_exit_deadline, kExitDeadline, kCluster},
-      {"--rate", kServices, kWord, "RATE", "Requests that plans should keep up with, such as 5/s", read_rate, kPlannedRate,
-       kCluster},
-      {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
+      {"--rate", kServices | kAtPlan, kWord, "RATE", "Requests that plans should keep up with, such as 5/s", read_rate,
+       kPlannedRate, kCluster},
+      {"--keep-on-source", kSingle | kAtPlan | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
        "blocks or the name of the last one can keep more. An early cut can be inverted to recover the input; see --limit leakage",
        read_kept_blocks, kKeepOnSource, kCluster},
@@ -315,8 +339,8 @@ Rows result_rows() {
        [](Spec spec, Text text) {
          return store(spec.then.crops.max_boxes, number_in<std::uint32_t>(text, 1, limits::kBoxesMax));
        }, kNone, kThen, kPrivateSafe},
-      {"--then-cuts", kButDetector, kList, "K,K,...", "Manual placement of the second model, as --cuts",
-       [](Spec spec, Text text) { return store(spec.then.cuts.emplace_back(), number_in<std::uint32_t>(text)); }, kNone, kThen},
+      {"--then-cuts", kButDetector, kList, "LAYER,...", "Manual placement of the second model, as --cuts",
+       [](Spec spec, Text text) { return read_cut(spec.then.cuts, text); }, kNone, kThen},
   };
 }
 

@@ -15,13 +15,14 @@ std::span<const TaskRule> task_rules() {
   // clang-format off
   static const std::vector<TaskRule> kRules{
       // Placement
-      {kPlan, {kCuts, kExit, kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage,
+      {kPlan, {kCuts, kExit, kObjective, kTolerance, kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage,
        "a plan file leaves nothing to choose"},
-      {kCuts, {kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage, "manual cuts are not planned"},
-      {kAdapt, {kPlan, kPlanner, kExitDeadline}, kUsage, "re-planning makes its own plans"},
-      {kAdapt, {kSplit}, kUsage, "its last resort is the whole model on the source"},
+      {kCuts, {kObjective, kTolerance, kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage,
+       "manual cuts are not planned"},
+      {kTolerance, {kCodec, kMaxLoss}, kUsage, "both choose the codecs"},
+      {kAdapt, {kExitDeadline}, kUsage, "re-planning makes its own plans"},
       {kAdapt, {kTiles}, kUnsupported, "tiles have no cut to move, and fail over by themselves"},
-      {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kMinAccuracy, kLatency}, kUsage,
+      {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kObjective, kTolerance, kMinAccuracy, kLatency}, kUsage,
        "it chooses a plan for each request"},
       {kExitDeadline, {kLossyCodec}, kUsage, "it ranks exits by their accuracy without loss"},
       {kExitDeadline, {kCostLimit, kTiles}, kInvalid, "it chooses an exit and cuts for each request"},
@@ -96,7 +97,7 @@ std::span<const AbsentOptions> absent_options() {
   constexpr unsigned kSites = kAtWatch | kAtFleet, kServers = kAtServe | kAtDetector;
   // clang-format off
   static const std::vector<AbsentOptions> kRows{
-      {{"--plan", "--planner", "--cuts", "--split", "--then-cuts"}, kSites,
+      {{"--plan", "--planner", "--objective", "--cuts", "--split", "--then-cuts"}, kSites,
        "admission places all tasks together; a fleet's `node` and `keep_on_source` constrain it"},
       {{"--profile", "--measure-here", "--profile-out", "--profile-time"}, kSites,
        "tasks share the profiles of their model: see `profiles` under a fleet's `models`"},

@@ -90,7 +90,8 @@ std::string absent_table() {
 }
 
 TEST(SupportPage, EveryAbsentOptionHasAReason) {
-  const std::set<std::pair<std::string_view, unsigned>> own{{"--rate", kAtWatch}, {"--timeout", kAtDetector}};
+  const std::set<std::pair<std::string_view, unsigned>> own{
+      {"--rate", kAtWatch}, {"--tolerance", kAtWatch}, {"--timeout", kAtDetector}};
   for (const TaskOption& option : task_options())
     for (const auto& [entry, name] : kEntryNames) {
       const bool is_present = find_option(option.flag, entry == kAtFleet ? kAtFleet | kAtThen : entry) != nullptr ||

@@ -38,7 +38,7 @@ Status check_task(const TaskSpec& spec, Features known) {
     else if (option->needs != Feature::kNone && !features.has(option->needs))
       errors.add(Error{ErrorCode::kInvalidArgument, fmt::format("{} needs {}", option->flag, feature_name(option->needs))});
   }
-  if ((spec.adapts || spec.exit_deadline) && spec.choice.codecs.size() > 1)
+  if ((spec.replans() || spec.exit_deadline) && spec.choice.codecs.size() > 1)
     errors.add(Error{ErrorCode::kInvalidArgument,
                      "with --adapt or --exit-deadline, --codec takes one codec for all hops: the route may change"});
   errors.add(parse_zone_options(spec.zones));
@@ -48,7 +48,7 @@ Status check_task(const TaskSpec& spec, Features known) {
 
 void adapt_if_possible(TaskSpec& spec) {
   const auto forbids = [](const Conflict& conflict) { return conflict.rule->subject == Feature::kAdapt; };
-  spec.adapts = !spec.cluster.empty() && !spec.is_private && spec.choice.cuts.empty() && spec.choice.codecs.size() <= 1 &&
+  spec.adapts = !spec.cluster.empty() && !spec.is_private && (spec.choice.is_fixed() || spec.choice.codecs.size() <= 1) &&
                 std::ranges::none_of(conflicts_of(features_of(spec).set(Feature::kAdapt)), forbids);
 }
 

@@ -48,7 +48,7 @@ struct TaskSpec {
 
   Millis timeout{30'000};
   std::uint32_t in_flight = 0;  // 0: as many as the rate needs
-  bool adapts = false;
+  bool adapts = false;          // fails over; see also replans()
   std::optional<Millis> switch_interval = {};
   std::optional<Millis> exit_deadline = {};
 
@@ -64,7 +64,7 @@ struct TaskSpec {
     std::string model = {};  // empty: none
     std::string config = {};
     CropRule crops = {};
-    std::vector<std::uint32_t> cuts = {};
+    std::vector<std::string> cuts = {};
   } then = {};
 
   bool is_private = false;
@@ -80,6 +80,7 @@ struct TaskSpec {
 
   // Whether a caller submits the inputs, instead of the task reading a source.
   bool takes_requests() const { return (entry & (kAtServe | kAtDetector | kAtLibrary)) != 0; }
+  bool replans() const { return adapts && !choice.is_fixed(); }
   bool keeps_blocks() const { return choice.keep_on_source.find_first_not_of('0') != std::string::npos; }
 };
 
@@ -88,7 +89,7 @@ Features features_of(const TaskSpec& spec);
 // All bad values, options that lack another one, and conflicts. `known`: what is known beside the options.
 Status check_task(const TaskSpec& spec, Features known = {});
 
-// For services: turns re-planning on, unless there is no cluster or the options fix the placement.
+// For services: turns fail-over on, unless there is no cluster or the options rule it out.
 void adapt_if_possible(TaskSpec& spec);
 
 }  // namespace tideline

@@ -101,15 +101,17 @@ TEST(TaskRules, EachRuleNamesBothFeaturesAndNeedsBoth) {
     }
 }
 
-TEST(TaskRules, AServiceReplansUnlessItsPlacementIsFixed) {
+TEST(TaskRules, AServiceFailsOverAlsoFromAGivenPlacement) {
   const auto adapts = [](TaskSpec spec) {
     adapt_if_possible(spec);
     EXPECT_TRUE(check_task(spec));
     return spec.adapts;
   };
   EXPECT_TRUE(adapts(spec_with(kAtServe, {{"keep_on_source", "3"}, {"tiles", "off"}, {"deadline", "1"}})));
+  for (const auto& [name, value] : {std::pair{"cuts", "conv1"}, {"plan", "a.json"}, {"split", "true"}, {"planner", "native"}})
+    EXPECT_TRUE(adapts(spec_with(kAtServe, {{name, value}}))) << name;
   EXPECT_FALSE(adapts(spec_with(kAtServe, {{"keep_on_source", ""}}, "")));
-  for (const auto& [name, value] : {std::pair{"cuts", "3"}, {"tiles", "2x2"}, {"private", "true"}, {"exit_deadline", "1"}})
+  for (const auto& [name, value] : {std::pair{"tiles", "2x2"}, {"private", "true"}, {"exit_deadline", "1"}})
     EXPECT_FALSE(adapts(spec_with(kAtServe, {{name, value}}))) << name;
 }
 

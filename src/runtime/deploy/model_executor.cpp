@@ -13,9 +13,11 @@
 #include "net/client/stage_cache.h"
 #include "net/client/uploads.h"
 #include "planning/choose/gated_exits.h"
+#include "planning/choose/layer_text.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/placement_text.h"
+#include "planning/choose/standby_plan.h"
 #include "planning/cost/workers.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
@@ -309,18 +311,10 @@ Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Pla
 
 Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Control& control) {
   const PlanAnswer& chosen = *route.chosen;
-  TIDELINE_TRY(const ActiveGates active, gates_for(route_features(chosen.plan).set(Feature::kAdapt)));
-  if (chosen.inputs.by_node.empty())
-    return Error{ErrorCode::kInvalidArgument, "--adapt needs a profile to re-plan with: give --profile, or leave out --cuts"};
   const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), route.rate_per_s, route.codecs);
   TIDELINE_TRY(const adapt::PlanId first, plans->add(chosen.plan));
-  const auto installations = std::make_shared<Installations>(control);
-  adapt::AdaptiveOptions options{.cluster = cluster_,
-                                 .control = {.switch_interval = route.switch_interval},
-                                 .planner = plans,
-                                 .first = first,
-                                 .sample = borrow_inputs(loaded_.sample),
-                                 .name = fmt::format("model '{}'", loaded_.model.name())};
+  adapt::AdaptiveOptions options{
+      .cluster = cluster_, .control = {.switch_interval = route.switch_interval}, .planner = plans, .first = first};
   if (chosen.plan.result_to == ResultTo::kSource) {
     const Question question = chosen.request(control.cancel).question;
     const std::optional<double> limit = question.limits.of(Objective::kLatency);
@@ -332,33 +326,69 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
                         .workers = workers_of(cluster_.nodes[source], *chosen.request(control.cancel).cost.profiles[source])};
   }
   options.meanwhile = plan_without_slow_uploads(*plans, first, cluster_, weight_bytes_of(loaded_));
-  options.install = [this, plans, installations, active, first](adapt::PlanId id,
-                                                                const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
-    const adapt::KnownPlan& known = plans->known(id);
-    const auto client =
-        std::make_shared<ClusterClient>(transport_, adapt::route_of(cluster_, known.estimate), options_.connect_timeout);
-    ActiveGates gates = active;
-    gates.caches = standby_caches(active.caches, loaded_.chain, known.plan, plans->known(first).plan, cluster_);
-    TIDELINE_CHECK_OK(installations->add(
-        cancel, [&](const Control& own) { return deploy_cuts(*client, {known.plan}, own, gates, id != first); }));
-    return executor_of(client, known.plan);
-  };
   options.observe = [this, plans](adapt::PlanId id, const InferResponse& response, std::uint32_t others) {
     plans->learn(id, response);
     return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);
   };
-  TIDELINE_TRY(const auto executor, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
-  TIDELINE_CHECK_OK(tally_->follow(chosen.plan, cluster_, active));
+  reporters_ = {.plans = plans};
+  const auto plan_of = [this, plans](adapt::PlanId id) {
+    return std::pair(plans->known(id).plan, adapt::route_of(cluster_, plans->known(id).estimate));
+  };
+  return open_controlled(std::move(options), plan_of, control);
+}
+
+Result<DeployReport> ModelExecutor::open(const FailOverRoute& route, const Control& control) {
+  const PlanAnswer& chosen = *route.chosen;
+  const auto plans = std::make_shared<adapt::RankedPlans>(cluster_);
+  const auto add = [&](const Plan& plan) {
+    const auto predicted = chosen.is_predicted ? estimate(chosen.inputs.cost(chosen.cluster), plan) : Error();
+    plans->add(plan, plan_label(cluster_, outline_of(loaded_, plan), plan), predicted ? std::optional(*predicted) : std::nullopt);
+  };
+  add(chosen.plan);
+  if (const auto standby = source_standby(chosen, loaded_, cluster_)) add(*standby);
+  adapt::AdaptiveOptions options{.cluster = cluster_, .control = {.switch_interval = route.switch_interval}, .planner = plans};
+  // Speed decides nothing here. A sample only tells the controller that the link works, and so needs no probe.
+  options.observe = [plans](adapt::PlanId id, const InferResponse& response, std::uint32_t) {
+    std::vector<adapt::Sample> samples;
+    for (const std::uint32_t link : plans->known(id).links)
+      if (response.stages.size() > 1) samples.push_back({adapt::Sample::Kind::kBandwidth, link, 1});
+    return samples;
+  };
+  reporters_ = {.ranked = plans};
+  const auto plan_of = [this, plans](adapt::PlanId id) { return std::pair(plans->known(id).plan, cluster_); };
+  return open_controlled(std::move(options), plan_of, control);
+}
+
+Result<DeployReport> ModelExecutor::open_controlled(adapt::AdaptiveOptions options, const PlanOnNodes& plan_of,
+                                                    const Control& control) {
+  const adapt::PlanId first = options.first;
+  const Plan first_plan = plan_of(first).first;
+  TIDELINE_TRY(const ActiveGates active, gates_for(route_features(first_plan).set(Feature::kAdapt)));
+  const auto installations = std::make_shared<Installations>(control);
+  options.sample = borrow_inputs(loaded_.sample);
+  options.name = fmt::format("model '{}'", loaded_.model.name());
+  options.install = [=, this](adapt::PlanId id, const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
+    const std::pair<Plan, Cluster> placed = plan_of(id);
+    const Plan& plan = placed.first;
+    const auto client = std::make_shared<ClusterClient>(transport_, placed.second, options_.connect_timeout);
+    ActiveGates gates = active;
+    gates.caches = standby_caches(active.caches, loaded_.chain, plan, first_plan, cluster_);
+    TIDELINE_CHECK_OK(
+        installations->add(cancel, [&](const Control& own) { return deploy_cuts(*client, {plan}, own, gates, id != first); }));
+    return executor_of(client, plan);
+  };
+  TIDELINE_TRY(reporters_.adaptive, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
+  TIDELINE_CHECK_OK(tally_->follow(first_plan, cluster_, active));
   // The bytes that a gate saves depend on the plan, and so does the form in which a camera's frames travel best.
-  const auto follow = [this, plans, active,
+  const auto follow = [this, plan_of, active,
                        followed = std::make_shared<std::atomic<adapt::PlanId>>(first)](InferResponse& response) {
     if (followed->exchange(response.plan) == response.plan) return;
-    (void)tally_->follow(plans->known(response.plan).plan, cluster_, active);
-    follow_input_form(plans->known(response.plan).plan);
+    const Plan plan = plan_of(response.plan).first;
+    (void)tally_->follow(plan, cluster_, active);
+    follow_input_form(plan);
   };
-  use(std::make_shared<Amended>(executor, follow), active);
-  follow_input_form(chosen.plan);
-  reporters_ = {.adaptive = executor, .plans = plans};
+  use(std::make_shared<Amended>(reporters_.adaptive, follow), active);
+  follow_input_form(first_plan);
   return installations->finish();
 }
 

@@ -4,8 +4,10 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/base/control.h"
@@ -15,6 +17,7 @@
 #include "planning/task/features.h"
 #include "runtime/adapt/deadline_executor.h"
 #include "runtime/adapt/model_replanner.h"
+#include "runtime/adapt/ranked_plans.h"
 #include "runtime/deploy/model_route.h"
 #include "runtime/executors/executor.h"
 #include "runtime/executors/tile_sharing.h"
@@ -48,6 +51,7 @@ struct ModelExecutorOptions {
 struct RouteReporters {
   std::shared_ptr<adapt::AdaptiveExecutor> adaptive = nullptr;
   std::shared_ptr<adapt::ModelReplanner> plans = nullptr;  // RunAnswer::plan is one of its ids
+  std::shared_ptr<adapt::RankedPlans> ranked = nullptr;    // instead of `plans`
   std::shared_ptr<DeadlineExecutor> by_deadline = nullptr;
   std::shared_ptr<PrivateExecutor> two_party = nullptr;
   std::shared_ptr<GroupExecutor> group = nullptr;
@@ -90,6 +94,10 @@ class ModelExecutor final : public Executor {
   Result<DeployReport> open(const LocalRoute& route, const Control& control);
   Result<DeployReport> open(const PlanRoute& route, const Control& control);
   Result<DeployReport> open(const AdaptiveRoute& route, const Control& control);
+  Result<DeployReport> open(const FailOverRoute& route, const Control& control);
+  // What both have in common: installs the plans that the controller asks for, each over the links of its cluster.
+  using PlanOnNodes = std::function<std::pair<Plan, Cluster>(adapt::PlanId)>;
+  Result<DeployReport> open_controlled(adapt::AdaptiveOptions options, const PlanOnNodes& plan_of, const Control& control);
   Result<DeployReport> open(const DeadlineRoute& route, const Control& control);
   Result<DeployReport> open(const PrivateRoute& route, const Control& control);
   Result<DeployReport> open(const GroupRoute& route, const Control& control);

@@ -38,6 +38,12 @@ struct AdaptiveRoute {
   bool may_drop = false;                 // with a limit on the latency, as in dispatch::Contract
 };
 
+// The chosen plan while it works, and otherwise the whole model on the source.
+struct FailOverRoute {
+  const PlanAnswer* chosen = nullptr;
+  Millis switch_interval{0};
+};
+
 // Each request takes the most accurate exit that is predicted to meet the deadline.
 struct DeadlineRoute {
   const PlanAnswer* chosen = nullptr;
@@ -56,6 +62,6 @@ struct GroupRoute {
   const GroupChoice* choice = nullptr;
 };
 
-using ModelRoute = std::variant<LocalRoute, PlanRoute, AdaptiveRoute, DeadlineRoute, PrivateRoute, GroupRoute>;
+using ModelRoute = std::variant<LocalRoute, PlanRoute, AdaptiveRoute, FailOverRoute, DeadlineRoute, PrivateRoute, GroupRoute>;
 
 }  // namespace tideline

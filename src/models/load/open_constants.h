@@ -1,0 +1,18 @@
+// A constant of model.yaml that is one number follows the request in each open dimension that has the same name in another input,
+// as token_type_ids[batch,length] follows input_ids[batch,length]. Thread-safe.
+#pragma once
+
+#include <vector>
+
+#include "models/load/configured.h"
+#include "models/load/inputs.h"
+
+namespace tideline {
+
+// Gives such constants the sample's sizes, and leaves open those that vary between requests. REQUIRES: add_fixed_inputs().
+Status size_constants(const Model& model, const Configured& configured, GivenInputs& given);
+
+// Gives them the sizes of one request. REQUIRES: `inputs` are the tensors of cut 0, in its order.
+Status fit_constants(const LoadedModel& loaded, std::vector<Tensor>& inputs);
+
+}  // namespace tideline
