@@ -54,6 +54,15 @@ TEST(VisitStore, AStoredClockGivesTheAgeOfItsVisits) {
   EXPECT_EQ(store.prune(retention, now_ms + 12 * kDayMs).value(), 1U);
 }
 
+TEST(VisitStore, AStoredRetentionStillOpens) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string name = "/visits-1-retention.sqlite";
+  std::filesystem::copy(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored" + name, folder.path());
+  const VisitRetention retention = VisitStore::open(folder.path() + name).value().update_retention({}).value();
+  EXPECT_EQ(retention.age, std::chrono::days(365));
+  EXPECT_EQ(retention.bytes, 5'000'000U);
+}
+
 TEST(VisitHistory, AStartWithoutLimitsKeepsThoseThatWereLastGiven) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string file = folder.path() + "/visits";
