@@ -21,6 +21,14 @@ const Plan* plan_in(const ModelRoute& route) {
   return planned != nullptr ? &planned->plan : nullptr;
 }
 
+// Whether `next` reserves compute time on a node of `present`.
+bool computes_on_route(const ModelRoute& present, const ModelRoute& next) {
+  const auto* const planned = std::get_if<PlanRoute>(&next);
+  return planned != nullptr && plan_in(present) != nullptr && std::ranges::any_of(planned->shares, [&](const auto& entry) {
+           return entry.second.compute_ppm > 0 && std::ranges::count(plan_in(present)->route, entry.first) > 0;
+         });
+}
+
 bool has_same_plan(const ModelRoute& present, const ModelRoute& next) {
   return plan_in(present) != nullptr && plan_in(next) != nullptr && *plan_in(present) == *plan_in(next);
 }
@@ -200,6 +208,9 @@ Status TaskHost::warm_up(Installed& installed, const CancelToken& cancel) const 
   const Plan* const plan = plan_in(installed.route);
   // A destination could not tell the sample's result from that of a frame.
   if (!options_.warm_up || installed.is_warm || (plan != nullptr && plan->result_to.is_node())) return {};
+  // The task's share of that node has no room for a warm-up beside its requests.
+  const auto competes = [&](const Installed& present) { return computes_on_route(present.route, installed.route); };
+  if (std::ranges::any_of(this->installed(), competes)) return {};
   InferRequest request = *options_.warm_up;
   request.cancel = cancel;
   for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) TIDELINE_CHECK_OK(installed.model->warm_up(request));
