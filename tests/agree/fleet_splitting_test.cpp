@@ -130,6 +130,37 @@ TEST_F(Splitting, ASlowerServerDeepensCutsInsteadOfStoppingTasks) {
   EXPECT_EQ(replan(slower.fleet, slower.profiles, history, {.moves = 4}, {}).value().plan.admitted(), 12U);
 }
 
+TEST_F(Splitting, OnlyAMoreImportantArrivalStopsALoweredTask) {
+  // A request meets its deadline only if it does not wait, so the server carries one task at any rate.
+  SiteNumbers site = readers(2);
+  for (auto& task : site.tasks) task.deadline_ms = 180;
+  const Placement one = placement_of(planned_site(site, false));
+  ASSERT_TRUE(one[0] && !one[1]);
+  AskedFleet asked = as_fleet(site);
+  const std::vector<TaskHistory> history{{.current = one[0], .full_rate_hz = 8, .may_lower_rate = true}, {}};
+  for (const int priority : {0, 1}) {
+    asked.fleet.tasks[1].priority = priority;
+    const FleetPlan plan = replan(asked.fleet, asked.profiles, history, {.evictions = 1}, {}).value().plan;
+    EXPECT_EQ(plan.tasks[0].admitted, priority == 0);
+    EXPECT_EQ(plan.tasks[1].admitted, priority == 1);
+  }
+}
+
+TEST_F(Splitting, EqualTasksDoNotTradePlaces) {
+  SiteNumbers site = readers(2);
+  site.tasks[1].source = 0;
+  const AskedFleet asked = as_fleet(site);
+  const auto planned_at = [&](std::uint32_t first, std::uint32_t second) {
+    Placement placement;
+    for (const std::uint32_t blocks : {first, second})
+      placement.push_back(default_placement(asked.fleet, asked.profiles, asked.fleet.tasks[0], blocks));
+    return Replanned{asked.fleet, plan_as(asked.fleet, asked.profiles, placement, {}).value().value_or(FleetPlan())};
+  };
+  const Replanned next = with_fewest_moves(planned_at(2, 1), planned_at(1, 0), asked.profiles, {});
+  EXPECT_EQ(next.plan.tasks.at(0).blocks, 0U);
+  EXPECT_EQ(next.plan.tasks.at(1).blocks, 1U);
+}
+
 TEST_F(Splitting, AKeptAdmissionStateAgreesWithANewPlan) {
   AskedFleet asked = as_fleet(readers(8));
   FleetPlanOptions options;

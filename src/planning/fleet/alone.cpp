@@ -117,9 +117,9 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
   if (best.latency > task.time_left())
     return impossible(
         "task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' {}): give it a "
-        "longer deadline",
+        "longer deadline{}",
         task.name, format_millis(task.deadline), format_millis(best.latency + task.devices_take), model,
-        describe_route(fleet, profiles, task, *best.fastest));
+        describe_route(fleet, profiles, task, *best.fastest), task.allowed_cuts.empty() ? "" : " or more `allowed_cuts`");
   double single_hz = 0, together_hz = 0;
   for (const auto& [node, rate_hz] : best.rates_hz) single_hz = std::max(single_hz, rate_hz);
   // No replicas carry more than all of these nodes do with the whole model, or in the best split.

@@ -47,10 +47,11 @@ class Replanning {
       homes_.push_back(if_valid(site_, profiles, with_variant(site_, site_.tasks[j], ""), history[j].home));
   }
 
-  Result<Replanned> next() {
+  // `kept`: running tasks that stay at their lowered rates.
+  Result<Replanned> next(const std::set<std::size_t>& kept) {
     release_tiles();
     placement_ = current_placement(site_, profiles_, history_);
-    restore_rates();
+    restore_rates(kept);
     restore_models();
     shed_until_it_fits();
     return_home();
@@ -198,9 +199,9 @@ class Replanning {
   }
 
   // Such a task is admitted anew, at its full rate if that fits now.
-  void restore_rates() {
+  void restore_rates(const std::set<std::size_t>& kept) {
     for (std::size_t j = 0; j < placement_.size(); ++j) {
-      if (site_.tasks[j].rate_hz >= history_[j].full_rate_hz) continue;
+      if (site_.tasks[j].rate_hz >= history_[j].full_rate_hz || kept.contains(j)) continue;
       site_.tasks[j].rate_hz = history_[j].full_rate_hz;
       placement_[j].reset();
     }
@@ -447,6 +448,26 @@ bool is_worth_switching(const Replanned& present, const Replanned& next, const s
   return for_latency && !has_loser && best_speedup > kLatencyGainMin && log_speedup > std::log(kLatencyGainMin);
 }
 
+Replanned with_fewest_moves(const Replanned& present, Replanned next, const FleetProfiles& profiles,
+                            const FleetPlanOptions& options) {
+  const Placement before = placement_of(present.plan);
+  Placement after = placement_of(next.plan);
+  std::map<std::pair<TaskKind, std::int64_t>, std::vector<std::size_t>> moving;
+  for (std::size_t j = 0; j < after.size(); ++j)
+    if (const FleetTask& task = next.fleet.tasks[j]; before[j] != after[j] && !task.tiled)
+      moving[{kind_of(task), task.priority}].push_back(j);
+  for (const auto& [kind, equals] : moving)
+    for (const std::size_t j : equals) {
+      const auto has_its_place = [&](std::size_t other) { return after[other] == before[j] && after[other] != before[other]; };
+      if (const auto other = std::ranges::find_if(equals, has_its_place); other != equals.end())
+        std::swap(after[j], after[*other]);
+    }
+  if (after == placement_of(next.plan)) return next;
+  // Equal tasks may still differ in the cameras that they share with others.
+  if (auto plan = plan_as(next.fleet, profiles, after, options); plan && *plan) next.plan = std::move(**plan);
+  return next;
+}
+
 Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history) {
   Placement placement;
   for (std::size_t j = 0; j < history.size(); ++j)
@@ -456,7 +477,23 @@ Placement current_placement(const Fleet& site, const FleetProfiles& profiles, co
 
 Result<Replanned> replan(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,
                          const ReadmitLimits& limits, const FleetPlanOptions& options) {
-  return Replanning(std::move(site), profiles, history, limits, options).next();
+  TIDELINE_TRY(Replanned next, Replanning(site, profiles, history, limits, options).next({}));
+  // Lowered tasks release their capacity to try for a higher rate. None may lose it to a task that is no more important.
+  std::set<std::size_t> lowered;
+  for (std::size_t j = 0; j < history.size(); ++j)
+    if (site.tasks[j].rate_hz < history[j].full_rate_hz && if_valid(site, profiles, site.tasks[j], history[j].current))
+      lowered.insert(j);
+  // Returns the priorities of the tasks that have run and now stop, the highest first.
+  const auto stopped_in = [&](const Replanned& planned) {
+    std::vector<std::int64_t> priorities;
+    for (std::size_t j = 0; j < history.size(); ++j)
+      if (history[j].current && !planned.plan.tasks[j].admitted) priorities.push_back(site.tasks[j].priority);
+    std::ranges::sort(priorities, std::greater<>());
+    return priorities;
+  };
+  if (std::ranges::all_of(lowered, [&](std::size_t j) { return next.plan.tasks[j].admitted; })) return next;
+  TIDELINE_TRY(Replanned keeping, Replanning(site, profiles, history, limits, options).next(lowered));
+  return stopped_in(keeping) < stopped_in(next) ? std::move(keeping) : std::move(next);
 }
 
 Result<Replanned> first_plan_of(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,

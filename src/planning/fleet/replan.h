@@ -61,6 +61,10 @@ inline constexpr Millis kLatencySlack{1};
 bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history,
                         bool for_latency = true);
 
+// Exchanges the places of equal tasks in `next`, so that as many as possible stay where they are in `present`.
+Replanned with_fewest_moves(const Replanned& present, Replanned next, const FleetProfiles& profiles,
+                            const FleetPlanOptions& options);
+
 // The current placements that are possible on the site.
 Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history);
 

@@ -393,7 +393,8 @@ bool FleetPlanner::adopt_fresh_plan() {
     if (task.assigned.home && is_valid(input.fleet, costs_.profiles(), task.task, *task.assigned.home))
       task.assigned.home.reset();
   }
-  (void)log_.record("a review has found a better one", PlanLog::StoppedTasks::kCount, [&] { adopt(input, *fresh); });
+  (void)log_.record("a review has found a better one", PlanLog::StoppedTasks::kCount,
+                    [&] { adopt(input, with_fewest_moves(present, *fresh, costs_.profiles(), search_options().quick)); });
   return true;
 }
 
