@@ -4,5 +4,5 @@ tideline_library(dispatch
   DEPENDS tideline_base tideline_executors tideline_platform
   PRIVATE fmt::fmt)
 tideline_test(dispatch_test
-  SOURCES dispatch_executor_test.cpp dispatcher_test.cpp month_simulation_test.cpp site_simulation_test.cpp
+  SOURCES dispatch_executor_test.cpp dispatcher_test.cpp month_simulation_test.cpp replay_test.cpp site_simulation_test.cpp
   DEPENDS tideline_dispatch)

@@ -64,6 +64,9 @@ class DispatchExecutor;
 // The dispatcher that the tasks of one caller share, with its lock and the threads of their attempts. It must outlive them.
 class DispatchHub {
  public:
+  // It records its dispatcher in the log, if the level is `debug` now.
+  DispatchHub();
+
   // As Dispatcher::hold(). `link` is a link_lane().
   void hold(const std::string& link, bool is_held) TIDELINE_EXCLUDES(mutex_);
 

@@ -101,6 +101,17 @@ TEST(DispatchExecutor, ATimeoutOnALinkIsRetriedOnTheStandby) {
   EXPECT_FALSE(dispatching.has_failed(1));
 }
 
+TEST(DispatchExecutor, ARequestThatAServerRefusesRunsOnTheStandby) {
+  for (const ErrorCode code : {ErrorCode::kOverloaded, ErrorCode::kInternal, ErrorCode::kPermissionDenied}) {
+    DispatchHub own;
+    DispatchExecutor dispatching(own, {});
+    const Route refusing = route(1, fails(code), {.latency = std::chrono::hours(1), .link = "up"});
+    dispatching.offer({.deadline = std::chrono::hours(9)}, {refusing, standby(2, works)});
+    EXPECT_EQ(dispatching.run({.timeout = std::chrono::hours(1)}).value().plan, 2U);
+    EXPECT_FALSE(dispatching.has_failed(1));
+  }
+}
+
 TEST(DispatchExecutor, ARequestLeavesAStandbyThatWasReplaced) {
   std::promise<void> has_begun;
   DispatchHub own;

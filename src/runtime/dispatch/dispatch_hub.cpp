@@ -1,4 +1,5 @@
 // DispatchHub: performs the dispatcher's actions, and reports the end of each attempt to it.
+#include <atomic>
 #include <utility>
 
 #include "runtime/dispatch/dispatch_request.h"
@@ -16,7 +17,15 @@ Ending ending_of(const Route& route, const Result<InferResponse>& outcome) {
   return ending;
 }
 
+Recorder debug_recorder() {
+  if (!logs(LogLevel::kDebug)) return nullptr;
+  static std::atomic<unsigned> hubs = 0;
+  return [prefix = fmt::format("dispatch {}: ", ++hubs)](const std::string& line) { log(LogLevel::kDebug, prefix + line); };
+}
+
 }  // namespace
+
+DispatchHub::DispatchHub() : dispatcher_(debug_recorder()) {}
 
 void DispatchHub::hold(const std::string& link, bool is_held) {
   const MutexLock lock(mutex_);

@@ -195,11 +195,24 @@ class DispatchHub::Request final : public Executor::Pending {
     last_error_ = outcome.error();
     if (is_route_at_fault) ++failures_;
     if (running_ > 0) return;
+    if (!is_route_at_fault && may_run_locally_instead(route.id) && failures_++ == 0) return;
     if (const auto other = last_error_->code == ErrorCode::kDeadlineExceeded ? route_around(route.id) : std::nullopt;
         other && !is_route_at_fault && ++failures_ < kAttemptsMax)
       return resubmit(*other);
     if (!is_route_at_fault || failures_ >= kAttemptsMax || request_.frame.is_video) return fail(*last_error_);
     if (owner_.options_.renews_timeout) timeout_from_ = dispatch_now();
+  }
+
+  // A server that has the plan may still refuse a request or fail on it. The frame then waits for the route without a link.
+  bool may_run_locally_instead(RouteId id) const TIDELINE_REQUIRES(hub_.mutex_) {
+    using enum ErrorCode;
+    const ErrorCode code = last_error_->code;
+    const bool may_repeat = owner_.options_.retries && owner_.contract_.may_duplicate && !request_.frame.is_video;
+    if (!may_repeat || !owner_.contract_.deadline || (code != kOverloaded && code != kInternal && code != kPermissionDenied))
+      return false;
+    const auto is_local = [](const auto& route) { return route->terms.link.empty(); };
+    const auto tried = std::ranges::find(owner_.usable_, id, &Route::id);
+    return tried != owner_.usable_.end() && !is_local(*tried) && std::ranges::any_of(owner_.usable_, is_local);
   }
 
   // For a request that has timed out on that route's link and must not be lost. The route stays in use: a silence is no proof

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "runtime/dispatch/record.h"
+
 namespace tideline::dispatch {
 namespace {
 
@@ -173,13 +175,23 @@ class Dispatcher::Selection {
     return std::nullopt;
   }
 
-  // Primary routes first, and of those the one that is furthest behind its share.
+  // With a backlog of live frames, local runs that keep to their share would hold up the coding for a link that has room.
+  bool relieves_engine(const RouteState& route) const {
+    if (!task_.may_drop() || task_.waiting < 2 || route.link == nullptr || route.engine == nullptr) return false;
+    return std::ranges::any_of(task_.routes, [&](const RouteState& local) {
+      return local.link == nullptr && local.engine == route.engine && local.engine_time > route.engine_time;
+    });
+  }
+
+  // Apart from that, primary routes go first, and of those the one that is furthest behind its share.
   std::optional<Candidate> first_attempt() const {
+    const auto order = [&](const Candidate& one) {
+      return std::tuple(!relieves_engine(*one.route), one.is_standby, -one.route->credit);
+    };
     std::optional<Candidate> best;
     for (RouteState& route : task_.routes) {
       const std::optional<Candidate> next = frame_for(route);
-      if (next && (!best || std::pair(next->is_standby, -route.credit) < std::pair(best->is_standby, -best->route->credit)))
-        best = next;
+      if (next && (!best || order(*next) < order(*best))) best = next;
     }
     return best;
   }
@@ -228,18 +240,25 @@ class Dispatcher::Selection {
 };
 
 TaskId Dispatcher::add_task() {
+  record_call(recorder_, "add");
   tasks_[++last_id_];
   return last_id_;
 }
 
 void Dispatcher::remove_task(TaskId task) {
-  offer(task, {}, {});
+  record_call(recorder_, "remove", task);
+  set_routes(task, {}, {});
   Task& known = tasks_.at(task);
   while (!known.frames.empty()) remove(task, known, known.frames.begin()->first, false);
   tasks_.erase(task);
 }
 
 void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes) {
+  record_call(recorder_, "offer", task, contract, routes);
+  set_routes(task, contract, routes);
+}
+
+void Dispatcher::set_routes(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes) {
   Task& known = tasks_.at(task);
   std::vector<RouteState> next;
   known.offered = routes;
@@ -273,10 +292,12 @@ void Dispatcher::offer(TaskId task, const Contract& contract, const std::vector<
 
 void Dispatcher::hold(const std::string& link, bool is_held) {
   if (is_held ? !held_links_.insert(link).second : held_links_.erase(link) == 0) return;
-  for (const auto& [id, task] : tasks_) offer(id, Contract(task.contract), std::vector(task.offered));
+  record_call(recorder_, "hold", link, is_held);
+  for (const auto& [id, task] : tasks_) set_routes(id, Contract(task.contract), std::vector(task.offered));
 }
 
 FrameId Dispatcher::submit(Millis now, TaskId task, const Submission& submission) {
+  record_call(recorder_, "submit", now, task, submission);
   Task& known = tasks_.at(task);
   const std::optional<Millis> deadline = known.contract.deadline;
   active_.insert(task);
@@ -288,6 +309,7 @@ FrameId Dispatcher::submit(Millis now, TaskId task, const Submission& submission
 
 void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   using enum Ending::Kind;
+  record_call(recorder_, "end", now, attempt, ending);
   const auto removed = attempts_.extract(attempt);
   if (!removed) return;
   const Attempt& ended = removed.mapped();
@@ -331,6 +353,7 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
 }
 
 void Dispatcher::withdraw(TaskId task, FrameId frame) {
+  record_call(recorder_, "withdraw", task, frame);
   if (Task& known = tasks_.at(task); known.frames.contains(frame)) remove(task, known, frame, false);
 }
 
@@ -343,6 +366,22 @@ void Dispatcher::remove(TaskId id, Task& task, FrameId frame, bool keeps_links) 
     if (!keeps_links || running.link == nullptr || std::ranges::count(task.offered, running.route, &RouteOffer::id) == 0)
       actions_.push_back({.kind = Action::Kind::kCancel, .task = id, .frame = frame, .attempt = attempt});
   }
+}
+
+void Dispatcher::explain(Millis now, const Task& task, FrameId frame, const std::string& decision) {
+  const Frame& own = task.frames.at(frame);
+  const bool is_guaranteed = own.has_started ? own.is_guaranteed : task.guarantee.has_token(now);
+  std::string line = fmt::format("=> {}: frame {}, {:.0f} ms old, {}", decision, frame, (now - own.submission.arrived).count(),
+                                 is_guaranteed ? "guaranteed" : "spare");
+  for (const RouteState& route : task.routes) {
+    const char* state = route.has_room(now, !is_guaranteed || route.is_standby()) ? "has room" : "is full";
+    if (route.link != nullptr && route.link->has_room(now, route.link_work(is_guaranteed)) && route.engine != nullptr &&
+        !route.engine->has_room(now, route.engine_work(!is_guaranteed || route.is_standby())))
+      state = "waits for its engine";
+    line += fmt::format("; {} route {} {}, takes {:.0f} ms, {:.0f} ms without a queue", route.link != nullptr ? "link" : "local",
+                        route.id, state, route.predict(now, is_guaranteed).count(), route.least.count());
+  }
+  reasons_.push_back(std::move(line));
 }
 
 void Dispatcher::note_shortfall(Millis now, const Task& task) {
@@ -382,6 +421,7 @@ void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
     if (is_guaranteed) note_shortfall(now, task);
     // Equal shares are shares of results on time.
     if (frame.has_started) task.served.add(now, -1);
+    if (recorder_) explain(now, task, frame_id, frame.is_waiting() ? "drop while waiting" : "drop while running");
     actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
     remove(id, task, frame_id, true);
   }
@@ -415,11 +455,12 @@ std::uint8_t Dispatcher::lowered_quantiser(Millis now, Task& task, const Frame& 
   return task.account.spend(*levels, static_cast<std::size_t>((now - frame.entered) / (kWaitPerLevel * route.allowance)));
 }
 
-void Dispatcher::note_full_links(Millis now, Task& task) {
-  if (task.waiting == 0) return;
+bool Dispatcher::note_full_links(Millis now, Task& task) {
+  if (task.waiting == 0) return false;
   for (RouteState& route : task.routes)
     if (levels_of(task.contract, route) != nullptr && !route.link->has_room(now, route.link_work(task.guarantee.has_token(now))))
       route.full_at = now;
+  return std::ranges::count(task.routes, now, &RouteState::full_at) > 0;
 }
 
 void Dispatcher::start(Millis now, const Candidate& chosen) {
@@ -427,6 +468,10 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
   Frame& frame = task.frames.at(chosen.frame);
   RouteState& route = *chosen.route;
   const AttemptId id = ++last_id_;
+  if (recorder_)
+    explain(now, task, chosen.frame,
+            fmt::format("{} on {} route {} as attempt {}", chosen.is_hedge ? "hedge" : "start",
+                        route.link != nullptr ? "link" : "local", route.id, id));
   frame.overdue_at = Selection(now, chosen.task, task).overdue_at(frame, route);
   const bool is_alone = route.link != nullptr ? route.link->is_idle() : route.engine == nullptr || !route.engine->is_occupied();
   attempts_[id] = {chosen.task, chosen.frame, route.id, now, frame.due, route.engine, route.link, is_alone};
@@ -465,7 +510,10 @@ std::vector<Action> Dispatcher::step(Millis now) {
     if (Task& task = tasks_.at(id); task.may_drop()) drop_stale(now, id, task);
   }
   while (const std::optional<Candidate> chosen = choose(now)) start(now, *chosen);
-  for (const TaskId id : active_) note_full_links(now, tasks_.at(id));
+  bool has_changed = !actions_.empty();
+  for (const TaskId id : active_) has_changed = note_full_links(now, tasks_.at(id)) || has_changed;
+  if (has_changed) record_call(recorder_, "step", now);
+  for (const std::string& reason : std::exchange(reasons_, {})) recorder_(reason);
   return std::exchange(actions_, {});
 }
 

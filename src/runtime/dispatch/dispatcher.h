@@ -9,10 +9,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "runtime/dispatch/contract.h"
@@ -65,8 +67,14 @@ struct Ending {
   std::optional<Millis> engine_time = {};  // as the node reports it
 };
 
+// Takes a line for each call that changes a dispatcher (record.h), and for each decision with its reason.
+using Recorder = std::function<void(const std::string& line)>;
+
 class Dispatcher {
  public:
+  Dispatcher() = default;
+  explicit Dispatcher(Recorder recorder) : recorder_(std::move(recorder)) {}
+
   TaskId add_task();
   // Its attempts must still end.
   void remove_task(TaskId task);
@@ -125,12 +133,16 @@ class Dispatcher {
   struct Candidate;
   class Selection;
 
+  void set_routes(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes);
+  // Records a decision, with the state of each route of the task.
+  void explain(Millis now, const Task& task, FrameId frame, const std::string& decision);
   void drop_stale(Millis now, TaskId id, Task& task);
   std::optional<Candidate> choose(Millis now);
   void start(Millis now, const Candidate& chosen);
   // Takes its loss from the task's account. 0: the planned quality.
   static std::uint8_t lowered_quantiser(Millis now, Task& task, const Frame& frame, const RouteState& route);
-  static void note_full_links(Millis now, Task& task);
+  // Returns whether there is one.
+  static bool note_full_links(Millis now, Task& task);
   // Forgets the frame. Attempts on links go on if `keeps_links`: their bytes are in flight anyway, and measure the link.
   void remove(TaskId id, Task& task, FrameId frame, bool keeps_links);
   void note_shortfall(Millis now, const Task& task);
@@ -145,6 +157,8 @@ class Dispatcher {
   std::map<AttemptId, Attempt> attempts_;
   std::vector<Action> actions_;  // for the next step
   std::uint64_t last_id_ = 0;
+  Recorder recorder_;
+  std::vector<std::string> reasons_;  // of the present step
 };
 
 }  // namespace tideline::dispatch

@@ -36,6 +36,7 @@ struct SimulatedSite {
   std::function<double(Millis)> capacity = [](Millis) { return 20; };
   // Of a lowered frame, by its quantiser: its bytes over those of a planned one.
   std::map<std::uint8_t, double> lowered_sizes = {};
+  Recorder recorder = nullptr;
 };
 
 struct SimulatedOutcome {
@@ -189,7 +190,7 @@ class SiteSimulation {
 
   const SimulatedSite site_;
   SimulatedOutcome outcome_;
-  Dispatcher dispatcher_;
+  Dispatcher dispatcher_{site_.recorder};
   std::vector<TaskId> tasks_;
   Millis now_{0};
   std::map<FrameId, std::pair<std::size_t, Millis>> frames_;  // the camera, and the arrival

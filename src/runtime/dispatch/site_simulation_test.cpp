@@ -221,5 +221,13 @@ TEST(SiteSimulation, FramesThatAllCountAreNeverDroppedAndNoiseIsNeverRepeated) {
   EXPECT_GT(outcome.cameras[2].hedges, 0);
 }
 
+TEST(DividedCameras, LocalRunsDoNotKeepTheGatewayFromFeedingItsLink) {
+  const SimulatedCamera camera{
+      .contract = {.guaranteed_hz = 2, .deadline = Millis(1000), .may_drop = true}, .local_share = 1, .head_time = Millis(30)};
+  const SimulatedOutcome outcome = simulate({.cameras = std::vector(6, camera), .duration = Millis(20'000)});
+  // The link carries 400 frames in that time.
+  EXPECT_GT(outcome.sum(&SimulatedOutcome::Camera::on_time) - outcome.sum(&SimulatedOutcome::Camera::local), 320);
+}
+
 }  // namespace
 }  // namespace tideline::dispatch
