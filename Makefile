@@ -10,7 +10,7 @@
 #   make downloads  a release's files: those of `package`, the wheel and SHA256SUMS, in an emptied build/packages
 #   make test-downloads  tests them, and the real default detector;  make test-archive  only the archive, on this system
 #   make check-tag TAG=v1.2.3  fails unless the tag names the version
-#   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
+#   make soak    SOAK_HOURS (2000) simulated hours of a fleet, then SOAK_ROUNDS (300) rounds of the chaos test; SEED repeats a run
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
@@ -29,6 +29,7 @@ CMAKE_ARGS ?=
 CTEST_ARGS ?=
 FUZZ_SECONDS ?= 60
 SOAK_ROUNDS ?= 300
+SOAK_HOURS ?= 2000
 RELEASE_CHECKS ?= lint test-previous test-full dev tsan fuzz no-unity
 JOBS ?= $(shell nproc)
 # A sixth of the tests' time is waiting, for nodes that are killed and links that are slow: one more than there are processors.
@@ -147,6 +148,8 @@ check-tag:
 
 soak: build
 	@tools/setup test
+	$(call compile,release,-DTIDELINE_TESTS=ON,recovery_test)
+	@TIDELINE_SOAK_HOURS=$(SOAK_HOURS) $(if $(SEED),TIDELINE_SEED=$(SEED)) build/release/bin/recovery_test --gtest_filter='SickServer.No*'
 	@tests/chaos/chaos.py --rounds $(SOAK_ROUNDS) --longest 40 --log build/soak.log $(if $(SEED),--seed $(SEED))
 
 bench:

@@ -7,11 +7,12 @@ write a function like those below and list it in FAULTS or OUTAGES. If the manua
 import contextlib
 import dataclasses
 import functools
+import shutil
 import signal
 
 from deployment import DESTINATIONS, Task
 from frames import CAMERAS, FPS
-from harness import Failure
+from harness import Failure, wait_for
 
 # What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/events.md).
 UNSAVED_FRAMES = 1 * FPS
@@ -93,6 +94,18 @@ def slow_down_server(run):
         run.hold(0.5)
 
 
+def refuse_on_server(run):
+    """The server returns without its segments, and has no disk or no memory for them. Events must flow meanwhile."""
+    server = run.services["server"]
+    server.stop(signal.SIGKILL)
+    shutil.rmtree(run.deployment.folder / "server")
+    server.start(*run.random.choice((("--store-bytes", "100B"), ("--memory", "100B"))))
+    wait_for("no task names the server's refusal", lambda: "'server' is unavailable to it" in str(run.deployment.status()))
+    run.recover()
+    server.stop(signal.SIGTERM)
+    server.start()
+
+
 def freeze_coordinator(run):
     with frozen(run, "coordinator"):
         run.hold()
@@ -158,6 +171,7 @@ FAULTS = {
     "freeze gateway": functools.partial(freeze_node, name="gateway"),
     "freeze server": functools.partial(freeze_node, name="server"),
     "slow down server": slow_down_server,
+    "server refuses": refuse_on_server,
     "freeze coordinator": freeze_coordinator,
     "fill disks": fill_disks,
     "overflow gateway's store": overflow_gateway,
@@ -170,7 +184,7 @@ OUTAGES = {
     "HTTP drops connections": functools.partial(http_failing, status=None),
 }
 # These wait for every sink in the middle.
-NEED_SINKS = {"overflow gateway's store"}
+NEED_SINKS = {"server refuses", "overflow gateway's store"}
 
 
 @dataclasses.dataclass(frozen=True)

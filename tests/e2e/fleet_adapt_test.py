@@ -57,6 +57,27 @@ class FleetAdapt(unittest.TestCase):
         numbers = [frames.frame_of(arrival.event) for arrival in self.site.arrivals.all]
         self.assertEqual(numbers, sorted(set(numbers)))
 
+    def test_frames_return_to_a_server_before_the_plan_does(self):
+        self.coordinator.command[-1] = "600s"
+        self.site.run("zoo", "lenet5", "-o", "model.onnx")
+        self.site.write_profiles("", "model.onnx")
+        # The gateway alone cannot keep up.
+        self.gateway.stop()
+        self.gateway.start("--slowdown", "3000")
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "site.yaml", "events": [{"file": "out.jsonl"}],
+            "models": [{"name": "net", "file": "model.onnx", "profiles": self.site.profiles("")}],
+            "tasks": [{"name": "door", "model": "net", "source": "gateway", "rate": "30/s", "deadline": "3s", "drop": "oldest"}]})
+        self.coordinator.start()
+        self.wait_for_results_on("server")
+        self.server.signal(signal.SIGSTOP)
+        self.wait_for_results_on("gateway")
+        with open(self.folder / "out.jsonl") as events:
+            events.read()
+            self.server.signal(signal.SIGCONT)
+            wait_for(lambda: "\n".join(self.site.lines[-40:]), lambda: '"server"' in events.read())
+        self.assertEqual(len(self.site.status()["switches"]), 1)
+
     def test_a_server_on_which_every_request_times_out_is_left(self):
         self.site.write_model(swapped=False)
         self.site.write_fleet(Fleet(sinks=("file",), tasks=(Task("hall", 1, "coordinator"),)))

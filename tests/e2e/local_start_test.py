@@ -96,6 +96,8 @@ class LocalStart(Case):
         self.wait_until(lambda: "node server has measured" in self.text("caller.log"))
 
     def test_a_link_that_is_slower_than_declared_does_not_hold_the_start(self):
+        # The upload resumes on a second connection, and must not end there.
+        self.proxy.passed_bytes = 50_000
         self.write_site("1Gbit/s")
         self.start_fleet()
 
@@ -167,9 +169,20 @@ class LocalStart(Case):
         count = self.text("events.jsonl").count("\n") + 12
         self.wait_until(lambda: self.text("events.jsonl").count("\n") > count)
         self.assertEqual(json.loads(self.text("events.jsonl").splitlines()[count])["number"], count)
-        self.assertIn("could not be deployed yet", str(self.task()["notes"]))
+        self.wait_until(lambda: "node 'server' is unavailable to it" in str(self.task().get("notes")))
         self.proxy.message_bytes_max = Uplink.message_bytes_max
         self.wait_until(lambda: '"server"' in self.text("events.jsonl"))
+
+    def test_a_server_without_room_for_the_model_is_left_out_until_it_has_some(self):
+        self.proxy.released.set()
+        self.server.stop()
+        self.server.start("--store-bytes", "1kB")
+        self.write_site("1Gbit/s")
+        self.spawn_fleet()
+        self.wait_until(lambda: self.text("events.jsonl") and "--store-bytes" in str(self.task().get("notes")))
+        self.server.stop()
+        self.server.start()
+        self.wait_until(lambda: "node server has measured" in self.text("caller.log") and not self.task().get("notes"))
 
     def test_run_adapt_starts_on_the_source(self):
         self.write_profiles()

@@ -83,6 +83,10 @@ class MonthlyBudget(unittest.TestCase):
         self.site.run("fleet", "reload", "fleet.yaml")
         self.wait_for_events_on("gateway")
         self.assertEqual(self.month()["state"], "held")
+        fleet = self.folder / "fleet.yaml"
+        fleet.write_text(fleet.read_text().replace('"10s"', '"11s"'))
+        self.assertEqual(json.loads(self.site.run("fleet", "reload", "fleet.yaml", "-o", "json"))["not_running"], [])
+        self.wait_for_events_on("gateway")
         self.set_link()
         self.site.run("fleet", "reload", "fleet.yaml")
         self.wait_for_events_on("server")

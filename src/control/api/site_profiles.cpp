@@ -43,6 +43,8 @@ using namespace std::chrono_literals;
 
 // For a node to say what it is, and for its next word while it measures.
 constexpr std::chrono::seconds kFirstWord{5};
+// The same for a server that a fleet can start without.
+constexpr std::chrono::seconds kOptionalFirstWord{2};
 constexpr std::chrono::seconds kNextWord{20};
 constexpr std::chrono::milliseconds kAskAgain{250};
 constexpr std::chrono::milliseconds kAskAgainShort{20};
@@ -184,9 +186,10 @@ class Asking {
     const ProfileCache cache(options_.folder, loaded_, node(i).name, options_.codecs);
     // A caller that knows a node to be offline gives it no address, and so saves the timeouts.
     if (node(i).host.empty()) return last_known(i, cache, {ErrorCode::kDisconnected, "it is known to be offline"});
+    const std::chrono::seconds patience = options_.upload_time_max.contains(nodes_[i]) ? kOptionalFirstWord : kFirstWord;
     // At its own address, or by the nodes before it where that cannot be reached from here.
-    is_direct_[i] = client_.peer(nodes_[i], {deadline_in(kFirstWord), cancel_}) ? 1 : 0;
-    const auto it = begin(i, {}, kFirstWord);
+    is_direct_[i] = client_.peer(nodes_[i], {deadline_in(patience), cancel_}) ? 1 : 0;
+    const auto it = begin(i, {}, patience);
     if (!it) return last_known(i, cache, it.error());
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
     return find_or_measure(i, host, cache);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +18,7 @@
 #include "control/coordinator/store.h"
 #include "control/coordinator/task_cameras.h"
 #include "control/tasks/task_feeds.h"
+#include "control/tasks/task_source.h"
 #include "core/platform/clock.h"
 #include "net/trust/credentials.h"
 #include "planning/fleet/profiles.h"
@@ -69,9 +71,12 @@ struct CoordinatorSetup {
   // These tasks exist, but cannot be part of `fleet` yet. Their results stay on the nodes.
   std::set<std::string> withheld_tasks = {};
   std::shared_ptr<trust::Credentials> credentials = nullptr;  // of the transport, for the view; null without TLS
-  // Tests replace the nodes with these two: one hosts each task, and the other responds to probes.
-  std::function<std::shared_ptr<TaskCameras>(const FleetTask& task)> host_of = nullptr;
+  // Tests replace the nodes with these. They host a task, respond to probes, give the slowdown of a node or a link, and do the
+  // work of TaskUploads::send().
+  std::function<std::shared_ptr<TaskCameras>(const FleetTask& task, const RequestSink& sink)> host_of = nullptr;
   NodeWatch::Probe probe = nullptr;
+  std::function<double(const SiteResource& lane)> measure = nullptr;
+  std::function<std::future<Status>(const Plan& plan, const std::optional<NodeShares>& reserved)> send = nullptr;
   std::string input_folder = {};  // of the input spools; if it is empty, input is not stored
   bool is_site = false;           // The tasks of a site folder's file get a lower rate rather than a refusal.
   bool is_stepped = false;        // In a simulation, the coordinator decides, probes and deploys only in step().

@@ -38,8 +38,8 @@ struct FakeHost final : TaskCameras {
 class CoordinatorTest : public testing::Test {
  protected:
   // The gateway is so slow that the task prefers the cloud.
-  void start() {
-    Fleet fleet = fleet_with("  - {name: door, model: net, source: gw1, rate: 1/s, deadline: 2s}").value();
+  void start(const std::string& keys = "") {
+    Fleet fleet = fleet_with("  - {name: door, model: net, source: gw1, rate: 1/s, deadline: 2s" + keys + "}").value();
     fleet.cluster.nodes[node_index(fleet.cluster, "gw1")].slowdown = 50;
     fleet.cluster_file = folder_.path() + "/site.yaml";
     models_.push_back(load_model_bytes(zoo_model("lenet5", 1).value(), "net", {}, {}).value());
@@ -56,7 +56,7 @@ class CoordinatorTest : public testing::Test {
                                        .state_file = folder_.path() + "/state",
                                        .spool_prefix = folder_.path() + "/spool",
                                        .clock = &clock_,
-                                       .host_of = [this](const FleetTask&) { return host_; },
+                                       .host_of = [this](const FleetTask&, const RequestSink&) { return host_; },
                                        .probe = probe},
                                       *transport_, {})
                        .value();
@@ -92,7 +92,7 @@ TEST_F(CoordinatorTest, ATaskLeavesADeadNodeAndReturns) {
 
 TEST_F(CoordinatorTest, AFailedDeploymentShowsItsReasonAndIsRetriedByTheClock) {
   host_->refusal = Error{ErrorCode::kInternal, "the disk is full"};
-  start();
+  start(", node: cloud");
   ASSERT_TRUE(becomes([&] { return door().why == "the disk is full"; }));
   {
     const std::lock_guard lock(host_->mutex);

@@ -133,8 +133,8 @@ std::vector<std::string> FleetParts::close(bool is_taken_down) {
 
 bool FleetParts::take_deployments() {
   const TaskDeployer::Results results = deployer.take_results();
-  for (const TaskDeployer::Failure& failure : results.failures) planner.learn_from(failure);
-  return results.has_any;
+  planner.learn_from(results);
+  return results.has_any || !results.failures.empty();
 }
 
 void FleetParts::publish() {

@@ -3,13 +3,13 @@
 #pragma once
 
 #include <future>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "control/coordinator/fleet_view.h"
-#include "control/coordinator/shortfall_timer.h"
 #include "control/coordinator/store.h"
 #include "control/coordinator/task_runner.h"
 #include "control/coordinator/task_traffic.h"
@@ -22,8 +22,11 @@ namespace tideline::fleet {
 // The routes on which a task is to run.
 struct Place {
   std::vector<TaskRunner::SourcePlan> ways;
-  std::vector<std::size_t> nodes;  // on those routes
+  std::vector<std::size_t> nodes;  // on the planned routes; once it is deployed, also on the standbys
   std::shared_ptr<const Cluster> cluster;
+  // The routes on its gateways alone, for as long as its servers are not ready. It is empty if there are none.
+  std::vector<TaskRunner::SourcePlan> local = {};
+  bool is_local = false;  // `ways` are those routes.
 };
 
 // FleetPlanner's decision about a task. The deployer clears `place` when it stops the task.
@@ -47,8 +50,7 @@ struct TaskAssignment {
 struct DeployAttempt {
   Place place;
   std::shared_ptr<TaskRunner> runner;        // the one that is changed, or has been started
-  std::shared_ptr<TaskRunner> predecessor;   // It is drained when the attempt ends.
-  bool is_local = false;                     // The place is the task's gateway, until an upload has ended.
+  std::shared_ptr<TaskRunner> predecessor;   // It is drained when the attempt succeeds, or lacks capacity.
   std::vector<std::size_t> computing_nodes;  // as in FleetTaskPlan::nodes
   CancelToken cancel;
   std::future<Status> result;  // The runners belong to the attempt's thread until this is ready.
@@ -59,11 +61,23 @@ struct SegmentUpload {
   std::vector<Plan> plans;   // of that place
   SteadyTime local_at;       // The task stays where it is until then, since the servers may already have the segments.
   bool needs_local = false;  // The task's present routes cannot stay.
-  bool has_failed_locally = false;
   CancelToken cancel;
   std::future<Status> attempt;
   SteadyTime retry_at;
+  std::optional<SteadyTime> failing_since;
   bool is_done = false;
+};
+
+// A node has failed to take a task's plan. It is unavailable to that task until a rehearsal of the plan succeeds there.
+struct NodeRefusal {
+  Error cause;
+  Place place;            // the refused routes
+  bool is_active = true;  // Otherwise only the back-off remains, until the task runs there.
+  Backoff backoff{std::chrono::seconds(2), std::chrono::minutes(2)};
+  SteadyTime tried_at;
+  SteadyTime retry_at;
+  CancelToken cancel;
+  std::future<Status> rehearsal;
 };
 
 // What TaskDeployer has made of the assignment. The director sets `is_on_hold`.
@@ -75,11 +89,14 @@ struct TaskRun {
   std::vector<std::size_t> computing_nodes;  // of the runner's plan
   std::shared_ptr<DeployAttempt> attempt;
   std::unique_ptr<SegmentUpload> upload;  // If it is null, the attempt itself uploads.
-  std::optional<Place> interim;           // the task's local_place(), while an upload needs one
-  bool is_on_hold = false;                // The director has asked not to deploy the task yet.
+  // The routes to servers that it has run, and that its place still has. Those servers have its segments.
+  std::vector<TaskRunner::SourcePlan> proven;
+  std::map<std::size_t, NodeRefusal> refusals;  // by node
+  Error failure = {};                           // of the last deployment, unless that has succeeded
+  bool is_on_hold = false;                      // The director has asked not to deploy the task yet.
 
   bool awaits_upload() const { return upload && !upload->is_done; }
-  bool needs_local() const { return awaits_upload() && upload->needs_local; }
+  bool runs_locally() const { return runner && deployed.is_local; }
   bool is_moving() const { return attempt || awaits_upload(); }
   bool runs_at(const Place& place) const { return runner && !attempt && !life.is_lost && runner->ways() == place.ways; }
 };
@@ -109,7 +126,7 @@ struct CameraRemeasurement {
 
 struct ManagedTask {
   // These four are WantedFleet's. Two fields of `task` hold what is learnt while it runs: FleetCosts sets `camera`, and
-  // FleetPlanner adds to `avoided`, from which a node's restart or its new profile removes it.
+  // FleetPlanner sets `avoided` before each plan.
   FleetTask task;
   std::string spec;         // as submitted; empty for a task of the fleet file
   bool is_removed = false;  // It is in the fleet file, but `fleet remove` has removed it.
@@ -118,7 +135,6 @@ struct ManagedTask {
   TaskAssignment assigned;
   TaskRun run;
   TaskEndpoints io;
-  ShortfallTimer shortfall;  // It is SiteSpeed's, and PlanLog restarts it for a new plan.
   CameraRemeasurement remeasurement;
 
   const std::string& name() const { return task.name; }
@@ -128,7 +144,7 @@ struct ManagedTask {
     return run.life.phase == lifecycle::Phase::kRefused ? TaskState::kRefused : TaskState::kDown;
   }
   bool is_starting() const { return assigned.place && !run.runner; }
-  double present_rate_share() const { return run.interim ? run.interim->ways.front().rate_share : assigned.rate_share; }
+  double present_rate_share() const { return run.runner ? run.deployed.ways.front().rate_share : assigned.rate_share; }
   // The longest time between two results that are on time.
   Millis result_interval() const { return task.deadline + Millis(1e3 / (task.rate_hz * present_rate_share())); }
   bool has_second_route() const {

@@ -21,6 +21,7 @@ struct RecordingHost final : TaskCameras {
                 const CancelToken& /*cancel*/) override {
     ++deployments;
     if (refusal) return *refusal;
+    if (server_refusal && routes.plan.route.size() > 1) return *server_refusal;
     route = routes.plan.route;
     has_orders = false;
     return {};
@@ -34,6 +35,7 @@ struct RecordingHost final : TaskCameras {
   std::vector<GateCount> gates() const override { return {}; }
 
   std::optional<Error> refusal;
+  std::optional<Error> server_refusal;
   bool is_lost = false;
   bool has_orders = false;
   FrameCounts frames{.read = 1};
@@ -89,8 +91,9 @@ class PartsTest : public testing::Test {
             .clock = &clock_,
             .director = std::make_shared<Supervisor>(),
             .store = store_,
-            .host_of = [this](const FleetTask& task) { return host(task.name); },
+            .host_of = [this](const FleetTask& task, const RequestSink&) { return host(task.name); },
             .probe = [this](std::size_t node) { return probe(node); },
+            .send = [this](const Plan&, const std::optional<NodeShares>&) { return transfers_.emplace_back().get_future(); },
             .is_stepped = true};
   }
   void open(CoordinatorSetup setup) {
@@ -126,8 +129,9 @@ class PartsTest : public testing::Test {
     constexpr std::chrono::milliseconds kStep{250};
     for (; time.count() > 0; time -= kStep) {
       clock_.advance(kStep);
-      // Traffic statistics use the real clock, by which a task without results would stall on a slow machine.
-      for (const auto& one : parts_->wanted.tasks()) one->io.traffic->resume();
+      // A host counts as giving results, unless it refuses everything.
+      for (const auto& one : parts_->wanted.tasks())
+        if (!host(one->name())->refusal) one->io.traffic->resume();
       const Status done = round();
       ASSERT_TRUE(done) << done.error().message;
     }
@@ -152,6 +156,7 @@ class PartsTest : public testing::Test {
   ManualClock clock_;
   std::set<std::size_t> dead_;
   const std::shared_ptr<MemoryStore> store_ = std::make_shared<MemoryStore>();
+  std::vector<std::promise<Status>> transfers_;  // uploads and rehearsals, which the test ends
   std::vector<std::string> log_;
   std::unique_ptr<FleetParts> parts_;
 

@@ -32,11 +32,15 @@ ProfileRefiner& PlanCosts::add_refiner(std::vector<PendingProfiles> pending) {
   return refiners_.emplace_back(fleet_, models_, std::move(pending), transport_, on_profile);
 }
 
-void PlanCosts::refine() {
-  for (ProfileRefiner& refiner : refiners_) (void)refiner.start();
+void PlanCosts::refine(std::optional<std::size_t> held) {
+  for (ProfileRefiner& refiner : refiners_) {
+    refiner.hold(held);
+    (void)refiner.start();
+  }
 }
 
-std::set<std::size_t> PlanCosts::measure_for(const FleetTask& task) {
+std::set<std::size_t> PlanCosts::measure_for(FleetTask task) {
+  task.avoided.clear();
   ProfileNeeds needs;
   needs.add(fleet_, task);
   needs.others.insert(needs.needed.begin(), needs.needed.end());
@@ -77,10 +81,15 @@ std::optional<Error> PlanCosts::failure_for(const FleetTask& task) {
   const std::set<std::size_t> awaited = measure_for(task);
   for (const auto& [model, node] : requested_) {
     if (!awaited.contains(node) || !may_run_model(fleet_, task, model)) continue;
-    for (const ProfileRefiner& refiner : refiners_)
-      if (auto failure = refiner.failure_of(model, node))
-        return with_context(std::move(*failure), fmt::format("[fleet] model '{}'", fleet_.models[model].name));
+    if (auto failure = failure_of(model, node))
+      return with_context(std::move(*failure), fmt::format("[fleet] model '{}'", fleet_.models[model].name));
   }
+  return std::nullopt;
+}
+
+std::optional<Error> PlanCosts::failure_of(std::size_t model, std::size_t node) const {
+  for (const ProfileRefiner& refiner : refiners_)
+    if (auto failure = refiner.failure_of(model, node)) return failure;
   return std::nullopt;
 }
 

@@ -36,13 +36,14 @@ class PlanCosts {
   PlanCosts(const Fleet& fleet, const std::vector<LoadedModel>& models, FleetProfiles profiles,
             std::vector<PendingProfiles> pending, Transport& transport);
 
-  // Lets nodes measure from now on.
-  void refine();
+  // Lets nodes measure from now on. `held` is as in ProfileRefiner::hold().
+  void refine(std::optional<std::size_t> held);
   // For a task that the fleet file does not have: lets the nodes measure whose profiles it lacks. Returns those that have not
   // finished in the last update.
-  std::set<std::size_t> measure_for(const FleetTask& task);
+  std::set<std::size_t> measure_for(FleetTask task);
   // Why one of those nodes has failed to.
   std::optional<Error> failure_for(const FleetTask& task);
+  std::optional<Error> failure_of(std::size_t model, std::size_t node) const;
   void observe(const FleetTask& task, const camera::CameraLoad& load);
   // Never waits.
   std::optional<Update> take_update();

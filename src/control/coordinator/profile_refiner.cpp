@@ -55,9 +55,26 @@ void ProfileNeeds::add(const Fleet& fleet, const FleetTask& task) {
   }
 }
 
+bool avoid_node(const Fleet& fleet, FleetTask& task, std::size_t node) {
+  if (task.stealing || task.parties || std::ranges::count(task.avoided, node) > 0 ||
+      std::ranges::count(task.sources, node, &FleetSource::node) > 0)
+    return false;
+  task.avoided.push_back(node);
+  const auto uses_it = [&](const SitePath& path) { return path.gateway == node || path.cloud == node; };
+  for (std::size_t i = 0; i < task.sources.size(); ++i)
+    if (std::ranges::any_of(paths_of(fleet, task, i), uses_it)) {
+      task.avoided.pop_back();
+      return false;
+    }
+  return true;
+}
+
 ProfileRefiner::ProfileRefiner(const Fleet& fleet, const std::vector<LoadedModel>& models, std::vector<PendingProfiles> pending,
                                Transport& transport, OnProfile on_profile)
-    : fleet_(fleet), models_(models), transport_(transport), on_profile_(std::move(on_profile)), pending_(std::move(pending)) {}
+    : fleet_(fleet), models_(models), transport_(transport), on_profile_(std::move(on_profile)), pending_(std::move(pending)) {
+  for (const PendingProfiles& model : pending_)
+    for (const auto& [node, error] : model.failures) failures_.emplace(std::pair(model.model, node), error);
+}
 
 bool ProfileRefiner::start() {
   for (; threads_ < 2; ++threads_) {
@@ -65,6 +82,11 @@ bool ProfileRefiner::start() {
     if (has_work(stage) && !pool_.post([this, stage] { work(stage); })) return false;
   }
   return true;
+}
+
+void ProfileRefiner::hold(std::optional<std::size_t> node) {
+  const std::lock_guard lock(mutex_);
+  held_ = node;
 }
 
 bool ProfileRefiner::has_work(Stage stage) const {
@@ -110,7 +132,9 @@ Result<std::vector<SiteProfile>> ProfileRefiner::ask(PendingProfiles& pending, c
   if (stage == Stage::kMissing && !options.upload_time_max.empty()) {
     TIDELINE_TRY(std::vector<SiteProfile> found, measure_on_nodes());
     scale_deferred_profiles(fleet_, pending.model, loaded, nodes, transport_, stop_, found);
-    if (std::ranges::none_of(found, &SiteProfile::is_deferred)) return found;
+    if (std::ranges::none_of(found,
+                             [](const SiteProfile& one) { return one.is_deferred || (one.error && is_offline(*one.error)); }))
+      return found;
   }
   options.upload_time_max.clear();
   return measure_on_nodes();
@@ -120,6 +144,7 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& paus
   std::vector<std::size_t>& waiting = stage == Stage::kMissing ? pending.missing_nodes : pending.short_nodes;
   std::unique_lock lock(mutex_);
   std::vector<std::size_t> nodes = waiting;
+  if (held_ && failures_.contains({pending.model, *held_})) std::erase(nodes, *held_);
   lock.unlock();
   std::erase_if(nodes, [&](std::size_t node) { return std::chrono::steady_clock::now() < pauses[{pending.model, node}].until; });
   if (nodes.empty()) return;

@@ -28,8 +28,9 @@ struct PendingProfiles {
   SiteProfileOptions options;
   std::vector<std::size_t> short_nodes = {};
   std::vector<std::size_t> missing_nodes = {};
-  std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that a task cannot be planned without
-  bool has_deferred_upload = false;                    // one of missing_nodes works, and has yet to get the model
+  std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that are offline, and that a task needs
+  std::map<std::size_t, Error> failures = {};          // of those of missing_nodes that have responded
+  bool has_waiting_tasks = false;                      // A task cannot be planned without one of missing_nodes.
   std::shared_ptr<const LoadedModel> whole = nullptr;  // of a model that ends at an exit; null: loaded when needed
 };
 
@@ -41,6 +42,9 @@ struct ProfileNeeds {
 
   void add(const Fleet& fleet, const FleetTask& task);
 };
+
+// Adds the node to `task.avoided`, unless the task cannot do without it. Returns whether it has.
+bool avoid_node(const Fleet& fleet, FleetTask& task, std::size_t node);
 
 class ProfileRefiner {
  public:
@@ -56,6 +60,8 @@ class ProfileRefiner {
 
   // Returns at once. False if the system gives no thread; it can then be called again.
   bool start();
+  // No failed measurement is retried on this node, since that may need an upload. An empty value ends the hold.
+  void hold(std::optional<std::size_t> node);
   // Why the last attempt at a missing profile failed, unless the node was offline.
   std::optional<Error> failure_of(std::size_t model, std::size_t node) const;
 
@@ -82,6 +88,7 @@ class ProfileRefiner {
   mutable std::mutex mutex_;
   std::vector<PendingProfiles> pending_;                           // its lists and `whole` are guarded by mutex_
   std::map<std::pair<std::size_t, std::size_t>, Error> failures_;  // by model and node; guarded by mutex_
+  std::optional<std::size_t> held_;                                // guarded by mutex_
   ThreadPool pool_;                                                // last, so that it ends first
 };
 

@@ -1,6 +1,7 @@
-// Seeded, overlapping faults and edits against the real coordinator, with fake hosts, probes, store and clock. After healing, the
-// hosts must run the plan, and the plan must be as good as that of a new coordinator. TIDELINE_SEED=N runs one seed.
-#include <array>
+// Seeded, overlapping faults and edits against the real coordinator and the real dispatchers, on the site of simulated_site.h.
+// No server may leave a task worse off than it is on its gateway alone. After healing, the hosts must run the plan, and the plan
+// must be as good as that of a new coordinator. TIDELINE_SEED=N runs one seed, and TIDELINE_SOAK_HOURS=N that much simulated
+// time.
 #include <cmath>
 #include <cstdlib>
 #include <numeric>
@@ -10,6 +11,7 @@
 #include <gmock/gmock.h>
 
 #include "control/coordinator/coordinator.h"
+#include "control/coordinator/simulated_site.h"
 #include "core/base/log.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
@@ -21,74 +23,9 @@ namespace tideline::fleet {
 namespace {
 
 using namespace std::chrono_literals;
+using namespace simulated;
 
-constexpr unsigned kShards = 4, kSeedsPerShard = 250;
-// Indices of kSite.
-constexpr std::size_t kCam1 = 0, kGateway1 = 3, kGateway2 = 4, kCloud = 5, kNodes = 6;
-constexpr double kUsualCores = 0.01;
-
-struct FakeNode {
-  bool is_up = true;
-  std::uint64_t boots = 0;
-  std::optional<ErrorCode> refusal;  // of deployments
-};
-
-// Everything that can go wrong.
-struct World {
-  std::array<FakeNode, kNodes> nodes;
-  std::map<std::string, double> noisy_cores;  // of decoding, by task
-  bool is_disk_full = false;
-  bool do_deployments_hang = false;
-};
-
-class SimulatedHost final : public TaskCameras {
- public:
-  SimulatedHost(const World& world, std::string task) : world_(world), task_(std::move(task)) {}
-
-  Status deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& cluster,
-                const CancelToken& /*cancel*/) override {
-    const Plan& plan = routes.plan;
-    std::map<std::size_t, std::uint64_t> boots;
-    for (const std::string& name : plan.route) {
-      const FakeNode& node = world_.nodes.at(node_index(cluster, name));
-      if (!node.is_up || node.refusal) return Error{node.refusal.value_or(ErrorCode::kDisconnected), name + " fails"};
-      boots[node_index(cluster, name)] = node.boots;
-    }
-    boots_ = std::move(boots);
-    route_ = plan.route;
-    share_ = routes.rate_share;
-    return {};
-  }
-  void rest() override { boots_.clear(); }
-  void end() override { rest(); }
-  bool take_lost() override { return !works(); }
-  bool go_on_alone() const override { return false; }
-  // A camera is measured only while it is read. "Ended" keeps the coordinator from waiting for results in real time.
-  FrameCounts counts() const override {
-    const auto noisy = world_.noisy_cores.find(task_);
-    if (works())
-      counts_.load = {.format = {.width = 64, .height = 64},
-                      .cores = noisy == world_.noisy_cores.end() ? kUsualCores : noisy->second};
-    return counts_;
-  }
-  std::vector<GateCount> gates() const override { return {}; }
-
-  double running_share() const { return works() ? share_ : 0; }
-  const std::vector<std::string>& route() const { return route_; }
-
- private:
-  bool works() const {
-    return !boots_.empty() &&
-           std::ranges::all_of(boots_, [&](const auto& on) { return world_.nodes[on.first].boots == on.second; });
-  }
-
-  const World& world_;
-  const std::string task_;
-  std::map<std::size_t, std::uint64_t> boots_;  // by node, when the plan was installed
-  std::vector<std::string> route_;
-  double share_ = 1;
-  mutable FrameCounts counts_{.ended = true};
-};
+constexpr unsigned kShards = 4, kSeedsPerShard = 200;
 
 struct SimulatedStore final : StateStore {
   explicit SimulatedStore(const World& of) : world(of) {}
@@ -112,12 +49,14 @@ struct Configuration {
   std::map<std::string, WantedTask> tasks;
   double gateway_slowdown = 20;
   double uplink_bytes_per_s = 1e7;
+  bool is_server_remote = false;  // Its model is then uploaded before a deployment.
+  bool has_frames = false;
 };
 
 // What all simulations of a test share.
 struct Fixtures {
   Fixtures() {
-    set_log_level(LogLevel::kError);
+    set_log_level(std::getenv("TIDELINE_DEBUG") != nullptr ? LogLevel::kDebug : LogLevel::kError);
     models.push_back(load_model_bytes(zoo_model("lenet5", 1).value(), "net", {}, {}).value());
     // A file in place of the cache's folder, so that nothing can be cached.
     EXPECT_TRUE(write_file_atomic(folder.path() + "/site.yaml.profiles", ""));
@@ -134,7 +73,7 @@ class Simulation {
 
   void restart() {
     coordinator_.reset();
-    hosts_.clear();
+    nodes.hosts.clear();
     coordinator_ = Coordinator::start(setup(), *fixtures_.transport, {}).value();
     coordinator_->step();
   }
@@ -148,6 +87,7 @@ class Simulation {
   }
   void run(std::chrono::milliseconds time, std::chrono::milliseconds step = 1s) {
     for (; time > 0s; time -= step) {
+      nodes.advance(step);
       clock_.advance(step);
       coordinator_->step(!world.do_deployments_hang);
       for (const std::string& line : coordinator_->take_news()) note("  " + line);
@@ -155,7 +95,7 @@ class Simulation {
   }
   void heal() {
     note("healed");
-    for (FakeNode& node : world.nodes) node = {.boots = node.boots};
+    for (NodeState& node : world.nodes) node = {.boots = node.boots};
     world = {.nodes = world.nodes};
   }
   void note(const std::string& line) {
@@ -168,7 +108,7 @@ class Simulation {
     EXPECT_FALSE(coordinator_->failure());
     EXPECT_EQ(view()->state_error, "");
     EXPECT_EQ(view()->internal_errors, 0U);
-    auto others = hosts_;
+    auto others = nodes.hosts;
     for (const TaskView& task : view()->tasks) {
       const auto host = others.extract(task.task.name).mapped();
       EXPECT_NE(task.state, TaskState::kDown) << task.task.name;
@@ -188,6 +128,7 @@ class Simulation {
 
   World world;
   Configuration configuration;
+  simulated::Site nodes{world, configuration.has_frames};
 
  private:
   CoordinatorSetup setup() {
@@ -208,26 +149,19 @@ class Simulation {
     second.to = static_cast<NodeId>(kGateway2);
     fleet.cluster.links.push_back(second);
     std::ranges::sort(fleet.cluster.links, {}, [](const Link& link) { return std::pair(link.from, link.to); });
-    return {.fleet = fleet,
-            .file_sha256 = sha256(tasks).hex(),
-            .profiles = everywhere(fleet, made_up_profile()),
-            .models = fixtures_.models,
-            .groups = fixtures_.groups,
-            .readmit = {.moves = 4, .evictions = 16},
-            .clock = &clock_,
-            .store = store_,
-            .host_of =
-                [this](const FleetTask& task) { return hosts_[task.name] = std::make_shared<SimulatedHost>(world, task.name); },
-            .probe = [this](std::size_t node) { return probe(world.nodes[node]); },
-            .is_stepped = true};
-  }
-  // Uptimes are compared with the real clock. Each boot is an hour later than the one before.
-  static Result<wire::NodeStatus> probe(const FakeNode& node) {
-    if (!node.is_up) return Error{ErrorCode::kDisconnected, "no response"};
-    wire::NodeStatus status;
-    status.uptime_ms = static_cast<std::uint64_t>(
-        Millis(std::chrono::steady_clock::now().time_since_epoch() + std::chrono::hours(100 - node.boots)).count());
-    return status;
+    if (configuration.is_server_remote) fleet.cluster.nodes[kCloud].host = "127.0.0.2";
+    CoordinatorSetup made{.fleet = fleet,
+                          .file_sha256 = sha256(tasks).hex(),
+                          .profiles = everywhere(fleet, made_up_profile()),
+                          .models = fixtures_.models,
+                          .groups = fixtures_.groups,
+                          .readmit = {.moves = 4, .evictions = 16},
+                          .clock = &clock_,
+                          .store = store_,
+                          .is_site = configuration.has_frames,
+                          .is_stepped = true};
+    nodes.attach(made);
+    return made;
   }
 
   const Fixtures& fixtures_;
@@ -235,7 +169,6 @@ class Simulation {
   const SteadyTime began_ = clock_.now();
   std::string story_;
   const std::shared_ptr<SimulatedStore> store_ = std::make_shared<SimulatedStore>(world);
-  std::map<std::string, std::shared_ptr<SimulatedHost>> hosts_;
   std::unique_ptr<Coordinator> coordinator_;
 };
 
@@ -251,7 +184,8 @@ class Disturbances {
   std::size_t node() { return one_of({kCam1, kGateway1, kGateway2, kCloud, kCloud}); }
   Configuration configuration() {
     // This task always fits: a fleet of which none does is an invalid configuration.
-    Configuration made{.tasks = {{"a", {}}}, .gateway_slowdown = one_of({5.0, 10.0, 20.0})};
+    Configuration made{
+        .tasks = {{"a", {}}}, .gateway_slowdown = one_of({5.0, 10.0, 20.0}), .is_server_remote = one_of({false, true})};
     for (int edits = one_of({1, 3, 6}); edits > 0; --edits) (void)edit(made);
     return made;
   }
@@ -281,6 +215,52 @@ class Disturbances {
         return site.note(fmt::format("deployments hang: {}", world.do_deployments_hang));
       case 9: site.note("the coordinator restarts"); return site.restart();
       default: site.note(edit(site.configuration)); return site.reload();
+    }
+  }
+
+  // Cameras on the gateways, which carry from all to a fifth of their frames alone.
+  Configuration cameras() {
+    Configuration made{.tasks = {},
+                       .gateway_slowdown = one_of({10.0, 20.0, 40.0}),
+                       .uplink_bytes_per_s = one_of({3e5, 2e6}),
+                       .is_server_remote = one_of({false, true, true}),
+                       .has_frames = true};
+    const unsigned rate_hz = one_of({1U, 2U, 3U});
+    for (int left = one_of({1, 2, 4}); left > 0; --left)
+      made.tasks[fmt::format("c{}", left)] = {.source = one_of({"gw1", "gw1", "gw2"}), .rate_hz = rate_hz};
+    return made;
+  }
+  void disturb_server(Simulation& site) {
+    World& world = site.world;
+    NodeState& server = world.nodes[kCloud];
+    switch (random_() % 8) {
+      case 0: site.set_up(kCloud, !server.is_up); return site.note(fmt::format("the server is up: {}", server.is_up));
+      case 1:
+        ++server.boots;
+        server.is_store_full = one_of({false, true});
+        world.upload_time = one_of({0s, 20s, 300s});
+        return site.note(fmt::format("the server loses its model; full: {}", server.is_store_full));
+      case 2:
+        server.boots += one_of({0U, 1U});
+        server.refusal =
+            one_of({ErrorCode::kOverloaded, ErrorCode::kInternal, ErrorCode::kDisconnected, ErrorCode::kPermissionDenied});
+        return site.note(fmt::format("the server refuses with {}", to_string(*server.refusal)));
+      case 3:
+        ++server.boots;
+        server.foreign_share = one_of({0.9, 0.95, 1.0});
+        return site.note(fmt::format("another site reserves {}", server.foreign_share));
+      case 4:
+        server.speed = one_of({0.0, 0.002, 0.02, 0.2});
+        return site.note(fmt::format("the server's speed is {}", server.speed));
+      case 5:
+      case 6: {
+        std::vector<double> trace;
+        for (int fades = 0; fades < 6; ++fades)
+          trace.insert(trace.end(), one_of({1U, 3U, 7U, 20U}), one_of({0.0, 0.02, 0.2, 1.0, 1.5}));
+        world.uplink = [trace](Millis now) { return trace[static_cast<std::size_t>(now / 1s) % trace.size()]; };
+        return site.note(fmt::format("the uplink repeats, by the second: {}", fmt::join(trace, " ")));
+      }
+      default: return site.heal();
     }
   }
 
@@ -374,6 +354,112 @@ TEST_P(SeededRecovery, AHealedSiteIsAsGoodAsAFreshOne) {
   for (unsigned n = 0; n < kSeedsPerShard && !HasFailure(); ++n) run_seed(fixtures, GetParam() * kSeedsPerShard + n);
 }
 INSTANTIATE_TEST_SUITE_P(Shards, SeededRecovery, testing::Range(0U, kShards));
+
+constexpr std::chrono::milliseconds kRound{250};
+
+// Each camera has 98 % of the results on time that it has without a server, apart from those in flight at the end. A full
+// gateway cannot make up for the frame that is on its way when the server or the link collapses.
+void expect_no_harm(const Fixtures& fixtures, const Simulation& site) {
+  Simulation alone(fixtures, site.configuration);
+  alone.set_up(kCloud, false);
+  alone.restart();
+  alone.run(std::chrono::round<std::chrono::milliseconds>(site.nodes.now()), kRound);
+  for (const auto& [name, host] : site.nodes.hosts)
+    EXPECT_GE(host->on_time + 2 + site.nodes.collapses, 0.98 * alone.nodes.hosts.at(name)->on_time)
+        << name << " is worse off than on its gateway alone";
+}
+
+// Returns the simulated time.
+Millis run_sick_server(const Fixtures& fixtures, unsigned seed) {
+  Disturbances random(seed);
+  Simulation site(fixtures, random.cameras());
+  if (random.one_of({false, true})) random.disturb_server(site);
+  site.restart();
+  while (site.nodes.now() < 4min) {
+    site.run(random.one_of({3s, 20s, 90s}), kRound);
+    random.disturb_server(site);
+  }
+  expect_no_harm(fixtures, site);
+  site.heal();
+  site.run(200s);
+  Simulation fresh(fixtures, site.configuration);
+  fresh.restart();
+  fresh.run(10s);
+  site.expect_hosts_to_follow_the_plan();
+  expect_as_good(*site.view(), *fresh.view());
+  for (const TaskView& task : site.view()->tasks) EXPECT_THAT(task.task.avoided, testing::IsEmpty());
+  if (testing::Test::HasFailure())
+    ADD_FAILURE() << "TIDELINE_SEED=" << seed << "\n" << site.story() << "fresh:\n" << fresh.story();
+  return site.nodes.now();
+}
+
+TEST(SickServer, NoTaskIsWorseOffThanOnItsGatewayAndAllHeals) {
+  const Fixtures fixtures;
+  const char *const first = std::getenv("TIDELINE_SEED"), *const hours = std::getenv("TIDELINE_SOAK_HOURS");
+  auto seed = static_cast<unsigned>(first != nullptr ? std::stoul(first) : 0);
+  Millis left = first != nullptr ? 1ms : 2h;
+  if (hours != nullptr) left = std::chrono::hours(std::stoul(hours));
+  while (left > 0s && !HasFailure()) left -= run_sick_server(fixtures, seed++);
+}
+
+// The gateway carries 4 of their 6 frames a second.
+Configuration two_cameras() {
+  return {.tasks = {{"a", {.rate_hz = 3}}, {"b", {.rate_hz = 3}}}, .is_server_remote = true, .has_frames = true};
+}
+
+TEST(SickServer, OneThatStaysSickIsNamedAndDisturbsNoRoute) {
+  const Fixtures fixtures;
+  for (const NodeState& server :
+       {NodeState{.refusal = ErrorCode::kDisconnected}, NodeState{.refusal = ErrorCode::kPermissionDenied},
+        NodeState{.is_store_full = true}, NodeState{.foreign_share = 1}}) {
+    Simulation site(fixtures, two_cameras());
+    site.world.nodes[kCloud] = server;
+    site.restart();
+    site.run(20s, kRound);
+    const int deployments = site.nodes.hosts.at("a")->deployments;
+    site.run(100s, kRound);
+    SCOPED_TRACE(site.story());
+    EXPECT_EQ(site.nodes.hosts.at("a")->deployments, deployments);
+    EXPECT_LE(site.nodes.rehearsals, 12);
+    EXPECT_THAT(site.first_task().notes,
+                testing::Contains(testing::StartsWith("node 'cloud' is unavailable to it: node cloud: ")));
+    expect_no_harm(fixtures, site);
+  }
+}
+
+TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {
+  const Fixtures fixtures;
+  Configuration cameras = two_cameras();
+  cameras.gateway_slowdown = 1000;
+  Simulation site(fixtures, cameras);
+  site.restart();
+  for (int hiccup = 0; hiccup < 15; ++hiccup) {
+    site.world.nodes[kCloud].speed = 1;
+    site.run(5s, kRound);
+    site.world.nodes[kCloud].speed = 0.002;
+    site.run(3s, kRound);
+  }
+  EXPECT_EQ(site.view()->switch_count, 0U) << site.story();
+}
+
+TEST(SickServer, FramesUseALinkWithinASecondOfItsReturnAndReservationsFollowLater) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, two_cameras());
+  site.restart();
+  for (int outage = 0; outage < 3; ++outage) {
+    site.run(15s, kRound);
+    SCOPED_TRACE(site.story());
+    EXPECT_EQ(site.first_task().rate_share, 1);
+    site.world.uplink = [](Millis) { return 0; };
+    site.run(7s, kRound);
+    EXPECT_EQ(site.first_task().routes.at(0).server, "gw1");
+    const Millis returned_at = site.nodes.now();
+    site.heal();
+    site.run(1s, kRound);
+    EXPECT_GT(site.nodes.hosts.at("a")->offloaded_at, returned_at);
+    EXPECT_LT(site.first_task().rate_share, 1);
+  }
+}
 
 TEST(Recovery, ATaskWhoseCameraGetsCostlierSlowsDownAndReturns) {
   const Fixtures fixtures;

@@ -22,8 +22,8 @@ constexpr int kTrialRuns = 2;
 
 }  // namespace
 
-SiteProbes::SiteProbes(Transport& transport, Cluster cluster, Millis period)
-    : transport_(transport), cluster_(std::move(cluster)), period_(period) {}
+SiteProbes::SiteProbes(Transport& transport, Cluster cluster, Millis period, Measure measure)
+    : transport_(transport), cluster_(std::move(cluster)), period_(period), measure_(std::move(measure)) {}
 
 SiteProbes::~SiteProbes() {
   stop_.cancel();
@@ -32,6 +32,14 @@ SiteProbes::~SiteProbes() {
 
 void SiteProbes::probe_link(std::size_t source, std::size_t link, double expected_bandwidth) {
   const std::lock_guard lock(mutex_);
+  if (measure_) {
+    const Link& asked = cluster_.links[link];
+    const double slowdown = measure_({static_cast<std::size_t>(asked.from), static_cast<std::size_t>(asked.to)});
+    const auto index = static_cast<std::uint32_t>(link);
+    outcomes_.samples.push_back({adapt::Sample::Kind::kBandwidth, index, 1 / slowdown});
+    outcomes_.samples.push_back({adapt::Sample::Kind::kRoundTrip, index, asked.rtt.count()});
+    return;
+  }
   if (probes_ >= kLinkProbesMax || std::chrono::steady_clock::now() < due_[link]) return;
   const auto job = [this, source, link, expected_bandwidth] {
     guarded("probing a link", [&] { run_probe(source, link, expected_bandwidth); });
@@ -60,7 +68,6 @@ void SiteProbes::run_probe(std::size_t source, std::size_t link, double expected
                                           .timeout = kEchoTimeout,
                                           .cancel = stop_});
   const std::lock_guard lock(mutex_);
-  if (reading.is_up) outcomes_.links.insert(link);
   for (const adapt::Sample& sample : adapt::samples_of(asked, static_cast<std::uint32_t>(link), reading))
     outcomes_.samples.push_back(sample);
   due_[link] = deadline_in(
@@ -77,6 +84,12 @@ void SiteProbes::set_trials(std::map<std::size_t, NodeTrial> trials, const Outag
 
 void SiteProbes::try_nodes() {
   const std::lock_guard lock(mutex_);
+  if (measure_) {
+    for (const auto& [node, trial] : trials_)
+      outcomes_.samples.push_back(
+          {adapt::Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node), measure_(SiteResource::engine(node))});
+    return;
+  }
   if (is_trying_) return;
   is_trying_ = pool_.post([this, trials = trials_] {
     const SteadyTime began = std::chrono::steady_clock::now();

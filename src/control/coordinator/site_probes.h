@@ -3,11 +3,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "core/platform/thread_pool.h"
@@ -32,11 +32,13 @@ class SiteProbes {
   struct Outcomes {
     std::vector<adapt::Sample> samples = {};
     std::optional<Millis> trial_took = {};  // try_nodes() has ended
-    std::set<std::size_t> links = {};       // that have responded to a probe
   };
 
+  // As CoordinatorSetup::measure.
+  using Measure = std::function<double(const SiteResource& lane)>;
+
   // `transport` must outlive it. `period`: the least time between two probes of a link.
-  SiteProbes(Transport& transport, Cluster cluster, Millis period);
+  SiteProbes(Transport& transport, Cluster cluster, Millis period, Measure measure);
   ~SiteProbes();
   SiteProbes(const SiteProbes&) = delete;
   SiteProbes& operator=(const SiteProbes&) = delete;
@@ -56,6 +58,7 @@ class SiteProbes {
   Transport& transport_;
   const Cluster cluster_;
   const Millis period_;
+  const Measure measure_;
   const CancelToken stop_;
   std::map<std::size_t, NodeTrial> trials_;
   std::mutex mutex_;

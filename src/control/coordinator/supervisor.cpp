@@ -11,7 +11,7 @@ namespace {
 bool update_costs(FleetParts& parts) {
   // Measurements would slow down the first deployments.
   if (parts.status.has_started()) {
-    parts.costs.refine();
+    parts.costs.refine(parts.data_budget.held_server());
     (void)parts.budgets.keeper().start();
   }
   const FleetCosts::Changes changes = parts.costs.update(parts.io.use());
@@ -50,6 +50,7 @@ Status Supervisor::start(FleetParts& parts) {
 Result<bool> Supervisor::direct(FleetParts& parts) {
   const bool has_new_costs = update_costs(parts);
   const bool has_new_health = parts.health.update();
+  parts.deployer.follow_restarts();
   const bool has_replanned = parts.planner.follow_site(has_new_costs);
   parts.deployer.repair();
   const bool has_reviewed = parts.planner.review();

@@ -25,7 +25,7 @@ constexpr Millis kReceiveTimeMin{5};
 void TaskTraffic::expect(std::map<std::string, Expected> by_node) {
   const std::lock_guard lock(mutex_);
   expected_ = std::move(by_node);
-  since_ = std::chrono::steady_clock::now();
+  since_ = clock_.now();
   if (!expected_.empty()) heard_ = since_;
   recent_.clear();
   on_standby_since_.reset();
@@ -50,11 +50,11 @@ void TaskTraffic::add_loss(const SiteResource& resource, Millis time) {
 
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
   const std::lock_guard lock(mutex_);
-  heard_ = std::chrono::steady_clock::now();
+  heard_ = clock_.now();
   Millis on_nodes{0};
   for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
   // It may have run under the previous plan. A frame that has waited since then still counts, once it cannot have.
-  const Millis age = std::chrono::steady_clock::now() - since_;
+  const Millis age = clock_.now() - since_;
   if (expected_.empty() || answer.stages.empty() || age < std::min(latency, std::max(answer.latency, on_nodes) + deadline))
     return;
   count(latency - deadline);
@@ -83,17 +83,16 @@ void TaskTraffic::measure_uplink(std::uint32_t index, const Link& link, const St
   using enum adapt::Sample::Kind;
   const auto bytes = static_cast<double>(sender.bytes);
   const Millis planned(1e3 * bytes / link.bytes_per_s);
+  const SiteResource lane{static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)};
   // The wait for a full socket is in the sender's overhead.
-  add_loss({static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)},
-           sender.overhead + sender.send - planned - link.rtt);
-  if (bytes > 2 * kFirstPacketBytes) {
-    const Millis took = receiver.receive < kReceiveTimeMin
-                            ? sender.send
-                            : std::min(sender.send, receiver.receive * bytes / (bytes - kFirstPacketBytes));
-    add_sample({.kind = kBandwidth, .index = index, .value = std::min(1.0, planned / took), .is_bound = true});
+  add_loss(lane, sender.overhead + sender.send - planned - link.rtt);
+  carried_[lane] += planned;
+  if (bytes > 2 * kFirstPacketBytes && receiver.receive >= kReceiveTimeMin) {
+    const Millis took = std::min(sender.send, receiver.receive * bytes / (bytes - kFirstPacketBytes));
+    add_sample({.kind = kBandwidth, .index = index, .value = std::min(1.0, planned / took)});
   }
   const Millis round_trip = std::max(link.rtt, sender.send - receiver.receive - sender.back);
-  add_sample({.kind = kRoundTrip, .index = index, .value = round_trip.count(), .is_bound = true});
+  add_sample({.kind = kRoundTrip, .index = index, .value = round_trip.count()});
   for (const adapt::Sample& sample : adapt::samples_of(link, index, sender, receiver)) add_sample(sample);
 }
 
@@ -149,17 +148,22 @@ bool TaskTraffic::may_be_late_by(const SiteResource& resource) const {
 
 Millis TaskTraffic::silence() const {
   const std::lock_guard lock(mutex_);
-  return std::chrono::steady_clock::now() - heard_;
+  return clock_.now() - heard_;
 }
 
 void TaskTraffic::resume() {
   const std::lock_guard lock(mutex_);
-  heard_ = std::chrono::steady_clock::now();
+  heard_ = clock_.now();
 }
 
 std::vector<adapt::Sample> TaskTraffic::take_samples() {
   const std::lock_guard lock(mutex_);
   return std::exchange(samples_, {});
+}
+
+std::map<SiteResource, Millis> TaskTraffic::take_carried() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(carried_, {});
 }
 
 TaskTraffic::Summary TaskTraffic::take_summary() {

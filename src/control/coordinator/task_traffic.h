@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/base/units.h"
+#include "core/platform/clock.h"
 #include "net/client/report.h"
 #include "planning/fleet/fleet.h"
 #include "runtime/adapt/conditions.h"
@@ -31,6 +32,9 @@ class TaskTraffic {
     std::uint64_t from_standby = 0;                  // results
     std::map<SiteResource, Millis> mean_delay = {};  // beyond the times of the profile and the cluster file
   };
+
+  explicit TaskTraffic(const MonotonicClock& clock = real_clock()) : clock_(clock) {}
+
   // The task runs under a new plan. By the name of the node; empty: the plan is changing, or has no such prediction.
   void expect(std::map<std::string, Expected> by_node);
   void answered(Millis latency, Millis deadline, const RunAnswer& answer);
@@ -49,6 +53,8 @@ class TaskTraffic {
   void resume();
   // Those since the last call.
   std::vector<adapt::Sample> take_samples();
+  // By link, as LaneReport::carried.
+  std::map<SiteResource, Millis> take_carried();
   // Of the results since the last call.
   Summary take_summary();
 
@@ -65,14 +71,16 @@ class TaskTraffic {
   void add_sample(const adapt::Sample& sample);
   void add_loss(const SiteResource& resource, Millis time);
 
+  const MonotonicClock& clock_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::map<std::string, Expected> expected_;
   SteadyTime since_{};
-  SteadyTime heard_ = std::chrono::steady_clock::now();
+  SteadyTime heard_ = clock_.now();
   std::optional<SteadyTime> on_standby_since_;
   std::deque<Request> recent_;
   std::vector<adapt::Sample> samples_;
+  std::map<SiteResource, Millis> carried_;
   std::uint64_t from_standby_ = 0;
   std::map<SiteResource, std::pair<Millis, std::uint64_t>> delays_;  // their sum and their number
 };

@@ -64,19 +64,19 @@ TEST_F(OffloadedTraffic, AResultWithoutItsWaitsClearsNothing) {
   EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink, kOnServer));
 }
 
-TEST_F(OffloadedTraffic, ATransferBoundsTheBandwidthWithoutItsWaitInAQueue) {
-  const auto bound = [&](Millis receive) {
+TEST_F(OffloadedTraffic, ATransferMeasuresTheBandwidthWithoutItsWaitInAQueue) {
+  const auto bandwidth = [&](Millis receive) {
     server_.receive = receive;
     answer(Millis(0));
     for (const adapt::Sample& sample : traffic_.take_samples())
-      if (sample.kind == adapt::Sample::Kind::kBandwidth && sample.is_bound) return sample.value;
+      if (sample.kind == adapt::Sample::Kind::kBandwidth) return sample.value;
     return 0.0;
   };
   gateway_.send = Millis(1000);
-  EXPECT_DOUBLE_EQ(bound(Millis(90)), 1);
-  EXPECT_DOUBLE_EQ(bound(Millis(360)), 0.25);
-  // It was read from a buffer.
-  EXPECT_DOUBLE_EQ(bound(Millis(0.1)), 0.1);
+  EXPECT_DOUBLE_EQ(bandwidth(Millis(90)), 1);
+  EXPECT_DOUBLE_EQ(bandwidth(Millis(360)), 0.25);
+  // It was read from a buffer, and gives no sample.
+  EXPECT_DOUBLE_EQ(bandwidth(Millis(0.1)), 0);
 }
 
 }  // namespace

@@ -153,7 +153,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   // Tasks that wait for a node's profile are checked by the coordinator.
   Fleet measured = fleet;
   for (const PendingProfiles& pending : added.pending)
-    if (!pending.needed_nodes.empty())
+    if (pending.has_waiting_tasks)
       std::erase_if(measured.tasks, [&](const FleetTask& task) { return task.model == pending.model; });
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
   TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));

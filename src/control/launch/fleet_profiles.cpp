@@ -1,5 +1,6 @@
 #include "control/launch/fleet_profiles.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -43,11 +44,42 @@ ProfileNeeds missing_of(const Fleet& fleet, std::size_t model) {
   return missing;
 }
 
-// Whether all tasks of the model have a path without that node.
+// Plans the tasks of the model without that node, where they can do without it. Returns whether none needs it any more.
 bool avoid(Fleet& fleet, std::size_t model, std::size_t node) {
   for (FleetTask& task : fleet.tasks)
-    if (may_run_model(fleet, task, model)) task.avoided.push_back(node);
+    if (may_run_model(fleet, task, model)) (void)avoid_node(fleet, task, node);
   return !missing_of(fleet, model).needed.contains(node);
+}
+
+// A node has given no profile. The tasks that can do without it start without it, and the others wait for it. That is an error
+// only if nothing would run, or if nothing is measured later.
+Status go_on_without(const TaskCaller& caller, Fleet& fleet, std::size_t node, const SiteProfile& found, bool is_start,
+                     PendingProfiles& pending) {
+  const Error& error = *found.error;
+  const std::string &name = fleet.cluster.nodes[node].name, &model = fleet.models[pending.model].name;
+  const bool is_needed = missing_of(fleet, pending.model).needed.contains(node);
+  const bool is_unloadable = error.code == ErrorCode::kInvalidArgument;
+  if (is_needed && !is_start && !is_unloadable) return error;
+  const bool is_awaited = !avoid(fleet, pending.model, node);
+  pending.has_waiting_tasks = pending.has_waiting_tasks || is_awaited;
+  if (found.is_deferred) {
+    caller.note(fmt::format("starting without node '{}', which gets {} in the background", name, model));
+  } else if (is_start && is_offline(error)) {
+    caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model));
+    if (is_awaited) pending.needed_nodes.push_back(node);
+  } else {
+    const auto can_do_without = [&](FleetTask task) {
+      return std::ranges::count(task.avoided, node) > 0 || avoid_node(fleet, task, node);
+    };
+    const bool is_server = fleet.cluster.nodes[node].tier == Tier::kCloud;
+    if (is_awaited && (!is_start || !is_server || std::ranges::none_of(fleet.tasks, can_do_without))) return error;
+    pending.failures.emplace(node, error);
+    const std::string cause = printable(error.message, 800);
+    caller.note(is_needed ? fmt::format("planning {} without node '{}', which cannot {}: {}", model, name,
+                                        is_unloadable ? "load it and may need an update" : "profile it", cause)
+                          : cause + "; until then no task can move there");
+  }
+  return {};
 }
 
 // A link may be slower than its cluster file says.
@@ -78,11 +110,13 @@ std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t m
 Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& fleet, Profiling profiling, double seconds) {
   const std::string folder = profiles_folder(fleet.cluster_file);
   const auto transport = make_node_transport(caller.credentials);
+  // A node that a model has to do without for now is still asked for its variants.
+  const Fleet asked = fleet;
   AddedProfiles added;
   added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
     const FleetModel& model = fleet.models[m];
-    const ProfileNeeds missing = missing_of(fleet, m);
+    const ProfileNeeds missing = missing_of(asked, m);
     const SiteProfileOptions options{
         .folder = folder,
         .time = Millis{seconds * 1e3},
@@ -101,7 +135,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     std::vector<std::size_t> nodes(missing.needed.begin(), missing.needed.end());
     nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
     SiteProfileOptions first = options;
-    if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(fleet, m, weight_bytes_of(loaded));
+    if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(asked, m, weight_bytes_of(loaded));
     PendingProfiles pending{.model = m, .options = options};
     // Every task can run without a fitted variant, so neither a start nor a reload waits for its measurement.
     if (may_measure_later && model.is_fitted) {
@@ -116,26 +150,14 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
-      const bool is_needed = missing.needed.contains(nodes[i]);
       if (found[i].error) pending.missing_nodes.push_back(nodes[i]);
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
         if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
       } else if (model.is_fitted) {
         caller.note(fmt::format("planning without {} until node '{}' has profiled it", model.name, name));
-      } else if (found[i].is_deferred && avoid(fleet, m, nodes[i])) {
-        caller.note(fmt::format("starting without node '{}', which gets {} in the background", name, model.name));
-        pending.has_deferred_upload = true;
-      } else if (profiling == Profiling::kToStart && is_offline(*found[i].error)) {
-        caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model.name));
-        if (is_needed) pending.needed_nodes.push_back(nodes[i]);
-      } else if (is_needed && found[i].error->code == ErrorCode::kInvalidArgument && avoid(fleet, m, nodes[i])) {
-        caller.note(fmt::format("planning {} without node '{}', which cannot load it and may need an update: {}", model.name,
-                                name, printable(found[i].error->message, 800)));
-      } else if (is_needed) {
-        return *found[i].error;
       } else {
-        caller.note(fmt::format("{}; until then no task can move there", printable(found[i].error->message, 800)));
+        TIDELINE_CHECK_OK(go_on_without(caller, fleet, nodes[i], found[i], profiling == Profiling::kToStart, pending));
       }
     }
     note_profiles(caller, found, folder, model.name, options.may_be_short);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/newer_model.h"
+#include "core/base/refusals.h"
 
 namespace tideline {
 namespace {
@@ -55,6 +56,20 @@ bool has_phrases(std::string_view message, const ReasonPhrase& row) {
   return message.find(row.phrase) != std::string_view::npos && message.find(row.second_phrase) != std::string_view::npos;
 }
 
+std::optional<std::size_t> last_named(std::string_view message, std::span<const std::string> nodes, std::size_t end) {
+  std::optional<std::size_t> found;
+  std::size_t latest = 0;
+  for (std::size_t node = 0; node < nodes.size(); ++node) {
+    for (const std::string& mention : {"node '" + nodes[node] + "'", "node " + nodes[node] + ":"}) {
+      const std::size_t at = message.rfind(mention, end);
+      if (at == std::string::npos || at < latest) continue;
+      latest = at;
+      found = node;
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 std::string message_to_send(const Error& error) {
@@ -92,17 +107,16 @@ std::optional<std::size_t> too_old_among(const Error& error, std::span<const std
   // The phrase alone is enough, because the errors of several nodes may have been joined into one message.
   if (error.reason != ErrorReason::kNodeTooOld && end == std::string::npos) return std::nullopt;
   // Each node that relays the refusal may add its name, so the refusing node is the last one before the phrase.
-  std::optional<std::size_t> found;
-  std::size_t latest = 0;
-  for (std::size_t node = 0; node < nodes.size(); ++node) {
-    for (const std::string& mention : {"node '" + nodes[node] + "'", "node " + nodes[node] + ":"}) {
-      const std::size_t at = error.message.rfind(mention, end);
-      if (at == std::string::npos || at < latest) continue;
-      latest = at;
-      found = node;
-    }
-  }
-  return found;
+  return last_named(error.message, nodes, end);
+}
+
+std::optional<std::size_t> failed_among(const Error& error, std::span<const std::string> nodes) {
+  return last_named(error.message, nodes, error.message.find(kTooOldPhrase));
+}
+
+bool is_store_full(const Error& error) {
+  const auto has = [&](std::string_view phrase) { return error.message.find(phrase) != std::string::npos; };
+  return error.code == ErrorCode::kOverloaded && has("[store] ") && !has("concurrent uploads");
 }
 
 }  // namespace tideline

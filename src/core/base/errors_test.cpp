@@ -9,6 +9,7 @@
 #include "core/base/error_phrases.h"
 #include "core/base/log.h"
 #include "core/base/module_tags.h"
+#include "core/base/refusals.h"
 
 namespace tideline {
 namespace {
@@ -88,6 +89,17 @@ TEST(ErrorPhrases, TheOldNodeIsTheLastOneNamed) {
   EXPECT_EQ(too_old_among({ErrorCode::kUnsupported, "node edge: it needs an update", ErrorReason::kNodeTooOld}, nodes), 2U);
   EXPECT_EQ(too_old_among({ErrorCode::kUnsupported, "node edge: it has no cameras"}, nodes), std::nullopt);
   EXPECT_EQ(too_old_among(node_too_old("other", "for codecs"), nodes), std::nullopt);
+}
+
+TEST(Refusals, TheLastNamedNodeHasFailedAndAFullStoreIsNoLackOfCapacity) {
+  const std::vector<std::string> nodes{"gw", "server"};
+  const Error full{ErrorCode::kOverloaded, "node gw: node server: [store] cannot add to the segment folder"};
+  EXPECT_EQ(failed_among(full, nodes), 1U);
+  EXPECT_FALSE(lacks_capacity(full));
+  const Error reserved{ErrorCode::kOverloaded, "node gw: [node] cannot reserve 1 of 2 Mbit/s to 'server'"};
+  EXPECT_EQ(failed_among(reserved, nodes), 0U);
+  EXPECT_TRUE(lacks_capacity(reserved));
+  EXPECT_EQ(failed_among({ErrorCode::kDeadlineExceeded, "timeout"}, nodes), std::nullopt);
 }
 
 std::vector<ErrorCode> codes_where(bool (*holds)(const Error&)) {

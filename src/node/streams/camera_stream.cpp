@@ -9,6 +9,7 @@
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/endpoints/camera_limits.h"
@@ -423,9 +424,18 @@ Status CameraStream::change(const Begun& next, Start start) {
 }
 
 bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& next) const {
-  if (changed || changed.error().code != ErrorCode::kOverloaded || !plans_.first) return false;
+  if (changed || !lacks_capacity(changed.error()) || !plans_.first) return false;
   if (const auto program = StreamProgram::read(next.request, next.inputs); plans_.tiles || (program && program->task.tiles))
     return true;
+  // Giving up the present plan frees nothing on a node that it does not use.
+  for (const wire::StartStream::Part& part : next.request.parts) {
+    if (part.way.empty() || !failed_among(changed.error(), std::span(&part.way.back().node, 1))) continue;
+    const auto is_there = [&](const auto& present) {
+      return !present.way.empty() && present.way.back().node == part.way.back().node;
+    };
+    if (std::ranges::none_of(now_->request.parts, is_there) && std::ranges::none_of(now_->request.fallback_parts, is_there))
+      return false;
+  }
   // Within one session the client makes room itself.
   return !keeps_session(plans_, next, place_);
 }

@@ -54,7 +54,6 @@ struct Sample {
   Kind kind = Kind::kSlowdown;
   std::uint32_t index = 0;
   double value = 0;
-  bool is_bound = false;  // the link is at least so good; for fleet::LinkFilter
 };
 
 // Follows the level of each quantity across jumps, and averages the noise between them.

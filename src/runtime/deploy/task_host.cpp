@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
 #include "runtime/deploy/kept_request.h"
@@ -38,7 +39,17 @@ bool is_on_same_nodes(const ModelRoute& present, const ModelRoute& next) {
   return was != nullptr && now != nullptr && was->route == now->route && was->tiling == now->tiling;
 }
 
-bool lacks_room(const Result<DeployReport>& report) { return !report && report.error().code == ErrorCode::kOverloaded; }
+bool lacks_room(const Result<DeployReport>& report) { return !report && lacks_capacity(report.error()); }
+
+// Whether the route may hold what the failed deployment lacks.
+bool may_be_in_the_way(const ModelRoute& route, const Result<DeployReport>& report, const Cluster& cluster) {
+  if (!lacks_room(report)) return false;
+  std::vector<std::string> names;
+  for (const Node& node : cluster.nodes) names.push_back(node.name);
+  const std::optional<std::size_t> node = failed_among(report.error(), names);
+  const Plan* const plan = plan_in(route);
+  return !node || plan == nullptr || plan->tiling || std::ranges::count(plan->route, names[*node]) > 0;
+}
 
 // A route as the dispatcher sees it: the gates at the source stand in front of that.
 class Ungated final : public Executor {
@@ -159,7 +170,7 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   if (lacks_room(report) && routes.size() > 1) {
     // Later routes may return the shares that an earlier one needs.
     for (std::size_t i = needed; i < routes.size(); ++i)
-      if (next[i].model) (void)deploy(next[i], routes[i], cluster, control);
+      if (next[i].model && may_be_in_the_way(next[i].route, report, cluster)) (void)deploy(next[i], routes[i], cluster, control);
     report = deploy_first(needed, next, routes, cluster, control);
   }
   const bool skips_warm_up = report && std::exchange(has_given_way_, false);
@@ -169,7 +180,7 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     if (!warmed && (routes.size() == 1 || warmed.error().code != ErrorCode::kDeadlineExceeded)) report = warmed.error();
   }
   if (!report) {
-    keep_after_failure(next, lacks_room(report));
+    keep_after_failure(next, report, cluster);
     return report;
   }
   has_run_ = true;
@@ -189,12 +200,12 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   return report;
 }
 
-void TaskHost::keep_after_failure(const Routes& next, bool lacks_shares) {
+void TaskHost::keep_after_failure(const Routes& next, const Result<DeployReport>& report, const Cluster& cluster) {
   Routes kept;
   for (Installed& present : installed()) {
     const auto changed = std::ranges::find(next, present.model, &Installed::model);
     // The present routes give way only now, so that the next attempt has nothing left to upload.
-    if (lacks_shares && changed == next.end()) {
+    if (changed == next.end() && may_be_in_the_way(present.route, report, cluster)) {
       has_given_way_ = true;
       continue;
     }

@@ -46,8 +46,8 @@ class TaskHost {
   TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options);
 
   // Make before break: installs the routes that are new, and only then sends requests by them. The others stay as they are, and
-  // requests in flight end on their route. A standby that cannot be installed is left out, unless it is the first route. After
-  // kOverloaded the routes that are no longer wanted are removed, to free their shares. `cluster` has the addresses to use.
+  // requests in flight end on their route. A standby that cannot be installed is left out, unless it is the first route. If a
+  // node lacks capacity, its routes that are no longer wanted are removed. `cluster` has the addresses to use.
   // REQUIRES: planned routes come first; there is one route unless TaskHostOptions::dispatch is set.
   Result<DeployReport> apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control,
                              DispatchTerms terms = {});
@@ -94,7 +94,7 @@ class TaskHost {
   // Requests take these routes from now on. The gate counts of the others are kept.
   void adopt(Routes next);
   // The present routes stay, with what `next` has changed of them.
-  void keep_after_failure(const Routes& next, bool lacks_shares);
+  void keep_after_failure(const Routes& next, const Result<DeployReport>& report, const Cluster& cluster);
   // Of the route with that RunAnswer::plan, or else of the latest first route.
   std::shared_ptr<GateTally> tally_of(std::uint32_t plan) const;
   Routes installed() const;

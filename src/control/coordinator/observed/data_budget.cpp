@@ -36,6 +36,11 @@ bool DataBudget::is_link(std::size_t from, std::size_t to) const {
   return link != nullptr && static_cast<std::size_t>(link->from) == from && static_cast<std::size_t>(link->to) == to;
 }
 
+std::optional<std::size_t> DataBudget::held_server() const {
+  const Link* const link = is_held_ ? budgeted_link(wanted_.cluster()) : nullptr;
+  return link == nullptr ? std::nullopt : std::optional(static_cast<std::size_t>(link->to));
+}
+
 bool DataBudget::has_held(std::size_t from, std::size_t to) const {
   return held_at_ && wanted_.setup().clock->now() - *held_at_ < kHoldAftermath && is_link(from, to);
 }

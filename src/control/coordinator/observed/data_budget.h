@@ -25,7 +25,9 @@ class DataBudget {
 
   // Whether new frames and uploads must stay off the link between these nodes.
   bool holds(std::size_t from, std::size_t to) const { return is_held_ && is_link(from, to); }
-  // The same now or a moment ago. Late tasks and results of standbys are then no sign of a slow link.
+  // The node behind the link, while that is held.
+  std::optional<std::size_t> held_server() const;
+  // As holds(), now or a moment ago. Late tasks and results of standbys are then no sign of a slow link.
   bool has_held(std::size_t from, std::size_t to) const;
   // Nothing if no link has a budget.
   const std::optional<MonthlyUse>& use() const { return use_; }

@@ -69,13 +69,8 @@ FleetCosts::Changes FleetCosts::update(UseTally& use) {
   std::optional<PlanCosts::Update> update = measurements_->take_update();
   if (!update) return {.has_expired_load = observe_cameras(use)};
   std::vector<FleetTask*> measured;
-  for (const auto& task : wanted_.tasks()) {
-    // A node that could not load a model has now measured it.
-    std::erase_if(task->task.avoided, [&, model = task->task.model](std::size_t node) {
-      return profiles_.of[model][node] == nullptr && update->profiles.of[model][node] != nullptr;
-    });
+  for (const auto& task : wanted_.tasks())
     if (!task->is_removed && !task->remeasurement.is_active) measured.push_back(&task->task);
-  }
   profiles_ = std::move(update->profiles);
   update->cameras.apply(wanted_.fleet(), measured);
   for (std::string& line : update->news) news_.add(std::move(line));

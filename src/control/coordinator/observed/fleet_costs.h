@@ -36,8 +36,8 @@ class FleetCosts {
   // The nodes that tasks need and that have no profile yet.
   std::set<std::size_t> unmeasured_nodes() const;
 
-  // Lets the nodes measure full profiles from now on.
-  void refine() { measurements_->refine(); }
+  // Lets the nodes measure full profiles from now on. `held` is as in ProfileRefiner::hold().
+  void refine(std::optional<std::size_t> held) { measurements_->refine(held); }
   // Applies what has been measured, and adds the time that cameras spend on decoding to `use`.
   Changes update(UseTally& use);
   // Waits for the update that is being computed, if there is one.
@@ -48,6 +48,8 @@ class FleetCosts {
   // The same for all tasks that were submitted earlier.
   bool awaits_profiles(const std::set<std::size_t>& dead);
   std::optional<Error> failure_for(const FleetTask& task) { return measurements_->failure_for(task); }
+  // Why a node that responds has no profile of the model.
+  std::optional<Error> failure_of(std::size_t model, std::size_t node) const { return measurements_->failure_of(model, node); }
 
   // Copies the profiles of submitted tasks into an edited fleet, whose file does not ask for them.
   void add_submitted_profiles(CoordinatorSetup& next, const HeldModels& models) const;

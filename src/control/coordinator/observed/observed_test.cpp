@@ -18,7 +18,7 @@ TEST_F(ObservedTest, ADeadNodeIsReportedOnceWithItsTasksAndEntersTheBasis) {
   ASSERT_EQ(parts_->health.silent_nodes().size(), 1U);
   EXPECT_THAT(parts_->health.silent_nodes()[0].tasks, testing::ElementsAre("door"));
   EXPECT_TRUE(is_route_down(parts_->speed.facts(), task("door")));
-  EXPECT_EQ(parts_->speed.update().why, "node 'cloud' is down");
+  EXPECT_EQ(parts_->speed.update(), "node 'cloud' is down");
   EXPECT_TRUE(parts_->speed.facts().basis.nodes.contains(kServer));
   EXPECT_THAT(log_, has_line("health: dead or unprofiled nodes: [cloud]"));
   EXPECT_THAT(log_, has_line("speed: new basis: node 'cloud' is down"));

@@ -67,7 +67,7 @@ std::string resource_clause(const WantedFleet& wanted, const SiteSpeed& speed, c
                         format_bandwidth(cluster.links[link].bytes_per_s));
   } else {
     const double cores = use_of(wanted.node_name(resource.to)) / 1e3;
-    const double slowdown = speed.estimates().nodes[resource.to].slowdown;
+    const double slowdown = speed.slowdown_of(resource.to);
     text += fmt::format(" computed with {:.2f} cores", cores);
     if (slowdown > 1 + kMissingShareMin && (cores >= kBusyCoresMin || delay >= kMissingShareMin * deadline))
       text += fmt::format(", {:.1f} times slower than its profile", slowdown);

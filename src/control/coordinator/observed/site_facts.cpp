@@ -84,7 +84,7 @@ Millis compute_on(const SiteFacts& facts, const FleetTask& task, const TaskRoute
 
 std::map<std::string, TaskTraffic::Expected> expected_traffic(const SiteFacts& facts, const ManagedTask& task) {
   std::map<std::string, TaskTraffic::Expected> by_node;
-  if (task.run.interim) return by_node;
+  if (task.run.runs_locally()) return by_node;
   const Cluster& cluster = facts.site.cluster;
   const FleetTask planned = as_planned(facts.site, task);
   for (const TaskRoute& route : task.assigned.plan.routes)

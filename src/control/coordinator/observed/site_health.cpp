@@ -35,7 +35,8 @@ Status SiteHealth::watch_path(std::size_t source, std::size_t gateway, std::size
   return server == gateway ? Status() : watch_->add({.source = source, .node = server, .gateway = gateway});
 }
 
-Status SiteHealth::watch_task(const FleetTask& task) {
+Status SiteHealth::watch_task(FleetTask task) {
+  task.avoided.clear();
   for (std::size_t i = 0; i < task.sources.size(); ++i)
     for (const SitePath& path : paths_of(wanted_.fleet(), task, i))
       TIDELINE_CHECK_OK(watch_path(task.sources[i].node, path.gateway, path.cloud));

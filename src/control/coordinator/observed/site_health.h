@@ -25,7 +25,7 @@ class SiteHealth {
   void restart();
 
   // These add paths to the probes. They fail with kOverloaded if the system gives no thread.
-  Status watch_task(const FleetTask& task);
+  Status watch_task(FleetTask task);
   Status watch_tiles(const FleetTask& task);
   Status watch_path(std::size_t source, std::size_t gateway, std::size_t server);
 

@@ -1,6 +1,7 @@
 #include "control/coordinator/observed/site_speed.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
@@ -26,12 +27,13 @@ constexpr double kStuckCoresMin = 0.2;
 constexpr double kFullLoad = 0.8;
 // So long after the deadline, a silent link has been noticed and a request on a slow one has timed out.
 constexpr Millis kLinkVerdictTime{10'000};
-// A link is probed for so many switch intervals. A congested one may look dead, and is measured when its tasks have left it.
-constexpr double kSuspectIntervals = 3;
 // A lost packet or a busy scheduler keeps a task on its standby for less than this.
 constexpr Millis kStandbyTimeMin{3000};
-// A node that is so much slower than planned loses more frames than a standby can take.
-constexpr double kPlainSlowdown = 2;
+// Between two trials a slow node rests for so many times their duration, within these numbers of switch intervals.
+constexpr double kTrialRest = 20, kTrialIntervalsMin = 0.5, kTrialIntervalsMax = 8;
+// Its recovery is noticed within this share of the time for which the basis has not changed.
+constexpr double kTrialAgeShare = 0.1;
+constexpr Millis kTrialPeriodMax = std::chrono::minutes(10);
 
 Outage outage_of(const NodesSeen& seen) {
   Outage outage{.nodes = seen.dead};
@@ -70,102 +72,117 @@ SiteSpeed::SiteSpeed(const WantedFleet& wanted, const FleetCosts& costs, const S
       started_at_(wanted.setup().clock->now()) {}
 
 void SiteSpeed::start() {
-  const Millis interval = wanted_.setup().switch_interval;
-  controller_ = std::make_unique<FleetController>(wanted_.cluster(), interval);
-  probes_ = std::make_unique<SiteProbes>(transport_, wanted_.cluster(), interval / kLinkProbesPerInterval);
-}
-
-void SiteSpeed::forget_suspects() {
-  suspect_links_.clear();
-  node_sampled_at_.clear();
+  const CoordinatorSetup& setup = wanted_.setup();
+  state_ = {};
+  silent_.reset();
+  has_switched_ = false;
+  probe_sources_.clear();
+  probes_ =
+      std::make_unique<SiteProbes>(transport_, wanted_.cluster(), setup.switch_interval / kLinkProbesPerInterval, setup.measure);
 }
 
 SiteFacts SiteSpeed::facts() const {
-  return {.site = *costs_.snapshot().site, .profiles = costs_.profiles(), .seen = health_.seen(), .basis = controller_->basis()};
+  return {.site = *costs_.snapshot().site, .profiles = costs_.profiles(), .seen = health_.seen(), .basis = state_.basis};
 }
 
-FleetDecision SiteSpeed::update() {
-  const FleetObservation seen = observe();
-  FleetDecision decision = controller_->update(seen);
-  log_inputs(seen, decision);
+double SiteSpeed::slowdown_of(std::size_t node) const {
+  const auto lane = state_.lanes.find(SiteResource::engine(node));
+  return lane == state_.lanes.end() ? 1 : lane->second.slowdown;
+}
+
+std::optional<std::string> SiteSpeed::update() {
+  const SiteReport report = make_report();
+  // Between samples only silence matters, which a fail-over must not wait for.
+  if (report.now != sampled_at_ && report.silent == silent_ && !report.has_stopped_tasks) return std::nullopt;
+  BasisStep step = next_basis(wanted_.cluster(), state_, report);
+  log_step(step);
+  silent_ = report.silent;
+  has_switched_ = false;
+  state_ = std::move(step.state);
   // Trials are also chosen before each new plan, which may take all routes away from a slow node.
-  if (decision.wants_trial || decision.replans) choose_node_trials();
-  if (decision.wants_trial) probes_->try_nodes();
-  return decision;
+  if (step.has_changed) choose_node_trials();
+  probe(step.unmeasured);
+  return step.has_changed ? std::optional(std::move(step.why)) : std::nullopt;
 }
 
-void SiteSpeed::log_inputs(const FleetObservation& seen, const FleetDecision& decision) {
-  if (!logs(LogLevel::kDebug) || (decision.why.empty() && seen.late == logged_late_)) return;
-  logged_late_ = seen.late;
-  std::vector<std::string> late;
-  for (const SiteResource& resource : seen.late) late.push_back(resource_text(wanted_.cluster(), resource));
-  log_decision("speed: {}; blamed for late tasks: [{}]; estimates that differ from the files: [{}]",
-               decision.why.empty() ? "the basis stays" : "new basis: " + decision.why, fmt::join(late, ", "),
-               adapt::describe(wanted_.cluster(), estimates()));
+void SiteSpeed::log_step(const BasisStep& step) {
+  if (!logs(LogLevel::kDebug) || (step.why.empty() && step.failing == logged_failing_)) return;
+  logged_failing_ = step.failing;
+  std::vector<std::string> failing;
+  for (const SiteResource& resource : step.failing)
+    failing.push_back(fmt::format("{} at {:.2f} times its planned time", resource_text(wanted_.cluster(), resource),
+                                  step.state.lanes.at(resource).slowdown));
+  log_decision("speed: {}; blamed for late tasks: [{}]", step.why.empty() ? "the basis stays" : "new basis: " + step.why,
+               fmt::join(failing, ", "));
 }
 
-FleetObservation SiteSpeed::observe() {
-  const SteadyTime now = wanted_.setup().clock->now();
-  SiteProbes::Outcomes probed = probes_->take();
-  FleetObservation seen{.now = now - started_at_,
-                        .seen = outage_of(health_.seen()),
-                        .samples = std::move(probed.samples),
-                        .trial_took = probed.trial_took};
-  const bool takes_samples = now - sampled_at_ >= wanted_.setup().switch_interval / kSamplesPerInterval;
-  if (takes_samples) sampled_at_ = now;
-  for (std::size_t node = 0; node < wanted_.cluster().nodes.size(); ++node)
-    if (!transport_.shared<Uploads>().progress(wanted_.node_name(node)).empty()) seen.uploading.insert(node);
+SiteReport SiteSpeed::make_report() {
+  SiteReport report{.now = wanted_.setup().clock->now() - started_at_,
+                    .switch_interval = wanted_.setup().switch_interval,
+                    .silent = outage_of(health_.seen()),
+                    .has_switched = has_switched_};
+  const Cluster& cluster = wanted_.cluster();
+  std::erase_if(report.silent.links,
+                [&](const SiteResource& link) { return link_between(cluster, link.from, link.to) == SitePath::kNoLink; });
+  const bool takes_samples = report.now - sampled_at_ >= report.switch_interval / kSamplesPerInterval;
   std::vector<const ManagedTask*> stalled;
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
-    if (!task->assigned.place && task->state() == TaskState::kDown) seen.has_stopped_tasks = true;
-    for (const adapt::Sample& sample : takes_samples ? task->io.traffic->take_samples() : std::vector<adapt::Sample>()) {
-      if (sample.kind == adapt::Sample::Kind::kSlowdown) node_sampled_at_[sample.index] = seen.now;
-      seen.samples.push_back(sample);
-    }
-    if (observe_task(*task, seen)) stalled.push_back(task.get());
+    if (!task->assigned.place && task->state() == TaskState::kDown) report.has_stopped_tasks = true;
+    if (add_shortfall(*task, report)) stalled.push_back(task.get());
+    if (!takes_samples) continue;
+    add_samples(task->io.traffic->take_samples(), true, report);
+    for (const auto& [link, time] : task->io.traffic->take_carried()) report.lanes[link].carried += time;
   }
-  if (!stalled.empty()) add_stuck_nodes(stalled, seen);
-  if (takes_samples) probe_links(seen);
-  hold_unmeasured_links(probed.links, seen);
-  for (const auto& [link, suspect] : suspect_links_)
-    if (suspect.late_at != adapt::kNever) seen.late.insert(link);
-  if (costs_are_frozen()) seen.samples.clear();
-  return seen;
+  if (!takes_samples) return report;
+  sampled_at_ = report.now;
+  const SiteProbes::Outcomes probed = probes_->take();
+  add_samples(probed.samples, false, report);
+  trial_time_ = probed.trial_took.value_or(trial_time_);
+  if (!stalled.empty() && !costs_are_frozen()) add_stuck_nodes(stalled, report);
+  return report;
 }
 
-// Adds the nodes and links that may cause the task's shortfall. Returns whether one of its nodes may be stuck.
-bool SiteSpeed::observe_task(ManagedTask& task, FleetObservation& seen) {
-  const Millis interval = wanted_.setup().switch_interval;
+void SiteSpeed::add_samples(const std::vector<adapt::Sample>& samples, bool is_traffic, SiteReport& report) const {
+  using enum adapt::Sample::Kind;
+  if (costs_are_frozen()) return;
+  const std::vector<Link>& links = wanted_.cluster().links;
+  for (const auto& [kind, index, value] : samples) {
+    if (!std::isfinite(value) || value < 0 || (kind != kSlowdown && index >= links.size())) continue;
+    LaneReport& lane = report.lanes[kind == kSlowdown ? SiteResource::engine(index)
+                                                      : SiteResource{static_cast<std::size_t>(links[index].from),
+                                                                     static_cast<std::size_t>(links[index].to)}];
+    if (kind == kRoundTrip) {
+      lane.round_trips_ms.push_back(value);
+    } else if (value > 0) {
+      lane.slowdowns.push_back(kind == kSlowdown ? value : 1 / value);
+      lane.is_measured_by_traffic = lane.is_measured_by_traffic || is_traffic;
+    }
+  }
+}
+
+// Returns whether one of the task's nodes may be stuck.
+bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
   const TaskTraffic& traffic = *task.io.traffic;
   const TaskPlacement& routes = task.assigned.plan.routes;
-  if (std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); })) {
-    task.shortfall.update(seen.now, {.is_short = false, .switch_interval = interval});
+  if (std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); }))
     return false;
-  }
   const bool has_stalled = is_stalled(task);
   // A deployment takes time, and its segments fill the link.
   const bool is_late = task.run.runner && task.assigned.place && !task.run.is_moving() && (has_stalled || traffic.is_late());
-  // A standby bridges a short fault. After that the task needs a plan with reservations.
   const std::optional<Millis> on_standby = task.assigned.place ? traffic.time_on_standby() : std::nullopt;
-  const bool stays_on_standby = on_standby >= std::max(interval, kStandbyTimeMin);
-  for (const TaskRoute& route : on_standby ? routes : TaskPlacement())
-    node_sampled_at_[route.gateway] = std::max(node_sampled_at_[route.gateway], seen.now - traffic.silence());
-  task.shortfall.update(seen.now, {.is_short = has_stalled || is_late || on_standby, .switch_interval = interval});
-  for (const TaskRoute& route : is_late || on_standby ? routes : TaskPlacement())
+  if (!has_stalled && !is_late && !on_standby) return false;
+  const bool stays_on_standby = on_standby >= std::max(report.switch_interval, kStandbyTimeMin);
+  for (const TaskRoute& route : routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
-      const bool is_plain = !resource.is_link() && estimates().nodes[resource.to].slowdown >= kPlainSlowdown;
-      const bool is_due = is_plain || !task.has_second_route() ? task.shortfall.is_urgent() : task.shortfall.is_lasting();
-      const bool is_down = is_out(seen.seen, resource);
-      if (!is_due && !(resource.is_link() && is_down)) continue;
+      LaneReport& lane = report.lanes[resource];
+      lane.shortfall = std::max(lane.shortfall, task.has_second_route() ? Shortfall::kBridged : Shortfall::kUnbridged);
       const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
       const bool is_cause = is_late && !only_forwards && (has_stalled || traffic.may_be_late_by(resource));
-      if (!is_cause && !stays_on_standby && !is_down) continue;
-      if (is_cause || (stays_on_standby && resource.to == route.server)) seen.late.insert(resource);
-      if (resource.is_link()) suspect_links_[resource] = {task.task.sources[route.source].node, seen.now};
+      lane.is_blamed = lane.is_blamed || is_cause || (stays_on_standby && resource.to == route.server);
+      if (resource.is_link()) probe_sources_[resource] = task.task.sources[route.source].node;
     }
-  const bool may_be_stuck = has_stalled || (stays_on_standby && on_standby >= kStallFactor * task.task.deadline);
-  return may_be_stuck && task.shortfall.is_urgent();
+  return has_stalled || (stays_on_standby && on_standby >= kStallFactor * task.task.deadline);
 }
 
 bool SiteSpeed::is_stalled(const ManagedTask& task) const {
@@ -174,13 +191,13 @@ bool SiteSpeed::is_stalled(const ManagedTask& task) const {
   const bool sends_regularly =
       !task.task.frames.has_readings() && !task.task.frames.is_submitted() && !wanted_.fleet().models[task.task.model].is_live;
   const FrameCounts frames = task.io.frame_counts().value_or(FrameCounts());
-  if (task.assigned.place && !task.run.interim && sends_regularly && !frames.is_away && !frames.ended) return true;
+  if (task.assigned.place && !task.run.runs_locally() && sends_regularly && !frames.is_away && !frames.ended) return true;
   task.io.traffic->resume();
   return false;
 }
 
 // A node on which every request times out gives no samples. It counts as too slow for the deadline until a trial has measured it.
-void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, FleetObservation& seen) const {
+void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, SiteReport& report) const {
   const SiteFacts known = facts();
   std::map<std::size_t, double> planned_cores;
   for (const auto& task : wanted_.tasks())
@@ -188,9 +205,17 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
       for (const std::size_t node : std::set{route.gateway, route.server})
         planned_cores[node] += task->assigned.rate_share * rate_on(task->task, task->assigned.plan.routes, route) *
                                compute_on(known, as_planned(known.site, *task), route, node).count() / 1e3;
+  const auto has_standby_results = [&](std::size_t gateway, Millis within) {
+    return std::ranges::any_of(wanted_.tasks(), [&](const auto& task) {
+      return std::ranges::count(task->assigned.plan.routes, gateway, &TaskRoute::gateway) > 0 &&
+             task->io.traffic->time_on_standby() && task->io.traffic->silence() < within;
+    });
+  };
   for (const ManagedTask* task : stalled)
     for (const TaskRoute& route : task->assigned.plan.routes)
       for (const std::size_t node : std::set{route.gateway, route.server}) {
+        const auto lane = state_.lanes.find(SiteResource::engine(node));
+        if (lane == state_.lanes.end() || !lane->second.is_urgent) continue;
         const TaskTraffic& traffic = *task->io.traffic;
         // The results of a standby say nothing about the server.
         const Millis on_standby = node == route.server ? traffic.time_on_standby().value_or(Millis(0)) : Millis(0);
@@ -198,59 +223,41 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
         // A node behind a silent link has only a load from before the silence. Probes are stamped with the real clock.
         const auto status = health_.probes().status(node, real_clock().now() - std::chrono::duration_cast<Nanos>(silence / 2));
         const Millis compute = compute_on(known, as_planned(known.site, *task), route, node);
-        const auto sampled = node_sampled_at_.find(node);
-        const bool has_samples = sampled != node_sampled_at_.end() && seen.now - sampled->second < silence / 2;
+        LaneReport& own = report.lanes[lane->first];
+        const bool has_samples = own.is_measured_by_traffic || report.now - lane->second.used_at < silence / 2;
         if (!status || compute <= Millis(0) || has_samples) continue;
         // A gateway is also busy when it runs the standby, whose results wait for an earlier request on a bad link.
-        if (node != route.server && traffic.silence() < task->task.deadline + kLinkVerdictTime) continue;
+        if (node != route.server &&
+            (traffic.silence() < task->task.deadline + kLinkVerdictTime || has_standby_results(node, silence / 2)))
+          continue;
         const double busy_cores = 1e-6 * status->load_ppm * status->workers;
-        const double slowdown = std::max(1.0, estimates().nodes[node].slowdown);
+        const double slowdown = std::max(1.0, lane->second.slowdown);
         const double planned = kStuckFactor * planned_cores[node];
         // The slowdown that its results have shown explains a high load too, but not a full one.
         if (busy_cores < std::max({kStuckCoresMin, planned, std::min(slowdown * planned, kFullLoad * status->workers)})) continue;
-        seen.late.insert(SiteResource::engine(node));
-        seen.samples.push_back({adapt::Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node),
-                                std::max(slowdown, kStallFactor * task->task.deadline / compute)});
+        own.is_blamed = true;
+        own.slowdowns.push_back(std::max(slowdown, kStallFactor * task->task.deadline / compute));
       }
 }
 
 // Nothing is probed while all is well, so a metered uplink carries no echoes.
-void SiteSpeed::probe_links(FleetObservation& seen) {
-  const Outage& basis = controller_->basis();
-  for (const auto& task : wanted_.tasks()) {
-    if (task->is_removed || basis.slow.empty()) continue;
-    for (const TaskRoute& route : usual_routes(*task))
-      for (const SiteResource& resource : resources_on(task->task, route))
-        if (resource.is_link() && basis.slow.contains(resource))
-          suspect_links_.try_emplace(resource, SuspectLink{task->task.sources[route.source].node, adapt::kNever});
+void SiteSpeed::probe(const std::set<SiteResource>& lanes) {
+  for (const SiteResource& lane : lanes) {
+    const auto source = probe_sources_.find(lane);
+    if (source == probe_sources_.end() || data_budget_.holds(lane.from, lane.to)) continue;
+    const std::size_t link = link_between(wanted_.cluster(), lane.from, lane.to);
+    // An echo would get only what an upload leaves.
+    if (link != SitePath::kNoLink && transport_.shared<Uploads>().progress(wanted_.node_name(lane.to)).empty())
+      probes_->probe_link(source->second, link, 1 / state_.lanes.at(lane).slowdown);
   }
-  for (auto entry = suspect_links_.begin(); entry != suspect_links_.end();) {
-    auto& [resource, suspect] = *entry;
-    const std::size_t link = link_between(wanted_.cluster(), resource.from, resource.to);
-    const bool is_down = is_out(seen.seen, resource);
-    const bool was_late = seen.now - suspect.late_at < kSuspectIntervals * wanted_.setup().switch_interval;
-    if (link == SitePath::kNoLink || !(was_late || basis.slow.contains(resource))) {
-      entry = suspect_links_.erase(entry);
-      continue;
-    }
-    if (was_late && is_down) suspect.late_at = seen.now;
-    if (!was_late) suspect.late_at = adapt::kNever;
-    if (!is_down && !data_budget_.holds(resource.from, resource.to))
-      probes_->probe_link(suspect.source, link, estimates().links[link].bandwidth);
-    ++entry;
-  }
-}
-
-// A link that has seemed dead may only be slow, so it stays down until a probe has measured it.
-void SiteSpeed::hold_unmeasured_links(const std::set<std::size_t>& measured, FleetObservation& seen) {
-  const Outage reported = seen.seen;
-  for (auto& [resource, suspect] : suspect_links_) {
-    if (measured.contains(link_between(wanted_.cluster(), resource.from, resource.to))) suspect.is_unmeasured = false;
-    if (is_out(reported, resource)) suspect.is_unmeasured = true;
-    if (!suspect.is_unmeasured || seen.has_stopped_tasks) continue;
-    if (controller_->basis().links.contains(resource)) seen.seen.links.insert(resource);
-    if (controller_->basis().nodes.contains(resource.to)) seen.seen.nodes.insert(resource.to);
-  }
+  const Millis interval = wanted_.setup().switch_interval;
+  const Millis period =
+      std::max(std::clamp(kTrialRest * trial_time_, kTrialIntervalsMin * interval, kTrialIntervalsMax * interval),
+               std::min(kTrialAgeShare * (state_.now - state_.changed_at), kTrialPeriodMax));
+  if (std::ranges::all_of(lanes, &SiteResource::is_link) || state_.now - tried_at_ < period) return;
+  tried_at_ = state_.now;
+  choose_node_trials();
+  probes_->try_nodes();
 }
 
 // Each slow node gets the longest request that a task would run there.

@@ -1,6 +1,5 @@
-// SiteSpeed: how fast the nodes and links are. It collects samples from results and probes, finds what late tasks may be waiting
-// for, and lets a FleetController turn both into the basis of planning (docs/internals/supervision.md). Only the coordinator's
-// thread uses it.
+// SiteSpeed: makes the lanes' reports from results, drops and probes, keeps the basis that next_basis() makes of them, and probes
+// the lanes that it asks for. Only the coordinator's thread uses it.
 #pragma once
 
 #include <map>
@@ -8,7 +7,7 @@
 #include <set>
 #include <vector>
 
-#include "control/coordinator/fleet_controller.h"
+#include "control/coordinator/observed/basis.h"
 #include "control/coordinator/observed/data_budget.h"
 #include "control/coordinator/observed/site_facts.h"
 #include "control/coordinator/observed/site_health.h"
@@ -23,48 +22,44 @@ class SiteSpeed {
 
   // Starts with the speeds of the profiles and the cluster file, also after an edit that has made the estimates invalid.
   void start();
-  // Forgets the links and nodes under suspicion, whose indices an edit of the cluster may have changed.
-  void forget_suspects();
   void stop() { probes_.reset(); }
 
-  // Takes the samples since the last call. The decision says whether the basis has changed.
-  FleetDecision update();
-  // The last decision has moved no task, so it need not delay the next one.
-  void forget_switch() { controller_->forget_switch(); }
+  // Takes the measurements since the last call. If the basis has changed, it returns how.
+  std::optional<std::string> update();
+  // The last change has moved a task, so the next one waits for the switch interval.
+  void note_switch() { has_switched_ = true; }
 
   // These are valid until the next update of this part, the health or the costs.
   SiteFacts facts() const;
-  const adapt::Conditions& estimates() const { return controller_->conditions(); }
+  // As measured, also if the basis ignores it.
+  double slowdown_of(std::size_t node) const;
   const DataBudget& data_budget() const { return data_budget_; }
 
  private:
-  struct SuspectLink {
-    std::size_t source = 0;      // The link is probed by way of this node.
-    Millis late_at{0};           // A task on the link was last late then.
-    bool is_unmeasured = false;  // No probe has measured the link since it was down.
-  };
-
-  FleetObservation observe();
-  bool observe_task(ManagedTask& task, FleetObservation& seen);
+  SiteReport make_report();
+  void add_samples(const std::vector<adapt::Sample>& samples, bool is_traffic, SiteReport& report) const;
+  bool add_shortfall(const ManagedTask& task, SiteReport& report);
   bool is_stalled(const ManagedTask& task) const;
-  void add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, FleetObservation& seen) const;
-  void probe_links(FleetObservation& seen);
-  void hold_unmeasured_links(const std::set<std::size_t>& measured, FleetObservation& seen);
+  void add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, SiteReport& report) const;
+  void probe(const std::set<SiteResource>& lanes);
   void choose_node_trials();
-  void log_inputs(const FleetObservation& seen, const FleetDecision& decision);
+  void log_step(const BasisStep& step);
 
   const WantedFleet& wanted_;
   const FleetCosts& costs_;
   const SiteHealth& health_;
   const DataBudget& data_budget_;
   Transport& transport_;
-  const SteadyTime started_at_;
-  std::unique_ptr<FleetController> controller_;
+  const SteadyTime started_at_;  // The times below count from it.
+  BasisState state_;
+  std::optional<Outage> silent_;  // as last reported
+  bool has_switched_ = false;
   std::unique_ptr<SiteProbes> probes_;
-  SteadyTime sampled_at_{};
-  std::map<std::size_t, Millis> node_sampled_at_;  // by a result; like the controller's times, since started_at_
-  std::map<SiteResource, SuspectLink> suspect_links_;
-  std::set<SiteResource> logged_late_;
+  Millis sampled_at_ = kLongAgo;
+  Millis tried_at_ = kLongAgo;
+  Millis trial_time_{0};
+  std::map<SiteResource, std::size_t> probe_sources_;  // A link is probed by way of this node.
+  std::set<SiteResource> logged_failing_;
 };
 
 // "node gw" or "link gw -> cloud".

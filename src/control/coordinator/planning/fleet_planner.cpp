@@ -5,9 +5,10 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "control/coordinator/planning/unavailable_nodes.h"
 #include "core/base/limits.h"
-#include "net/client/old_nodes.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -86,6 +87,7 @@ PlanningInput FleetPlanner::make_input() {
       deployer_.stop(task, {.is_refused = true, .cause = {ErrorCode::kInfeasible, assigned.verdict.refusal}});
       continue;
     }
+    update_avoided_nodes(input.fleet, profiles, task);
     FleetTask least = task.task;
     if (task.io.cameras && !task.io.cameras->can_run_variants()) {
       least.min_accuracy.reset();
@@ -106,6 +108,10 @@ PlanningInput FleetPlanner::make_input() {
     if (auto stop = is_known ? std::nullopt : what_stops(whole, input.fleet, profiles, outage, least)) {
       if (least.min_accuracy != task.task.min_accuracy)
         stop->error.message += "; the node that reads its camera is too old to run variants: update it";
+      if (const std::string unavailable = unavailable_text(task); !unavailable.empty())
+        stop = {.is_outage = true,
+                .error = {ErrorCode::kInfeasible,
+                          task.task.avoided.empty() ? unavailable : unavailable + "; without it: " + stop->error.message}};
       assigned.lacks_capacity = needs_more_servers(input.fleet, profiles, least);
       assigned.plan.admitted = false;
       deployer_.stop(task, {.is_refused = !stop->is_outage, .cause = std::move(stop->error)});
@@ -115,14 +121,15 @@ PlanningInput FleetPlanner::make_input() {
     const bool has_routes = assigned.place && !assigned.plan.tiled;
     input.tasks.push_back(position);
     input.fleet.tasks.push_back(std::move(asked));
-    input.history.push_back({.current = has_routes ? std::optional(assigned.plan.routes) : std::nullopt,
-                             .home = assigned.home,
-                             .is_provisional = has_routes && !has_run && loss_of(whole, outage, task.task).empty(),
-                             .was_down = task.state() == TaskState::kDown && !assigned.place,
-                             .tile_nodes = assigned.tile_nodes,
-                             .full_rate_hz = task.task.rate_hz,
-                             .may_lower_rate = may_lower_rate,
-                             .takes_any_rate = takes_any_rate});
+    input.history.push_back(
+        {.current = has_routes ? std::optional(assigned.plan.routes) : std::nullopt,
+         .home = assigned.home,
+         .is_provisional = has_routes && !has_run && task.task.avoided.empty() && loss_of(whole, outage, task.task).empty(),
+         .was_down = task.state() == TaskState::kDown && !assigned.place,
+         .tile_nodes = assigned.tile_nodes,
+         .full_rate_hz = task.task.rate_hz,
+         .may_lower_rate = may_lower_rate,
+         .takes_any_rate = takes_any_rate});
   }
   return input;
 }
@@ -138,9 +145,7 @@ Status FleetPlanner::make_first_plan(const std::function<void()>& before_deployi
     return !task->is_removed && task->state() == TaskState::kRefused && !task->task.max_loss &&
            task->assigned.verdict.refusal.empty();
   };
-  const bool awaits_server = std::ranges::any_of(setup.pending_profiles, &PendingProfiles::has_deferred_upload);
-  if (!setup.leadership && !awaits_server && !tasks.empty() && std::ranges::all_of(tasks, is_impossible))
-    return tasks.front()->run.life.cause;
+  if (!setup.leadership && !tasks.empty() && std::ranges::all_of(tasks, is_impossible)) return tasks.front()->run.life.cause;
   if (!input.tasks.empty()) {
     const SearchOptions search = search_options();
     TIDELINE_CHECK_OK(check_profiles(input.fleet, costs_.profiles()));
@@ -172,12 +177,12 @@ void FleetPlanner::replan() {
 }
 
 bool FleetPlanner::follow_site(bool has_new_costs) {
-  const FleetDecision decision = speed_.update();
-  if (!decision.replans && !has_new_costs) return false;
-  const char* const otherwise = decision.replans ? "the reachable sources have changed" : "profiles or cameras were measured";
+  const std::optional<std::string> change = speed_.update();
+  if (!change && !has_new_costs) return false;
+  const std::string why = change.value_or("profiles or cameras were measured");
   const bool has_moved =
-      log_.record(decision.why.empty() ? otherwise : decision.why, PlanLog::StoppedTasks::kCount, [&] { replan(); });
-  if (decision.replans && !has_moved) speed_.forget_switch();
+      log_.record(why.empty() ? "the reachable sources have changed" : why, PlanLog::StoppedTasks::kCount, [&] { replan(); });
+  if (change && has_moved) speed_.note_switch();
   return true;
 }
 
@@ -286,14 +291,18 @@ void FleetPlanner::refuse(ManagedTask& task, const PlanningInput& input, std::si
     why = loss_and(wanted_.fleet(), input.outage, asked, why);
   else if (reasons.contains(index))
     why = reasons.at(index);
-  deployer_.stop(task, {.is_refused = !is_outage, .cause = {ErrorCode::kInfeasible, std::move(why)}});
+  else if (!asked.avoided.empty())
+    why = unavailable_text(task) + "; without it: " + why;
+  deployer_.stop(task, {.is_refused = !is_outage && asked.avoided.empty(), .cause = {ErrorCode::kInfeasible, std::move(why)}});
 }
 
 Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const Outage& outage, std::size_t index) {
   TaskAssignment& assigned = task.assigned;
   const FleetTaskPlan& plan = assigned.plan;
   const FleetTask& asked = planned.fleet.tasks[index];
-  const std::string loss = loss_of(wanted_.fleet(), outage, asked);
+  std::string loss = loss_of(wanted_.fleet(), outage, asked);
+  if (loss.empty() && !asked.avoided.empty())
+    loss = fmt::format("node '{}' is unavailable to it", wanted_.node_name(asked.avoided.front()));
   assigned.was_admitted = true;
   assigned.rate_share = is_imposed_ ? 1 : asked.rate_hz / task.task.rate_hz;
   assigned.rate_note.clear();
@@ -322,27 +331,48 @@ Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const O
   return place_of(speed_.facts(), planned, index, task, is_degraded);
 }
 
-void FleetPlanner::learn_from(const TaskDeployer::Failure& failure) {
+std::string FleetPlanner::unavailable_text(const ManagedTask& task) const {
+  return fmt::format("{}", fmt::join(unavailable_notes(wanted_.fleet(), costs_, task), "; "));
+}
+
+// Returns whether the failure has ruled out more of the task's video.
+bool FleetPlanner::avoid_refused_video(const TaskDeployer::Failure& failure) {
   FleetTask& task = failure.task->task;
   TaskAssignment& assigned = failure.task->assigned;
-  if (task.max_loss && assigned.refused_video.learn(failure.error, assigned.plan.codec)) {
-    assigned.refused_video.remove_from(task.lossy);
-    log(LogLevel::kWarning,
-        fmt::format("task '{}' is planned without {}: {}", task.name, assigned.refused_video.name(), failure.error.message));
-    assigned.home.reset();
-    is_plan_due_ = true;
-    return;
+  if (!task.max_loss || !assigned.refused_video.learn(failure.error, assigned.plan.codec)) return false;
+  assigned.refused_video.remove_from(task.lossy);
+  log(LogLevel::kWarning,
+      fmt::format("task '{}' is planned without {}: {}", task.name, assigned.refused_video.name(), failure.error.message));
+  plan_afresh(*failure.task);
+  return true;
+}
+
+void FleetPlanner::learn_from(const TaskDeployer::Results& results) {
+  if (is_imposed_) return;
+  has_available_node_ = has_available_node_ || results.has_available_node;
+  std::string why;
+  for (const TaskDeployer::Failure& failure : results.failures) {
+    if (avoid_refused_video(failure)) {
+      why = "a node has refused video";
+      continue;
+    }
+    for (const std::size_t node : failure.nodes) {
+      deployer_.refusals().add(*failure.task, failure.place, node, failure.error);
+      why = fmt::format("node '{}' cannot take task '{}'", wanted_.node_name(node), failure.task->name());
+    }
   }
-  const std::optional<std::size_t> node = too_old_node(failure.error, wanted_.cluster());
-  if (!node || std::ranges::count(task.avoided, *node) > 0 || std::ranges::count(task.sources, *node, &FleetSource::node) > 0)
-    return;
-  task.avoided.push_back(*node);
-  assigned.home.reset();
-  log(LogLevel::kWarning, fmt::format("task '{}' avoids a node where it can: {}", task.name, failure.error.message));
+  if (!why.empty()) (void)log_.record(why, PlanLog::StoppedTasks::kIgnore, [&] { replan(); });
+}
+
+bool FleetPlanner::use_available_nodes() {
+  if (!has_available_node_ || log_.has_switched_within(wanted_.setup().switch_interval)) return false;
+  has_available_node_ = false;
+  (void)log_.record("a node that had refused a task is available again", PlanLog::StoppedTasks::kCount, [&] { replan(); });
+  return true;
 }
 
 bool FleetPlanner::review() {
-  const bool has_retried = retry_failed_tasks();
+  const bool has_retried = use_available_nodes() || retry_failed_tasks();
   return adopt_fresh_plan() || has_retried;
 }
 

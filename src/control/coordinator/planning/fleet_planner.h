@@ -49,8 +49,8 @@ class FleetPlanner {
   void inherit_admission(const ManagedTask& previous, ManagedTask& next, bool has_same_model) const;
   // Makes the next review plan again.
   void request_plan() { is_plan_due_ = true; }
-  // Keeps later plans from repeating a deployment that a node cannot run.
-  void learn_from(const TaskDeployer::Failure& failure);
+  // Plans without what the nodes have refused, and later with the nodes that are available again.
+  void learn_from(const TaskDeployer::Results& results);
 
   // A submission extends the input, searches with these options, and then applies its own plan. Making the input stops the tasks
   // that cannot run on the present site.
@@ -70,6 +70,9 @@ class FleetPlanner {
   void adopt(PlanningInput input, Replanned next);
   void refuse(ManagedTask& task, const PlanningInput& input, std::size_t index, const Reasons& reasons);
   Place admit(ManagedTask& task, const PlannedSite& planned, const Outage& outage, std::size_t index);
+  static bool avoid_refused_video(const TaskDeployer::Failure& failure);
+  std::string unavailable_text(const ManagedTask& task) const;
+  bool use_available_nodes();
   bool retry_failed_tasks();
   bool adopt_fresh_plan();
   SteadyTime now() const { return wanted_.setup().clock->now(); }
@@ -83,7 +86,8 @@ class FleetPlanner {
   FleetPlan plan_;
   bool has_plan_ = false;
   bool is_imposed_ = false;
-  bool is_plan_due_ = false;  // Planning has failed, or its inputs have changed without it.
+  bool is_plan_due_ = false;         // Planning has failed, or its inputs have changed without it.
+  bool has_available_node_ = false;  // The plan still avoids it.
   bool has_retried_ = false;
   SteadyTime retry_at_{};
   SteadyTime relax_at_{};  // Until then, a lower latency is no reason to undo the moves that an arrival has caused.

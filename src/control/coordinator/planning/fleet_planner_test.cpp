@@ -67,11 +67,11 @@ TEST_F(PlannerTest, AReviewSearchesOnceForEachInput) {
 
 TEST_F(PlannerTest, TasksThatWaitForUploadsShareTheirGatewayEqually) {
   start(camera("door", 2) + camera("gate", 2));
-  const Place local = local_place(parts_->speed.facts(), task("door"), parts_->wanted.tasks()).value();
-  ASSERT_EQ(local.ways.size(), 1U);
-  EXPECT_FALSE(local.ways[0].is_offloaded());
+  const auto& local = task("door").assigned.place->local;
+  ASSERT_EQ(local.size(), 1U);
+  EXPECT_FALSE(local[0].is_offloaded());
   // Two tasks, each with 2 requests of 600 ms a second, get 85 % of one core.
-  EXPECT_NEAR(local.ways[0].rate_share, 0.85 / (2 * 2 * 0.6), 0.02);
+  EXPECT_NEAR(local[0].rate_share, 0.85 / (2 * 2 * 0.6), 0.02);
 }
 
 // The server needs 360 ms for the model, and 240 ms after the first block. The gateway alone is too slow.

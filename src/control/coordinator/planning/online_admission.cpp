@@ -65,6 +65,7 @@ Result<PolicyDecision> OnlineAdmission::ask(const std::string& policy, std::span
   for (const ManagedTask* const task : admitted) {
     const TaskAssignment& assigned = task->assigned;
     FleetTask& running = site.tasks.emplace_back(assigned.home ? task->task : as_planned(site, *task));
+    if (assigned.home && !task->run.refusals.empty()) running.avoided.clear();
     if (!assigned.home) running.tiled = assigned.plan.tiled;
     before.push_back(running.tiled ? std::nullopt : std::optional(assigned.home.value_or(assigned.plan.routes)));
   }
@@ -124,8 +125,13 @@ void OnlineAdmission::exchange(PolicyDecision& decision) {
 void OnlineAdmission::decide_waiting_tasks() {
   if (!decides()) return;
   std::vector<FleetTask> waiting;
-  for (const auto& task : wanted_.tasks())
-    if (!task->is_removed && task->assigned.verdict.arrival == 0 && could_run_alone(task->task)) waiting.push_back(task->task);
+  for (const auto& task : wanted_.tasks()) {
+    if (task->is_removed || task->assigned.verdict.arrival != 0) continue;
+    // A verdict is final, so it must not depend on the nodes that are unavailable for now.
+    FleetTask asked = task->task;
+    asked.avoided.clear();
+    if (could_run_alone(asked)) waiting.push_back(std::move(asked));
+  }
   if (waiting.empty()) return;
   const std::string& policy = wanted_.setup().plan.policy;
   auto decision = ask(policy, waiting);

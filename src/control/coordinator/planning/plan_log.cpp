@@ -82,10 +82,9 @@ bool PlanLog::record(const std::string& why, StoppedTasks stopped, const std::fu
   FleetSwitch change{.at = wanted_.setup().clock->now() - started_at_, .why = why};
   std::vector<std::string> named;
   for (std::size_t i = 0; i < before.size(); ++i) {
-    ManagedTask& task = *wanted_.tasks()[i];
+    const ManagedTask& task = *wanted_.tasks()[i];
     const std::string after = text_of(task);
     if (before[i].empty() || after == before[i]) continue;
-    task.shortfall.note_new_plan();
     change.moves.push_back({task.name(), before[i], after});
     const std::optional<Millis> bound = task.assigned.place ? task.assigned.plan.bound : std::nullopt;
     if (named.size() < kMovesNamed)

@@ -106,21 +106,24 @@ void keep_routes_as_standbys(const SiteFacts& facts, const ManagedTask& task, Pl
     return task.task.frames.is_on_node() &&
            std::ranges::any_of(place.ways, [&](const SourcePlan& way) { return way.source == source && way.is_offloaded(); });
   };
-  for (SourcePlan way : task.run.deployed.ways) {
+  for (SourcePlan way : task.run.proven) {
     const TaskRunner::Path& path = way.path;
-    const bool is_down = crosses_outage(facts.seen, path.nodes()) || facts.basis.nodes.contains(path.server) ||
-                         link_between(*place.cluster, path.gateway, path.server) == SitePath::kNoLink;
-    if (!way.is_offloaded() || is_down || crosses_power_budget(facts.site, way)) continue;
+    const auto is_linked = [&](std::size_t from, std::size_t to) {
+      return from == to || link_between(facts.site.cluster, from, to) != SitePath::kNoLink;
+    };
+    if (!is_linked(path.source, path.gateway) || !is_linked(path.gateway, path.server) || crosses_power_budget(facts.site, way))
+      continue;
     if (has_way_to(place.ways, way.source, path.server) || has_two_plans(way.source) || is_withdrawn(task.task, way.plan))
       continue;
     way.shares.clear();
     way.terms.share = 0;
-    add_way(place, std::move(way));
+    place.ways.push_back(std::move(way));
   }
 }
 
-void set_contracts(const SiteFacts& facts, const ManagedTask& task, double rate_share, bool is_dispatched, Place& place) {
-  for (SourcePlan& way : place.ways) {
+void set_contracts(const SiteFacts& facts, const ManagedTask& task, double rate_share, bool is_dispatched,
+                   std::vector<SourcePlan>& ways) {
+  for (SourcePlan& way : ways) {
     way.rate_share = rate_share;
     way.contract = is_dispatched ? contract_of(facts.site, facts.profiles, task.task, way.source, rate_share)
                                  : dispatch::Contract{.may_duplicate = false};
@@ -130,13 +133,33 @@ void set_contracts(const SiteFacts& facts, const ManagedTask& task, double rate_
   }
 }
 
-// Returns the task with the rate and the tiles of its plan, and with only the variants that its host can run.
-FleetTask as_placed(const Fleet& site, const ManagedTask& task) {
-  FleetTask placed = as_planned(site, task);
-  placed.rate_hz *= task.assigned.rate_share;
-  placed.tiled = task.assigned.plan.tiled;
-  if (task.io.cameras && !task.io.cameras->can_run_variants()) placed.min_accuracy.reset();
-  return placed;
+// Returns Place::local. The task shares a gateway equally with the others that use it.
+std::vector<SourcePlan> local_ways(const SiteFacts& facts, const PlannedSite& planned, std::size_t index, const ManagedTask& task,
+                                   const Place& place) {
+  if (std::ranges::none_of(place.ways, &SourcePlan::is_offloaded)) return {};
+  const Fleet& site = planned.fleet;
+  std::vector<SourcePlan> local;
+  double rate_share = task.assigned.rate_share;
+  for (const SourcePlan& first : place.ways) {
+    if (std::ranges::count(local, first.source, &SourcePlan::source) > 0) continue;
+    const auto is_own = [&](const SourcePlan& way) { return way.source == first.source && !way.is_offloaded(); };
+    if (const auto own = std::ranges::find_if(place.ways, is_own); own != place.ways.end())
+      local.push_back(*own);
+    else if (auto alone =
+                 gateway_plan(first.plan, site, site.tasks[index], seen_from(site.cluster, first.path.source), facts.profiles))
+      local.push_back(standby_of(first, std::move(*alone)));
+    else
+      return {};
+    const SourcePlan& way = local.back();
+    const auto neighbours = static_cast<double>(std::ranges::count_if(planned.plan.tasks, [&](const FleetTaskPlan& other) {
+      return other.admitted && std::ranges::count(other.routes, way.path.gateway, &TaskRoute::gateway) > 0;
+    }));
+    const double cores = task.task.rate_hz * task.task.sources[way.source].share * way.terms.engine_time.count() / 1e3;
+    if (can_lower_rate(facts.site, task.task) && cores > 0)
+      rate_share = std::min(rate_share, kLocalLoad * way.terms.workers / neighbours / cores);
+  }
+  set_contracts(facts, task, rate_share, true, local);
+  return local;
 }
 
 }  // namespace
@@ -164,43 +187,14 @@ Place place_of(const SiteFacts& facts, const PlannedSite& planned, std::size_t i
   const bool is_dispatched = planned.has_standbys && task.task.devices.empty();
   const bool is_tiled = task.assigned.plan.tiled.has_value();
   Place place = is_tiled ? tiled_place(facts, planned, index) : reserved_place(facts, planned, index, rate_share, is_dispatched);
-  if (!is_tiled && is_dispatched && planned.cluster->result_to == ResultTo::kSource.place) {
-    // A node that reads the camera gets its standby and its uplink from NodeCameras, which knows what that node supports.
-    if (!task.task.frames.is_on_node()) add_gateway_standbys(facts, planned.fleet, planned.fleet.tasks[index], place);
-    if (is_degraded && task.run.runner && !task.run.life.is_lost) keep_routes_as_standbys(facts, task, place);
-  }
-  set_contracts(facts, task, rate_share, is_dispatched, place);
+  const bool has_standbys = !is_tiled && is_dispatched && planned.cluster->result_to == ResultTo::kSource.place;
+  // A node that reads the camera gets its standby and its uplink from NodeCameras, which knows what that node supports.
+  if (has_standbys && !task.task.frames.is_on_node())
+    add_gateway_standbys(facts, planned.fleet, planned.fleet.tasks[index], place);
+  if (!is_tiled && is_dispatched) place.local = local_ways(facts, planned, index, task, place);
+  if (has_standbys && is_degraded) keep_routes_as_standbys(facts, task, place);
+  set_contracts(facts, task, rate_share, is_dispatched, place.ways);
   return place;
-}
-
-std::optional<Place> local_place(const SiteFacts& facts, const ManagedTask& task, const ManagedTasks& tasks) {
-  if (task.assigned.plan.tiled || !task.task.devices.empty()) return std::nullopt;
-  const Fleet site = without(facts.site, facts.basis);
-  const Place& whole = *task.assigned.place;
-  Place local{.ways = {}, .nodes = {}, .cluster = whole.cluster};
-  double rate_share = task.assigned.rate_share;
-  for (const SourcePlan& planned : whole.ways) {
-    if (std::ranges::count(local.ways, planned.source, &SourcePlan::source) > 0) continue;
-    const auto is_own = [&](const SourcePlan& way) { return way.source == planned.source && !way.is_offloaded(); };
-    if (const auto own = std::ranges::find_if(whole.ways, is_own); own != whole.ways.end()) {
-      add_way(local, *own);
-    } else if (auto alone = gateway_plan(planned.plan, site, as_placed(facts.site, task),
-                                         seen_from(site.cluster, planned.path.source), facts.profiles)) {
-      add_way(local, standby_of(planned, std::move(*alone)));
-    } else {
-      return std::nullopt;
-    }
-    const SourcePlan& way = local.ways.back();
-    const auto shares_gateway = [&](const auto& other) {
-      return other->assigned.place && std::ranges::count(other->assigned.plan.routes, way.path.gateway, &TaskRoute::gateway) > 0;
-    };
-    const double cores = task.task.rate_hz * task.task.sources[way.source].share * way.terms.engine_time.count() / 1e3;
-    const auto neighbours = static_cast<double>(std::max<std::ptrdiff_t>(1, std::ranges::count_if(tasks, shares_gateway)));
-    if (can_lower_rate(facts.site, task.task) && cores > 0)
-      rate_share = std::min(rate_share, kLocalLoad * way.terms.workers / neighbours / cores);
-  }
-  set_contracts(facts, task, rate_share, true, local);
-  return local;
 }
 
 }  // namespace tideline::fleet

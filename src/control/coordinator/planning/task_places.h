@@ -22,13 +22,9 @@ struct PlannedSite {
   bool has_standbys = true;                // as ExecutionOptions::fails_over
 };
 
-// Returns the place of the admitted task at `index`. If the plan is a degraded one, the task keeps its present routes to servers
-// as standbys, so that it uses their capacity as soon as that returns.
+// Returns the place of the admitted task at `index`. If the plan is a degraded one, the task keeps its proven routes to servers
+// as standbys, also silent ones, so that it uses their capacity as soon as that returns.
 // REQUIRES: `task.assigned` has the plan and its rate.
 Place place_of(const SiteFacts& facts, const PlannedSite& planned, std::size_t index, const ManagedTask& task, bool is_degraded);
-
-// Returns the task's place without its servers, or nothing if its gateways cannot run it alone. It shares a gateway equally with
-// the others among `tasks` that use it.
-std::optional<Place> local_place(const SiteFacts& facts, const ManagedTask& task, const ManagedTasks& tasks);
 
 }  // namespace tideline::fleet

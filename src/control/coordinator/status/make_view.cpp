@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "control/coordinator/planning/unavailable_nodes.h"
 #include "core/base/guard.h"
 #include "core/platform/wall_time.h"
 #include "net/client/uploads.h"
@@ -110,7 +111,7 @@ void add_routes(const FleetParts& parts, const ManagedTask& managed, TaskView& v
 void add_plan(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
   const TaskAssignment& assigned = task.assigned;
   view.rate_share = task.present_rate_share();
-  if (view.rate_share < assigned.rate_share - 1e-9)
+  if (task.run.awaits_upload() && view.rate_share < assigned.rate_share - 1e-9)
     view.notes.push_back(
         fmt::format("its guaranteed rate is {:.3g}/s until the uploads have ended", view.rate_share * task.task.rate_hz));
   if (!assigned.rate_note.empty()) view.notes.push_back(assigned.rate_note);
@@ -125,21 +126,46 @@ void add_plan(const FleetParts& parts, const ManagedTask& task, TaskView& view) 
   add_routes(parts, task, view);
 }
 
-// A task that does not run its plan yet shows the nodes that it does run on, and has no latency bound.
-void add_transition(const WantedFleet& wanted, const TaskRun& run, TaskView& view) {
-  if (run.life.runs_locally) {
-    view.notes.push_back(fmt::format("it runs on its gateway until the model has reached {}", fmt::join(view.nodes, ", ")));
-    view.nodes = view.gateways;
-  } else if (run.awaits_upload()) {
-    view.notes.push_back(fmt::format("it keeps its previous plan until the model has reached {}", fmt::join(view.nodes, ", ")));
-    view.nodes.clear();
-    for (const std::size_t node : run.computing_nodes) view.nodes.push_back(wanted.node_name(node));
-  } else if (run.life.failing_since) {
-    view.notes.emplace_back("its new plan could not be deployed yet; any results come from the previous one");
-  } else {
-    return;
+// Replaces the plan's routes with those that the runner has and that respond.
+void show_deployed_routes(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  const WantedFleet& wanted = parts.wanted;
+  const std::vector<RouteView> planned = std::exchange(view.routes, {});
+  for (const TaskRunner::SourcePlan& way : task.run.deployed.ways) {
+    const bool is_standby = way.terms.share <= 0 && !task.run.runs_locally();
+    if (way.plan.tiling || task.task.parties || is_standby || crosses_outage(parts.health.seen(), way.path.nodes())) continue;
+    RouteView route{.source = wanted.node_name(way.path.source),
+                    .gateway = wanted.node_name(way.path.gateway),
+                    .server = wanted.node_name(way.path.server),
+                    .cut = {},
+                    .rate_hz = way.contract.guaranteed_hz,
+                    .variant = way.plan.variant};
+    const Profile* const profile = parts.costs.profiles().of[task.task.model][way.path.server];
+    if (profile != nullptr && (route.variant.empty() || !way.is_offloaded()))
+      route.cut = cut_name(*profile, way.is_offloaded() ? way.plan.segments.back().first_block
+                                                        : static_cast<std::uint32_t>(profile->blocks.size()));
+    const auto same = std::ranges::find_if(planned, [&](const RouteView& other) {
+      return other.source == route.source && other.gateway == route.gateway && other.server == route.server;
+    });
+    view.routes.push_back(same != planned.end() ? *same : std::move(route));
   }
-  view.bound.reset();
+}
+
+// A task that does not run its plan yet shows where it does run. If that may last, it has no latency bound.
+void add_transition(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  const TaskRun& run = task.run;
+  if (run.life.phase == lifecycle::Phase::kRunning && !run.runs_locally()) return;
+  if (run.life.failing_since && run.failure.code != ErrorCode::kCancelled)
+    view.notes.push_back("its new plan could not be deployed yet; any results come from the previous one: " +
+                         printable(run.failure.message, kLogLineBytesMax));
+  else if (run.runs_locally() || run.awaits_upload())
+    view.notes.push_back(fmt::format("it {} until the model has reached {}",
+                                     run.runs_locally() ? "runs on its gateway" : "keeps its previous plan",
+                                     fmt::join(view.nodes, ", ")));
+  if (run.life.failing_since || run.runs_locally() || run.awaits_upload()) view.bound.reset();
+  view.nodes.clear();
+  for (const std::size_t node : run.computing_nodes) view.nodes.push_back(parts.wanted.node_name(node));
+  if (run.runs_locally()) view.nodes = view.gateways;
+  show_deployed_routes(parts, task, view);
 }
 
 std::string end_text(const FleetModel& model, const FleetTask& task, const FrameCounts& frames) {
@@ -238,7 +264,8 @@ TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
   add_budget(parts, task, view);
   if (view.state != TaskState::kRunning) return view;
   add_plan(parts, task, view);
-  add_transition(parts.wanted, task.run, view);
+  std::ranges::move(unavailable_notes(parts.wanted.fleet(), parts.costs, task), std::back_inserter(view.notes));
+  add_transition(parts, task, view);
   add_source_state(parts.wanted.fleet(), task, now, view);
   return view;
 }

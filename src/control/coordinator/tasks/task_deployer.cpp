@@ -10,8 +10,10 @@
 #include "control/coordinator/stepping.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
+#include "core/base/refusals.h"
 #include "core/platform/open_files.h"
 #include "models/tiles/tile_crew.h"
+#include "planning/fleet/site.h"
 
 namespace tideline::fleet {
 namespace {
@@ -20,12 +22,35 @@ namespace {
 constexpr std::size_t kDeploymentsAtOnce = 8;
 // Each runner that ends may wait for a node that hangs.
 constexpr std::size_t kEndingsAtOnce = 16;
-// By then the task's own previous routes have released their shares, so another task must hold the missing ones.
-constexpr std::chrono::milliseconds kOwnSharesTime{1500};
 
 Error out_of_resources() { return {ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"}; }
 
 bool has_new_orders(const ManagedTask& task) { return task.run.runner && task.io.cameras && task.io.cameras->has_new_orders(); }
+
+bool has_same_ends(const TaskRunner::SourcePlan& a, const TaskRunner::SourcePlan& b) {
+  return a.source == b.source && a.path.server == b.path.server;
+}
+
+// Whether the edited task may keep something on its source that the previous one sends.
+bool is_more_private(const FleetTask& previous, const FleetTask& next) {
+  return next.keep_on_source > previous.keep_on_source || (next.parties && next.parties != previous.parties) ||
+         (next.keeps_raw_input() && !previous.keeps_raw_input());
+}
+
+// The cluster of a plan lacks the links that it counts as down, and a standby may take one of them.
+std::shared_ptr<const Cluster> with_standby_links(const Place& place, const Cluster& whole) {
+  std::shared_ptr<const Cluster> cluster = place.cluster;
+  for (const TaskRunner::SourcePlan& way : place.ways)
+    for (const auto& [from, to] : {std::pair(way.path.source, way.path.gateway), std::pair(way.path.gateway, way.path.server)}) {
+      const std::size_t link = link_between(whole, from, to);
+      if (link == SitePath::kNoLink || link_between(*cluster, from, to) != SitePath::kNoLink) continue;
+      auto wider = std::make_shared<Cluster>(*cluster);
+      wider->links.push_back(whole.links[link]);
+      std::ranges::sort(wider->links, {}, [](const Link& one) { return std::pair(one.from, one.to); });
+      cluster = std::move(wider);
+    }
+  return cluster;
+}
 
 // What a deployment needs on its own thread.
 struct DeployJob {
@@ -34,12 +59,19 @@ struct DeployJob {
   TaskRunner::Change change;
   std::optional<SourceTiming> timing;  // If it is empty, the runner is not started.
   std::shared_ptr<TaskTally> tally;
+  std::vector<std::size_t> previous_nodes;
 
   // Returns whether there was a predecessor.
   bool drain_predecessor() const {
     const auto predecessor = std::move(attempt->predecessor);
     if (predecessor) predecessor->drain();
     return predecessor != nullptr;
+  }
+
+  bool is_predecessor_in_the_way(const Error& error) const {
+    if (!attempt->predecessor || !lacks_capacity(error)) return false;
+    const std::optional<std::size_t> node = failed_node(error, *change.cluster);
+    return !node || std::ranges::count(previous_nodes, *node) > 0;
   }
 
   Status install() const {
@@ -56,8 +88,7 @@ struct DeployJob {
   Status run() const {
     try {
       Status installed = install();
-      // After a failure too, since the next attempt may need the predecessor's shares.
-      (void)drain_predecessor();
+      if (!installed && is_predecessor_in_the_way(installed.error())) (void)drain_predecessor();
       return installed;
     } catch (const std::exception&) {
       report_exception("deploying a task");
@@ -81,17 +112,19 @@ TaskDeployer::TaskDeployer(const WantedFleet& wanted, const SiteHealth& health, 
       deployments_(threads_unless_stepped(wanted.setup().is_stepped, kDeploymentsAtOnce)),
       transfers_(kDeploymentsAtOnce),
       endings_(threads_unless_stepped(wanted.setup().is_stepped, kEndingsAtOnce)),
-      uploads_(wanted, speed, transport, wakeup, transfers_, endings_) {}
+      uploads_(wanted, speed, transport, wakeup, transfers_, endings_),
+      refusals_(wanted, speed, uploads_) {}
 
-void TaskDeployer::handle(ManagedTask& task, const lifecycle::Event& event) {
+lifecycle::Action TaskDeployer::handle(ManagedTask& task, const lifecycle::Event& event) {
   lifecycle::Transition transition = lifecycle::step(task.run.life, event, now());
   const lifecycle::State before = std::exchange(task.run.life, std::move(transition.next));
   if (logs(LogLevel::kDebug) && (task.run.life.phase != before.phase || transition.action == lifecycle::Action::kCancel))
     log_decision("task '{}': {} -> {} on {}{}{}", task.name(), to_string(before.phase), to_string(task.run.life.phase),
                  lifecycle::to_string(event), transition.rule.empty() ? "" : "; ", transition.rule);
   switch (transition.action) {
-    case lifecycle::Action::kNone: break;
-    case lifecycle::Action::kDeploy: try { deploy(task, before.is_lost);
+    case lifecycle::Action::kNone:
+    case lifecycle::Action::kReport: break;
+    case lifecycle::Action::kDeploy: try { deploy(task, before);
       } catch (const std::exception&) {
         // No attempt has started, so the task must not wait for one.
         if (!task.run.attempt) task.run.life = before;
@@ -101,51 +134,85 @@ void TaskDeployer::handle(ManagedTask& task, const lifecycle::Event& event) {
     case lifecycle::Action::kCancel: cancel_attempt(task); break;
     case lifecycle::Action::kStop: release_task(task); break;
   }
+  return transition.action;
 }
 
 void TaskDeployer::assign(ManagedTask& task, bool has_other_nodes) {
   handle(task, lifecycle::Assigned{.has_other_nodes = has_other_nodes});
-  task.run.interim.reset();
   uploads_.follow(task);
+}
+
+Place TaskDeployer::ready_part(const ManagedTask& task, bool falls_back) const {
+  const TaskRun& run = task.run;
+  const Place& place = *task.assigned.place;
+  const bool is_local = !place.local.empty() && (falls_back || (run.awaits_upload() && run.upload->needs_local));
+  Place ready{
+      .ways = {}, .nodes = is_local ? std::vector<std::size_t>() : place.nodes, .cluster = place.cluster, .is_local = is_local};
+  const auto is_usable = [&](const TaskRunner::SourcePlan& way) {
+    const auto is_among = [&](const auto& ways) { return std::ranges::count(ways, way.plan, &TaskRunner::SourcePlan::plan) > 0; };
+    const bool is_held = speed_.data_budget().holds(way.path.gateway, way.path.server);
+    return is_among(run.proven) && !crosses_outage(health_.seen(), way.path.nodes()) && (!is_held || is_among(run.deployed.ways));
+  };
+  for (const TaskRunner::SourcePlan& way : is_local ? place.local : place.ways) {
+    const bool is_server_standby = way.is_offloaded() && way.terms.share <= 0;
+    if (is_server_standby && !is_usable(way)) continue;
+    if (is_server_standby || is_local) std::ranges::copy(way.path.nodes(), std::back_inserter(ready.nodes));
+    ready.ways.push_back(way);
+  }
+  return ready;
 }
 
 void TaskDeployer::advance(ManagedTask& task) {
   TaskRun& run = task.run;
-  const std::optional<Place>& place = task.assigned.place;
-  if (!place) return stop(task, {.is_refused = task.state() == TaskState::kRefused, .cause = run.life.cause});
-  // On the same nodes, other changes follow the deployment in progress.
-  if (run.attempt && !run.attempt->is_local && place->nodes != run.attempt->place.nodes) handle(task, lifecycle::Superseded{});
+  if (!task.assigned.place) return stop(task, {.is_refused = task.state() == TaskState::kRefused, .cause = run.life.cause});
+  if (run.attempt && !run.attempt->place.is_local) {
+    // Other changes, also further nodes, follow the deployment in progress.
+    const std::vector<std::size_t> wanted = ready_part(task, false).nodes, &begun = run.attempt->place.nodes;
+    if (std::ranges::mismatch(begun, wanted).in1 != begun.end()) handle(task, lifecycle::Superseded{});
+  }
   if (run.attempt) return;
   uploads_.follow(task);
-  if (!run.needs_local()) run.interim.reset();
-  if (run.needs_local() && !run.interim) run.interim = local_place(speed_.facts(), task, wanted_.tasks());
-  const bool ran_locally = run.life.runs_locally;
-  handle(task, lifecycle::Checked{.is_current = run.runs_at(run.interim ? *run.interim : *place) && !has_new_orders(task),
-                                  .is_local = run.interim.has_value(),
-                                  .can_deploy = !run.is_on_hold && (!run.awaits_upload() || run.interim)});
-  // The task's local routes have become its plan, without a deployment.
-  if (ran_locally && !run.life.runs_locally) {
+  const Place ready = ready_part(task, run.life.falls_back);
+  const bool is_current = run.runs_at(ready) && !has_new_orders(task);
+  handle(task,
+         lifecycle::Checked{.is_current = is_current, .can_deploy = !run.is_on_hold && (!run.awaits_upload() || ready.is_local)});
+  // The task's local routes have become its plan, or the reverse, without a deployment.
+  if (is_current && std::exchange(run.deployed.is_local, ready.is_local) != ready.is_local) {
     run.computing_nodes = task.assigned.plan.nodes;
     expect_traffic(task);
   }
 }
 
+bool TaskDeployer::waits_for_server(const ManagedTask& task) const {
+  return uploads_.is_remote(task) && !(task.run.attempt && task.run.attempt->place.is_local);
+}
+
 void TaskDeployer::stop(ManagedTask& task, lifecycle::Unassigned why, Requests requests) {
   if (requests == Requests::kDrain) release(std::move(task.run.runner), requests);
+  // It has ended for good.
+  if (why.cause.code == ErrorCode::kCancelled) refusals_.clear(task);
   handle(task, std::move(why));
 }
 
-void TaskDeployer::hand_over(ManagedTask& previous, ManagedTask& next) {
+void TaskDeployer::hand_over(ManagedTask& previous, ManagedTask& next, bool has_new_noise) {
+  if (has_new_noise || is_more_private(previous.task, next.task)) {
+    release(std::move(previous.run.runner), Requests::kDrain);
+    if (previous.io.cameras) previous.io.cameras->rest();
+    next.io.is_paused = true;
+    return;
+  }
   next.run.predecessor = std::move(previous.run.runner ? previous.run.runner : previous.run.predecessor);
-  next.run.life.runs_locally = previous.run.life.runs_locally || previous.run.needs_local();
-  next.run.computing_nodes = previous.run.computing_nodes;
+  next.run.deployed.nodes = previous.run.deployed.nodes;
 }
 
 void TaskDeployer::expect_traffic(ManagedTask& task) const { task.io.traffic->expect(expected_traffic(speed_.facts(), task)); }
 
-void TaskDeployer::deploy(ManagedTask& task, bool was_lost) {
+void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
   if (!task.io.feed && !task.io.cameras)
-    if (const Status opened = io_.open_input(task); !opened) return handle(task, lifecycle::InputFailed{opened.error()});
+    if (const Status opened = io_.open_input(task); !opened) {
+      handle(task, lifecycle::InputFailed{opened.error()});
+      return;
+    }
   task.io.is_paused = false;
   task.io.traffic->expect({});
   TaskRun& run = task.run;
@@ -153,12 +220,11 @@ void TaskDeployer::deploy(ManagedTask& task, bool was_lost) {
   const SiteFacts facts = speed_.facts();
   const ModelInputs& inputs = wanted_.model_of(task.task)->inputs;
   const auto attempt = std::make_shared<DeployAttempt>();
-  attempt->is_local = run.awaits_upload();
-  attempt->place = run.interim.value_or(*task.assigned.place);
+  attempt->place = ready_part(task, before.falls_back);
   attempt->computing_nodes = task.assigned.plan.nodes;
   attempt->runner = run.runner;
   attempt->predecessor = std::move(run.predecessor);
-  const bool uploads_slowly = !attempt->is_local && uploads_.is_slow(task);
+  const bool uploads_slowly = !attempt->place.is_local && uploads_.is_slow(task);
   const SourceTiming timing{
       .number = task.number, .periodic = facts.site.periodic, .in_flight_max = in_flight_max_of(facts.site, facts.profiles)};
   // Requests finish sooner on the new nodes than behind the queue of a slow one, unless the model must cross a narrow link first.
@@ -177,16 +243,17 @@ void TaskDeployer::deploy(ManagedTask& task, bool was_lost) {
                                 .tile_pool = tile_pool_,
                                 .loss_check = budgets_.check_of(task.task.lossy.folder)},
                       .change = {.ways = attempt->place.ways,
-                                 .cluster = task.assigned.place->cluster,
+                                 .cluster = with_standby_links(attempt->place, wanted_.cluster()),
                                  .fitted = fitted_variants_of(wanted_.fleet(), wanted_.models(), task.task.model),
-                                 .is_lost = was_lost,
+                                 .is_lost = before.is_lost,
                                  .working = working_plans(facts, task, attempt->place, !uploads_slowly)},
                       .timing = options.starts_sources ? std::optional(timing) : std::nullopt,
-                      .tally = task.io.tally};
+                      .tally = task.io.tally,
+                      .previous_nodes = run.deployed.nodes};
   const auto outcome = std::make_shared<std::promise<Status>>();
   attempt->result = outcome->get_future();
   // A deployment that uploads slowly must not delay the start or the fail-over of other tasks.
-  ThreadPool& pool = uploads_slowly && !run.upload && !job.change.working ? transfers_ : deployments_;
+  ThreadPool& pool = uploads_slowly && task.assigned.place->local.empty() && !job.change.working ? transfers_ : deployments_;
   const bool is_posted = pool.post([this, job, outcome] {
     outcome->set_value(job.run());
     wakeup_.notify();
@@ -204,7 +271,7 @@ void TaskDeployer::release_task(ManagedTask& task) {
   TaskRun& run = task.run;
   task.assigned.place.reset();
   if (run.attempt) cancel_attempt(task);
-  run.interim.reset();
+  run.proven.clear();
   uploads_.drop(task);
   release(std::move(run.runner), Requests::kAbandon);
   release(std::move(run.predecessor), Requests::kDrain);
@@ -225,16 +292,17 @@ void TaskDeployer::release(std::shared_ptr<TaskRunner> runner, Requests requests
 TaskDeployer::Results TaskDeployer::take_results() {
   Results results;
   for (const auto& task : wanted_.tasks()) {
+    if (refusals_.follow(*task)) results.has_available_node = true;
+    if (const std::optional<Error> error = uploads_.take_outcome(*task); error && task->assigned.place)
+      results.failures.push_back(
+          {task.get(), *error, *task->assigned.place, refusals_.suspects(*task, *task->assigned.place, *error)});
     if (!task->run.attempt || task->run.attempt->result.wait_for(Nanos(0)) != std::future_status::ready) continue;
     results.has_any = true;
     const auto attempt = std::exchange(task->run.attempt, nullptr);
-    const Status outcome = attempt->result.get();
-    if (outcome) {
+    if (const Status outcome = attempt->result.get())
       take_success(*task, *attempt);
-    } else {
-      take_failure(*task, *attempt, outcome.error());
-      if (task->run.life.phase == lifecycle::Phase::kDown) results.failures.push_back({task.get(), outcome.error()});
-    }
+    else if (std::optional<Failure> failure = take_failure(*task, *attempt, outcome.error()))
+      results.failures.push_back(std::move(*failure));
     advance(*task);
   }
   return results;
@@ -245,37 +313,71 @@ void TaskDeployer::take_success(ManagedTask& task, DeployAttempt& attempt) {
   run.runner = std::move(attempt.runner);
   run.deployed = attempt.place;
   run.computing_nodes = attempt.computing_nodes;
-  handle(task, lifecycle::Deployed{.is_local = attempt.is_local});
-  if (wanted_.setup().execution.fails_over && attempt.is_local == run.interim.has_value()) expect_traffic(task);
+  std::erase_if(run.proven, [&](const TaskRunner::SourcePlan& known) {
+    const auto is_alike = [&](const auto& way) { return has_same_ends(way, known); };
+    const auto replaces = [&](const auto& way) { return way.terms.share > 0 && is_alike(way); };
+    return !task.assigned.place || std::ranges::none_of(task.assigned.place->ways, is_alike) ||
+           std::ranges::any_of(run.deployed.ways, replaces);
+  });
+  std::ranges::copy_if(run.deployed.ways, std::back_inserter(run.proven),
+                       [](const auto& way) { return way.is_offloaded() && way.terms.share > 0; });
+  TaskRefusals::note_success(task, run.deployed);
+  run.failure = {};
+  handle(task, lifecycle::Deployed{});
+  if (wanted_.setup().execution.fails_over) expect_traffic(task);
 }
 
-void TaskDeployer::take_failure(ManagedTask& task, DeployAttempt& attempt, const Error& error) {
+std::optional<TaskDeployer::Failure> TaskDeployer::take_failure(ManagedTask& task, DeployAttempt& attempt, const Error& error) {
   TaskRun& run = task.run;
   const lifecycle::State before = run.life;
-  if (error.code == ErrorCode::kOverloaded && before.has_failed_for(kOwnSharesTime, now()))
+  if (lacks_capacity(error) && before.has_failed_for(lifecycle::kOwnSharesTime, now()))
     uploads_.reclaim_shares(attempt.place.nodes);
-  // The node may have lost its segments. After a refusal, another upload would only postpone the next plan.
-  if (is_offline(error) && !run.awaits_upload()) uploads_.drop(task);
   if (run.runner) attempt.runner.reset();
   release(std::move(attempt.runner), Requests::kAbandon);
+  run.predecessor = std::move(attempt.predecessor);
+  run.failure = error;
+
+  const auto may_hold = [&](const TaskRun& holder, const std::optional<std::size_t>& node) {
+    return holder.runner && (!node || std::ranges::count(holder.deployed.nodes, *node) > 0);
+  };
+  const std::optional<std::size_t> named = failed_node(error, wanted_.cluster());
   // A local run ends when its server has loaded the model, and a switch over a slow link can take longer than the retries.
   // A switch that has failed does not count, so two tasks cannot wait for each other.
   const auto may_release = [&](const auto& other) {
-    const lifecycle::State& life = other->run.life;
-    const bool is_switching = other.get() != &task && life.phase == lifecycle::Phase::kSwitching && !life.failing_since;
-    return is_switching || (other->run.runner && life.runs_locally && !other->run.awaits_upload());
+    const TaskRun& theirs = other->run;
+    const bool is_switching = theirs.life.phase == lifecycle::Phase::kSwitching && !theirs.life.failing_since;
+    const bool ends_local_run = theirs.runs_locally() && !theirs.awaits_upload() && !run.runs_locally();
+    return other.get() != &task && (is_switching || ends_local_run) && may_hold(theirs, named);
   };
-  handle(task, lifecycle::DeployFailed{.error = error,
-                                       .is_local = attempt.is_local,
-                                       .was_cancelled = attempt.cancel.cancelled(),
-                                       .has_results = task.io.traffic->silence() < task.result_interval(),
-                                       .others_may_release = std::ranges::any_of(wanted_.tasks(), may_release)});
-  log_failure(task, before, error, attempt.is_local);
+  const auto is_blocked = [&](const auto& other) {
+    const TaskRun& theirs = other->run;
+    const bool is_failing = theirs.life.failing_since || (other->assigned.plan.admitted && !theirs.runner);
+    return other.get() != &task && is_failing && lacks_capacity(theirs.failure) &&
+           may_hold(run, failed_node(theirs.failure, wanted_.cluster()));
+  };
+  const bool has_results = task.io.traffic->silence() < task.result_interval();
+  const bool has_local_routes = task.assigned.place && !task.assigned.place->local.empty();
+  std::vector<std::size_t> suspects = refusals_.suspects(task, attempt.place, error);
+  // A plan without the node would end the only route that works.
+  if (has_results && !has_local_routes) std::erase_if(suspects, [&](std::size_t node) { return may_hold(run, node); });
+  const lifecycle::Action action =
+      handle(task, lifecycle::DeployFailed{.error = error,
+                                           .is_local = attempt.place.is_local,
+                                           .was_cancelled = attempt.cancel.cancelled(),
+                                           .has_results = has_results,
+                                           .others_may_release = std::ranges::any_of(wanted_.tasks(), may_release),
+                                           .can_avoid = !suspects.empty(),
+                                           .can_fall_back = has_local_routes && !suspects.empty() && !run.runs_locally(),
+                                           .blocks_others = before.has_failed_for(lifecycle::kRetryTime, now()) &&
+                                                            std::ranges::any_of(wanted_.tasks(), is_blocked)});
+  log_failure(task, before, error, attempt.place.is_local);
+  if (action == lifecycle::Action::kNone) return std::nullopt;
+  return Failure{&task, error, attempt.place, std::move(suspects)};
 }
 
 void TaskDeployer::log_failure(ManagedTask& task, const lifecycle::State& before, const Error& error, bool is_local) const {
   if (is_local) {
-    if (error.code != ErrorCode::kOverloaded && task.run.upload && !std::exchange(task.run.upload->has_failed_locally, true))
+    if (!lacks_capacity(error) && !before.failing_since)
       log(LogLevel::kInfo, fmt::format("task '{}' cannot run on its gateway: {}", task.name(), error.message));
     return;
   }
@@ -289,32 +391,41 @@ void TaskDeployer::log_failure(ManagedTask& task, const lifecycle::State& before
     log(LogLevel::kWarning, "further tasks cannot start: " + open_file_limit_text());
 }
 
-void TaskDeployer::repair() {
+void TaskDeployer::follow_restarts() {
   const std::set<std::size_t> restarted = health_.probes().take_restarted();
+  if (restarted.empty()) return;
   const auto has_restarted = [&](std::size_t node) { return restarted.contains(node); };
-  const FleetProfiles& profiles = speed_.facts().profiles;
   for (const auto& task : wanted_.tasks()) {
     TaskRun& run = task->run;
-    // A node that was too old may have been updated. One that could not profile the model is used once it has.
-    std::erase_if(task->task.avoided,
-                  [&](std::size_t node) { return has_restarted(node) && profiles.of[task->task.model][node] != nullptr; });
+    for (auto& [node, refusal] : run.refusals)
+      if (has_restarted(node)) refusal.retry_at = now();
     // A restarted node may also take the video that it has refused. The next reload, such as that of a fit, offers it again.
-    if (!restarted.empty()) task->assigned.refused_video = {};
-    // Errors that arrive just after a deployment belong to the previous one.
-    const Nanos grace = task->io.cameras ? Nanos(lifecycle::kRedeployDelay) : lifecycle::kShareRetryDelay;
-    const bool is_newly_lost = run.runner && !run.attempt && !run.life.is_lost &&
-                               (std::ranges::any_of(run.deployed.nodes, has_restarted) ||
-                                (now() - run.life.deployed_at > grace && run.runner->take_lost()));
-    if (is_newly_lost) handle(*task, lifecycle::Lost{});
+    task->assigned.refused_video = {};
     // The segments may be lost as well, and a deployment that uploads them might leave the task without a route meanwhile.
-    const bool uploads_again =
-        run.upload && !run.awaits_upload() &&
-        (std::ranges::any_of(task->assigned.nodes, has_restarted) || (is_newly_lost && !run.life.failing_since));
-    if (uploads_again) {
+    std::erase_if(run.proven, [&](const auto& way) { return has_restarted(way.path.server); });
+    const bool has_new_server = std::ranges::any_of(task->assigned.plan.routes, has_restarted, &TaskRoute::server);
+    if (has_new_server && !run.awaits_upload() && waits_for_server(*task) && !task->assigned.place->local.empty()) {
       uploads_.drop(*task);
       handle(*task, lifecycle::Superseded{});
     }
-    if (uploads_again || run.life.is_pending() || run.awaits_upload() || run.interim || has_new_orders(*task)) advance(*task);
+    if (std::ranges::any_of(run.deployed.nodes, has_restarted)) handle(*task, lifecycle::Lost{});
+  }
+}
+
+void TaskDeployer::repair() {
+  follow_restarts();
+  const bool have_links_changed = seen_ != health_.seen() || held_server_ != speed_.data_budget().held_server();
+  seen_ = health_.seen();
+  held_server_ = speed_.data_budget().held_server();
+  for (const auto& task : wanted_.tasks()) {
+    TaskRun& run = task->run;
+    // Errors that arrive just after a deployment belong to the previous one.
+    const Nanos grace = task->io.cameras ? Nanos(lifecycle::kRedeployDelay) : lifecycle::kShareRetryDelay;
+    if (run.runner && !run.attempt && !run.life.is_lost && now() - run.life.deployed_at > grace && run.runner->take_lost())
+      handle(*task, lifecycle::Lost{});
+    if (run.life.is_pending() || run.awaits_upload() || run.runs_locally() || has_new_orders(*task) ||
+        (have_links_changed && !run.proven.empty()))
+      advance(*task);
   }
 }
 

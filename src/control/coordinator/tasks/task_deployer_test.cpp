@@ -11,8 +11,8 @@ TEST_F(DeployerTest, EachTransitionIsLoggedWithItsEvent) {
   start(camera("door"));
   std::erase_if(log_, [](const std::string& line) { return !line.starts_with("task 'door'"); });
   EXPECT_THAT(log_, testing::ElementsAre("task 'door': down -> waiting on Assigned(other_nodes=true)",
-                                         "task 'door': waiting -> starting on Checked(current=false local=false can_deploy=true)",
-                                         "task 'door': starting -> running on Deployed(local=false)"));
+                                         "task 'door': waiting -> starting on Checked(current=false can_deploy=true)",
+                                         "task 'door': starting -> running on Deployed"));
 }
 
 TEST_F(DeployerTest, ALostPlanIsInstalledAgainWithoutANewPlan) {
@@ -64,29 +64,48 @@ TEST_F(DeployerTest, CamerasContinueWithoutTheCoordinatorUnlessTheFleetIsTakenDo
 }
 
 TEST_F(DeployerTest, AnUploadIsRetriedAfterAnOutageAndItsTaskRunsLocallyMeanwhile) {
+  CoordinatorSetup setup = setup_for(camera("door"));
+  setup.fleet.cluster.nodes[kServer].host = "127.0.0.2";
+  open(std::move(setup));
+  run(3s);
+  EXPECT_THAT(host("door")->route, testing::ElementsAre("gw1"));
+  EXPECT_EQ(parts_->status.view()->tasks.at(0).routes.at(0).server, "gw1");
+  transfers_.at(0).set_value(Error{ErrorCode::kDisconnected, "no connection"});
+  run(1s);
+  EXPECT_EQ(transfers_.size(), 1U) << "before the retry is due";
+  run(lifecycle::kRedeployDelay);
+  transfers_.at(1).set_value({});
+  run(1s);
+  EXPECT_THAT(host("door")->route, testing::Contains("cloud"));
+  EXPECT_EQ(parts_->planner.switches().count(), 0U);
+}
+
+TEST_F(DeployerTest, OnlyTheRefusedTasksLeaveAServerAndThoseThatNeedItWait) {
+  for (const char* name : {"door", "pinned", "urgent"})
+    host(name)->server_refusal = Error{ErrorCode::kPermissionDenied, "node cloud: no"};
+  start(camera("door", 0.2) + camera("yard", 0.2) +
+        "  - {name: pinned, model: net, source: gw1, rate: 0.2/s, deadline: 2s, node: cloud, frames: {camera: p}}\n"
+        "  - {name: urgent, model: net, source: gw1, rate: 0.2/s, deadline: 590ms, frames: {camera: u}}\n");
+  run(4s);
+  EXPECT_THAT(host("door")->route, testing::ElementsAre("gw1"));
+  EXPECT_THAT(host("yard")->route, testing::Contains("cloud"));
+  for (const char* name : {"pinned", "urgent"}) {
+    EXPECT_EQ(task(name).state(), TaskState::kDown);
+    EXPECT_THAT(task(name).run.life.cause.message, testing::HasSubstr("node cloud: no"));
+  }
+  for (const char* name : {"door", "pinned", "urgent"}) host(name)->server_refusal.reset();
+  for (std::promise<Status>& rehearsal : transfers_) rehearsal.set_value({});
+  run(15s);
+  for (const char* name : {"door", "pinned", "urgent"}) EXPECT_THAT(host(name)->route, testing::Contains("cloud")) << name;
+}
+
+TEST_F(DeployerTest, AStricterPrivacySettingEndsARouteBeforeItsSuccessorWorks) {
   start(camera("door"));
-  ManagedTask& door = task("door");
-  // The pool has no thread, so no attempt ever runs.
-  ThreadPool pool(0);
-  TaskUploads uploads(parts_->wanted, parts_->speed, parts_->transport, parts_->wakeup, pool, pool);
-  door.run.life.is_lost = true;
-  door.run.upload = std::make_unique<SegmentUpload>();
-  SegmentUpload& upload = *door.run.upload;
-  upload.plans = {door.assigned.place->ways.at(0).plan};
-  const auto end_attempt = [&](Status outcome) {
-    std::promise<Status> promise;
-    promise.set_value(std::move(outcome));
-    upload.attempt = promise.get_future();
-    uploads.follow(door);
-  };
-  end_attempt(Error{ErrorCode::kDisconnected, "no connection"});
-  EXPECT_TRUE(door.run.needs_local());
-  EXPECT_FALSE(upload.attempt.valid()) << "before the retry is due";
-  clock_.advance(lifecycle::kRedeployDelay);
-  uploads.follow(door);
-  EXPECT_TRUE(upload.attempt.valid());
-  end_attempt({});
-  EXPECT_FALSE(door.run.awaits_upload());
+  const auto next = parts_->wanted.make_task(task("door").task, "", {});
+  next->task.keep_on_source = 1;
+  parts_->deployer.hand_over(task("door"), *next, false);
+  EXPECT_FALSE(next->run.predecessor);
+  EXPECT_TRUE(host("door")->route.empty());
 }
 
 TEST_F(DeployerTest, ASinkCountsEachOutcomeOfARequest) {

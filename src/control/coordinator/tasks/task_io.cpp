@@ -122,7 +122,7 @@ std::vector<std::string> TaskIo::close(bool is_taken_down) {
 
 Status TaskIo::open_input(ManagedTask& task) {
   if (const auto& host_of = wanted_.setup().host_of) {
-    task.io.cameras = host_of(task.task);
+    task.io.cameras = host_of(task.task, sink_of(task));
     return {};
   }
   const HeldModel& model = *wanted_.model_of(task.task);

@@ -1,20 +1,24 @@
 #include "control/coordinator/tasks/task_lifecycle.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/error_kinds.h"
+#include "core/base/refusals.h"
 
 namespace tideline::fleet::lifecycle {
 namespace {
+
+constexpr std::chrono::minutes kRedeployDelayMax{1};
 
 Transition stop(State state, Phase phase, Error cause, std::string_view rule = {}) {
   state.phase = phase;
   state.cause = std::move(cause);
   state.failing_since.reset();
   state.retry_at = {};
-  state.is_lost = false;
+  state.is_lost = state.falls_back = false;
   return {std::move(state), Action::kStop, rule};
 }
 
@@ -49,7 +53,7 @@ Transition on(State state, const Checked& event, SteadyTime now) {
     state.phase = Phase::kRunning;
     state.failing_since.reset();
     state.retry_at = {};
-    state.runs_locally = event.is_local;
+    state.falls_back = false;
     return {std::move(state)};
   }
   if (now < state.retry_at || !event.can_deploy) {
@@ -58,43 +62,48 @@ Transition on(State state, const Checked& event, SteadyTime now) {
   }
   state.phase = has_runner ? Phase::kSwitching : Phase::kStarting;
   state.retry_at = {};
-  state.is_lost = false;
+  state.is_lost = state.falls_back = false;
   return {std::move(state), Action::kDeploy};
 }
 
-Transition on(State state, const Deployed& event, SteadyTime now) {
+Transition on(State state, const Deployed& /*event*/, SteadyTime now) {
   if (!state.is_deploying()) return {std::move(state)};
-  return {{.phase = Phase::kRunning, .deployed_at = now, .runs_locally = event.is_local}};
+  return {{.phase = Phase::kRunning, .deployed_at = now}};
 }
 
 Transition on(State state, const DeployFailed& event, SteadyTime now) {
   if (!state.is_deploying()) return {std::move(state)};
   const bool has_runner = state.has_runner();
-  const bool lacks_shares = event.error.code == ErrorCode::kOverloaded;
+  const bool lacks_shares = lacks_capacity(event.error);
   const bool has_time_left = !state.has_failed_for(kRetryTime, now);
   const SteadyTime first_failure = state.failing_since.value_or(now);
-  const auto retry = [&](Nanos delay, std::optional<SteadyTime> failing_since, std::string_view rule) {
+  const auto retry = [&](Nanos delay, SteadyTime failing_since, std::string_view rule, Action action = Action::kNone) {
     state.phase = has_runner ? Phase::kOutdated : Phase::kWaiting;
     state.failing_since = failing_since;
     state.retry_at = now + delay;
-    return Transition{std::move(state), Action::kNone, rule};
+    if (!has_runner) state.cause = event.error;
+    return Transition{std::move(state), action, rule};
   };
-  if (event.is_local && lacks_shares)
-    return retry(has_time_left ? Nanos(kShareRetryDelay) : kRedeployDelay, first_failure, "its gateway may get capacity");
-  if (event.is_local) return retry(kRedeployDelay, state.failing_since, "its upload continues");
-  if (!has_runner) {
-    if (!lacks_shares || !has_time_left) return stop(std::move(state), Phase::kDown, event.error, "a retry cannot help");
-    state.cause = event.error;
-    return retry(kShareRetryDelay, first_failure, "shares may become free");
-  }
-  if (state.runs_locally && is_offline(event.error)) return retry(kRedeployDelay, now, "its gateway gives results meanwhile");
-  if (lacks_shares && !state.runs_locally && event.others_may_release)
+  if (event.was_cancelled) return retry(Nanos(0), now, "its place has changed");
+  if (event.is_local)
+    return retry(lacks_shares && has_time_left ? Nanos(kShareRetryDelay) : kRedeployDelay, first_failure,
+                 "its servers may still take it");
+  if (lacks_shares && has_runner && event.others_may_release && (event.has_results || !event.can_fall_back))
     return retry(kShareRetryDelay, now, "another task is leaving its previous plan");
-  if (has_time_left)
-    return retry(event.was_cancelled ? Nanos(0) : kShareRetryDelay, first_failure, "shares may become free, or a probe moves it");
-  // This does not hold after a timeout, because such results would hide a node that is stuck.
-  if (event.error.code == ErrorCode::kDisconnected && event.has_results)
-    return retry(kRedeployDelay, state.failing_since, "its previous plan still gives results");
+  // An outage is the probes' to report, and shares may be released in a moment.
+  const bool may_pass = has_time_left && (lacks_shares || is_route_failure(event.error) || is_offline(event.error));
+  if (event.can_avoid && !may_pass) return retry(kRedeployDelay, first_failure, "the node is unavailable to it", Action::kReport);
+  if (may_pass && event.can_fall_back && !(has_runner && event.has_results) &&
+      (!lacks_shares || state.has_failed_for(kOwnSharesTime, now))) {
+    state.falls_back = true;
+    return retry(Nanos(0), first_failure, "it runs on its gateway meanwhile");
+  }
+  if (has_time_left && (has_runner || lacks_shares || event.can_avoid))
+    return retry(kShareRetryDelay, first_failure, "shares may become free, or a probe moves it");
+  if (!has_runner) return stop(std::move(state), Phase::kDown, event.error, "a retry cannot help");
+  if (event.has_results && !event.blocks_others)
+    return retry(std::clamp<Nanos>((now - first_failure) / 2, kRedeployDelay, kRedeployDelayMax), first_failure,
+                 "its previous plan still gives results", Action::kReport);
   return stop(std::move(state), Phase::kDown, event.error, "its deployments have failed for too long");
 }
 
@@ -103,8 +112,9 @@ Transition on(State state, const InputFailed& event, SteadyTime /*now*/) {
 }
 
 Transition on(State state, const Lost& /*event*/, SteadyTime /*now*/) {
-  if (!state.has_runner() || state.is_deploying()) return {std::move(state)};
-  state.phase = Phase::kOutdated;
+  if (!state.has_runner()) return {std::move(state)};
+  // A deployment in progress that succeeds has repaired it.
+  if (!state.is_deploying()) state.phase = Phase::kOutdated;
   state.is_lost = true;
   return {std::move(state)};
 }
@@ -114,13 +124,15 @@ struct EventText {
   std::string operator()(const Unassigned& event) const { return fmt::format("Unassigned({})", event.cause.message); }
   std::string operator()(const Superseded& /*event*/) const { return "Superseded"; }
   std::string operator()(const Checked& event) const {
-    return fmt::format("Checked(current={} local={} can_deploy={})", event.is_current, event.is_local, event.can_deploy);
+    return fmt::format("Checked(current={} can_deploy={})", event.is_current, event.can_deploy);
   }
-  std::string operator()(const Deployed& event) const { return fmt::format("Deployed(local={})", event.is_local); }
+  std::string operator()(const Deployed& /*event*/) const { return "Deployed"; }
   std::string operator()(const DeployFailed& event) const {
-    return fmt::format("DeployFailed(local={} cancelled={} has_results={} others_may_release={} {}: {})", event.is_local,
-                       event.was_cancelled, event.has_results, event.others_may_release, tideline::to_string(event.error.code),
-                       event.error.message);
+    return fmt::format(
+        "DeployFailed(local={} cancelled={} has_results={} others_may_release={} can_avoid={} can_fall_back={} blocks_others={} "
+        "{}: {})",
+        event.is_local, event.was_cancelled, event.has_results, event.others_may_release, event.can_avoid, event.can_fall_back,
+        event.blocks_others, tideline::to_string(event.error.code), event.error.message);
   }
   std::string operator()(const InputFailed& event) const { return fmt::format("InputFailed({})", event.error.message); }
   std::string operator()(const Lost& /*event*/) const { return "Lost"; }

@@ -29,8 +29,10 @@ namespace tideline::fleet::lifecycle {
 
 // Shares that other tasks release may become free a little later than they are needed.
 inline constexpr std::chrono::milliseconds kShareRetryDelay{250};
-// A deployment is retried for this long. Then the task stops, which frees its shares.
+// A deployment is retried for this long. Then the planner has to find another place.
 inline constexpr std::chrono::seconds kRetryTime{4};
+// By then the task's own previous routes have released their shares, so another task must hold the missing ones.
+inline constexpr std::chrono::milliseconds kOwnSharesTime{1500};
 // The delay after a failure that will not be over in a moment.
 inline constexpr std::chrono::seconds kRedeployDelay{2};
 
@@ -51,8 +53,8 @@ struct State {
   std::optional<SteadyTime> failing_since = {};  // Deployments have failed since then.
   SteadyTime retry_at = {};                      // No deployment starts earlier.
   SteadyTime deployed_at = {};
-  bool is_lost = false;       // A node has lost what was installed.
-  bool runs_locally = false;  // It runs on its gateway until its servers have the model.
+  bool is_lost = false;     // A node has lost what was installed.
+  bool falls_back = false;  // The next deployment leaves out the servers, which have failed the last one.
 
   bool has_runner() const { return phase == Phase::kRunning || phase == Phase::kOutdated || phase == Phase::kSwitching; }
   bool is_deploying() const { return phase == Phase::kStarting || phase == Phase::kSwitching; }
@@ -75,18 +77,18 @@ struct Superseded {};
 // The deployer has compared what runs with what should run.
 struct Checked {
   bool is_current = false;  // The runner has the routes that it should have.
-  bool is_local = false;    // Those routes avoid the servers, because an upload is in progress.
   bool can_deploy = true;   // They need no upload, and the task is not on hold.
 };
-struct Deployed {
-  bool is_local = false;
-};
+struct Deployed {};
 struct DeployFailed {
   Error error;
-  bool is_local = false;
+  bool is_local = false;  // The deployment has left out the servers.
   bool was_cancelled = false;
   bool has_results = false;         // The previous plan or its standby still gives results.
   bool others_may_release = false;  // Another task is leaving its previous plan, whose shares it still holds.
+  bool can_avoid = false;           // The task can be planned without the node that has failed.
+  bool can_fall_back = false;       // It has routes on its gateways alone, and does not run them yet.
+  bool blocks_others = false;       // Another task lacks capacity on a node of its previous plan.
 };
 // The source of the task's frames could not be opened.
 struct InputFailed {
@@ -102,6 +104,7 @@ enum class Action : std::uint8_t {
   kNone,
   kDeploy,
   kCancel,  // Cancel the deployment in progress.
+  kReport,  // Tell the planner that the place cannot be deployed. The runner continues.
   kStop,    // Give up the place, the deployment, the upload and the runner.
 };
 

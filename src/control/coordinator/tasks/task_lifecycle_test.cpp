@@ -90,9 +90,24 @@ TEST_F(LifecycleTest, ARunnerOutlivesALostConnectionOnlyWhileItGivesResults) {
   EXPECT_EQ(on(DeployFailed{.error = gone(), .has_results = false}), Action::kStop);
 }
 
-TEST_F(LifecycleTest, ResultsDoNotHideANodeOnWhichDeploymentsTimeOut) {
+TEST_F(LifecycleTest, AWorkingRunnerStopsOnlyForAnotherTask) {
   start_switch();
-  EXPECT_EQ(time_until_stop({.error = {ErrorCode::kDeadlineExceeded, "timeout"}, .has_results = true}), kRetryTime);
+  EXPECT_GE(time_until_stop({.error = busy(), .has_results = true}), 1min);
+  now_ = state_.retry_at;
+  on(Checked{});
+  EXPECT_EQ(on(DeployFailed{.error = busy(), .has_results = true, .blocks_others = true}), Action::kStop);
+}
+
+TEST_F(LifecycleTest, AFailureThatMayPassIsReportedAfterTheRetriesAndAnotherAtOnce) {
+  start_switch();
+  EXPECT_EQ(on(DeployFailed{.error = gone(), .can_avoid = true}), Action::kNone);
+  now_ += kRetryTime;
+  on(Checked{});
+  EXPECT_EQ(on(DeployFailed{.error = gone(), .can_avoid = true}), Action::kReport);
+  on(Assigned{.has_other_nodes = true});
+  on(Checked{});
+  EXPECT_EQ(on(DeployFailed{.error = {ErrorCode::kOverloaded, "[store] full"}, .can_avoid = true}), Action::kReport);
+  EXPECT_TRUE(state_.has_runner());
 }
 
 TEST_F(LifecycleTest, PlansOnTheSameNodesDoNotExtendTheRetries) {
@@ -138,14 +153,15 @@ TEST_F(LifecycleTest, AfterAnyEventsThePhaseMatchesTheActionsAndTheTaskCanRecove
     state_ = {};
     bool has_runner = false, has_attempt = false;
     for (int i = 0; i < 60; ++i) {
-      const std::vector<Event> events{Assigned{coin()},
-                                      Unassigned{coin(), gone()},
-                                      Superseded{},
-                                      Checked{coin(), coin(), coin()},
-                                      Checked{},
-                                      Deployed{coin()},
-                                      DeployFailed{coin() ? busy() : gone(), coin(), coin(), coin(), coin()},
-                                      Lost{}};
+      const std::vector<Event> events{
+          Assigned{coin()},
+          Unassigned{coin(), gone()},
+          Superseded{},
+          Checked{coin(), coin()},
+          Checked{},
+          Deployed{},
+          DeployFailed{coin() ? busy() : gone(), coin(), coin(), coin(), coin(), coin(), coin(), coin()},
+          Lost{}};
       const Event& event = events[random() % events.size()];
       now_ += std::chrono::milliseconds(random() % 3000);
       const Action action = on(event);

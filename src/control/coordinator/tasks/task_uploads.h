@@ -1,5 +1,5 @@
-// TaskUploads: over a narrow link, it sends the segments of a task's plan before that plan is deployed. Meanwhile the task keeps
-// its routes while they work, and otherwise runs on its gateway. Only the coordinator's thread uses it.
+// TaskUploads: sends the segments of a task's plan to servers on other hosts before that plan is deployed. Meanwhile the task
+// keeps its routes while they work, and otherwise runs on its gateway. Only the coordinator's thread uses it.
 #pragma once
 
 #include <vector>
@@ -19,15 +19,27 @@ class TaskUploads {
 
   // Whether the task's place has a server that would take long to receive the model.
   bool is_slow(const ManagedTask& task) const;
-  // Starts, retries, completes or drops the upload for the task's place.
+  // Whether it has one that might, because it is on another host.
+  bool is_remote(const ManagedTask& task) const;
+  // Starts, retries or drops the upload for the task's place.
   void follow(ManagedTask& task);
+  // Takes the outcome of the task's upload, if there is one. Returns an error that further attempts are unlikely to change.
+  std::optional<Error> take_outcome(ManagedTask& task) const;
   void drop(ManagedTask& task);
+
+  enum class Work : std::uint8_t {
+    kUpload,
+    kRehearse,  // The routes are also installed with their shares, and removed again.
+  };
+  // Sends the segments of the place's planned routes, on another thread.
+  std::future<Status> send(const FleetTask& task, const Place& place, Work work, const CancelToken& cancel);
+  void cancel(const CancelToken& transfer);
   // Makes the tasks that await an upload give up what their previous plans have reserved on these nodes.
   void reclaim_shares(const std::vector<std::size_t>& nodes) const;
 
  private:
   void begin(ManagedTask& task, std::vector<Plan> plans);
-  void start_attempt(ManagedTask& task);
+  bool is_held(const ManagedTask& task) const;
   bool can_keep_routes(const ManagedTask& task) const;
 
   const WantedFleet& wanted_;

@@ -16,6 +16,8 @@ namespace {
 
 // The reply waits this long for deployments, and then lists their tasks as starting.
 constexpr std::chrono::seconds kReloadDeployTime{60};
+// The same for deployments that depend on a link to a server, which may take any time.
+constexpr std::chrono::seconds kReloadServerTime{4};
 
 // Replaces the edit's models with the running ones that are equal.
 Status share_models(const FleetParts& parts, FleetEdit& edit) {
@@ -97,7 +99,10 @@ std::unique_ptr<ManagedTask> start_task(FleetParts& parts, EditedTask next, cons
   if (stored != nullptr && stored->model_sha256 != models[task->task.model]->key) task->io.tally->forget_latencies();
   if (present == nullptr || task->is_removed) return task;
   parts.planner.inherit_admission(*present, *task, parts.wanted.model_of(present->task) == models[task->task.model]);
-  TaskDeployer::hand_over(*present, *task);
+  const std::shared_ptr<HeldModel>& model = models[task->task.model];
+  const bool has_new_noise =
+      model != parts.wanted.model_of(present->task) && features_of(*model->inputs.loaded).has(Feature::kNoise);
+  parts.deployer.hand_over(*present, *task, has_new_noise);
   // Its streams continue, or are drained before their successors.
   parts.io.streams().release(task->name());
   present->io.cameras.reset();
@@ -111,6 +116,8 @@ void replace_tasks(FleetParts& parts, std::vector<EditedTask> edited, const Held
       parts.wanted.append(UnfitTask{*next.listed.stored, next.listed.unfit});
     } else if (next.continues) {
       std::unique_ptr<ManagedTask>& task = *std::ranges::find(before, next.present, [](const auto& one) { return one.get(); });
+      // The edit may be the remedy.
+      parts.deployer.refusals().clear(*task);
       continue_task(*task, std::move(next.listed));
       parts.wanted.append(std::move(task));
     } else {
@@ -138,10 +145,7 @@ void replace_site(FleetParts& parts, FleetEdit edit, bool has_new_cluster) {
   if (has_new_cluster || has_other_models) parts.speed.start();
   parts.budgets.follow(wanted.setup(), parts.costs.snapshot().site);
   parts.io.follow_edit(has_new_cluster);
-  if (has_new_cluster) {
-    parts.health.restart();
-    parts.speed.forget_suspects();
-  }
+  if (has_new_cluster) parts.health.restart();
   for (const auto& task : wanted.tasks()) {
     warn_if_failed(parts.health.watch_task(task->task));
     // After a failure the deployment tries again, and reports the cause.
@@ -209,11 +213,14 @@ class ReloadRequest final : public FleetRequest {
         return changes.error();
       }
       changes_ = std::move(*changes);
-      deployed_by_ = parts.clock.now() + kReloadDeployTime;
+      applied_at_ = parts.clock.now();
     }
     const CoordinatorSetup& setup = parts.wanted.setup();
-    const auto is_deploying = [](const auto& task) { return task->assigned.place && (!task->run.runner || task->run.attempt); };
-    const bool waits = !setup.leadership && !setup.is_stepped && parts.clock.now() < deployed_by_;
+    const auto is_deploying = [&](const auto& task) {
+      return task->assigned.place && (!task->run.runner || task->run.attempt) &&
+             parts.clock.now() - applied_at_ < (parts.deployer.waits_for_server(*task) ? kReloadServerTime : kReloadDeployTime);
+    };
+    const bool waits = !setup.leadership && !setup.is_stepped;
     if (waits && std::ranges::any_of(parts.wanted.tasks(), is_deploying)) return std::nullopt;
     changes_["not_running"] = stopped_tasks(parts.wanted);
     return changes_.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
@@ -222,7 +229,7 @@ class ReloadRequest final : public FleetRequest {
  private:
   std::optional<FleetEdit> edit_;  // until it is applied
   nlohmann::json changes_;
-  SteadyTime deployed_by_{};
+  SteadyTime applied_at_{};
 };
 
 }  // namespace

@@ -9,9 +9,11 @@
 #include "control/api/piece_profile.h"
 #include "control/coordinator/fleet_parts.h"
 #include "control/coordinator/node_cameras.h"
+#include "control/coordinator/planning/unavailable_nodes.h"
 #include "control/coordinator/wanted/fleet_request.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "planning/fleet/online_arrivals.h"
 #include "planning/fleet/variant_admission.h"
 
@@ -68,6 +70,7 @@ class Submission final : public FleetRequest {
  private:
   Status parse(FleetParts& parts);
   Result<bool> prepare(FleetParts& parts);
+  bool can_run_without_profiles(const FleetParts& parts) const;
   Result<nlohmann::json> admit_all(FleetParts& parts) const;
   std::optional<PolicyDecision> ask_policy(const FleetParts& parts) const;
   Result<nlohmann::json> follow_policy(FleetParts& parts, PolicyDecision decision) const;
@@ -109,6 +112,14 @@ Status Submission::parse(FleetParts& parts) {
   return {};
 }
 
+// Whether the tasks can do without the nodes that have no profile yet.
+bool Submission::can_run_without_profiles(const FleetParts& parts) const {
+  return std::ranges::all_of(tasks_, [&](FleetTask task) {
+    avoid_unprofiled_nodes(parts.wanted.fleet(), parts.costs.profiles(), task);
+    return check_profiles(parts.wanted.fleet(), parts.costs.profiles(), task).has_value();
+  });
+}
+
 // Returns whether the tasks can be planned now.
 Result<bool> Submission::prepare(FleetParts& parts) {
   if (tasks_.empty() || revision_ != parts.wanted.revision()) TIDELINE_CHECK_OK(parse(parts));
@@ -120,9 +131,11 @@ Result<bool> Submission::prepare(FleetParts& parts) {
   for (const FleetTask* task : {&tasks_.front(), &tasks_.back()}) {
     const std::optional<Error> failure = parts.costs.failure_for(*task);
     // A node that is only busy may still succeed.
-    if (failure && (!may_wait || failure->code != ErrorCode::kOverloaded || is_out_of_memory(*failure))) return *failure;
+    if (failure && (!may_wait || !lacks_capacity(*failure) || is_out_of_memory(*failure)))
+      return can_run_without_profiles(parts) ? Result<bool>(true) : *failure;
   }
   if (may_wait) return false;
+  if (can_run_without_profiles(parts)) return true;
   return Error{ErrorCode::kDeadlineExceeded,
                "[fleet] the nodes have not yet profiled the task's model: see the coordinator's log, and submit it again"};
 }
@@ -161,7 +174,8 @@ Status Submission::admit(FleetParts& parts, const FleetTask& task, GrowingPlan& 
   verdict["admitted"] = true;
   verdict["cut"] = plan.cut;
   if (!plan.variant.empty()) verdict["variant"] = plan.variant;
-  if (plan.variant.empty() && loss_of(parts.wanted.fleet(), outage, task).empty()) assigned.home = outcome->placement.back();
+  if (plan.variant.empty() && task.avoided.empty() && loss_of(parts.wanted.fleet(), outage, task).empty())
+    assigned.home = outcome->placement.back();
   fleet.tasks.back().tiled = plan.tiled;
   if (plan.tiled) assigned.tile_nodes = plan.tiled->tiling.nodes;
   if (plan.tiled && !plan.tiled->is_private) verdict["tiles"] = tiles_word(*plan.tiled);
@@ -238,7 +252,8 @@ Result<nlohmann::json> Submission::admit_all(FleetParts& parts) const {
         !task.assigned.place && !task.run.life.cause.message.empty())
       growing.reasons[i] = task.run.life.cause.message;
   nlohmann::json verdicts = nlohmann::json::array();
-  for (const FleetTask& task : tasks_) {
+  for (FleetTask task : tasks_) {
+    avoid_unprofiled_nodes(growing.input.fleet, parts.costs.profiles(), task);
     nlohmann::json verdict = refused_verdict(task, verdicts.empty() ? nlohmann::json() : verdicts.back()["why"]);
     // The tasks of a group are alike, so a refusal holds for all later ones.
     if (verdict["why"].is_null())

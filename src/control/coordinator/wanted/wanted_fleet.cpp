@@ -34,6 +34,7 @@ std::unique_ptr<ManagedTask> WantedFleet::make_task(FleetTask task, std::string 
   made->task = std::move(task);
   made->spec = std::move(spec);
   made->io.tally = std::make_shared<TaskTally>(std::move(counters), *setup_.clock);
+  made->io.traffic = std::make_shared<TaskTraffic>(*setup_.clock);
   return made;
 }
 

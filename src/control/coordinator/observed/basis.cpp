@@ -1,0 +1,243 @@
+#include "control/coordinator/observed/basis.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/base/statistics.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/task_routes.h"
+
+namespace tideline::fleet {
+namespace {
+
+// Slowness is planned in steps of this factor, rounded up, so that the basis does not follow noise.
+constexpr double kSlownessStep = 1.2;
+// Admission has a margin for less.
+constexpr double kSlownessMin = 1.15;
+constexpr Millis kDelayNoise{5};
+// An echo through two busy hosts can take so much longer on a healthy link.
+constexpr Millis kDelayNotable{20};
+// A node that is so much slower than planned loses more frames than a standby can take.
+constexpr double kPlainSlowdown = 2;
+constexpr double kSlowdownMax = 1e6;
+// Few transfers, so that those on a link that has become slow soon replace them all.
+constexpr std::size_t kTransfersKept = 8, kMeasurementsKept = 64;
+
+// The following are in switch intervals. A fade of a mobile link is over before a plan could follow it.
+constexpr double kLastingIntervals = 12;
+constexpr double kUrgentIntervals = 2;
+constexpr double kPauseIntervals = 2;
+// The speed of a busy host keeps changing, and plans would follow each change.
+constexpr double kRecentReliefIntervals = 120;
+// A link stays blamed for so long, since its measurement may take that long.
+constexpr double kBlameIntervals = 3;
+
+SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
+
+// The factor to plan with. It rises only for late tasks, and falls only by more than a step.
+double next_factor(double planned, double measured, bool is_late) {
+  if (measured < kSlownessMin) return 1;
+  const double rounded = std::pow(kSlownessStep, std::ceil(std::log(measured) / std::log(kSlownessStep)));
+  if (rounded > planned) return is_late ? rounded : planned;
+  return rounded * kSlownessStep * kSlownessMin < planned ? rounded * kSlownessStep : planned;
+}
+
+// The nodes that are down, and those that can be probed only through them.
+std::set<std::size_t> unobserved_nodes(const Cluster& cluster, const Outage& outage) {
+  std::set<std::size_t> hidden = outage.nodes;
+  hidden.insert(outage.sources.begin(), outage.sources.end());
+  for (bool has_grown = true; has_grown;) {
+    std::set<std::size_t> behind_hidden, behind_visible;
+    for (const Link& link : cluster.links)
+      (hidden.contains(ends_of(link).from) ? behind_hidden : behind_visible).insert(ends_of(link).to);
+    has_grown = false;
+    for (const std::size_t node : behind_hidden)
+      if (!behind_visible.contains(node) && static_cast<NodeId>(node) != cluster.source)
+        has_grown = hidden.insert(node).second || has_grown;
+  }
+  return hidden;
+}
+
+std::string changes_text(const Cluster& cluster, const Outage& before, const Outage& after) {
+  std::vector<std::string> parts;
+  const auto link = [&](const SiteResource& ends) {
+    return fmt::format("the link {} -> {}", cluster.nodes[ends.from].name, cluster.nodes[ends.to].name);
+  };
+  const auto node = [&](std::size_t index) { return fmt::format("node '{}'", cluster.nodes[index].name); };
+  const auto compare = [&](const auto& was, const auto& is, const auto& name, const auto& is_observed) {
+    for (const auto& one : is)
+      if (!was.contains(one)) parts.push_back(name(one) + " is down");
+    for (const auto& one : was)
+      if (!is.contains(one))
+        parts.push_back(is_observed(one) ? name(one) + " is up" : "the state of " + name(one) + " is unknown");
+  };
+  const std::set<std::size_t> hidden = unobserved_nodes(cluster, after);
+  compare(before.nodes, after.nodes, node, [&](std::size_t index) { return !hidden.contains(index); });
+  // A dead node explains its links.
+  const auto own_links = [](const Outage& outage) {
+    std::set<SiteResource> links = outage.links;
+    std::erase_if(links,
+                  [&](const SiteResource& ends) { return outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to); });
+    return links;
+  };
+  compare(own_links(before), own_links(after), link,
+          [&](const SiteResource& ends) { return !hidden.contains(ends.from) && !hidden.contains(ends.to); });
+  for (const auto& [resource, slowness] : after.slow)
+    if (const auto was = before.slow.find(resource); was == before.slow.end() || was->second != slowness)
+      parts.push_back(slowness_text(cluster, resource, slowness));
+  for (const auto& [resource, slowness] : before.slow)
+    if (!after.slow.contains(resource))
+      parts.push_back((resource.is_link() ? link(resource) : node(resource.to)) + " has its planned speed");
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
+void note_silence(LaneState& lane, const SiteResource& resource, const SiteReport& site) {
+  const bool is_silent = site.silent.nodes.contains(resource.to) || site.silent.links.contains(resource);
+  if (std::exchange(lane.is_silent, is_silent) == is_silent) return;
+  if (is_silent) {
+    lane.is_unsteady = site.now - std::exchange(lane.silent_at, site.now) < kLastingIntervals * site.switch_interval;
+    return;
+  }
+  lane.returned_at = site.now;
+  if (resource.is_link()) return;
+  // An outage looks like slowness until it is noticed.
+  lane.run_times = ChangePoints();
+  lane.slowdown = lane.lasting_slowdown = 1;
+}
+
+// Adds the values to the window, and returns those of the window in rising order.
+std::vector<double> slide_window(std::vector<LaneState::Measurement>& window, const std::vector<double>& values, std::size_t kept,
+                                 const SiteReport& site) {
+  std::erase_if(window, [&](const auto& old) { return site.now - old.at >= site.switch_interval; });
+  for (const double value : values) window.push_back({site.now, value});
+  if (window.size() > kept) window.erase(window.begin(), window.end() - static_cast<std::ptrdiff_t>(kept));
+  std::vector<double> sorted;
+  for (const LaneState::Measurement& measurement : window) sorted.push_back(measurement.value);
+  std::ranges::sort(sorted);
+  return sorted;
+}
+
+// The fleet's own traffic and a busy host can only make a link look worse than it is, so its best measurements count.
+void note_link_capacity(LaneState& lane, const LaneReport& report, const SiteReport& site) {
+  std::erase_if(lane.carried, [&](const auto& old) { return site.now - old.at >= site.switch_interval; });
+  if (report.carried > Millis(0)) lane.carried.push_back({site.now, report.carried.count()});
+  if (!report.round_trips_ms.empty())
+    lane.round_trip = Millis(slide_window(lane.round_trips, report.round_trips_ms, kMeasurementsKept, site).front());
+  if (report.slowdowns.empty()) return;
+  // The quartile, because a shaper's burst or a receiver that reads late makes a single transfer look fast.
+  const std::vector<double> transfers = slide_window(lane.slowdowns, report.slowdowns, kTransfersKept, site);
+  lane.slowdown = std::min(kSlowdownMax, transfers[transfers.size() / 4]);
+  // Transfers that overlap each get a part of the link, but together they show what it carries. The oldest bytes may have been
+  // sent before the interval.
+  double carried_ms = 0;
+  for (std::size_t i = 1; i < lane.carried.size(); ++i) carried_ms += lane.carried[i].value;
+  if (carried_ms > 0) lane.slowdown = std::min(lane.slowdown, site.switch_interval.count() / carried_ms);
+  lane.lasting_slowdown = lane.slowdown;
+}
+
+void note_capacity(LaneState& lane, const SiteResource& resource, const LaneReport& report, const SiteReport& site) {
+  if (!report.slowdowns.empty() || !report.round_trips_ms.empty()) lane.measured_at = site.now;
+  if (report.is_measured_by_traffic) lane.used_at = site.now;
+  if (resource.is_link()) return note_link_capacity(lane, report, site);
+  if (report.slowdowns.empty()) return;
+  lane.run_times.add(std::log(std::clamp(median(report.slowdowns), 1 / kSlowdownMax, kSlowdownMax)));
+  lane.slowdown = std::exp(lane.run_times.level());
+  // The level follows a jump at once, also that of a host's brief hiccup.
+  const std::vector<double> recent = slide_window(lane.slowdowns, {median(report.slowdowns)}, kMeasurementsKept, site);
+  lane.lasting_slowdown = std::min(lane.slowdown, recent[(recent.size() - 1) / 2]);
+}
+
+// `previous` is the time of the previous report.
+void note_shortfall(LaneState& lane, const SiteResource& resource, const LaneReport& report, const SiteReport& site,
+                    Millis previous) {
+  const auto intervals = [&](Millis time) { return time / site.switch_interval; };
+  // A new plan gets its own time.
+  if (site.has_switched && lane.is_urgent) lane.relieved_at = site.now;
+  if ((site.has_switched && lane.is_urgent) || intervals(previous - lane.short_at) > kPauseIntervals) lane.short_for = Millis(0);
+  lane.is_urgent = false;
+  if (report.shortfall == Shortfall::kNone) return;
+  if (std::exchange(lane.short_at, site.now) == previous) lane.short_for += site.now - previous;
+  const bool is_lasting = intervals(lane.short_for) >= kLastingIntervals;
+  lane.is_urgent = is_lasting || (intervals(lane.short_for) >= kUrgentIntervals &&
+                                  intervals(site.now - lane.relieved_at) >= kRecentReliefIntervals);
+  const bool needs_plan =
+      report.shortfall == Shortfall::kUnbridged || (!resource.is_link() && lane.lasting_slowdown >= kPlainSlowdown);
+  if (report.is_blamed && (needs_plan ? lane.is_urgent : is_lasting)) lane.failed_at = site.now;
+}
+
+Slowness next_slowness(const Cluster& cluster, const SiteResource& resource, const LaneState& lane, Slowness planned,
+                       bool may_rise) {
+  const double raised = next_factor(planned.factor, lane.lasting_slowdown, may_rise);
+  planned.factor = raised > planned.factor ? raised : next_factor(planned.factor, lane.slowdown, false);
+  if (!lane.round_trip) return planned;
+  const Millis stated = cluster.links[link_between(cluster, resource.from, resource.to)].rtt;
+  const Millis unit = stated + kDelayNoise;
+  const double before = 1 + planned.delay / unit;
+  const double after =
+      next_factor(before, (*lane.round_trip + kDelayNoise) / unit, may_rise && *lane.round_trip > stated + kDelayNotable);
+  if (std::abs(after - before) >= 1e-6) planned.delay = (after - 1) * unit;
+  return planned;
+}
+
+// A lane that has fallen silent twice in a short time gets no reservations until it has responded for a switch interval.
+void keep_unsteady_lane_out(const LaneState& lane, const SiteResource& resource, const SiteReport& site, const Outage& present,
+                            Outage& next) {
+  if (!lane.is_unsteady || site.has_stopped_tasks || site.now - lane.returned_at >= site.switch_interval) return;
+  if (present.links.contains(resource)) next.links.insert(resource);
+  if (!resource.is_link() && present.nodes.contains(resource.to)) next.nodes.insert(resource.to);
+}
+
+// Only an outage, or a return that a stopped task may need, does not wait for the switch interval.
+bool may_change_now(const BasisState& state, const Outage& next, const SiteReport& site) {
+  const Outage& present = state.basis;
+  if (next.sources != present.sources || site.now - state.switched_at >= site.switch_interval) return true;
+  if (site.has_stopped_tasks) return next.nodes != present.nodes || next.links != present.links;
+  return !std::ranges::includes(present.nodes, next.nodes) || !std::ranges::includes(present.links, next.links);
+}
+
+}  // namespace
+
+BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport& report) {
+  if (report.has_switched) state.switched_at = state.changed_at;
+  for (const auto& [resource, lane] : report.lanes) state.lanes.try_emplace(resource);
+  for (const SiteResource& link : report.silent.links) state.lanes.try_emplace(link);
+  for (const std::size_t node : report.silent.nodes) state.lanes.try_emplace(SiteResource::engine(node));
+
+  BasisStep step;
+  Outage next = report.silent;
+  const LaneReport quiet;
+  for (auto& [resource, lane] : state.lanes) {
+    const auto found = report.lanes.find(resource);
+    const LaneReport& own = found == report.lanes.end() ? quiet : found->second;
+    note_silence(lane, resource, report);
+    note_capacity(lane, resource, own, report);
+    note_shortfall(lane, resource, own, report, state.now);
+    keep_unsteady_lane_out(lane, resource, report, state.basis, next);
+
+    const Millis blame_time = resource.is_link() ? kBlameIntervals * report.switch_interval : Millis(0);
+    const bool is_failing = report.now - lane.failed_at <= blame_time;
+    const bool is_current = !resource.is_link() || report.now - lane.measured_at <= report.switch_interval;
+    const bool is_slow = state.basis.slow.contains(resource);
+    const Slowness slowness =
+        next_slowness(cluster, resource, lane, is_slow ? state.basis.slow.at(resource) : Slowness(), is_failing && is_current);
+    if (slowness != Slowness()) next.slow[resource] = slowness;
+    if (is_failing) step.failing.insert(resource);
+    if ((is_slow || (is_failing && resource.is_link())) && !lane.is_silent && report.now - lane.used_at > report.switch_interval)
+      step.unmeasured.insert(resource);
+  }
+  state.now = report.now;
+  step.has_changed = next != state.basis && may_change_now(state, next, report);
+  if (step.has_changed) {
+    step.why = changes_text(cluster, state.basis, next);
+    state.basis = std::move(next);
+    state.changed_at = report.now;
+  }
+  step.state = std::move(state);
+  return step;
+}
+
+}  // namespace tideline::fleet

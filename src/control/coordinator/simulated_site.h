@@ -1,0 +1,411 @@
+// The nodes and links of test_site.h on a virtual clock, for the simulation in recovery_test.cpp. Nodes keep reservations,
+// refuse, die and slow down, and the uplinks follow a trace. Each source has a real dispatcher, which sends its cameras' frames
+// through queues on those nodes and links.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <future>
+#include <list>
+
+#include "control/coordinator/coordinator_setup.h"
+#include "core/base/limits.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/test_site.h"
+#include "runtime/dispatch/dispatcher.h"
+
+namespace tideline::fleet::simulated {
+
+// Indices of kSite.
+inline constexpr std::size_t kCam1 = 0, kGateway1 = 3, kGateway2 = 4, kCloud = 5, kNodes = 6;
+inline constexpr double kUsualCores = 0.01;
+inline constexpr Millis kHeartbeatTime{5000};
+
+struct NodeState {
+  bool is_up = true;
+  std::uint64_t boots = 0;
+  std::optional<ErrorCode> refusal = {};  // of deployments
+  bool is_store_full = false;
+  double foreign_share = 0;  // that another site has reserved
+  double speed = 1;          // 0: it is frozen
+};
+
+// Everything that can go wrong.
+struct World {
+  std::array<NodeState, kNodes> nodes;
+  std::map<std::string, double> noisy_cores = {};  // of decoding, by task
+  bool is_disk_full = false;                       // the coordinator's
+  bool do_deployments_hang = false;
+  std::function<double(Millis)> uplink = [](Millis) { return 1; };  // its rate, over that of the cluster file
+  Millis upload_time{0};                                            // of the model, to a server that has restarted
+};
+
+class Site;
+
+// The camera of one task, with its two routes.
+class Host final : public TaskCameras {
+ public:
+  Host(Site& site, FleetTask task, RequestSink sink) : site_(site), task_(std::move(task)), sink_(std::move(sink)) {}
+
+  Status deploy(std::size_t source, const CameraRoutes& routes, const Cluster& cluster, const CancelToken& cancel) override;
+  bool has_standby() const override { return routes_.size() > 1; }
+  void rest() override {
+    routes_.clear();
+    offer();
+  }
+  void end() override { rest(); }
+  bool take_lost() override { return !works(); }
+  bool go_on_alone() const override { return false; }
+  FrameCounts counts() const override;
+  std::vector<GateCount> gates() const override { return {}; }
+
+  double running_share() const { return works() ? planned_.rate_share : 0; }
+  const std::vector<std::string>& route() const { return planned_.plan.route; }
+
+  int on_time = 0;
+  int deployments = 0;
+  Millis offloaded_at{0};  // A frame last took the uplink then.
+
+ private:
+  friend class Site;
+  struct Route {
+    dispatch::RouteOffer offer;
+    Plan plan;
+    std::map<std::size_t, std::uint64_t> sessions = {};  // by node, when it was installed
+  };
+
+  bool works(const Route& route) const;
+  bool works() const { return !routes_.empty() && works(routes_.front()); }
+  Route install(const Plan& plan, const dispatch::RouteTerms& terms);
+  void offer();
+  dispatch::Dispatcher& dispatcher() const;
+
+  Site& site_;
+  const FleetTask task_;
+  const RequestSink sink_;
+  CameraRoutes planned_;
+  std::vector<Route> routes_;
+  dispatch::TaskId id_ = 0;
+  dispatch::RouteId last_route_ = 0;
+  Millis next_frame_{0};
+  std::map<dispatch::FrameId, Millis> arrivals_;
+  mutable FrameCounts counts_;
+};
+
+class Site {
+ public:
+  // Without frames, time costs nothing. With them, the coordinator must not be restarted or reloaded.
+  Site(const World& world, bool has_frames) : world_(world), has_frames_(has_frames) {}
+
+  // Makes this site the nodes of that coordinator.
+  void attach(CoordinatorSetup& setup) {
+    fleet_ = setup.fleet;
+    profiles_ = setup.profiles;
+    setup.host_of = [this](const FleetTask& task, const RequestSink& sink) {
+      const std::shared_ptr<Host>& host = hosts[task.name] = std::make_shared<Host>(*this, task, sink);
+      host->id_ = host->dispatcher().add_task();
+      host->next_frame_ = now_ + Millis(37.0 * static_cast<double>(hosts.size()));
+      return host;
+    };
+    setup.probe = [this](std::size_t node) { return probe(node); };
+    setup.measure = [this](const SiteResource& lane) { return 1 / std::max(1e-3, speed_of(lane)); };
+    setup.send = [this](const Plan& plan, const std::optional<NodeShares>& reserved) {
+      if (reserved) ++rehearsals;
+      return transfers_.emplace_back(plan, reserved).outcome.get_future();
+    };
+  }
+
+  // Speeds are constant within one call.
+  void advance(Millis time) {
+    uplink_ = world_.uplink(now_);
+    const double speed = world_.nodes[kCloud].is_up ? uplink_ * world_.nodes[kCloud].speed : 0;
+    if (speed < std::exchange(server_speed_, speed) / 2) ++collapses;
+    if (!is_server_silent()) heard_at_ = now_;
+    if (!std::exchange(is_cut_off_, now_ - heard_at_ >= kHeartbeatTime) && is_cut_off_) ++disconnections_;
+    advance_transfers(time);
+    const Millis until = now_ + time;
+    if (has_frames_) fail_lost_routes();
+    while (has_frames_ && now_ < until) {
+      dispatch_frames();
+      serve_until(next_event(until));
+    }
+    now_ = until;
+  }
+  Millis now() const { return now_; }
+
+  std::map<std::string, std::shared_ptr<Host>> hosts;
+  int rehearsals = 0;
+  int collapses = 0;  // The server or the uplink has suddenly lost most of its speed.
+
+ private:
+  friend class Host;
+  struct Stage {
+    SiteResource lane;
+    Millis left{0};  // at the planned speed
+    Bytes bytes = 0;
+    Millis served{0};
+  };
+  struct Work {
+    Host* host = nullptr;
+    dispatch::Action action;
+    std::map<std::size_t, std::uint64_t> sessions;
+    std::deque<Stage> stages = {};
+    std::vector<StageReport> reports = {};
+    Millis queued_at{0};
+    bool is_spare() const { return action.is_standby || !action.is_guaranteed; }
+  };
+  struct Transfer {
+    Plan plan;
+    std::optional<NodeShares> reserved;
+    std::promise<Status> outcome = {};
+  };
+
+  bool is_server_silent() const { return uplink_ <= 0 || world_.nodes[kCloud].speed <= 0; }
+  double speed_of(const SiteResource& lane) const { return lane.is_link() ? uplink_ : world_.nodes[lane.to].speed; }
+  std::uint64_t session_of(std::size_t node) const { return world_.nodes[node].boots + (node == kCloud ? disconnections_ : 0); }
+  bool are_open(const std::map<std::size_t, std::uint64_t>& sessions) const {
+    return std::ranges::all_of(sessions, [&](const auto& on) { return session_of(on.first) == on.second; });
+  }
+  bool server_has_model() const { return stored_at_boot_ == world_.nodes[kCloud].boots; }
+
+  // Uptimes are compared with the real clock. Each boot is an hour later than the one before.
+  Result<wire::NodeStatus> probe(std::size_t node) {
+    if (!world_.nodes[node].is_up || (node == kCloud && is_cut_off_)) return Error{ErrorCode::kDisconnected, "no response"};
+    wire::NodeStatus status;
+    const std::chrono::hours age(10'000 - world_.nodes[node].boots);
+    status.uptime_ms = static_cast<std::uint64_t>(Millis(std::chrono::steady_clock::now().time_since_epoch() + age).count());
+    return status;
+  }
+
+  // Without `shares`, nothing is installed. The reservations of `replaced` do not count.
+  Status check(const Plan& plan, const std::optional<NodeShares>& shares, const Host* replaced) const {
+    for (const std::string& name : plan.route) {
+      const std::size_t index = node_index(fleet_.cluster, name);
+      const NodeState& node = world_.nodes.at(index);
+      const auto refusal = [&](ErrorCode code, const char* why) { return Error{code, fmt::format("node {}: {}", name, why)}; };
+      if (!node.is_up || (index == kCloud && is_server_silent())) return Error{ErrorCode::kDisconnected, "no connection"};
+      if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "[store] the disk is full");
+      if (node.refusal && shares) return refusal(*node.refusal, "it refuses");
+      if (!shares || !shares->contains(name)) continue;
+      double ppm = shares->at(name).compute_ppm;
+      for (const auto& [task, host] : hosts)
+        if (host.get() != replaced && host->works() && host->planned_.shares.contains(name))
+          ppm += host->planned_.shares.at(name).compute_ppm;
+      if (node.foreign_share + ppm / limits::kShareMax > 1.001) return refusal(ErrorCode::kOverloaded, "cannot reserve");
+    }
+    return {};
+  }
+
+  void advance_transfers(Millis time) {
+    if (!transfers_.empty() && !server_has_model() && check(transfers_.front().plan, std::nullopt, nullptr) &&
+        (uploaded_ += uplink_ * time) >= world_.upload_time) {
+      stored_at_boot_ = world_.nodes[kCloud].boots;
+      uploaded_ = Millis(0);
+    }
+    transfers_.remove_if([&](Transfer& transfer) {
+      Status outcome = check(transfer.plan, transfer.reserved, nullptr);
+      if (outcome && !server_has_model()) return false;
+      transfer.outcome.set_value(std::move(outcome));
+      return true;
+    });
+  }
+
+  template <typename Predicate>
+  void fail_attempts(Predicate fails) {
+    for (auto& [lane, queue] : queues_)
+      queue.remove_if([&](const Work& work) {
+        if (!fails(work)) return false;
+        work.host->dispatcher().end(now_, work.action.attempt, {dispatch::Ending::Kind::kFailure});
+        return true;
+      });
+  }
+
+  void fail_lost_routes() {
+    if (std::exchange(server_session_, session_of(kCloud)) == session_of(kCloud)) return;
+    for (const auto& [name, host] : hosts) host->offer();
+    fail_attempts([&](const Work& work) { return !are_open(work.sessions); });
+  }
+
+  void dispatch_frames() {
+    for (const auto& [name, host] : hosts)
+      for (; host->next_frame_ <= now_; host->next_frame_ += Millis(1e3 / host->task_.rate_hz)) {
+        if (host->routes_.empty()) continue;
+        ++host->counts_.read;
+        host->arrivals_[host->dispatcher().submit(now_, host->id_, {.arrived = now_})] = now_;
+      }
+    for (auto& [source, dispatcher] : dispatchers_)
+      for (auto actions = dispatcher.step(now_); !actions.empty(); actions = dispatcher.step(now_))
+        for (const dispatch::Action& action : actions)
+          for (const auto& [name, host] : hosts)
+            if (host->id_ == action.task && &host->dispatcher() == &dispatcher) perform(*host, action);
+  }
+
+  void perform(Host& host, const dispatch::Action& action) {
+    switch (action.kind) {
+      case dispatch::Action::Kind::kStart: return start(host, action);
+      case dispatch::Action::Kind::kCancel:
+        return fail_attempts([&](const Work& work) { return work.host == &host && work.action.attempt == action.attempt; });
+      case dispatch::Action::Kind::kDrop:
+        host.arrivals_.erase(action.frame);
+        host.sink_.dropped(1);
+        if (action.is_guaranteed) host.sink_.fell_short();
+    }
+  }
+
+  void start(Host& host, const dispatch::Action& action) {
+    const Host::Route& route = *std::ranges::find(host.routes_, action.route, [](const auto& one) { return one.offer.id; });
+    const Cluster& cluster = fleet_.cluster;
+    const Profile& profile = *profiles_.owned.front();
+    std::size_t at = host.task_.sources.front().node;
+    Work work{.host = &host, .action = action, .sessions = route.sessions, .reports = {{.node = cluster.nodes[at].name}}};
+    for (const auto& segment : route.plan.segments) {
+      const std::size_t node = node_index(cluster, segment.node);
+      if (node != at) {
+        const Bytes bytes = profile.cuts[segment.first_block].bytes;
+        const double bytes_per_s = cluster.links.at(link_between(cluster, at, node)).bytes_per_s;
+        work.stages.push_back({{std::exchange(at, node), node}, Millis(1e3 * static_cast<double>(bytes) / bytes_per_s), bytes});
+        host.offloaded_at = now_;
+      }
+      Stage& run = work.stages.emplace_back(SiteResource::engine(node));
+      for (std::uint32_t block = segment.first_block; block <= segment.last_block; ++block)
+        run.left += cluster.nodes[node].slowdown * profile.blocks[block].time;
+    }
+    enqueue(std::move(work));
+  }
+
+  // A link has one deep queue. An engine runs spare work last.
+  void enqueue(Work work) {
+    const SiteResource lane = work.stages.front().lane;
+    std::list<Work>& queue = queues_[lane];
+    work.queued_at = now_;
+    const auto position = lane.is_link() || work.is_spare() ? queue.end() : std::ranges::find_if(queue, &Work::is_spare);
+    queue.insert(position, std::move(work));
+  }
+
+  Millis next_event(Millis until) const {
+    for (const auto& [name, host] : hosts) {
+      until = std::min(until, host->next_frame_);
+      if (!host->arrivals_.empty()) until = std::min(until, now_ + Millis(50));
+    }
+    for (const auto& [lane, queue] : queues_)
+      if (!queue.empty() && speed_of(lane) > 0)
+        until = std::min(until, now_ + queue.front().stages.front().left / speed_of(lane));
+    return until;
+  }
+
+  void serve_until(Millis until) {
+    const Millis time = until - std::exchange(now_, until);
+    std::list<Work> done;
+    for (auto& [lane, queue] : queues_) {
+      if (queue.empty()) continue;
+      Stage& stage = queue.front().stages.front();
+      stage.served += time;
+      if ((stage.left -= time * speed_of(lane)) < Millis(1e-4)) done.splice(done.end(), queue, queue.begin());
+    }
+    for (Work& work : done) finish_stage(std::move(work));
+  }
+
+  void finish_stage(Work work) {
+    const Stage stage = work.stages.front();
+    work.stages.pop_front();
+    StageReport& report = work.reports.back();
+    if (stage.lane.is_link()) {
+      report.send = now_ - work.queued_at;
+      report.bytes = stage.bytes;
+      work.reports.push_back({.node = fleet_.cluster.nodes[stage.lane.to].name, .receive = stage.served});
+    } else {
+      report.compute = stage.served;
+      report.queue = now_ - work.queued_at - stage.served;
+      report.overhead = Millis(0.01);
+    }
+    if (!work.stages.empty()) return enqueue(std::move(work));
+    Host& host = *work.host;
+    host.dispatcher().end(now_, work.action.attempt, {});
+    const auto arrival = host.arrivals_.extract(work.action.frame);
+    if (!arrival) {
+      overtaken_[&host] = std::move(work.reports);
+      return;
+    }
+    const Millis latency = now_ - arrival.mapped();
+    host.on_time += latency <= host.task_.deadline ? 1 : 0;
+    host.sink_.answered(
+        latency,
+        {.outputs = {}, .stages = std::move(work.reports), .latency = latency, .overtaken = std::exchange(overtaken_[&host], {})},
+        true);
+  }
+
+  const World& world_;
+  const bool has_frames_;
+  Fleet fleet_;
+  FleetProfiles profiles_;
+  Millis now_{0};
+  double uplink_ = 1;
+  double server_speed_ = 1;
+  Millis heard_at_{0};
+  bool is_cut_off_ = false;
+  std::uint64_t disconnections_ = 0;
+  std::uint64_t server_session_ = 0;
+  std::optional<std::uint64_t> stored_at_boot_;
+  Millis uploaded_{0};
+  std::list<Transfer> transfers_;
+  std::map<std::size_t, dispatch::Dispatcher> dispatchers_;  // by source
+  std::map<SiteResource, std::list<Work>> queues_;
+  std::map<const Host*, std::vector<StageReport>> overtaken_;
+};
+
+inline dispatch::Dispatcher& Host::dispatcher() const { return site_.dispatchers_[task_.sources.front().node]; }
+
+inline bool Host::works(const Route& route) const { return site_.are_open(route.sessions); }
+
+inline Host::Route Host::install(const Plan& plan, const dispatch::RouteTerms& terms) {
+  const auto same = std::ranges::find(routes_, plan, &Route::plan);
+  Route route{.offer = {same != routes_.end() && works(*same) ? same->offer.id : ++last_route_, terms}, .plan = plan};
+  for (const std::string& name : plan.route) {
+    const std::size_t node = node_index(site_.fleet_.cluster, name);
+    route.sessions[node] = site_.session_of(node);
+  }
+  return route;
+}
+
+inline Status Host::deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& cluster,
+                           const CancelToken& /*cancel*/) {
+  ++deployments;
+  TIDELINE_CHECK_OK(site_.check(routes.plan, routes.shares, this));
+  std::vector<Route> next{install(routes.plan, routes.terms)};
+  if (site_.has_frames_) {
+    Cluster seen = cluster;
+    seen.source = static_cast<NodeId>(task_.sources.front().node);
+    std::optional<Standby> standby = fallback_plan(routes.plan, site_.fleet_, task_, seen, site_.profiles_);
+    if (!standby) standby = routes.previous;
+    if (standby && site_.check(standby->plan, NodeShares(), this)) next.push_back(install(standby->plan, standby->terms));
+  }
+  routes_ = std::move(next);
+  planned_ = routes;
+  offer();
+  return {};
+}
+
+inline void Host::offer() {
+  if (!site_.has_frames_ || !planned_.contract) return;
+  dispatch::Contract contract = *planned_.contract;
+  contract.may_drop = true;
+  if (planned_.rate_share < 1) contract.period = Millis(1e3 / task_.rate_hz);
+  std::vector<dispatch::RouteOffer> offers;
+  for (const Route& route : routes_)
+    if (works(route)) offers.push_back(route.offer);
+  dispatcher().offer(id_, contract, offers);
+}
+
+inline FrameCounts Host::counts() const {
+  // Otherwise the coordinator would wait for results.
+  counts_.ended = !site_.has_frames_;
+  // A camera is measured only while it is read.
+  const auto noisy = site_.world_.noisy_cores.find(task_.name);
+  if (works() && !site_.has_frames_)
+    counts_.load = {.format = {.width = 64, .height = 64},
+                    .cores = noisy == site_.world_.noisy_cores.end() ? kUsualCores : noisy->second};
+  return counts_;
+}
+
+}  // namespace tideline::fleet::simulated
