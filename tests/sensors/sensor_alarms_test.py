@@ -63,6 +63,12 @@ class Recordings(Pump):
             jsonschema.validate(event, SCHEMA)
             self.assertEqual([output["name"] for output in event["answer"]["outputs"]], ["score"])
 
+    def test_each_dead_field_has_its_own_alarm(self):
+        self.train(self.pump(300))
+        stages = [], ["heat"], ["heat", "flow"], ["flow"], []
+        self.replay([each | dict.fromkeys(dead, "unavailable") for dead in stages for each in self.pump(40)])
+        self.assertEqual(self.alarms(), ["start dead_field heat", "start dead_field flow", "end dead_field heat", "end dead_field flow"])
+
     def test_a_chat_service_gets_sentences_and_its_rejection_is_shown(self):
         bodies = []
 
@@ -171,6 +177,28 @@ class Site(Pump):
 
         self.new_service("fleet", [BINARY, "fleet", "up", "plant", "--profile-time", "0.1"], "control at").start()
         self.assertEqual(self.request("accept", alarm)[0], 403)
+
+    def test_an_ntfy_sink_is_matched_by_its_topic_and_named_by_its_host(self):
+        self.train(self.pump(300))
+        broker, host = self.new_broker().start(), f"http://127.0.0.1:{free_port()}"
+        watch = "watch --site plant --profile-time 0.1"
+
+        def sink(path):
+            return "--events", f"{{post: '{host}/{path}', format: ntfy}}"
+
+        site = self.new_service("site", [BINARY, *watch.split(), "--dashboard", f"127.0.0.1:{free_port()}"], "dashboard page at")
+        site.start("pump", f"pumps=mqtt://{broker.address}/+", *sink("private?priority=high"))
+        self.assertIn(f"changed the sink {host}", self.tideline(watch, *sink("private?priority=low")).output)
+        self.assertEqual([each["name"] for each in self.tideline("fleet status plant -o json").json()["sinks"]], [host])
+        findings = self.tideline("doctor plant", exit_code=None).output
+        self.assertEqual(findings.count(f"sink {host}"), 1, findings)
+        self.assertNotIn("private?", findings)
+        self.assertIn(f"added the sink {host}", self.tideline(watch, *sink("other?priority=low")).output)
+        site.stop()
+
+        fleet = self.folder / "plant/fleet.yaml"
+        fleet.write_text(re.sub(r"frames: \{.*?\}", "frames: {camera: pump}", fleet.read_text()))
+        self.assertIn("a node reads its source", self.tideline("watch --site plant --accept pumps", exit_code=None).stderr)
 
     def test_a_node_sends_alarms_to_its_own_sink_as_the_coordinator_does(self):
         self.train(self.pump(300))

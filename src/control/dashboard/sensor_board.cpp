@@ -97,15 +97,24 @@ bool SensorBoard::make_room(bool is_alert) {
   return true;
 }
 
-void SensorBoard::see_notice(const answers::Event& notice) {
-  const std::lock_guard lock(mutex_);
-  const auto sensor = sensors_.find({notice.task, notice.source, notice.sensor});
+void SensorBoard::see_notice(const answers::Event& notice, SteadyTime now) {
+  std::string unchecked;
   for (const answers::Alarm& alarm : notice.alarms)
-    if (sensor != sensors_.end() && alarm.kind != answers::Alarm::Kind::kValue) sensor->second.unchecked = alarm.text;
+    if (alarm.kind != answers::Alarm::Kind::kValue) unchecked += (unchecked.empty() ? "" : "; ") + alarm.text;
+  if (unchecked.empty()) return;
+  const Key key{notice.task, notice.source, notice.sensor};
+  const std::lock_guard lock(mutex_);
+  if (!sensors_.contains(key)) {
+    // It has had no result. For a source without a name, the state of its task shows that.
+    if (notice.sensor.empty() || !make_room(false)) return;
+    sensors_[key].liveness.record_arrival(now, {});
+    sensors_[key].time_ms = notice.taken_ms;
+  }
+  sensors_[key].unchecked = std::move(unchecked);
 }
 
 void SensorBoard::see(const answers::Event& event, const std::vector<ValueSection>& sections, SteadyTime now) {
-  if (event.is_notice) return see_notice(event);
+  if (event.is_notice) return see_notice(event, now);
   std::vector<NamedValue> values;
   std::string label;
   const auto* numbers = std::get_if<OutputArrays>(event.result.get());
@@ -121,7 +130,7 @@ void SensorBoard::see(const answers::Event& event, const std::vector<ValueSectio
   const std::lock_guard lock(mutex_);
   if (!sensors_.contains(key) && !make_room(std::ranges::any_of(values, is_alerting))) return;
   Sensor& sensor = sensors_[key];
-  sensor.liveness.hear(now, event.patience);
+  sensor.liveness.record_arrival(now, event.silence_timeout);
   sensor.unchecked.clear();
   sensor.time_ms = event.taken_ms;
   sensor.label = std::move(label);
@@ -146,7 +155,7 @@ void SensorBoard::set_tasks(std::map<std::string, Task> tasks, SteadyTime now) {
     const std::string& task = std::get<0>(entry.first);
     const answers::Liveness& liveness = entry.second.liveness;
     // The first results of a new task may arrive before it is listed.
-    if (!tasks.contains(task)) return tasks_.contains(task) || now - liveness.heard > kPart;
+    if (!tasks.contains(task)) return tasks_.contains(task) || now - liveness.last_arrival > kPart;
     return !liveness.is_alive(now - kSensorMemory);
   });
   tasks_ = std::move(tasks);

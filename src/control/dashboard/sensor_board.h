@@ -50,9 +50,9 @@ class SensorBoard {
   // For SensorHistory. `now_ms` is the wall clock at `now`.
   using Key = std::tuple<std::string, std::string, std::string>;  // task, source and sensor
   struct Revision {
-    SteadyTime heard = {};
+    SteadyTime last_arrival = {};
     std::uint64_t alert_changes = 0;
-    std::chrono::milliseconds patience{0};
+    std::chrono::milliseconds timeout{0};
   };
   std::map<Key, Revision> revisions() const;
   // Empty: the sensor has no row.
@@ -96,7 +96,7 @@ class SensorBoard {
     bool is_silent;
     const Sensors::value_type* entry;
   };
-  void see_notice(const answers::Event& notice);
+  void see_notice(const answers::Event& notice, SteadyTime now);
   // These require mutex_.
   bool make_room(bool is_alert);
   std::vector<Row> rows(SteadyTime now) const;

@@ -22,9 +22,9 @@ constexpr sqlite::Format kSensorFormat{.name = "sensor history",
                                            " PRIMARY KEY (task, source, sensor))"};
 
 bool needs_saving(const SensorBoard::Revision& saved, const SensorBoard::Revision& present, SteadyTime oldest) {
-  // A new sensor has hours of patience, until its interval is known.
-  return saved.alert_changes != present.alert_changes || saved.patience > 2 * present.patience ||
-         (saved.heard != present.heard && saved.heard <= oldest);
+  // A new sensor has a timeout of hours, until its interval is known.
+  return saved.alert_changes != present.alert_changes || saved.timeout > 2 * present.timeout ||
+         (saved.last_arrival != present.last_arrival && saved.last_arrival <= oldest);
 }
 
 }  // namespace

@@ -80,7 +80,7 @@ std::map<SensorBoard::Key, SensorBoard::Revision> SensorBoard::revisions() const
   std::map<Key, Revision> all;
   const std::lock_guard lock(mutex_);
   for (const auto& [key, sensor] : sensors_)
-    all.emplace_hint(all.end(), key, Revision{sensor.liveness.heard, sensor.alert_changes, sensor.liveness.patience});
+    all.emplace_hint(all.end(), key, Revision{sensor.liveness.last_arrival, sensor.alert_changes, sensor.liveness.timeout});
   return all;
 }
 
@@ -94,8 +94,8 @@ std::string SensorBoard::record(const Key& key, SteadyTime now, std::int64_t now
   const answers::Liveness& liveness = entry.second.liveness;
   nlohmann::json json = row_json({State::kNormal, false, &entry}, true);
   for (const char* derived : {"task", "source", "sensor", "state"}) json.erase(derived);
-  json["heard_ms"] = now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(now - liveness.heard).count();
-  json["patience_ms"] = liveness.patience.count();
+  json["heard_ms"] = now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(now - liveness.last_arrival).count();
+  json["patience_ms"] = liveness.timeout.count();
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
@@ -103,13 +103,13 @@ Status SensorBoard::restore(const Key& key, std::string_view record, SteadyTime 
   TIDELINE_TRY(const nlohmann::json json, parse_json(record, kRecordName));
   JsonMap map(json, kRecordName, "");
   Sensor sensor;
-  TIDELINE_TRY(const std::int64_t heard_ms, map.integer("heard_ms", -kAnyTimeMs, kAnyTimeMs));
-  TIDELINE_TRY(const std::int64_t patience_ms, map.integer("patience_ms", 0, kRecordAgeMsMax));
+  TIDELINE_TRY(const std::int64_t arrival_ms, map.integer("heard_ms", -kAnyTimeMs, kAnyTimeMs));
+  TIDELINE_TRY(const std::int64_t timeout_ms, map.integer("patience_ms", 0, kRecordAgeMsMax));
   // The clock may have stepped in either direction, which must not make the board forget the sensor.
-  const SteadyTime heard =
-      now - std::chrono::milliseconds(now_ms - std::clamp(heard_ms, now_ms - patience_ms - kRestoredSilenceMsMax, now_ms));
-  const std::chrono::milliseconds patience(patience_ms);
-  sensor.liveness = {.patience = patience, .heard = heard, .is_heard = true};
+  const SteadyTime last_arrival =
+      now - std::chrono::milliseconds(now_ms - std::clamp(arrival_ms, now_ms - timeout_ms - kRestoredSilenceMsMax, now_ms));
+  const std::chrono::milliseconds timeout(timeout_ms);
+  sensor.liveness = {.timeout = timeout, .last_arrival = last_arrival, .has_arrived = true};
   TIDELINE_TRY(sensor.time_ms, map.integer("time_ms", -kAnyTimeMs, kAnyTimeMs));
   TIDELINE_TRY(sensor.label, map.text_or("label", ""));
   TIDELINE_CHECK_OK(read_record_list(map, "values", [&](const auto& each) { return sensor.values.emplace_back().read(each); }));

@@ -297,8 +297,8 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
     if (status.is_object() && sink.kind == AnswerSink::Kind::kMqtt) continue;
     const bool is_remote = sink.kind == AnswerSink::Kind::kMqtt || sink.kind == AnswerSink::Kind::kPost;
     if (sink.kind != AnswerSink::Kind::kCommand)
-      probes.push_back({{is_remote ? Severity::kUnreachable : Severity::kFailed, Check::kSink, "sink " + answers::shown(sink), "",
-                         "check the destination, and its entry under `events`"},
+      probes.push_back({{is_remote ? Severity::kUnreachable : Severity::kFailed, Check::kSink, "sink " + answers::sink_name(sink),
+                         "", "check the destination, and its entry under `events`"},
                         [&] { return probe_sink(sink, control.cancel); }});
     else if (!status.is_object())
       report.findings.push_back(unchecked_command(Check::kSink, "a sink"));

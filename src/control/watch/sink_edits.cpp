@@ -144,7 +144,8 @@ Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std:
       if (const auto plain = answers::parse_answer_sink(word); plain && other.kind == AnswerSink::Kind::kPost) other = *plain;
       return destination_key(other, folder) == destination_key(*sink, folder);
     };
-    if (word.empty() || (sink && (answers::sink_name(*sink) == word || (named && std::ranges::any_of(named->sinks, is_named)))))
+    if (word.empty() || (sink && (answers::sink_name(*sink) == word || sink->target == word ||
+                                  (named && std::ranges::any_of(named->sinks, is_named)))))
       indices.insert(i);
   }
   return remove_sink_entries(text, indices);

@@ -5,20 +5,22 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "core/base/units.h"
 
 namespace tideline::series {
 
-// A reading was left out because of this field.
-struct DeadField {
+// A reading from which no result follows: some of its fields have no usable value, or its sensor has had no window yet.
+struct UncheckedReading {
   std::string sensor = {};
-  std::string field = {};
-  std::uint64_t sequence = 0;  // of the sensor's last window
-  // Set once, to the reading's date, when the sensor's own times show that the field has been unusable for longer than a gap.
-  std::optional<std::int64_t> overdue_ms = {};
+  std::vector<std::string> missing = {};  // those fields; empty: the reading was used
+  std::uint64_t sequence = 0;             // of the sensor's last window
+  // Those that have been missing for longer than a gap, by the sensor's own dates. Set only when they change.
+  std::vector<std::string> dead = {};
+  std::int64_t time_ms = 0;  // with `dead`: the reading's date
 };
-using OnDeadField = std::function<void(const DeadField&)>;
+using OnUncheckedReading = std::function<void(const UncheckedReading&)>;
 
 struct SilenceRules {
   std::optional<Millis> gap = {};

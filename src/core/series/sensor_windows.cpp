@@ -37,9 +37,23 @@ bool repeats_row(const std::vector<float>& row, const std::vector<float>& earlie
   return std::ranges::equal(row, earlier, [](float one, float other) { return !is_value(one) || one == other; });
 }
 
-std::size_t first_without_value(const std::vector<float>& row) {
-  return static_cast<std::size_t>(std::ranges::find_if_not(row, is_value) - row.begin());
+std::vector<std::size_t> fields_without_value(const std::vector<float>& row) {
+  std::vector<std::size_t> missing;
+  for (std::size_t i = 0; i < row.size(); ++i)
+    if (!is_value(row[i])) missing.push_back(i);
+  return missing;
 }
+
+// The fields of a join without a value since `clock_ms`, and in any case the one whose value is oldest.
+std::vector<std::size_t> stale_fields(const std::vector<SensorWindows::Field>& fields, std::optional<double> clock_ms) {
+  const SensorWindows::Field& oldest = *std::ranges::min_element(fields, {}, &SensorWindows::Field::clock_ms);
+  std::vector<std::size_t> stale;
+  for (std::size_t i = 0; i < fields.size(); ++i)
+    if (fields[i].clock_ms < clock_ms || &fields[i] == &oldest) stale.push_back(i);
+  return stale;
+}
+
+bool is_sensor_name(std::string_view name) { return name.size() <= kSensorNameBytesMax && is_utf8(name); }
 
 // The median. Where readings come in short bursts, as from a device that sends a message for each of its quantities, it is that
 // of the pauses between the bursts. REQUIRES: an interval.
@@ -156,16 +170,32 @@ std::string SensorWindows::field_name(std::size_t field) const {
   return field < fields_.size() ? "'" + printable(fields_[field]) + "'" : "a value";
 }
 
-void SensorWindows::note_dead_field(Sensor& sensor, const Reading& reading, std::size_t field) {
+void SensorWindows::note_missing(std::string_view name, Sensor* sensor, const Reading& reading,
+                                 const std::vector<std::size_t>& missing) {
   constexpr double kDeadMsMin = 30'000;
-  dead_field_ = {.sensor = sensor.name,
-                 .field = field < fields_.size() ? fields_[field] : fmt::format("field {}", field + 1),
-                 .sequence = sensor.windower.state().sequence};
-  if (!reading.time || !reading.time->is_date || !sensor.used_ms) return;
-  const double dead_ms = reading.time->ms - *sensor.used_ms;
-  if (dead_ms < kDeadMsMin || !exceeds_gap(sensor, dead_ms, true)) return;
-  dead_field_->overdue_ms = std::llround(reading.time->ms);
-  sensor.used_ms.reset();
+  // Each becomes an alarm, and a model may have thousands of fields.
+  constexpr std::size_t kNamedFieldsMax = 16;
+  if (missing.empty()) return;
+  UncheckedReading& unchecked = unchecked_.emplace(UncheckedReading{.sensor = std::string(name)});
+  for (const std::size_t field : std::span(missing).first(std::min(missing.size(), kNamedFieldsMax)))
+    unchecked.missing.push_back(field < fields_.size() ? fields_[field] : fmt::format("field {}", field + 1));
+  if (sensor == nullptr) return;
+  unchecked.sequence = sensor->windower.state().sequence;
+  if (!reading.time || !reading.time->is_date || !sensor->used_ms) return;
+
+  const double now_ms = reading.time->ms, used_ms = *sensor->used_ms;
+  const auto is_overdue = [&](double ms) { return now_ms - ms >= kDeadMsMin && exceeds_gap(*sensor, now_ms - ms, true); };
+  sensor->value_ms.resize(shape_.channels, used_ms);
+  for (std::size_t field = 0; field < shape_.channels; ++field)
+    if (!std::ranges::binary_search(missing, field)) sensor->value_ms[field] = now_ms;
+  std::vector<std::string> dead;
+  for (std::size_t i = 0; i < unchecked.missing.size(); ++i)
+    if (is_overdue(sensor->value_ms[missing[i]])) dead.push_back(unchecked.missing[i]);
+  // Fields that fail in turn leave the sensor unchecked too.
+  if (dead.empty() && sensor->dead.empty() && is_overdue(used_ms)) dead = unchecked.missing;
+  if (dead.empty() || dead == sensor->dead) return;
+  unchecked.dead = sensor->dead = std::move(dead);
+  unchecked.time_ms = std::llround(now_ms);
 }
 
 std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_absent, Millis waited) {
@@ -237,6 +267,7 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
   const bool begins = is_value(row_[first]) ? !is_open || pause != Pause::kWithinRound || is_in_round(sensor.fields[first])
                                             : !is_unfinished && pause == Pause::kBetweenRounds;
   const bool is_early = !begins && (!is_open || pause == Pause::kBetweenRounds);
+  const std::optional<double> previous_round_ms = sensor.fields[part].clock_ms;
   bool has_lost = false;
   for (std::size_t i = 0; i < row_.size(); ++i) {
     Field& field = sensor.fields[i];
@@ -256,8 +287,7 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
   if (absent != sensor.fields.end()) {
     sensor.is_joining = true;
     ++counts_.waiting;
-    const auto stalest = std::ranges::min_element(sensor.fields, {}, &Field::clock_ms);
-    if (has_lost) note_dead_field(sensor, reading, static_cast<std::size_t>(stalest - sensor.fields.begin()));
+    if (has_lost) note_missing(sensor.name, &sensor, reading, stale_fields(sensor.fields, previous_round_ms));
     return !has_lost || reject(Outcome::kMissing, sensor.name, reading,
                                field_name(static_cast<std::size_t>(absent - sensor.fields.begin())) +
                                    " has not arrived in time to be joined with the other fields");
@@ -401,9 +431,8 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
   if (invalid && !can_complete) {
     if (sensor != nullptr && (repeats || rules_.on_invalid == OnInvalid::kRestart)) restart(*sensor, true);
     // A message without any of the fields is about something else, and one of a join lacks the others anyway.
-    const bool has_dead_field = has_values ? first_without_value(row_) < row_.size()
-                                           : !joins && (invalid == Outcome::kUnavailable || invalid == Outcome::kOutOfRange);
-    if (sensor != nullptr && has_dead_field) note_dead_field(*sensor, reading, first_without_value(row_));
+    const bool has_fields = has_values || (!joins && (invalid == Outcome::kUnavailable || invalid == Outcome::kOutOfRange));
+    if (has_fields && is_sensor_name(name)) note_missing(name, sensor, reading, fields_without_value(row_));
     if (invalid == Outcome::kMissing && has_values && sensor == nullptr) {
       (void)reject(*invalid, name, reading, why);
       counts_.last_problem += " (for fields that arrive one by one, set `invalid: join` or `invalid: repeat`)";
@@ -412,7 +441,7 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
     return reject(*invalid, name, reading, why);
   }
   if (sensor == nullptr) {
-    if (name.size() > kSensorNameBytesMax || !is_utf8(name))
+    if (!is_sensor_name(name))
       return reject(Outcome::kMalformed, name, reading,
                     fmt::format("a sensor's name must be UTF-8 of at most {} bytes", kSensorNameBytesMax));
     sensor = add_sensor(name, arrival);
@@ -446,7 +475,7 @@ bool SensorWindows::use_row(Sensor& sensor, const Reading& reading, const Readin
   sensor.last = row_;
   sensor.behind = 0;
   if (lack) {
-    note_dead_field(sensor, reading, first_without_value(row_));
+    note_missing(sensor.name, &sensor, reading, fields_without_value(row_));
     restart(sensor, true);
     (void)reject(invalid.value_or(Outcome::kMissing), sensor.name, reading, why);
     counts_.last_problem += *lack;
@@ -454,6 +483,9 @@ bool SensorWindows::use_row(Sensor& sensor, const Reading& reading, const Readin
   }
   ++sensor.run;
   sensor.used_ms = sensor.time_ms;
+  sensor.value_ms.clear();
+  sensor.dead.clear();
+  if (sensor.windower.state().sequence == 0) unchecked_ = UncheckedReading{.sensor = sensor.name};
   sensor.is_running = true;
   if (invalid) ++counts_.repeated;
   const std::size_t before = sensor.windower.waiting();

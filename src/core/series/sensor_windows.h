@@ -50,8 +50,8 @@ class SensorWindows {
   // Readings were lost, or have ended: no window continues. `is_gap`: count it as one for each sensor.
   void restart(bool is_gap);
 
-  // Why the latest add() has left out the reading of a known sensor, if one field is the cause.
-  std::optional<DeadField> take_dead_field() { return std::exchange(dead_field_, std::nullopt); }
+  // The reading of the latest add(), if it was such a one.
+  std::optional<UncheckedReading> take_unchecked() { return std::exchange(unchecked_, std::nullopt); }
   const ReadingCounts& counts() const { return counts_; }
   // How many sensors it keeps at most.
   std::size_t sensors_max() const { return sensors_max_; }
@@ -89,7 +89,10 @@ class SensorWindows {
     std::optional<double> batch_ms = {};
     std::vector<float> batch_first = {};
     std::optional<SteadyTime> resent = {};  // when that last happened
-    std::optional<double> used_ms = {};     // the time of the latest used reading, until a dead field is overdue; not stored
+    // For dead fields; not stored:
+    std::optional<double> used_ms = {};  // the time of the latest used reading
+    std::vector<double> value_ms = {};   // that of each field's latest value; empty: used_ms for all
+    std::vector<std::string> dead = {};  // as last reported
   };
   const WindowShape& shape() const { return shape_; }
   const ReadingRules& rules() const { return rules_; }
@@ -107,7 +110,8 @@ class SensorWindows {
   bool reject(Outcome outcome, std::string_view sensor, const Reading& reading, std::string_view why);
   // Puts the values into row_. What is wrong with them, if anything.
   std::optional<Outcome> check_values(const Reading& reading, std::string& why);
-  void note_dead_field(Sensor& sensor, const Reading& reading, std::size_t field);
+  // `sensor`: null if it has had no usable reading. `missing`: fields, in ascending order.
+  void note_missing(std::string_view name, Sensor* sensor, const Reading& reading, const std::vector<std::size_t>& missing);
   bool spans_gaps() const { return shape_.spans_gaps && rules_.on_invalid != OnInvalid::kRestart; }
   std::string field_name(std::size_t field) const;
   // Keeps the values of row_, and completes it with earlier ones. Returns why that is not possible, or nothing.
@@ -149,7 +153,7 @@ class SensorWindows {
   std::uint64_t measured_ = 0;  // intervals, and their sum
   double measured_ms_ = 0;
   ReadingCounts counts_;
-  std::optional<DeadField> dead_field_;
+  std::optional<UncheckedReading> unchecked_;
 };
 
 }  // namespace tideline::series

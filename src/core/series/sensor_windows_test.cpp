@@ -91,20 +91,33 @@ TEST(SensorWindows, ABurstCountsAsOneIntervalAndARealPauseAsAGap) {
   }
 }
 
-TEST(SensorWindows, ADeadFieldIsOverdueOnceUnderEveryRule) {
+TEST(SensorWindows, DeadFieldsAreReportedWhenTheyChangeUnderEveryRule) {
+  using Names = std::vector<std::string>;
   for (const OnInvalid rule : {OnInvalid::kSkip, OnInvalid::kRepeat, OnInvalid::kRestart, OnInvalid::kJoin}) {
-    SensorWindows windows({.length = 2, .channels = 2}, {"flow", "heat"}, {.on_invalid = rule});
-    std::vector<std::string> overdue;
-    for (int minute = 0; minute < 40; ++minute) {
-      const bool is_dead = minute == 5 || minute >= 20;
-      (void)windows.add({.values = {1, is_dead ? NAN : 2},
+    SensorWindows windows({.length = 2, .channels = 3}, {"flow", "heat", "amps"}, {.on_invalid = rule});
+    std::vector<Names> dead;
+    for (int minute = 0; minute < 80; ++minute) {
+      const bool lacks_heat = minute == 5 || (minute >= 20 && minute < 60), lacks_amps = minute == 30 || minute >= 40;
+      (void)windows.add({.values = {1, lacks_heat ? NAN : 2, lacks_amps ? NAN : 3},
                          .time = ReadingTime{6e4 * minute, true},
-                         .fault = is_dead ? ReadingFault::kUnavailable : ReadingFault::kNone},
+                         .fault = lacks_heat || lacks_amps ? ReadingFault::kUnavailable : ReadingFault::kNone},
                         {}, [](const std::string&, const SampleWindow&) {});
-      if (const auto dead = windows.take_dead_field(); dead && dead->overdue_ms) overdue.push_back(dead->field);
+      if (const auto unchecked = windows.take_unchecked(); unchecked && !unchecked->dead.empty()) dead.push_back(unchecked->dead);
     }
-    EXPECT_THAT(overdue, testing::ElementsAre("heat")) << static_cast<int>(rule);
+    EXPECT_THAT(dead, testing::ElementsAre(Names{"heat"}, Names{"heat", "amps"}, Names{"amps"})) << static_cast<int>(rule);
   }
+}
+
+TEST(SensorWindows, ASensorIsReportedUntilItsFirstWindow) {
+  SensorWindows windows({.length = 2, .channels = 2}, {"flow", "heat"}, {});
+  const auto add = [&](double heat) {
+    (void)windows.add({.values = {1, heat}}, {}, [](const std::string&, const SampleWindow&) {});
+    return windows.take_unchecked();
+  };
+  EXPECT_THAT(add(NAN).value().missing, testing::ElementsAre("heat"));
+  EXPECT_TRUE(add(2).value().missing.empty());
+  EXPECT_TRUE(add(2).has_value());
+  EXPECT_FALSE(add(2).has_value());
 }
 
 TEST(SensorWindows, LateAndDuplicateReadingsAreLeftOut) {

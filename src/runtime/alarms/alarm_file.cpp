@@ -22,8 +22,12 @@ nlohmann::json stored_alarm(const LatchedAlarm& latched) {
                       {"field", alarm.field},
                       {"start_ms", alarm.start_ms},
                       {"text", alarm.text},
-                      {"fields", latched.fields},
+                      {"fields", nlohmann::json::array()},
                       {"model", latched.model}};
+  for (const LatchedField& field : latched.fields) {
+    json["fields"].push_back(field.name);
+    json["peaks"][field.name] = field.peaks[1];
+  }
   if (const auto& reason = alarm.reason)
     json.update({{"check", reason->check}, {"reading", reason->value}, {"low", reason->low}, {"high", reason->high}});
   return json;
@@ -50,8 +54,13 @@ Result<LatchedAlarm> read_alarm(const nlohmann::json& json) {
   TIDELINE_TRY(latched.model, map.text("model"));
   TIDELINE_TRY(alarm.text, map.text("text"));
   TIDELINE_TRY(const nlohmann::json* fields, map.array("fields"));
-  for (const nlohmann::json& field : *fields)
-    if (field.is_string()) latched.fields.push_back(field);
+  const auto peaks = json.find("peaks");
+  for (const nlohmann::json& each : *fields) {
+    if (!each.is_string()) continue;
+    LatchedField& field = latched.fields.emplace_back(LatchedField{.name = each.get<std::string>()});
+    if (peaks != json.end() && peaks->contains(field.name) && peaks->at(field.name).is_number())
+      field.peaks.fill(peaks->at(field.name).get<double>());
+  }
   if (const Result<std::string> check = map.text("check"))
     alarm.reason = {alarm.field, *check, number_or_nan(map, "reading"), number_or_nan(map, "low"), number_or_nan(map, "high")};
   return latched;
@@ -85,7 +94,8 @@ std::string source_line(const SourceState& source) {
                       {"pause_ms", source.pace.usual().count()},
                       {"alarms", nlohmann::json::array()}};
   for (const LatchedAlarm& each : source.latch.standing()) json["alarms"].push_back(stored_alarm(each));
-  if (source.unchecked) json["alarms"].push_back(stored_alarm({.alarm = *source.unchecked}));
+  for (const Alarm& each : source.unchecked) json["alarms"].push_back(stored_alarm({.alarm = each}));
+  if (!source.has_result) json["has_result"] = false;
   if (const auto* const numbers = std::get_if<OutputArrays>(last.result.get())) {
     json["values"] = nlohmann::json::array();
     for (const NamedValue& value : numbers->named)
@@ -104,6 +114,7 @@ Result<SourceState> parse_source_line(std::string_view line) {
   TIDELINE_TRY(source.last.sensor, map.text("sensor"));
   TIDELINE_TRY(source.last.is_of_readings, map.boolean_or("readings", false));
   TIDELINE_TRY(source.is_watched, map.boolean_or("watched", false));
+  TIDELINE_TRY(source.has_result, map.boolean_or("has_result", true));
   TIDELINE_TRY(const std::int64_t pause_ms, map.integer("pause_ms", 0, kPauseMsMax));
   source.pace = answers::Pace(std::chrono::milliseconds(pause_ms));
   TIDELINE_TRY(ModelResult result, read_last_result(map));
@@ -116,7 +127,7 @@ Result<SourceState> parse_source_line(std::string_view line) {
     if (latched.alarm.kind == Alarm::Kind::kValue)
       standing.push_back(std::move(latched));
     else
-      source.unchecked = std::move(latched.alarm);
+      source.unchecked.push_back(std::move(latched.alarm));
   }
   source.latch = AlarmLatch(std::move(standing));
   return source;

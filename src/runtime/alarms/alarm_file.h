@@ -2,7 +2,6 @@
 #pragma once
 
 #include <chrono>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,9 +16,10 @@ namespace tideline::alarms {
 struct SourceState {
   answers::Event last = {};  // of its result, only the named values are stored
   bool is_watched = false;   // its silence is an alarm
-  answers::Pace pace;
+  bool has_result = false;
+  answers::Pace pace;  // of its results; before the first, of its readings
   AlarmLatch latch;
-  std::optional<answers::Alarm> unchecked = {};
+  std::vector<answers::Alarm> unchecked = {};  // its silence and its dead fields
 };
 
 // The file is this line, and then one for each source.

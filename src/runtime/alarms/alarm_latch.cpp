@@ -1,6 +1,8 @@
 #include "runtime/alarms/alarm_latch.h"
 
 #include <algorithm>
+#include <cmath>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -9,12 +11,14 @@ namespace {
 
 // Of its threshold. A score that hovers around the threshold is one alarm.
 constexpr double kCalmShare = 0.8;
-// A fault spreads to other fields. While an alarm stands, only a gross one counts as another fault.
-constexpr double kFurtherFaultFactor = 3;
+// A fault spreads to other fields. While an alarm stands, another field must be gross or lasting to start its own. A stuck
+// field scores exactly the factor, and so must last.
+constexpr double kGrossFactor = 5;
+constexpr std::uint64_t kLastingWindows = 3;
 // A field whose score is suddenly so many times its earlier peak has another fault.
 constexpr double kWorseningFactor = 4;
-// While other fields keep the score up, the machine is not well, and a field that has recovered often relapses.
-constexpr std::uint64_t kFieldCalmWindows = 30;
+// While other fields keep the score up, a field that has relapsed once is intermittent, and must stay calm for so long.
+constexpr std::uint64_t kRelapseCalmWindows = 10;
 // An alarm that comes back within this time is an intermittent fault, and must then outlast such pauses.
 constexpr std::uint64_t kRecurrenceWindows = 3, kRecurrenceResultsMin = 96;
 // A window of fewer results may pass within a moment, so the value must also stay calm for a time.
@@ -42,26 +46,83 @@ struct AlarmLatch::Observation {
   // Other values, such as a temperature, have no zero from which a share could be taken.
   bool is_score() const { return section.above > 0 && (value.reason || value.name == "anomaly"); }
   bool exceeds(double score, double share) const { return is_score() && score > share * section.above.value_or(0); }
+  const FieldScore* field(const std::string& name) const {
+    const auto found = std::ranges::find_if(fields, [&](const FieldScore& each) { return each.reason.field == name; });
+    return found == fields.end() ? nullptr : &*found;
+  }
+  bool has_worsened(const LatchedField& latched) const {
+    const FieldScore* const now = field(latched.name);
+    // A step takes a window to reach its full score, so the comparison looks back further than that.
+    const double earlier = latched.peaks.back();
+    return now != nullptr && earlier > 0 && now->score > kWorseningFactor * earlier && exceeds(now->score, kGrossFactor);
+  }
+  // Whether its stored peak is out of date.
+  bool advance(LatchedField& latched) const {
+    const FieldScore* const now = field(latched.name);
+    // A model that names only its worst field does not show that another has recovered.
+    const bool is_raised = fields.size() < 2 || (now != nullptr && exceeds(now->score, kCalmShare));
+    latched.calm = is_raised ? 0 : latched.calm + 1;
+    auto& [peak, recent, earlier] = latched.peaks;
+    if (now != nullptr) peak = std::max(peak, now->score);
+    if (++latched.age % window != 0) return false;
+    earlier = recent > 0 ? recent : peak;
+    return std::ilogb(std::exchange(recent, peak)) != std::ilogb(peak);
+  }
 };
+
+// An alarm covers a field only while that can be the same fault. Otherwise it would hide another, and accepting it would learn
+// that too. start_new() sees the released fields.
+bool AlarmLatch::update_fields(const Observation& seen) {
+  if (standing_.empty()) histories_.clear();
+  bool has_changed = false, has_faulty_field = false;
+  for (const FieldScore& field : seen.fields) {
+    if (seen.exceeds(field.score, 1)) {
+      ++histories_[field.reason.field].alerts;
+      has_faulty_field = true;
+    } else if (!seen.exceeds(field.score, kCalmShare) && histories_.contains(field.reason.field)) {
+      histories_[field.reason.field].alerts = 0;
+    }
+  }
+  for (LatchedAlarm& each : standing_) {
+    if (each.alarm.value != seen.value.name) continue;
+    ++each.age;
+    if (each.fields.empty()) continue;
+    LatchedField& own = each.fields.front();
+    if (seen.has_worsened(own)) {
+      const AlertReason& reason = seen.field(own.name)->reason;
+      each.alarm.start_ms = seen.taken_ms;
+      each.alarm.reason = reason;
+      each.alarm.text = describe(reason);
+      each.age = 0;
+      own = {.name = reason.field};
+      has_changed = true;
+    }
+    has_changed |= 0 < std::erase_if(each.fields, [&, has_recovered = own.calm >= seen.window](const LatchedField& field) {
+                     return field.name != each.alarm.field &&
+                            (has_recovered || seen.has_worsened(field) || field.calm >= kRelapseCalmWindows * seen.window);
+                   });
+    for (LatchedField& field : each.fields) has_changed |= seen.advance(field);
+    // The scores of fields leave relations out.
+    if (!has_faulty_field && !each.fields.empty() && each.alarm.reason && each.alarm.reason->check.ends_with("relation"))
+      each.fields.front().calm = 0;
+  }
+  if (has_changed) std::ranges::stable_partition(standing_, [](const LatchedAlarm& each) { return each.age > 0; });
+  return has_changed;
+}
 
 bool AlarmLatch::end_calm(const Observation& seen) {
   const bool is_raised = seen.value.is_alert.value_or(false) || seen.exceeds(seen.value.value, kCalmShare);
   Recurrence& recurrence = recurrences_[seen.value.name];
   if (recurrence.pause) ++*recurrence.pause;
   const std::uint64_t hold = std::max((seen.window + 1) / 2, recurrence.hold);
-  const bool has_faulty_field =
-      std::ranges::any_of(seen.fields, [&](const FieldScore& field) { return seen.exceeds(field.score, 1); });
+  const bool has_lasting_fault = std::ranges::any_of(seen.fields, [&](const FieldScore& field) {
+    return seen.exceeds(field.score, 1) && histories_[field.reason.field].alerts >= seen.window;
+  });
   for (LatchedAlarm& each : standing_) {
     if (each.alarm.value != seen.value.name) continue;
-    // A model that names only its worst field does not show that another has recovered.
-    const bool is_field_raised = seen.fields.size() < 2 || std::ranges::any_of(seen.fields, [&](const FieldScore& field) {
-                                   return seen.exceeds(field.score, kCalmShare) && field.reason.field == each.alarm.field;
-                                 });
-    ++each.age;
     if (seen.value.is_alert.value_or(false)) each.model = seen.model;
     each.calm = is_raised ? 0 : each.calm + 1;
     recurrence.pause = each.calm;
-    each.fields_calm = is_field_raised ? 0 : each.fields_calm + 1;
     if (is_raised) each.raised_ms = seen.clock_ms;
   }
   return 0 < std::erase_if(standing_, [&](const LatchedAlarm& each) {
@@ -69,60 +130,37 @@ bool AlarmLatch::end_calm(const Observation& seen) {
            // A new model may score what it has learnt as normal just below the threshold.
            if (each.model != seen.model) return true;
            if (each.calm >= hold && (seen.window > kTimedResultsMax || seen.clock_ms - each.raised_ms > kCalmMs)) return true;
-           // The scores of fields leave relations out.
-           const bool is_of_relation = each.alarm.reason && each.alarm.reason->check.ends_with("relation");
-           return has_faulty_field && !is_of_relation && each.fields_calm >= kFieldCalmWindows * seen.window;
+           if (!has_lasting_fault || each.fields.empty()) return false;
+           FieldHistory& history = histories_[each.alarm.field];
+           if (each.fields.front().calm < (history.has_recovered ? kRelapseCalmWindows : 1) * seen.window) return false;
+           history.has_recovered = true;
+           return true;
          });
 }
 
-// Otherwise a mild alarm would hide a gross fault of its field, and accepting the former would learn the latter.
-bool AlarmLatch::restart_worsened(const Observation& seen) {
-  for (auto each = standing_.begin(); each != standing_.end(); ++each) {
-    const auto field =
-        std::ranges::find_if(seen.fields, [&](const FieldScore& one) { return one.reason.field == each->alarm.field; });
-    if (each->alarm.value != seen.value.name || field == seen.fields.end()) continue;
-    // A step takes a window to reach its full score, so the comparison looks back further than that.
-    auto& [peak, recent, earlier] = each->peaks;
-    if (earlier > 0 && field->score > kWorseningFactor * earlier && seen.exceeds(field->score, kWorseningFactor)) {
-      each->alarm.start_ms = seen.taken_ms;
-      each->alarm.reason = field->reason;
-      each->alarm.text = describe(field->reason);
-      each->age = 0;
-      each->peaks = {};
-      std::rotate(each, each + 1, standing_.end());
-      return true;
-    }
-    peak = std::max(peak, field->score);
-    if (each->age % seen.window != 0) continue;
-    earlier = recent > 0 ? recent : peak;
-    recent = peak;
-  }
-  return false;
+// The field that starts an alarm beside a standing one, or null. REQUIRES: `uncovered` is not empty.
+const FieldScore* AlarmLatch::further_fault(const Observation& seen, const std::vector<const FieldScore*>& uncovered) {
+  const FieldScore* const worst = std::ranges::max(uncovered, {}, &FieldScore::score);
+  if (seen.exceeds(worst->score, kGrossFactor)) return worst;
+  const auto alerts = [&](const FieldScore* field) { return histories_[field->reason.field].alerts; };
+  const FieldScore* const longest = std::ranges::max(uncovered, {}, alerts);
+  return alerts(longest) >= kLastingWindows * seen.window ? longest : nullptr;
 }
 
 bool AlarmLatch::start_new(const Observation& seen) {
   if (!seen.value.is_alert.value_or(false)) return false;
   LatchedAlarm* newest = nullptr;
-  std::vector<const FieldScore*> unnamed;
+  std::vector<const FieldScore*> uncovered;
   for (const FieldScore& field : seen.fields)
-    if (seen.exceeds(field.score, 1)) unnamed.push_back(&field);
+    if (seen.exceeds(field.score, 1)) uncovered.push_back(&field);
   for (LatchedAlarm& each : standing_) {
     if (each.alarm.value != seen.value.name) continue;
     newest = &each;
-    std::erase_if(unnamed, [&](const FieldScore* field) { return std::ranges::count(each.fields, field->reason.field) > 0; });
+    std::erase_if(uncovered, [&](const FieldScore* field) {
+      return std::ranges::count(each.fields, field->reason.field, &LatchedField::name) > 0;
+    });
   }
-  if (newest != nullptr && unnamed.empty()) return false;
-  if (newest == nullptr || newest->age > seen.window) {
-    std::optional<AlertReason> reason = seen.value.reason;
-    if (newest != nullptr) {
-      const FieldScore* const worst = std::ranges::max(unnamed, {}, &FieldScore::score);
-      if (!seen.exceeds(worst->score, kFurtherFaultFactor)) return false;
-      reason = worst->reason;
-    } else {
-      auto& [pause, hold] = recurrences_[seen.value.name];
-      const std::uint64_t most = std::max(kRecurrenceResultsMin, kRecurrenceWindows * seen.window);
-      hold = seen.is_score() && pause && *pause <= most ? std::min(most, std::max(hold, *pause + *pause / 4)) : 0;
-    }
+  const auto start = [&](const std::optional<AlertReason>& reason) {
     standing_.push_back({.alarm = {.value = seen.value.name,
                                    .field = reason ? reason->field : "",
                                    .start_ms = seen.taken_ms,
@@ -130,11 +168,24 @@ bool AlarmLatch::start_new(const Observation& seen) {
                                    .reason = reason},
                          .model = std::string(seen.model),
                          .raised_ms = seen.clock_ms});
-    newest = &standing_.back();
-    if (reason) newest->fields.push_back(reason->field);
+    if (reason) standing_.back().fields.push_back({.name = reason->field});
+    return &standing_.back();
+  };
+  if (newest == nullptr) {
+    auto& [pause, hold] = recurrences_[seen.value.name];
+    const std::uint64_t most = std::max(kRecurrenceResultsMin, kRecurrenceWindows * seen.window);
+    hold = seen.is_score() && pause && *pause <= most ? std::min(most, std::max(hold, 2 * *pause)) : 0;
+    newest = start(seen.value.reason);
+  } else if (uncovered.empty()) {
+    return false;
+  } else if (newest->age > seen.window || newest->fields.empty()) {
+    if (const FieldScore* const further = further_fault(seen, uncovered))
+      newest = start(further->reason);
+    else if (newest->age > kLastingWindows * seen.window || newest->fields.empty() || newest->fields.front().calm >= seen.window)
+      return false;
   }
-  for (const FieldScore* field : unnamed)
-    if (field->reason.field != newest->alarm.field) newest->fields.push_back(field->reason.field);
+  for (const FieldScore* field : uncovered)
+    if (field->reason.field != newest->alarm.field) newest->fields.push_back({.name = field->reason.field});
   return true;
 }
 
@@ -156,8 +207,8 @@ bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, Steady
     Observation seen{value, *section, {}, std::max(1U, scoring.window_results), event.taken_ms, clock_ms, scoring.model};
     const FieldScore worst{value.value, value.reason.value_or(AlertReason())};
     if (value.reason) seen.fields = scoring.fields.empty() ? std::span(&worst, 1) : std::span(scoring.fields);
+    has_changed |= update_fields(seen);
     has_changed |= end_calm(seen);
-    has_changed |= restart_worsened(seen);
     has_changed |= start_new(seen);
   }
   return has_changed;

@@ -27,24 +27,30 @@ struct Scoring {
   std::string_view model = {};          // its hash
 };
 
-struct LatchedAlarm {
-  answers::Alarm alarm = {};
-  std::vector<std::string> fields = {};  // alarm.field, and those that started with it
-  std::string model = {};                // that last found the value beyond its threshold
+struct LatchedField {
+  std::string name = {};
+  // Its highest score: so far, and up to the last two ends of a window. Only the second is stored.
+  std::array<double, 3> peaks = {};
   // In results:
   std::uint64_t age = 0;
-  std::uint64_t calm = 0;         // since the value was last raised
-  std::uint64_t fields_calm = 0;  // since alarm.field was
-  std::int64_t raised_ms = 0;     // on the latch's clock
-  // The highest score of alarm.field: so far, and up to the last two ends of a window. They are not stored.
-  std::array<double, 3> peaks = {};
+  std::uint64_t calm = 0;  // since it was last raised
+};
+
+struct LatchedAlarm {
+  answers::Alarm alarm = {};
+  std::vector<LatchedField> fields = {};  // alarm.field, and then those that started with it
+  std::string model = {};                 // that last found the value beyond its threshold
+  // In results:
+  std::uint64_t age = 0;
+  std::uint64_t calm = 0;      // since the value was last raised
+  std::int64_t raised_ms = 0;  // on the latch's clock
 };
 
 class AlarmLatch {
  public:
   explicit AlarmLatch(std::vector<LatchedAlarm> standing = {}) : standing_(std::move(standing)) {}
 
-  // Whether an alarm has started, ended or gained a field.
+  // Whether an alarm has started or ended, or its fields have changed.
   bool see(const answers::Event& event, const Scoring& scoring, SteadyTime now);
   // The oldest first.
   const std::vector<LatchedAlarm>& standing() const { return standing_; }
@@ -57,13 +63,20 @@ class AlarmLatch {
     std::optional<std::uint64_t> pause = {};  // since the value was last raised during an alarm
     std::uint64_t hold = 0;                   // the calm that ends an alarm which has come back
   };
+  // Of one field, since the sensor was last without an alarm. It is not stored.
+  struct FieldHistory {
+    std::uint64_t alerts = 0;    // results beyond the threshold since it was last calm
+    bool has_recovered = false;  // an alarm of it has ended
+  };
   bool end_calm(const Observation& seen);
-  bool restart_worsened(const Observation& seen);
+  bool update_fields(const Observation& seen);
   bool start_new(const Observation& seen);
+  const FieldScore* further_fault(const Observation& seen, const std::vector<const FieldScore*>& uncovered);
 
   answers::FrameClock clock_;
   std::vector<LatchedAlarm> standing_;
   std::map<std::string, Recurrence> recurrences_;
+  std::map<std::string, FieldHistory> histories_;
 };
 
 }  // namespace tideline::alarms

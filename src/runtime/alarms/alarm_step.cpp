@@ -17,6 +17,7 @@
 namespace tideline::alarms {
 namespace {
 
+using answers::Alarm;
 using std::chrono::milliseconds;
 
 constexpr std::chrono::seconds kTickPeriod{1}, kNoticePeriod{5};
@@ -38,26 +39,69 @@ std::string pause_text(milliseconds pause) {
   return seconds < 7200 ? fmt::format("{} min", seconds / 60) : fmt::format("{} h", seconds / 3600);
 }
 
-answers::Alarm dead_field_alarm(const std::string& field, std::int64_t start_ms) {
-  return {.kind = answers::Alarm::Kind::kDeadField,
-          .field = field,
-          .start_ms = start_ms,
-          .text = fmt::format("not checked: {} has no usable value", field)};
-}
-
 }  // namespace
 
 struct AlarmStep::Source : SourceState {
-  SteadyTime heard = {};     // when the source's clock showed last.taken_ms
-  SteadyTime expected = {};  // silence counts from here
+  SteadyTime last_arrival = {};  // when the source's clock showed last.taken_ms
+  SteadyTime expected = {};      // silence counts from here
   SteadyTime published = {};
   std::uint64_t sequence = 0;
-  std::string dead_field = {};  // of a reading since the last result
+  std::map<std::string, SteadyTime> missing_since = {};  // the fields that its latest reading lacked
+  SteadyTime last_incomplete = {};                       // when that reading arrived
   milliseconds saved_pause{0};
 
   // Cooldowns compare it with the times of results.
   std::int64_t time_ms(SteadyTime now) const {
-    return last.taken_ms + std::chrono::duration_cast<milliseconds>(now - heard).count();
+    return last.taken_ms + std::chrono::duration_cast<milliseconds>(now - last_arrival).count();
+  }
+
+  // Before its first result, its notices have an empty one.
+  void start(answers::Event subject, SteadyTime now) {
+    last = std::move(subject);
+    last.taken_ms = wall_ms();
+    last.latency = Millis(0);
+    last.result = std::make_shared<const ModelResult>(last.is_of_readings ? ModelResult(OutputArrays())
+                                                                          : ModelResult(Classes{.rows = {{}}}));
+    is_watched = true;
+    last_arrival = expected = published = now;
+  }
+
+  // Starts the alarms of `dead`, and ends silence and those of fields that are not `missing`. Without `dead` nothing ends, since
+  // the source is still not checked. Whether anything has changed.
+  bool set_dead_fields(const std::vector<std::string>& dead, const std::vector<std::string>& missing, SteadyTime now) {
+    if (dead.empty()) return false;
+    bool has_changed =
+        std::erase_if(unchecked, [&](const Alarm& each) { return std::ranges::count(missing, each.field) == 0; }) > 0;
+    for (const std::string& field : dead) {
+      if (std::ranges::count(unchecked, field, &Alarm::field) > 0) continue;
+      unchecked.push_back({.kind = Alarm::Kind::kDeadField,
+                           .field = field,
+                           .start_ms = time_ms(now),
+                           .text = fmt::format("not checked: {} has no usable value", field)});
+      has_changed = true;
+    }
+    return has_changed;
+  }
+
+  // By the times of arrival. Whether anything has changed.
+  bool update_unchecked(milliseconds timeout, SteadyTime now) {
+    if (now - expected <= timeout) return false;
+    std::vector<std::string> missing, dead;
+    for (const auto& [field, since] : missing_since) {
+      missing.push_back(field);
+      if (last_incomplete - since > timeout) dead.push_back(field);
+    }
+    // The sensor is overdue, even if no single field is yet.
+    if (unchecked.empty() && !missing.empty()) return set_dead_fields(missing, missing, now);
+    if (!missing.empty() && now - last_incomplete <= timeout) return set_dead_fields(dead, missing, now);
+    // A device that sends `unavailable` once and then nothing has only one fault.
+    if (!unchecked.empty() && (dead.empty() || unchecked.back().kind == Alarm::Kind::kSilent)) return false;
+    unchecked.push_back(
+        {.kind = Alarm::Kind::kSilent,
+         .start_ms = time_ms(now),
+         .text = fmt::format("not checked: {}silent for over {}", has_result ? "" : "no result yet, and ", pause_text(timeout))});
+    missing_since.clear();
+    return true;
   }
 };
 
@@ -65,11 +109,17 @@ struct AlarmStep::Task {
   SteadyTime ran;  // guarded by the step's mutex
   std::mutex mutex;
   series::SilenceRules rules;
-  std::map<std::pair<std::string, std::string>, Source> sources;               // by sensor and node
-  std::map<std::pair<std::string, std::uint64_t>, series::DeadField> overdue;  // by the sensor and window that they follow
+  std::map<std::pair<std::string, std::string>, Source> sources;  // by sensor and node
+  // By the sensor and window that they follow.
+  std::multimap<std::pair<std::string, std::uint64_t>, series::UncheckedReading> overdue;
 
-  milliseconds patience_of(const Source& source) const {
-    return std::max(source.pace.patience(rules.gap), std::chrono::duration_cast<milliseconds>(rules.timeout));
+  milliseconds timeout_of(const Source& source) const {
+    // A camera has its first frame at once, whatever its rate.
+    if (!source.has_result && !source.last.is_of_readings) return kStartTime;
+    // Until the first result a gap needs no allowance for the hop.
+    const bool has_only_gap = !source.has_result && rules.gap && source.pace.usual() == milliseconds(0);
+    return std::max((has_only_gap ? answers::Pace(kTickPeriod) : source.pace).timeout(rules.gap),
+                    std::chrono::duration_cast<milliseconds>(rules.timeout));
   }
 };
 
@@ -115,24 +165,30 @@ void AlarmStep::see(answers::Event& event, const Context& context, const Publish
   const std::lock_guard lock(task->mutex);
   const std::pair key(event.sensor, event.source);
   if (task->sources.size() >= kSourcesMax && !task->sources.contains(key))
-    task->sources.erase(std::ranges::min_element(task->sources, {}, [](const auto& entry) { return entry.second.heard; }));
+    task->sources.erase(std::ranges::min_element(task->sources, {}, [](const auto& entry) { return entry.second.last_arrival; }));
   Source& source = task->sources[key];
-  source.pace.hear(now);
+  if (!std::exchange(source.has_result, true)) {
+    source.pace = answers::Pace();
+    remove_placeholder(*task, event.source, true, now);
+    is_changed_ = true;
+  }
+  source.pace.record_arrival(now);
   const milliseconds pause = source.pace.usual();
   const bool is_watched = context.is_watched && !task->rules.is_recording;
   const bool has_new_pace = is_watched && (pause > 2 * source.saved_pause || 2 * pause < source.saved_pause);
-  if (source.latch.see(event, context.scoring, now) || source.unchecked || source.is_watched != is_watched || has_new_pace)
+  if (source.latch.see(event, context.scoring, now) || !source.unchecked.empty() || source.is_watched != is_watched ||
+      has_new_pace)
     is_changed_ = true;
   source.is_watched = is_watched;
-  source.unchecked.reset();
-  source.dead_field.clear();
-  source.heard = source.expected = source.published = now;
+  source.unchecked.clear();
+  source.missing_since.clear();
+  source.last_arrival = source.expected = source.published = now;
   source.sequence = context.sequence;
 
   event.alarms = source.latch.alarms();
   event.is_of_readings = context.scoring.window_results > 0;
   // Until a camera has shown its pace, the rate of its task says more.
-  if (event.is_of_readings || !event.sensor.empty() || pause > milliseconds(0)) event.patience = task->patience_of(source);
+  if (event.is_of_readings || !event.sensor.empty() || pause > milliseconds(0)) event.silence_timeout = task->timeout_of(source);
   source.last = {.task = event.task,
                  .source = event.source,
                  .taken_ms = event.taken_ms,
@@ -153,46 +209,71 @@ void AlarmStep::set_rules(const std::string& task, const series::SilenceRules& r
   for (auto& [key, source] : state->sources) source.expected = std::min(source.expected, now);
 }
 
-void AlarmStep::see_dead_field(const std::string& task, const series::DeadField& dead, SteadyTime now) {
+void AlarmStep::expect(const std::string& task, const std::string& node, bool is_of_readings, SteadyTime now) {
   const std::shared_ptr<Task> state = task_of(task, now);
   const std::lock_guard lock(state->mutex);
-  if (dead.overdue_ms && dead.sequence > 0 && state->overdue.size() < kSourcesMax)
-    state->overdue.try_emplace({dead.sensor, dead.sequence}, dead);
-  for (auto each = state->sources.lower_bound({dead.sensor, ""});
-       each != state->sources.end() && each->first.first == dead.sensor; ++each) {
-    each->second.dead_field = dead.field;
-    raise_overdue(*state, each->second, now);
+  const auto is_of_node = [&](const auto& entry) { return entry.first.second == node; };
+  if (state->rules.is_recording || std::ranges::any_of(state->sources, is_of_node)) return;
+  state->sources[{"", node}].start({.task = task, .source = node, .is_of_readings = is_of_readings}, now);
+}
+
+// The unnamed source of expect() stands for a task's named sensors until one is known. Its alarm ends only with a result.
+void AlarmStep::remove_placeholder(Task& task, const std::string& node, bool has_result, SteadyTime now) {
+  const auto found = task.sources.find({"", node});
+  if (found == task.sources.end() || found->second.has_result) return;
+  if (Source& placeholder = found->second; !placeholder.unchecked.empty()) {
+    if (!has_result) return;
+    placeholder.unchecked.clear();
+    send_notice(placeholder, now);
   }
+  task.sources.erase(found);
+}
+
+void AlarmStep::see_unchecked(const std::string& task, const std::string& node, const series::UncheckedReading& reading,
+                              SteadyTime now) {
+  const std::shared_ptr<Task> state = task_of(task, now);
+  const std::lock_guard lock(state->mutex);
+  if (!reading.dead.empty() && reading.sequence > 0 && state->overdue.size() < kSourcesMax)
+    state->overdue.emplace(std::pair(reading.sensor, reading.sequence), reading);
+  const std::pair key(reading.sensor, node);
+  if (!state->sources.contains(key)) {
+    if (state->rules.is_recording || state->sources.size() >= kSourcesMax) return;
+    remove_placeholder(*state, node, false, now);
+    state->sources[key].start({.task = task, .source = node, .sensor = reading.sensor, .is_of_readings = true}, now);
+    is_changed_ = true;
+  }
+  Source& source = state->sources.at(key);
+  if (!source.has_result) {
+    // A sensor that is filling its first window is healthy, and the first reading of any kind restarts the timeout.
+    if (reading.missing.empty() || source.missing_since.empty()) source.expected = now;
+    source.pace.record_arrival(now);
+  }
+  std::erase_if(source.missing_since, [&](const auto& entry) { return std::ranges::count(reading.missing, entry.first) == 0; });
+  for (const std::string& field : reading.missing) source.missing_since.try_emplace(field, now);
+  source.last_incomplete = now;
+  if (source.has_result) raise_overdue(*state, source, now);
 }
 
 void AlarmStep::raise_overdue(Task& task, Source& source, SteadyTime now) {
   if (task.overdue.empty()) return;
   const std::string& sensor = source.last.sensor;
-  const auto due = task.overdue.extract({sensor, source.sequence});
-  // The results of those windows were dropped. Without their numbers, check_silence() finds the field.
+  for (auto [each, end] = task.overdue.equal_range({sensor, source.sequence}); each != end; ++each) {
+    const series::UncheckedReading& reading = each->second;
+    source.last.taken_ms = reading.time_ms;
+    source.last_arrival = now;
+    if (!source.set_dead_fields(reading.dead, reading.missing, now)) continue;
+    is_changed_ = true;
+    send_notice(source, now);
+  }
+  // The results of earlier windows were dropped. Without their numbers, check_silence() finds the fields.
   const std::uint64_t passed = source.sequence == 0 ? std::numeric_limits<std::uint64_t>::max() : source.sequence;
-  task.overdue.erase(task.overdue.lower_bound({sensor, 0}), task.overdue.lower_bound({sensor, passed}));
-  if (!due || source.unchecked) return;
-  source.last.taken_ms = due.mapped().overdue_ms.value_or(0);
-  source.heard = now;
-  source.unchecked = dead_field_alarm(due.mapped().field, source.last.taken_ms);
-  is_changed_ = true;
-  send_notice(source, now);
+  task.overdue.erase(task.overdue.lower_bound({sensor, 0}), task.overdue.upper_bound({sensor, passed}));
 }
 
 void AlarmStep::check_silence(const Task& task, Source& source, SteadyTime now) {
-  if (!source.is_watched) return;
-  const milliseconds patience = task.patience_of(source);
-  if (!source.unchecked && now - source.expected > patience) {
-    source.unchecked = source.dead_field.empty() ? answers::Alarm{.kind = answers::Alarm::Kind::kSilent,
-                                                                  .start_ms = source.time_ms(now),
-                                                                  .text = "not checked: silent for over " + pause_text(patience)}
-                                                 : dead_field_alarm(source.dead_field, source.time_ms(now));
-    is_changed_ = true;
-    send_notice(source, now);
-  } else if ((source.unchecked || !source.latch.standing().empty()) && now - source.published >= kNoticePeriod) {
-    send_notice(source, now);
-  }
+  if (!source.is_watched || task.rules.is_recording) return;
+  if (source.update_unchecked(task.timeout_of(source), now)) is_changed_ = true;
+  if (!source.unchecked.empty() || !source.latch.standing().empty()) send_notice(source, now);
 }
 
 void AlarmStep::send_notice(Source& source, SteadyTime now) {
@@ -202,7 +283,7 @@ void AlarmStep::send_notice(Source& source, SteadyTime now) {
   notice.taken_ms = source.time_ms(now);
   notice.is_notice = notice.origin.is_repeated = true;
   notice.alarms = source.latch.alarms();
-  if (source.unchecked) notice.alarms.push_back(*source.unchecked);
+  notice.alarms.insert(notice.alarms.end(), source.unchecked.begin(), source.unchecked.end());
   source.published = now;
   notify_(notice);
 }
@@ -235,7 +316,8 @@ void AlarmStep::tick(SteadyTime now) {
       if (now - source.published >= kNoticePeriod) check_silence(*task, source, now);
     const auto is_retired = [&](const auto& entry) {
       const Source& source = entry.second;
-      return source.unchecked && milliseconds(source.time_ms(now) - source.unchecked->start_ms) > kSourceMemory;
+      if (!source.missing_since.empty()) return now - source.last_incomplete > kSourceMemory;
+      return !source.unchecked.empty() && milliseconds(source.time_ms(now) - source.unchecked.back().start_ms) > kSourceMemory;
     };
     if (std::erase_if(task->sources, is_retired) > 0) is_changed_ = true;
   }
@@ -253,7 +335,7 @@ void AlarmStep::load(SteadyTime now) {
     Source& source = task_of(stored->last.task, now)->sources[{stored->last.sensor, stored->last.source}];
     static_cast<SourceState&>(source) = std::move(*stored);
     source.last.taken_ms = wall_ms();
-    source.heard = source.published = now;
+    source.last_arrival = source.published = now;
     source.expected = now + kStartTime;
     source.saved_pause = source.pace.usual();
   }

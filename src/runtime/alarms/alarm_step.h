@@ -41,14 +41,18 @@ class AlarmStep {
     bool is_watched = false;     // silence of its source is an alarm
     std::uint64_t sequence = 0;  // of its window; 0: unknown
   };
-  // Sets the event's `alarms` and `patience`, and publishes it in order with the notices.
+  // Sets the event's `alarms` and `silence_timeout`, and publishes it in order with the notices.
   void see(answers::Event& event, const Context& context, const Publish& publish,
            SteadyTime now = std::chrono::steady_clock::now());
 
   // The task's feed of readings has started in this process.
   void set_rules(const std::string& task, const series::SilenceRules& rules, SteadyTime now = std::chrono::steady_clock::now());
+  // The task's source on `node` has started, and is watched even if it never has a result. After set_rules().
+  void expect(const std::string& task, const std::string& node, bool is_of_readings,
+              SteadyTime now = std::chrono::steady_clock::now());
   // The feed may be ahead of the results.
-  void see_dead_field(const std::string& task, const series::DeadField& dead, SteadyTime now = std::chrono::steady_clock::now());
+  void see_unchecked(const std::string& task, const std::string& node, const series::UncheckedReading& reading,
+                     SteadyTime now = std::chrono::steady_clock::now());
   // The tasks that can still have results. Others raise no alarm, and are forgotten after a while.
   void set_running(std::set<std::string> tasks);
 
@@ -61,7 +65,8 @@ class AlarmStep {
 
   std::shared_ptr<Task> task_of(const std::string& name, SteadyTime now);
   std::vector<std::shared_ptr<Task>> running_tasks(SteadyTime now);
-  // These three require the task's mutex.
+  // These four require the task's mutex.
+  void remove_placeholder(Task& task, const std::string& node, bool has_result, SteadyTime now);
   void raise_overdue(Task& task, Source& source, SteadyTime now);
   void check_silence(const Task& task, Source& source, SteadyTime now);
   void send_notice(Source& source, SteadyTime now);

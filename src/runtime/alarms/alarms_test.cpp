@@ -1,6 +1,7 @@
 // Goal: one fault gives one message, and silence gives one too. Method: a real step and real filters, in virtual time.
 #include <cstdlib>
 #include <filesystem>
+#include <thread>
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -49,6 +50,10 @@ class Alarms : public testing::Test {
           .named = {{.name = "anomaly", .value = worst.score, .is_alert = worst.score > 1, .reason = worst.reason}}});
       step_->see(event, {{values_, 32, fields, model_}, true, ++sequence_}, publish_, now());
     }
+  }
+  // Readings that give no result.
+  void send_without(int count, const std::vector<std::string>& fields) {
+    for (int i = 0; i < count; ++i, wait(1)) step_->see_unchecked("pumps", "gateway", {"north", fields, sequence_}, now());
   }
   void wait(int count) {
     for (int i = 0; i < count; ++i) {
@@ -110,17 +115,17 @@ TEST_F(Alarms, AnIntermittentFaultOutlastsItsPauses) {
     report(1, 2);
     report(39, 0.5);
   }
-  report(20, 0.5);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "16 end value flow", "40 start value flow", "410 end value flow"));
+  report(50, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "16 end value flow", "40 start value flow", "440 end value flow"));
 }
 
 TEST_F(Alarms, AWorseFaultHidesNoOtherField) {
   start("changes: true");
   report(50, 30);
-  report(50, 30, 5);
+  report(50, 30, 6);
   EXPECT_EQ(last()["answer"]["reasons"]["anomaly"]["field"], "heat");
   report(1000, 30);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "1059 end value heat"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "131 end value heat"));
 }
 
 TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
@@ -134,7 +139,33 @@ TEST_F(Alarms, ALastingFaultIsNamedOnceTheFirstFieldHasRecovered) {
   start("changes: true");
   report(10, 5, 2);
   report(1000, 0.3, 2);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "969 end value flow", "969 start value heat"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "41 end value flow", "41 start value heat"));
+}
+
+TEST_F(Alarms, AMildFaultBesideAnotherIsNamedIfItLasts) {
+  start("changes: true");
+  report(100, 9);
+  report(50, 9, 2);
+  report(50, 9);
+  report(200, 9, 2);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "295 start value heat"));
+}
+
+TEST_F(Alarms, AFieldThatStartedWithAnotherIsNamedWhenItWorsensAlsoAcrossARestart) {
+  start("changes: true");
+  report(100, 9, 2);
+  start("changes: true");
+  report(100, 9, 20);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "100 start value heat"));
+}
+
+TEST_F(Alarms, AFieldThatKeepsRelapsingBesideAnotherStaysInAlarm) {
+  start("changes: true");
+  for (int round = 0; round < 5; ++round) {
+    report(90, 9);
+    report(10, 9, 6);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "90 start value heat", "131 end value heat", "190 start value heat"));
 }
 
 TEST_F(Alarms, FieldsThatStartTogetherAreOneAlarm) {
@@ -217,11 +248,56 @@ TEST_F(Alarms, StreamsAndEndedTasksGetNoNotice) {
 
 TEST_F(Alarms, ADeadFieldIsNamedOnceAndInOrder) {
   start("changes: true");
-  step_->see_dead_field("pumps", {"north", "heat", 3, midnight_ms_ + 150'000}, now());
+  step_->see_unchecked("pumps", "gateway", {"north", {"heat"}, 3, {"heat"}, midnight_ms_ + 150'000}, now());
   report(10, 0.5);
-  step_->see_dead_field("pumps", {"north", "flow", 10}, now());
+  send_without(1, {"flow"});
   wait(30);
   EXPECT_THAT(messages(), ElementsAre("2 start dead_field heat", "3 end dead_field heat", "15 start dead_field flow"));
+}
+
+TEST_F(Alarms, ADeadFieldHidesNeitherAnotherNorSilence) {
+  start("changes: true");
+  report(10, 0.5);
+  send_without(10, {"heat"});
+  send_without(2, {"flow", "heat"});
+  send_without(8, {"heat"});
+  send_without(10, {"flow", "heat"});
+  start("changes: true");
+  send_without(10, {"flow"});
+  wait(10);
+  send_without(10, {"flow"});
+  EXPECT_THAT(answers::event_sentence(last_), HasSubstr("readings arrive again"));
+  report(1, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("15 start dead_field heat", "37 start dead_field flow", "47 end dead_field heat",
+                                      "55 start silent -", "67 end silent -", "70 end dead_field flow"));
+}
+
+TEST_F(Alarms, ATaskWithoutAnyReadingIsSilentAfterItsGap) {
+  rules_.gap = minutes(3);
+  for (int round = 0; round < 2; ++round) {
+    start("changes: true, classes: [anomaly]");
+    step_->expect("pumps", "gateway", true, now());
+    wait(10);
+  }
+  EXPECT_THAT(answers::event_sentence(last_), HasSubstr("pumps: not checked: no result yet, and silent for over 3 min"));
+  send_without(31, {});
+  report(10, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("4 start silent -", "51 end silent -"));
+}
+
+TEST_F(Alarms, AFirstWindowMayTakeLongButMustNotStall) {
+  start("changes: true");
+  step_->expect("pumps", "gateway", true, now());
+  send_without(200, {});
+  wait(10);
+  EXPECT_THAT(messages(), ElementsAre("205 start silent -"));
+}
+
+TEST_F(Alarms, AFieldOrACameraThatNeverWorkedIsReported) {
+  start("format: chat");
+  step_->expect("door", "gateway", false, now());
+  send_without(10, {"heat"});
+  EXPECT_THAT(messages(), ElementsAre("3 start silent -", "6 start dead_field heat"));
 }
 
 TEST_F(Alarms, ACameraNotifiesOfArrivalsAndOfSilence) {
@@ -256,16 +332,16 @@ TEST_F(Alarms, Version1StillOpensAndADamagedLineCostsOnlyItself) {
 TEST(Pace, IsLearnedFromSlowSensorsAndNotFromAnOutageOrABatch) {
   const auto after = [](std::initializer_list<int> readings) {
     answers::Pace pace;
-    for (const int each : readings) pace.hear(SteadyTime(seconds(each)));
+    for (const int each : readings) pace.record_arrival(SteadyTime(seconds(each)));
     return pace;
   };
   EXPECT_TRUE(after({0, 6, 12, 60, 66, 72, 120, 126, 132}).covers(SteadyTime(seconds(185))));
   EXPECT_FALSE(after({0, 60, 120}).covers(SteadyTime(seconds(241))));
   EXPECT_FALSE(after({0, 1, 2, 3600}).covers(SteadyTime(seconds(3611))));
   EXPECT_FALSE(after({}).covers({}));
-  EXPECT_EQ(after({0, 1, 2, 3600}).patience(), seconds(30));
-  EXPECT_EQ(after({0, 0, 0, 300, 300, 300}).patience(), seconds(1500));
-  EXPECT_EQ(after({0, 0, 0}).patience(), minutes(120));
+  EXPECT_EQ(after({0, 1, 2, 3600}).timeout(), seconds(30));
+  EXPECT_EQ(after({0, 0, 0, 300, 300, 300}).timeout(), seconds(1500));
+  EXPECT_EQ(after({0, 0, 0}).timeout(), minutes(120));
 }
 
 TEST(Chat, NamesMentionNobody) {
@@ -274,6 +350,24 @@ TEST(Chat, NamesMentionNobody) {
   for (const char* key : {"text", "content", "message"}) EXPECT_EQ(body.value(key, "@").find_first_of("<@"), std::string::npos);
   EXPECT_THAT(body.value("content", ""), HasSubstr("\\*a\\*"));
   EXPECT_FALSE(answers::parse_answer_sink("{post: 'http://127.0.0.1/', format: chat, picture: true}"));
+}
+
+// Otherwise `--accept` takes the previous alarm for the latest.
+TEST(ReadingArchive, ANewAlarmIsWrittenWithoutWaitingForTheBatch) {
+  const TempFolder site = TempFolder::make("tideline-test").value();
+  ASSERT_TRUE(make_folders(site.path() + "/readings"));
+  ASSERT_TRUE(write_file_atomic(site.path() + "/readings/quota", "20kB\n"));
+  ReadingArchive archive(site.path(), std::chrono::hours(1));
+  const auto latest_alarm_ms = [&]() -> std::int64_t {
+    const std::vector<std::string> files = kept_files(site.path());
+    const auto kept = series::parse_kept_readings(files.empty() ? "" : read_file(files.back(), 20'000).value(), "");
+    return kept && !kept->batches.empty() ? kept->batches.back().alarm_ms : 0;
+  };
+  for (const std::int64_t start_ms : {1000, 2000}) {
+    archive.add({.task = "pumps", .taken_ms = start_ms, .alarms = {{.start_ms = start_ms}}}, {"flow"}, std::vector{1.0F});
+    for (int i = 0; i < 6000 && latest_alarm_ms() != start_ms; ++i) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    EXPECT_EQ(latest_alarm_ms(), start_ms);
+  }
 }
 
 TEST(ReadingArchive, KeepsTheNewestWithinItsQuotaAndSurvivesATornEnd) {

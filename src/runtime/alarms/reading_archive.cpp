@@ -17,7 +17,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::chrono::seconds kFlushPeriod{5};
 // While the disk stalls.
 constexpr Bytes kWaitingBytesMax = 64 << 20;
 // The oldest readings are deleted a file at a time.
@@ -62,7 +61,7 @@ void ReadingArchive::add(const answers::Event& event, const std::vector<std::str
   const std::int64_t alarm_ms = event.alarms.empty() ? 0 : event.alarms.back().start_ms;
   const std::lock_guard lock(mutex_);
   if (waiting_bytes_ > kWaitingBytesMax) return;
-  if (waiting_.empty() && !pool_.post([this] { flush(); }, deadline_in(kFlushPeriod))) return;
+  if (waiting_.empty() && !pool_.post([this] { flush(); }, deadline_in(flush_period_))) return;
   // Until a new alarm is written, `--accept` would take the previous one for the latest.
   if (alarm_ms != 0 && alarm_ms == event.taken_ms) (void)pool_.post([this] { flush(); });
   std::vector<series::KeptBatch>& batches = waiting_[{event.task, fields}][event.sensor];

@@ -2,6 +2,7 @@
 // period as normal. It appends every few seconds, without a sync, and deletes the oldest files beyond the quota. Thread-safe.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -18,7 +19,8 @@ namespace tideline::alarms {
 
 class ReadingArchive {
  public:
-  explicit ReadingArchive(std::string site) : site_(std::move(site)) {}
+  explicit ReadingArchive(std::string site, std::chrono::seconds flush_period = std::chrono::seconds(5))
+      : site_(std::move(site)), flush_period_(flush_period) {}
   ~ReadingArchive();
   ReadingArchive(const ReadingArchive&) = delete;
   ReadingArchive& operator=(const ReadingArchive&) = delete;
@@ -33,6 +35,7 @@ class ReadingArchive {
   Status append(const Series& series, const BatchesBySensor& sensors, Bytes quota);
 
   const std::string site_;
+  const std::chrono::seconds flush_period_;
   std::mutex mutex_;
   std::map<Series, BatchesBySensor> waiting_;  // guarded by mutex_
   Bytes waiting_bytes_ = 0;                    // the same

@@ -119,6 +119,8 @@ class EventPublisher {
  private:
   EventPublisher() = default;
   Status start_alarms();
+  // Whether its silence is an alarm.
+  bool is_watched(const EventSource& from) const;
   // Adds the alarms of its source to the event, and routes it.
   void route_result(answers::Event& event, const EventSource& from, const InferRequest& request, const InferResponse& response);
   void route_notice(const answers::Event& notice);

@@ -71,27 +71,30 @@ void EventPublisher::expect(const EventSource& from, FrameFeed* feed) {
       known = std::make_shared<const EventSource>(EventSource{.sinks = from.sinks, .added_filters = from.added_filters});
   }
   if (feed == nullptr) return;
-  const auto on_dead_field = [step = std::weak_ptr(alarms_), task = from.task](const series::DeadField& dead) {
-    if (const auto alive = step.lock()) alive->see_dead_field(task, dead);
+  const auto on_unchecked = [step = std::weak_ptr(alarms_), task = from.task,
+                             node = from.source](const series::UncheckedReading& reading) {
+    if (const auto alive = step.lock()) alive->see_unchecked(task, node, reading);
   };
-  alarms_->set_rules(from.task, feed->watch_sensors(on_dead_field));
+  alarms_->set_rules(from.task, feed->watch_sensors(on_unchecked));
+  if (is_watched(from)) alarms_->expect(from.task, from.source, from.signature.window > 0);
+}
+
+bool EventPublisher::is_watched(const EventSource& from) const {
+  // The callers of `serve` and of the library may pause as they like.
+  if (from.signature.window > 0) return from.is_camera || is_site_;
+  const std::shared_lock reading(outlet_mutex_);
+  return from.is_camera && std::ranges::any_of(sinks_of(from.task, from.sinks), &answers::AnswerSink::notifies);
 }
 
 void EventPublisher::route_result(answers::Event& event, const EventSource& from, const InferRequest& request,
                                   const InferResponse& response) {
   const ModelSignature& signature = from.signature;
-  // The callers of `serve` and of the library may pause as they like.
-  bool is_watched = from.is_camera || is_site_;
-  if (signature.window == 0) {
-    const std::shared_lock reading(outlet_mutex_);
-    is_watched = from.is_camera && !event.position_ms &&
-                 std::ranges::any_of(sinks_of(from.task, from.sinks), &answers::AnswerSink::notifies);
-  }
-  if (is_watched) expect(from, nullptr);
+  const bool is_live = is_watched(from) && (signature.window > 0 || !event.position_ms);
+  if (is_live) expect(from, nullptr);
   const std::uint32_t window_results = signature.window == 0 ? 0 : 1 + (signature.window - 1) / signature.hop;
   alarms_->see(event,
                {.scoring = {signature.named_values, window_results, field_scores(signature, response.outputs), signature.model},
-                .is_watched = is_watched,
+                .is_watched = is_live,
                 .sequence = request.frame.sequence},
                [&](const answers::Event& seen) { route(seen, from.sinks, &from); });
   if (const std::vector<float> rows = archive_ ? new_readings(signature, request) : std::vector<float>(); !rows.empty())

@@ -73,7 +73,7 @@ class FrameFeed {
   // Whether a rate limit applies. It could only delay frames that arrive by themselves and all count.
   virtual bool is_paced() const { return true; }
   // Of a feed of readings. The listener replaces any earlier one, is called on the feed's threads, and must not call the feed.
-  virtual series::SilenceRules watch_sensors(const series::OnDeadField& /*listener*/) { return {}; }
+  virtual series::SilenceRules watch_sensors(const series::OnUncheckedReading& /*listener*/) { return {}; }
 };
 
 }  // namespace tideline

@@ -246,11 +246,11 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
   };
   const std::uint64_t duplicates = windows_->counts()[series::Outcome::kDuplicate];
   const bool is_taken = windows_->add(reading, arrival, emit);
-  if (is_taken && arrival.at) pace_.hear(*arrival.at);
-  const std::optional<series::DeadField> dead = windows_->take_dead_field();
-  const series::OnDeadField listener = dead ? on_dead_field_ : nullptr;
+  if (is_taken && arrival.at) pace_.record_arrival(*arrival.at);
+  const std::optional<series::UncheckedReading> unchecked = windows_->take_unchecked();
+  const series::OnUncheckedReading listener = unchecked ? on_unchecked_ : nullptr;
   lock.unlock();
-  if (dead && listener) listener(*dead);
+  if (unchecked && listener) listener(*unchecked);
   if (!is_taken) {
     if (!arrival.is_retained && windows_->counts()[series::Outcome::kDuplicate] == duplicates)
       rejected("no reading is usable: " + windows_->counts().last_problem);
@@ -331,9 +331,9 @@ void ReadingFeed::continue_sensors(std::list<series::SensorWindows::Sensor> sens
   windows_.swap(next);
 }
 
-series::SilenceRules ReadingFeed::watch_sensors(const series::OnDeadField& listener) {
+series::SilenceRules ReadingFeed::watch_sensors(const series::OnUncheckedReading& listener) {
   const std::lock_guard lock(windows_mutex_);
-  on_dead_field_ = listener;
+  on_unchecked_ = listener;
   return {.gap = source_.rules.gap, .timeout = source_.timeout, .is_recording = source_.kind == SourceKind::kFile};
 }
 

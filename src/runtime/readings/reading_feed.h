@@ -78,7 +78,7 @@ class ReadingFeed : public StoredFeed {
 
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
-  series::SilenceRules watch_sensors(const series::OnDeadField& listener) override;
+  series::SilenceRules watch_sensors(const series::OnUncheckedReading& listener) override;
   bool stand_in_for(const StoredFeed& next) override;
 
  protected:
@@ -120,7 +120,7 @@ class ReadingFeed : public StoredFeed {
   std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
   // Guarded by windows_mutex_:
   answers::Pace pace_;
-  series::OnDeadField on_dead_field_;
+  series::OnUncheckedReading on_unchecked_;
   series::ColumnNotes columns_;
   std::optional<SteadyTime> caught_up_;
 };

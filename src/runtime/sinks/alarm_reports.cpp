@@ -13,7 +13,7 @@ std::string alarm_key(const Alarm& alarm) {
   return fmt::format("{} {} {}", kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind)), alarm.value, alarm.field);
 }
 
-Alarm ended_alarm(std::string_view key, std::int64_t start_ms) {
+Alarm ended_alarm(std::string_view key, std::int64_t start_ms, bool is_checked) {
   const auto take_word = [&] {
     const std::string_view word = key.substr(0, key.find(' '));
     key.remove_prefix(std::min(key.size(), word.size() + 1));
@@ -24,8 +24,12 @@ Alarm ended_alarm(std::string_view key, std::int64_t start_ms) {
     alarm.kind = static_cast<Alarm::Kind>(kind - kAlarmKindNames.begin());
   alarm.value = take_word();
   alarm.field = key;
-  alarm.text =
-      alarm.kind == Alarm::Kind::kValue ? (key.empty() ? alarm.value : alarm.field) + " is normal again" : "checked again";
+  if (alarm.kind == Alarm::Kind::kValue)
+    alarm.text = (key.empty() ? alarm.value : alarm.field) + " is normal again";
+  else if (alarm.kind == Alarm::Kind::kDeadField)
+    alarm.text = alarm.field + " has a value again";
+  else
+    alarm.text = is_checked ? "checked again" : "readings arrive again";
   return alarm;
 }
 
@@ -38,6 +42,7 @@ std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standi
   std::erase_if(sent, [&](const auto& last) {
     return last.second <= now_ms - filter.cooldown_ms || last.second >= now_ms + filter.cooldown_ms;
   });
+  const bool is_checked = std::ranges::all_of(standing, [](const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; });
   std::vector<AlarmReport> due;
   std::erase_if(told, [&](const auto& entry) {
     if (std::ranges::any_of(
@@ -45,7 +50,8 @@ std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standi
       return false;
     // A field with a newer alarm is not normal again.
     const bool is_replaced = std::ranges::any_of(standing, [&](const Alarm& alarm) { return alarm_key(alarm) == entry.first; });
-    if (!has_cooldown && !is_replaced) due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second)});
+    if (!has_cooldown && !is_replaced)
+      due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second, is_checked)});
     return true;
   });
   for (const Alarm& alarm : standing) {

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/address.h"
+#include "core/base/address_parts.h"
 #include "core/base/characters.h"
 #include "core/base/hash.h"
 #include "core/base/text.h"
@@ -18,6 +19,13 @@ namespace {
 // Spool files are named by these hashes: neither their input nor their length may change.
 constexpr std::size_t kKeyDigits = 12;
 constexpr std::size_t kAccessDigits = 8;
+
+// `tideline watch` stores an address with a query as ${SINKn_URL}, a name that its user has never seen.
+bool is_generated_variable(std::string_view target) {
+  constexpr std::string_view kPrefix = "${SINK";
+  const std::size_t end = target.find_first_not_of("0123456789", kPrefix.size());
+  return target.starts_with(kPrefix) && end > kPrefix.size() && end < target.size() && target.substr(end) == "_URL}";
+}
 
 std::string short_hash(std::initializer_list<std::string> parts, std::size_t digits) {
   std::string text;
@@ -87,6 +95,8 @@ std::string spool_path(const std::string& store, const Destination& destination)
 }
 
 std::string sink_name(const AnswerSink& sink) {
+  if (sink.kind == AnswerSink::Kind::kPost && is_generated_variable(sink.target))
+    if (const Result<std::string> address = connection_address(sink)) return shown_host(*address);
   if (sink.kind != AnswerSink::Kind::kCommand) return shown(sink);
   // `tideline watch` puts "cd 'FOLDER' || exit; " before the user's command.
   constexpr std::string_view kAfterFolder = "' || exit; ";

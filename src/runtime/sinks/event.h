@@ -50,9 +50,9 @@ struct Event {
   std::optional<double> position_ms = {};  // ... and where in it the window begins
   bool is_time_estimated = false;          // its reading was taken at some earlier time
 
-  std::vector<Alarm> alarms = {};         // that stand for its source or sensor, the oldest first
-  std::vector<AlarmReport> reports = {};  // set by a sink's filter; the key `alarms` of the JSON
-  std::chrono::milliseconds patience{0};  // its source is silent after so long without another result; 0: unknown
+  std::vector<Alarm> alarms = {};                // that stand for its source or sensor, the oldest first
+  std::vector<AlarmReport> reports = {};         // set by a sink's filter; the key `alarms` of the JSON
+  std::chrono::milliseconds silence_timeout{0};  // its source is silent after so long without a result; 0: unknown
   bool is_of_readings = false;
   // It has no new result and no line, and only brings `alarms` to the filters. `result` is the source's last one.
   bool is_notice = false;

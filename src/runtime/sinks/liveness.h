@@ -12,7 +12,7 @@
 namespace tideline::answers {
 
 // A camera that restarts is back by then.
-inline constexpr std::chrono::milliseconds kPatienceMin{30'000};
+inline constexpr std::chrono::milliseconds kSilenceTimeoutMin{30'000};
 
 // How long a source is quiet while it works. A task's rate says little about one of its sensors, which may report once an hour.
 class Pace {
@@ -23,11 +23,11 @@ class Pace {
   // Continues with the usual() of an earlier process.
   explicit Pace(Duration usual) : pauses_{usual, usual, usual}, count_(usual > Duration(0) ? kPausesMin : 0) {}
 
-  void hear(SteadyTime now) {
+  void record_arrival(SteadyTime now) {
     // Messages within a second are one batch.
-    if (heard_ && now - *heard_ < std::chrono::seconds(1)) return;
-    if (heard_) pauses_.at(count_++ % pauses_.size()) = std::chrono::duration_cast<Duration>(now - *heard_);
-    heard_ = now;
+    if (last_arrival_ && now - *last_arrival_ < std::chrono::seconds(1)) return;
+    if (last_arrival_) pauses_.at(count_++ % pauses_.size()) = std::chrono::duration_cast<Duration>(now - *last_arrival_);
+    last_arrival_ = now;
   }
 
   // The second longest of the recent pauses, since the longest may have been an outage. 0: unknown.
@@ -38,17 +38,17 @@ class Pace {
   }
 
   // Whether the present pause is at most twice the usual one.
-  bool covers(SteadyTime now) const { return heard_ && count_ > 1 && now - *heard_ <= 2 * usual(); }
+  bool covers(SteadyTime now) const { return last_arrival_ && count_ > 1 && now - *last_arrival_ <= 2 * usual(); }
 
   // After so long the source is silent. `gap`: the longest regular pause, if its settings state one.
-  Duration patience(std::optional<Millis> gap = {}) const {
+  Duration timeout(std::optional<Millis> gap = {}) const {
     constexpr int kPausesMissed = 5;
     constexpr Duration kWithoutPace = std::chrono::hours(2), kForGapNever = std::chrono::days(1);
     if (count_ == 0 && !gap) return kWithoutPace;
-    if (!gap) return std::max(kPatienceMin, kPausesMissed * usual());
+    if (!gap) return std::max(kSilenceTimeoutMin, kPausesMissed * usual());
     const Duration stated = *gap > std::chrono::years(1) ? kForGapNever : std::chrono::duration_cast<Duration>(*gap);
     // With batches or a long hop, results are further apart than readings.
-    return std::max({kPatienceMin, stated, count_ == 0 ? kWithoutPace : 3 * usual() / 2});
+    return std::max({kSilenceTimeoutMin, stated, count_ == 0 ? kWithoutPace : 3 * usual() / 2});
   }
 
  private:
@@ -56,17 +56,19 @@ class Pace {
   // Two rounds of 16 sensors. A fast source forgets its outages in half a minute.
   std::array<Duration, 32> pauses_ = {};
   std::size_t count_ = 0;
-  std::optional<SteadyTime> heard_;
+  std::optional<SteadyTime> last_arrival_;
 };
 
-// For those who show a source's state. They take `patience` from its events.
+// For those who show a source's state. They take `silence_timeout` from its events.
 struct Liveness {
-  std::chrono::milliseconds patience = kPatienceMin;
-  SteadyTime heard = {};
-  bool is_heard = false;
+  std::chrono::milliseconds timeout = kSilenceTimeoutMin;
+  SteadyTime last_arrival = {};
+  bool has_arrived = false;
 
-  bool is_alive(SteadyTime now) const { return is_heard && now - heard <= patience; }
-  void hear(SteadyTime now, std::chrono::milliseconds of_event) { *this = {std::max(kPatienceMin, of_event), now, true}; }
+  bool is_alive(SteadyTime now) const { return has_arrived && now - last_arrival <= timeout; }
+  void record_arrival(SteadyTime now, std::chrono::milliseconds of_event) {
+    *this = {std::max(kSilenceTimeoutMin, of_event), now, true};
+  }
 };
 
 }  // namespace tideline::answers

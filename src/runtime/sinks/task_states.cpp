@@ -75,7 +75,7 @@ void TaskStates::expect(const std::string& task, const std::string& source, std:
   Task& expected = task_at(topic, task);
   if (!is_numeric) set_has_counts(topic, expected, true);
   constexpr int kPeriodsMissed = 3;
-  expected.sources[source].least_patience = kPeriodsMissed * std::chrono::milliseconds(period_ms);
+  expected.sources[source].min_timeout = kPeriodsMissed * std::chrono::milliseconds(period_ms);
   if (expected.status.empty()) set_status(topic, expected, "offline");
 }
 
@@ -84,29 +84,29 @@ void TaskStates::reset_zones(const std::string& task, const std::string& source)
   send_zones(topic, task_at(topic, task));
 }
 
-TaskStates::Source& TaskStates::hear(const std::string& topic, Task& task, const Event& event, Time now) {
-  Source& heard = task.sources[event.source];
-  heard.hear(now, std::max(event.patience, heard.least_patience));
+TaskStates::Source& TaskStates::record_arrival(const std::string& topic, Task& task, const Event& event, Time now) {
+  Source& source = task.sources[event.source];
+  source.record_arrival(now, std::max(event.silence_timeout, source.min_timeout));
   set_status(topic, task, "online");
-  return heard;
+  return source;
 }
 
 void TaskStates::see(const Event& event, Time now) {
   // A leave may come from a source that has long been silent.
   if (event.visit || event.is_notice) return;
   std::string topic = with_names(sink_.topic, event.task, event.source);
-  std::chrono::milliseconds task_patience{0};
+  std::chrono::milliseconds task_timeout{0};
   if (!event.sensor.empty()) {
     Task& parent = task_at(topic, event.task);
-    task_patience = hear(topic, parent, event, now).least_patience;
+    task_timeout = record_arrival(topic, parent, event, now).min_timeout;
     set_has_counts(topic, parent, false);
     topic += "/sensors/" + percent_encoded(event.sensor, "/+#%");
   }
   Task& task = task_at(topic, event.sensor.empty() ? event.task : event.task + " " + event.sensor);
   task.is_sensor = !event.sensor.empty();
-  const bool is_first = !task.sources[event.source].is_heard;
-  Source& source = hear(topic, task, event, now);
-  source.patience = std::max(source.patience, task_patience);
+  const bool is_first = !task.sources[event.source].has_arrived;
+  Source& source = record_arrival(topic, task, event, now);
+  source.timeout = std::max(source.timeout, task_timeout);
   if (!event.zones.empty() && task.zones.see(event, sink_.filter)) send_zones(topic, task);
   const auto* numbers = event.result ? std::get_if<OutputArrays>(event.result.get()) : nullptr;
   if (event.result) set_has_counts(topic, task, numbers == nullptr);
@@ -165,14 +165,14 @@ void TaskStates::look(Time now) {
     return true;
   });
   for (auto& [topic, task] : tasks_) {
-    bool is_heard = false;
+    bool is_online = false;
     for (auto& [name, source] : task.sources) {
       if (source.is_alive(now))
-        is_heard = true;
+        is_online = true;
       else if (task.zones.clear(name))
         send_zones(topic, task);
     }
-    if (!is_heard) set_status(topic, task, "offline");
+    if (!is_online) set_status(topic, task, "offline");
     send_values(topic, task, now, false);
   }
 }

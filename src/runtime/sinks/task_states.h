@@ -59,7 +59,7 @@ class TaskStates {
   std::string sensor_status_filter() const;
   // The broker has "online" on that topic. If that is left from a process that crashed, look() corrects it.
   void recall(const std::string& status_topic);
-  // A task is offline when none of its sources has been heard of for long.
+  // A task is offline when none of its sources has had a result within its timeout.
   void look(Time now);
   void end();  // all are offline
   // Topics whose messages are new since this was asked last.
@@ -68,7 +68,7 @@ class TaskStates {
  private:
   struct Source : Liveness {
     Counts seen;
-    std::chrono::milliseconds least_patience{0};  // by the rate of its task
+    std::chrono::milliseconds min_timeout{0};  // by the rate of its task
   };
   struct Task {
     std::map<std::string, Source> sources;
@@ -86,7 +86,7 @@ class TaskStates {
     std::set<std::string> zone_entities;  // their discovery topics
   };
   Task& task_at(const std::string& topic, const std::string& name);
-  Source& hear(const std::string& topic, Task& task, const Event& event, Time now);
+  Source& record_arrival(const std::string& topic, Task& task, const Event& event, Time now);
   // Publishes the discovery message of an entity of the task's device, and returns its topic.
   std::string announce(const std::string& topic, const Task& task, const std::string& component, const std::string& object_id,
                        nlohmann::ordered_json config);

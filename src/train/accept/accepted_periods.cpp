@@ -139,6 +139,11 @@ Result<Notes> accept_period(site::FolderEdit& edit, const fleet::Fleet& fleet, c
   if (model == nullptr)
     return Error{ErrorCode::kNotFound,
                  fmt::format("expected TASK[/SENSOR][@START], but the site has no task '{}'", printable(task))};
+  if (std::ranges::find(fleet.tasks, task, &fleet::FleetTask::name)->frames.is_on_node())
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("task {}: a node reads its source, so the site keeps no readings to accept; "
+                             "add the period to the recording and train the model again",
+                             task)};
   const Result<Refit> refit = Refit::open(model->file, model->config);
   if (!refit) return with_context(refit.error(), "task " + task);
   TIDELINE_TRY(const Period period, kept_period(edit.folder(), task, refit->input, alarm));
