@@ -173,7 +173,15 @@ class Site(Pump):
         self.assertIn("and 1 accepted period", self.tideline("watch pump --site plant --profile-time 0.1").stderr)
         self.send(raised)
         self.expect(*["start value flow", "end value flow"] * 2)
+        self.send(self.pump(40, flow=-500))
+        self.send(self.pump(10, flow=-500, heat=90))
         site.stop()
+
+        # The period of the heat has the faulty flow too.
+        refusal = self.tideline("watch --site plant --accept pumps/north", exit_code=None).stderr
+        self.assertIn("began during the alarm", refusal)
+        self.tideline("watch --site plant --accept", re.search(r"pumps/north@\S+Z", refusal)[0])
+        self.tideline("watch --site plant --accept pumps/north")
 
         self.new_service("fleet", [BINARY, "fleet", "up", "plant", "--profile-time", "0.1"], "control at").start()
         self.assertEqual(self.request("accept", alarm)[0], 403)

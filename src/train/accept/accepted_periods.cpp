@@ -83,14 +83,22 @@ Result<Period> kept_period(const std::string& site, const std::string& task, con
   std::vector<float>& values = period.batch.values;
   const auto lead = static_cast<std::ptrdiff_t>((input.length - 1) * any.fields.size());
   bool has_begun = false;
+  Period previous{task, {}, {period.batch.sensor}};
   for_each_kept_batch(site, any, [&](const KeptBatch& batch) {
     const bool is_own = batch.alarm_ms == period.batch.alarm_ms;
     if (batch.sensor != period.batch.sensor || (has_begun && !is_own)) return;
     values.insert(values.end(), batch.values.begin(), batch.values.end());
     has_begun = is_own;
-    if (!has_begun) values.erase(values.begin(), values.end() - std::min(lead, std::ssize(values)));
+    if (has_begun) return;
+    previous.batch.alarm_ms = batch.alarm_ms;
+    values.erase(values.begin(), values.end() - std::min(lead, std::ssize(values)));
   });
   if (!has_begun) return Error{ErrorCode::kNotFound, "the readings of that alarm have just been deleted for the quota"};
+  if (std::error_code ignored; previous.batch.alarm_ms != 0 && !fs::exists(fs::path(site) / previous.file(), ignored))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("this alarm began during the alarm {}, whose fault the model would learn too; "
+                             "if that was also normal, accept it first",
+                             printable(previous.name(), 400))};
   return period;
 }
 
