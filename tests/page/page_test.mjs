@@ -411,6 +411,10 @@ tasks:
   assert.doesNotMatch(await page.locator('main').innerText(), /\[[a-z]+\]/);
   await findsNothingSerious(page, 'sensors');
   await drawZones(page, url);
+  // A real sensor would take 30 s to get this row.
+  const unchecked = { task: 'pumps', sensor: 'new', state: 'silent', silent: true, time_ms: 1, values: [] };
+  await page.route(/\/sensors\?/, (route) => route.fulfill({ json: { sensors: [unchecked], matches: 1 } }));
+  await page.locator('#sensors > .silent', { hasText: 'pumps, no result' }).waitFor({ state: 'attached' });
   await page.close();
   up.child.kill('SIGINT');
   assert.equal((await up.ended).code, 0);

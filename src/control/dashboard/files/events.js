@@ -35,7 +35,7 @@ function sensorNotes({ sensors }) {
   if (!sensors) return [];
   const texts = sensors.attention.map((sensor) => {
     const alerts = sensor.values.filter((value) => value.alert).map(alertText);
-    const silence = sensor.silent ? [`silent since ${moment(sensor.time_ms)}`] : [];
+    const silence = sensor.silent ? [sensor.unchecked ?? `silent since ${moment(sensor.time_ms)}`] : [];
     return `${sensorName(sensor)}: ${[...alerts, ...silence].join('; ')}.`;
   });
   if (sensors.alert + sensors.silent > texts.length)

@@ -103,10 +103,12 @@ function reasonsOf({ values, alerts = [], unchecked }) {
 function update(row, sensor) {
   const [head, values, history] = row.children;
   row.className = sensor.state;
+  const isEmpty = sensor.silent && sensor.values.length === 0 && !sensor.label;
+  const latest = isEmpty ? 'no result' : `last result ${moment(sensor.time_ms)}`;
   head.replaceChildren(
     el('span', { class: 'badge' }, kStates[sensor.state] + (sensor.silent && sensor.state === 'alert' ? ', silent' : '')),
     el('strong', {}, sensor.sensor ?? sensor.task),
-    el('small', {}, `${sensor.sensor ? sensor.task : sensor.source}, last result ${moment(sensor.time_ms)}`),
+    el('small', {}, `${sensor.sensor ? sensor.task : sensor.source}, ${latest}`),
   );
   values.replaceChildren(
     sensor.label ?? '',
