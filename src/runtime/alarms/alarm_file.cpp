@@ -26,7 +26,7 @@ nlohmann::json stored_alarm(const LatchedAlarm& latched) {
                       {"model", latched.model}};
   for (const LatchedField& field : latched.fields) {
     json["fields"].push_back(field.name);
-    json["peaks"][field.name] = field.peaks[1];
+    json["symptoms"][field.name] = field.symptoms;
   }
   if (const auto& reason = alarm.reason)
     json.update({{"check", reason->check}, {"reading", reason->value}, {"low", reason->low}, {"high", reason->high}});
@@ -54,12 +54,13 @@ Result<LatchedAlarm> read_alarm(const nlohmann::json& json) {
   TIDELINE_TRY(latched.model, map.text("model"));
   TIDELINE_TRY(alarm.text, map.text("text"));
   TIDELINE_TRY(const nlohmann::json* fields, map.array("fields"));
-  const auto peaks = json.find("peaks");
+  const auto symptoms = json.find("symptoms");
   for (const nlohmann::json& each : *fields) {
     if (!each.is_string()) continue;
     LatchedField& field = latched.fields.emplace_back(LatchedField{.name = each.get<std::string>()});
-    if (peaks != json.end() && peaks->contains(field.name) && peaks->at(field.name).is_number())
-      field.peaks.fill(peaks->at(field.name).get<double>());
+    if (symptoms == json.end() || !symptoms->contains(field.name)) continue;
+    for (const auto& symptom : symptoms->at(field.name).items())
+      if (symptom.value().is_number()) field.symptoms[symptom.key()] = symptom.value().get<double>();
   }
   if (const Result<std::string> check = map.text("check"))
     alarm.reason = {alarm.field, *check, number_or_nan(map, "reading"), number_or_nan(map, "low"), number_or_nan(map, "high")};

@@ -15,7 +15,7 @@ constexpr double kCalmShare = 0.8;
 // field scores exactly the factor, and so must last.
 constexpr double kGrossFactor = 5;
 constexpr std::uint64_t kLastingWindows = 3;
-// A field whose score is suddenly so many times its earlier peak has another fault.
+// A field that is so many times further from normal than its alarm has recorded has another fault.
 constexpr double kWorseningFactor = 4;
 // While other fields keep the score up, a field that has relapsed once is intermittent, and must stay calm for so long.
 constexpr std::uint64_t kRelapseCalmWindows = 10;
@@ -30,6 +30,14 @@ std::string threshold_text(const NamedValue& value, const ValueSection& section)
   const std::string unit = value.unit.empty() ? "" : " " + value.unit;
   return fmt::format("{} is {:.7g}{}, {} {:.7g}{}", value.name, value.value, unit, is_high ? "above" : "below",
                      (is_high ? section.above : section.below).value_or(0), unit);
+}
+
+// How a field is wrong, and by how much. Unlike its score, which follows an average, this is complete at a step's first reading.
+std::pair<std::string, double> symptom_of(const AlertReason& reason) {
+  if (reason.check == "stuck") return {reason.check, 0};
+  const double offset = reason.value - (reason.low + reason.high) / 2;
+  if (reason.check == "variation") return {reason.check, std::abs(offset)};
+  return {offset > 0 ? "high" : "low", std::abs(offset)};
 }
 
 }  // namespace
@@ -50,23 +58,26 @@ struct AlarmLatch::Observation {
     const auto found = std::ranges::find_if(fields, [&](const FieldScore& each) { return each.reason.field == name; });
     return found == fields.end() ? nullptr : &*found;
   }
-  bool has_worsened(const LatchedField& latched) const {
-    const FieldScore* const now = field(latched.name);
-    // A step takes a window to reach its full score, so the comparison looks back further than that.
-    const double earlier = latched.peaks.back();
-    return now != nullptr && earlier > 0 && now->score > kWorseningFactor * earlier && exceeds(now->score, kGrossFactor);
+  bool is_gross_or_stuck(const std::string& name) const {
+    const FieldScore* const now = field(name);
+    return now != nullptr && exceeds(now->score, now->reason.check == "stuck" ? 1 : kGrossFactor);
   }
-  // Whether its stored peak is out of date.
+  // What else fails now is part of the gross fault that has just been reported.
+  bool is_spreading(const LatchedAlarm& latched) const { return latched.age <= window && is_gross_or_stuck(latched.alarm.field); }
+  bool has_worsened(const LatchedField& latched) const {
+    if (!is_gross_or_stuck(latched.name)) return false;
+    const auto [symptom, distance] = symptom_of(field(latched.name)->reason);
+    const auto known = latched.symptoms.find(symptom);
+    return known == latched.symptoms.end() || distance > kWorseningFactor * known->second;
+  }
+  // Whether its symptoms have expired.
   bool advance(LatchedField& latched) const {
     const FieldScore* const now = field(latched.name);
     // A model that names only its worst field does not show that another has recovered.
     const bool is_raised = fields.size() < 2 || (now != nullptr && exceeds(now->score, kCalmShare));
     latched.calm = is_raised ? 0 : latched.calm + 1;
-    auto& [peak, recent, earlier] = latched.peaks;
-    if (now != nullptr) peak = std::max(peak, now->score);
-    if (++latched.age % window != 0) return false;
-    earlier = recent > 0 ? recent : peak;
-    return std::ilogb(std::exchange(recent, peak)) != std::ilogb(peak);
+    latched.mild = is_gross_or_stuck(latched.name) ? 0 : latched.mild + 1;
+    return latched.mild >= kRelapseCalmWindows * window && !std::exchange(latched.symptoms, {}).empty();
   }
 };
 
@@ -94,7 +105,7 @@ bool AlarmLatch::update_fields(const Observation& seen) {
       each.alarm.reason = reason;
       each.alarm.text = describe(reason);
       each.age = 0;
-      own = {.name = reason.field};
+      own.calm = 0;
       has_changed = true;
     }
     has_changed |= 0 < std::erase_if(each.fields, [&, has_recovered = own.calm >= seen.window](const LatchedField& field) {
@@ -178,7 +189,7 @@ bool AlarmLatch::start_new(const Observation& seen) {
     newest = start(seen.value.reason);
   } else if (uncovered.empty()) {
     return false;
-  } else if (newest->age > seen.window || newest->fields.empty()) {
+  } else if (!seen.is_spreading(*newest)) {
     if (const FieldScore* const further = further_fault(seen, uncovered))
       newest = start(further->reason);
     else if (newest->age > kLastingWindows * seen.window || newest->fields.empty() || newest->fields.front().calm >= seen.window)
@@ -186,6 +197,24 @@ bool AlarmLatch::start_new(const Observation& seen) {
   }
   for (const FieldScore* field : uncovered)
     if (field->reason.field != newest->alarm.field) newest->fields.push_back({.name = field->reason.field});
+  return true;
+}
+
+// Whether it has recorded them, which it does when an alarm starts and while a gross fault spreads.
+bool AlarmLatch::record_symptoms(const Observation& seen) {
+  const auto is_starting = [&](const LatchedAlarm& each) {
+    return each.alarm.value == seen.value.name && (each.age == 0 || seen.is_spreading(each));
+  };
+  if (std::ranges::none_of(standing_, is_starting)) return false;
+  for (LatchedAlarm& each : standing_)
+    for (LatchedField& field : each.fields) {
+      const FieldScore* const now = seen.field(field.name);
+      if (now == nullptr || !seen.exceeds(now->score, 1)) continue;
+      const auto [symptom, distance] = symptom_of(now->reason);
+      double& known = field.symptoms[symptom];
+      known = std::max(known, distance);
+      field.mild = 0;
+    }
   return true;
 }
 
@@ -210,6 +239,7 @@ bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, Steady
     has_changed |= update_fields(seen);
     has_changed |= end_calm(seen);
     has_changed |= start_new(seen);
+    has_changed |= record_symptoms(seen);
   }
   return has_changed;
 }

@@ -1,7 +1,6 @@
 // AlarmLatch: turns the results of one sensor into alarms that start once and end once (docs/reference/alarms.md). A value.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <map>
 #include <span>
@@ -29,10 +28,10 @@ struct Scoring {
 
 struct LatchedField {
   std::string name = {};
-  // Its highest score: so far, and up to the last two ends of a window. Only the second is stored.
-  std::array<double, 3> peaks = {};
+  // The symptoms that the alarm covers, each with its distance from the middle of the normal range.
+  std::map<std::string, double> symptoms = {};
   // In results:
-  std::uint64_t age = 0;
+  std::uint64_t mild = 0;  // since it was last gross, or a symptom was recorded
   std::uint64_t calm = 0;  // since it was last raised
 };
 
@@ -71,6 +70,7 @@ class AlarmLatch {
   bool end_calm(const Observation& seen);
   bool update_fields(const Observation& seen);
   bool start_new(const Observation& seen);
+  bool record_symptoms(const Observation& seen);
   const FieldScore* further_fault(const Observation& seen, const std::vector<const FieldScore*>& uncovered);
 
   answers::FrameClock clock_;

@@ -1,4 +1,5 @@
 // Goal: one fault gives one message, and silence gives one too. Method: a real step and real filters, in virtual time.
+#include <cmath>
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
@@ -44,7 +45,8 @@ class Alarms : public testing::Test {
   }
   void report(int count, double flow, double heat = 0.3) {
     for (int i = 0; i < count; ++i, wait(1)) {
-      const std::vector<FieldScore> fields{{flow, {"flow", "level", 0, 40, 60}}, {heat, {"heat", "level", 90, 10, 30}}};
+      const std::vector<FieldScore> fields{{flow, {"flow", flow_check_, 50 + flow_side_ * std::round(45.5 * flow), 40, 60}},
+                                           {heat, {"heat", "level", 20 + 10 * heat, 10, 30}}};
       const FieldScore& worst = fields[heat > flow ? 1 : 0];
       Event event = event_of(OutputArrays{
           .named = {{.name = "anomaly", .value = worst.score, .is_alert = worst.score > 1, .reason = worst.reason}}});
@@ -75,6 +77,8 @@ class Alarms : public testing::Test {
   const std::int64_t midnight_ms_ = wall_ms() / 86'400'000 * 86'400'000;
   std::vector<ValueSection> values_{{.name = "anomaly", .above = 1}};
   series::SilenceRules rules_;
+  std::string flow_check_ = "level";
+  double flow_side_ = -1;
   std::string model_ = "first";
   std::int64_t minute_ = 0;
   std::uint64_t sequence_ = 0;
@@ -135,6 +139,41 @@ TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "100 start value flow"));
 }
 
+TEST_F(Alarms, EachGrossSymptomOfAFieldIsSentOnceAlsoAcrossARestart) {
+  for (int round = 0; round < 4; ++round) {
+    start("changes: true");
+    report(50, 10);
+    flow_side_ = -flow_side_;
+  }
+  flow_check_ = "stuck";
+  report(50, 5);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value flow", "200 start value flow"));
+}
+
+TEST_F(Alarms, NeitherAMildStartNorAnOldSpikeHidesAGrossFault) {
+  start("changes: true");
+  report(2, 1.1);
+  report(1, 120);
+  report(397, 1.1);
+  report(50, 25);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "2 start value flow", "400 start value flow"));
+}
+
+TEST_F(Alarms, AGrossFaultDoesNotJoinAMildAlarm) {
+  start("changes: true");
+  report(18, 1.5);
+  report(100, 1.5, 30);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "18 start value heat"));
+}
+
+TEST_F(Alarms, ALaterFieldIsNamedWhenItsScoreBecomesGross) {
+  start("changes: true");
+  report(60, 25);
+  report(10, 25, 3);
+  report(100, 25, 9);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "70 start value heat"));
+}
+
 TEST_F(Alarms, ALastingFaultIsNamedOnceTheFirstFieldHasRecovered) {
   start("changes: true");
   report(10, 5, 2);
@@ -170,8 +209,8 @@ TEST_F(Alarms, AFieldThatKeepsRelapsingBesideAnotherStaysInAlarm) {
 
 TEST_F(Alarms, FieldsThatStartTogetherAreOneAlarm) {
   start("changes: true");
-  report(3, 2);
-  report(100, 2, 9);
+  report(3, 6);
+  report(100, 6, 9);
   EXPECT_THAT(messages(), ElementsAre("0 start value flow"));
 }
 
