@@ -63,6 +63,18 @@ class Recordings(Pump):
             jsonschema.validate(event, SCHEMA)
             self.assertEqual([output["name"] for output in event["answer"]["outputs"]], ["score"])
 
+    def test_a_broken_relation_is_named_beside_a_worse_fault(self):
+        def motor(count, heat=20, sign=1):
+            return [each | {"rpm": round(self.noise.gauss(1500 + 300 * math.sin(at / 23), 8)),
+                            "amps": round(self.noise.gauss(20 + sign * 6 * math.sin(at / 23), 0.15), 2)}
+                    for at, each in enumerate(self.pump(count, heat=heat))]
+
+        self.train(motor(2000))
+        self.replay(motor(145) + motor(145, heat=28) + motor(145, heat=28, sign=-1))
+        self.assertEqual(self.alarms()[0], "start value heat")
+        self.assertRegex("\n".join(alarm["text"] for event in self.events()[1:] for alarm in event["alarms"]),
+                         "amps .*the other fields suggest")
+
     def test_each_dead_field_has_its_own_alarm(self):
         self.train(self.pump(300))
         stages = [], ["heat"], ["heat", "flow"], ["flow"], []

@@ -42,7 +42,8 @@ void SensorCurve::add(std::int64_t time_ms, float value) {
 
 void SensorBoard::Sensor::update_alerts(const std::vector<answers::Alarm>& alarms) {
   const auto records = [](const Alert& alert, const answers::Alarm& alarm) {
-    return !alert.end_ms && alert.value == alarm.value && alert.start_ms == alarm.start_ms;
+    return !alert.end_ms && alert.value == alarm.value && alert.start_ms == alarm.start_ms &&
+           (alert.reason ? alert.reason->field : "") == alarm.field;
   };
   for (Alert& alert : alerts) {
     if (alert.end_ms || std::ranges::any_of(alarms, [&](const answers::Alarm& alarm) { return records(alert, alarm); })) continue;

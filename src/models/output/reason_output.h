@@ -12,6 +12,7 @@ namespace tideline {
 inline constexpr std::string_view kReasonOutput = "tideline_reason";
 
 // Optional, float32: five rows with a number for each field. They are its own score, and `check`, `value`, `low` and `high`.
+// Each row may go on with a number for the relation of each field.
 inline constexpr std::string_view kFieldsOutput = "tideline_fields";
 inline constexpr std::size_t kFieldsOutputRows = 5;
 

@@ -15,6 +15,8 @@ constexpr const char* kFileName = "stored alarms";
 // The year 10000, and ten years: no sum of times overflows.
 constexpr std::int64_t kTimeMsMax = 253'402'300'800'000, kPauseMsMax = 315'360'000'000;
 
+const char* key_of(Aspect aspect) { return aspect == Aspect::kOwn ? "own" : "relation"; }
+
 nlohmann::json stored_alarm(const LatchedAlarm& latched) {
   const Alarm& alarm = latched.alarm;
   nlohmann::json json{{"kind", answers::kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind))},
@@ -22,11 +24,10 @@ nlohmann::json stored_alarm(const LatchedAlarm& latched) {
                       {"field", alarm.field},
                       {"start_ms", alarm.start_ms},
                       {"text", alarm.text},
-                      {"fields", nlohmann::json::array()},
                       {"model", latched.model}};
-  for (const LatchedField& field : latched.fields) {
-    json["fields"].push_back(field.name);
-    json["symptoms"][field.name] = field.symptoms;
+  for (const auto& [aspect, latch] : latched.latches) {
+    nlohmann::json& symptoms = json[key_of(aspect)] = nlohmann::json::object();
+    for (const auto& [name, symptom] : latch.symptoms) symptoms[name] = symptom.distance;
   }
   if (const auto& reason = alarm.reason)
     json.update({{"check", reason->check}, {"reading", reason->value}, {"low", reason->low}, {"high", reason->high}});
@@ -41,8 +42,7 @@ double number_or_nan(JsonMap& map, std::string_view key) {
 
 Result<LatchedAlarm> read_alarm(const nlohmann::json& json) {
   JsonMap map(json, kFileName, "alarms");
-  // No field that fails after a restart has started together with this one.
-  LatchedAlarm latched{.age = std::numeric_limits<std::uint32_t>::max()};
+  LatchedAlarm latched;
   Alarm& alarm = latched.alarm;
   TIDELINE_TRY(const std::string name, map.text("kind"));
   const auto* const kind = std::ranges::find(answers::kAlarmKindNames, name);
@@ -53,17 +53,19 @@ Result<LatchedAlarm> read_alarm(const nlohmann::json& json) {
   TIDELINE_TRY(alarm.start_ms, map.integer("start_ms", -kTimeMsMax, kTimeMsMax));
   TIDELINE_TRY(latched.model, map.text("model"));
   TIDELINE_TRY(alarm.text, map.text("text"));
-  TIDELINE_TRY(const nlohmann::json* fields, map.array("fields"));
-  const auto symptoms = json.find("symptoms");
-  for (const nlohmann::json& each : *fields) {
-    if (!each.is_string()) continue;
-    LatchedField& field = latched.fields.emplace_back(LatchedField{.name = each.get<std::string>()});
-    if (symptoms == json.end() || !symptoms->contains(field.name)) continue;
-    for (const auto& symptom : symptoms->at(field.name).items())
-      if (symptom.value().is_number()) field.symptoms[symptom.key()] = symptom.value().get<double>();
-  }
   if (const Result<std::string> check = map.text("check"))
     alarm.reason = {alarm.field, *check, number_or_nan(map, "reading"), number_or_nan(map, "low"), number_or_nan(map, "high")};
+  for (const Aspect aspect : {Aspect::kRelation, Aspect::kOwn}) {
+    const auto symptoms = json.find(key_of(aspect));
+    if (symptoms == json.end()) continue;
+    Latch& latch = latched.latches[aspect];
+    for (const auto& symptom : symptoms->items())
+      if (symptom.value().is_number()) latch.symptoms[symptom.key()].distance = symptom.value().get<double>();
+  }
+  if (latched.latches.empty()) {
+    Latch& latch = latched.latches[aspect_of(alarm.reason)];
+    if (alarm.reason) latch.record(*alarm.reason);
+  }
   return latched;
 }
 

@@ -11,14 +11,14 @@ namespace {
 
 // Of its threshold. A score that hovers around the threshold is one alarm.
 constexpr double kCalmShare = 0.8;
-// A fault spreads to other fields. While an alarm stands, another field must be gross or lasting to start its own. A stuck
-// field scores exactly the factor, and so must last.
+// Of its threshold. From this score on, a latch that is set announces new symptoms.
 constexpr double kGrossFactor = 5;
-constexpr std::uint64_t kLastingWindows = 3;
-// A field that is so many times further from normal than its alarm has recorded has another fault.
+// A symptom that is so many times further from normal than announced is another fault.
 constexpr double kWorseningFactor = 4;
-// While other fields keep the score up, a field that has relapsed once is intermittent, and must stay calm for so long.
-constexpr std::uint64_t kRelapseCalmWindows = 10;
+// A symptom is forgotten after so long, or one spike would hide every smaller fault.
+constexpr std::uint64_t kSymptomWindows = 3;
+// A value is rounded to the digits of a float, and the scores of fields are not.
+constexpr double kRoundingShare = 1e-5;
 // An alarm that comes back within this time is an intermittent fault, and must then outlast such pauses.
 constexpr std::uint64_t kRecurrenceWindows = 3, kRecurrenceResultsMin = 96;
 // A window of fewer results may pass within a moment, so the value must also stay calm for a time.
@@ -42,6 +42,21 @@ std::pair<std::string, double> symptom_of(const AlertReason& reason) {
 
 }  // namespace
 
+Aspect aspect_of(const std::optional<AlertReason>& reason) {
+  return reason && reason->check.ends_with("relation") ? Aspect::kRelation : Aspect::kOwn;
+}
+
+bool Latch::record(const AlertReason& reason) {
+  const auto [name, distance] = symptom_of(reason);
+  const auto known = symptoms.find(name);
+  if (known == symptoms.end() || distance > kWorseningFactor * known->second.distance) {
+    symptoms[name] = {.distance = distance};
+    return true;
+  }
+  if (kWorseningFactor * distance >= known->second.distance) known->second.idle = 0;
+  return false;
+}
+
 // One value of one result.
 struct AlarmLatch::Observation {
   const NamedValue& value;
@@ -52,170 +67,89 @@ struct AlarmLatch::Observation {
   std::string_view model;
 
   // Other values, such as a temperature, have no zero from which a share could be taken.
-  bool is_score() const { return section.above > 0 && (value.reason || value.name == "anomaly"); }
+  bool is_score() const { return section.above > 0 && (value.reason || !fields.empty() || value.name == "anomaly"); }
   bool exceeds(double score, double share) const { return is_score() && score > share * section.above.value_or(0); }
-  const FieldScore* field(const std::string& name) const {
-    const auto found = std::ranges::find_if(fields, [&](const FieldScore& each) { return each.reason.field == name; });
-    return found == fields.end() ? nullptr : &*found;
-  }
-  bool is_gross_or_stuck(const std::string& name) const {
-    const FieldScore* const now = field(name);
-    return now != nullptr && exceeds(now->score, now->reason.check == "stuck" ? 1 : kGrossFactor);
-  }
-  // What else fails now is part of the gross fault that has just been reported.
-  bool is_spreading(const LatchedAlarm& latched) const { return latched.age <= window && is_gross_or_stuck(latched.alarm.field); }
-  bool has_worsened(const LatchedField& latched) const {
-    if (!is_gross_or_stuck(latched.name)) return false;
-    const auto [symptom, distance] = symptom_of(field(latched.name)->reason);
-    const auto known = latched.symptoms.find(symptom);
-    return known == latched.symptoms.end() || distance > kWorseningFactor * known->second;
-  }
-  // Whether its symptoms have expired.
-  bool advance(LatchedField& latched) const {
-    const FieldScore* const now = field(latched.name);
-    // A model that names only its worst field does not show that another has recovered.
-    const bool is_raised = fields.size() < 2 || (now != nullptr && exceeds(now->score, kCalmShare));
-    latched.calm = is_raised ? 0 : latched.calm + 1;
-    latched.mild = is_gross_or_stuck(latched.name) ? 0 : latched.mild + 1;
-    return latched.mild >= kRelapseCalmWindows * window && !std::exchange(latched.symptoms, {}).empty();
+  // Where the model gives no score for a latch, the value is its upper bound.
+  bool exceeds(const std::string& field, Aspect aspect, double share) const {
+    for (const FieldScore& each : fields)
+      if (each.reason.field == field && aspect_of(each.reason) == aspect)
+        return section.is_alert(each.score) || exceeds(each.score, share);
+    return value.is_alert.value_or(false) || exceeds(value.value, share);
   }
 };
 
-// An alarm covers a field only while that can be the same fault. Otherwise it would hide another, and accepting it would learn
-// that too. start_new() sees the released fields.
-bool AlarmLatch::update_fields(const Observation& seen) {
-  if (standing_.empty()) histories_.clear();
-  bool has_changed = false, has_faulty_field = false;
-  for (const FieldScore& field : seen.fields) {
-    if (seen.exceeds(field.score, 1)) {
-      ++histories_[field.reason.field].alerts;
-      has_faulty_field = true;
-    } else if (!seen.exceeds(field.score, kCalmShare) && histories_.contains(field.reason.field)) {
-      histories_[field.reason.field].alerts = 0;
-    }
-  }
+bool AlarmLatch::reset_calm(const Observation& seen) {
+  bool has_changed = false;
   for (LatchedAlarm& each : standing_) {
     if (each.alarm.value != seen.value.name) continue;
-    ++each.age;
-    if (each.fields.empty()) continue;
-    LatchedField& own = each.fields.front();
-    if (seen.has_worsened(own)) {
-      const AlertReason& reason = seen.field(own.name)->reason;
-      each.alarm.start_ms = seen.taken_ms;
-      each.alarm.reason = reason;
-      each.alarm.text = describe(reason);
-      each.age = 0;
-      own.calm = 0;
-      has_changed = true;
+    // A new model may score what it has learnt as normal just below the threshold.
+    const bool has_new_model = each.model != seen.model;
+    each.model = seen.model;
+    has_changed |= has_new_model;
+    for (auto entry = each.latches.begin(); entry != each.latches.end();) {
+      auto& [aspect, latch] = *entry;
+      Recurrence& recurrence = recurrences_[{each.alarm.value, each.alarm.field, aspect}];
+      for (auto& [name, symptom] : latch.symptoms) ++symptom.idle;
+      has_changed |=
+          0 < std::erase_if(latch.symptoms, [&](const auto& one) { return one.second.idle > kSymptomWindows * seen.window; });
+      if (seen.exceeds(each.alarm.field, aspect, has_new_model ? 1 : kCalmShare)) {
+        latch.calm = 0;
+        latch.raised_ms = seen.clock_ms;
+        recurrence.raised = results_;
+      } else if (has_new_model || (++latch.calm >= std::max((seen.window + 1) / 2, recurrence.hold) &&
+                                   (seen.window > kTimedResultsMax || seen.clock_ms - latch.raised_ms > kCalmMs))) {
+        entry = each.latches.erase(entry);
+        has_changed = true;
+        continue;
+      }
+      ++entry;
     }
-    has_changed |= 0 < std::erase_if(each.fields, [&, has_recovered = own.calm >= seen.window](const LatchedField& field) {
-                     return field.name != each.alarm.field &&
-                            (has_recovered || seen.has_worsened(field) || field.calm >= kRelapseCalmWindows * seen.window);
-                   });
-    for (LatchedField& field : each.fields) has_changed |= seen.advance(field);
-    // The scores of fields leave relations out.
-    if (!has_faulty_field && !each.fields.empty() && each.alarm.reason && each.alarm.reason->check.ends_with("relation"))
-      each.fields.front().calm = 0;
   }
-  if (has_changed) std::ranges::stable_partition(standing_, [](const LatchedAlarm& each) { return each.age > 0; });
+  std::erase_if(standing_, [](const LatchedAlarm& each) { return each.latches.empty(); });
   return has_changed;
 }
 
-bool AlarmLatch::end_calm(const Observation& seen) {
-  const bool is_raised = seen.value.is_alert.value_or(false) || seen.exceeds(seen.value.value, kCalmShare);
-  Recurrence& recurrence = recurrences_[seen.value.name];
-  if (recurrence.pause) ++*recurrence.pause;
-  const std::uint64_t hold = std::max((seen.window + 1) / 2, recurrence.hold);
-  const bool has_lasting_fault = std::ranges::any_of(seen.fields, [&](const FieldScore& field) {
-    return seen.exceeds(field.score, 1) && histories_[field.reason.field].alerts >= seen.window;
-  });
-  for (LatchedAlarm& each : standing_) {
-    if (each.alarm.value != seen.value.name) continue;
-    if (seen.value.is_alert.value_or(false)) each.model = seen.model;
-    each.calm = is_raised ? 0 : each.calm + 1;
-    recurrence.pause = each.calm;
-    if (is_raised) each.raised_ms = seen.clock_ms;
-  }
-  return 0 < std::erase_if(standing_, [&](const LatchedAlarm& each) {
-           if (each.alarm.value != seen.value.name) return false;
-           // A new model may score what it has learnt as normal just below the threshold.
-           if (each.model != seen.model) return true;
-           if (each.calm >= hold && (seen.window > kTimedResultsMax || seen.clock_ms - each.raised_ms > kCalmMs)) return true;
-           if (!has_lasting_fault || each.fields.empty()) return false;
-           FieldHistory& history = histories_[each.alarm.field];
-           if (each.fields.front().calm < (history.has_recovered ? kRelapseCalmWindows : 1) * seen.window) return false;
-           history.has_recovered = true;
-           return true;
-         });
-}
-
-// The field that starts an alarm beside a standing one, or null. REQUIRES: `uncovered` is not empty.
-const FieldScore* AlarmLatch::further_fault(const Observation& seen, const std::vector<const FieldScore*>& uncovered) {
-  const FieldScore* const worst = std::ranges::max(uncovered, {}, &FieldScore::score);
-  if (seen.exceeds(worst->score, kGrossFactor)) return worst;
-  const auto alerts = [&](const FieldScore* field) { return histories_[field->reason.field].alerts; };
-  const FieldScore* const longest = std::ranges::max(uncovered, {}, alerts);
-  return alerts(longest) >= kLastingWindows * seen.window ? longest : nullptr;
-}
-
-bool AlarmLatch::start_new(const Observation& seen) {
-  if (!seen.value.is_alert.value_or(false)) return false;
-  LatchedAlarm* newest = nullptr;
-  std::vector<const FieldScore*> uncovered;
-  for (const FieldScore& field : seen.fields)
-    if (seen.exceeds(field.score, 1)) uncovered.push_back(&field);
-  for (LatchedAlarm& each : standing_) {
-    if (each.alarm.value != seen.value.name) continue;
-    newest = &each;
-    std::erase_if(uncovered, [&](const FieldScore* field) {
-      return std::ranges::count(each.fields, field->reason.field, &LatchedField::name) > 0;
-    });
-  }
-  const auto start = [&](const std::optional<AlertReason>& reason) {
-    standing_.push_back({.alarm = {.value = seen.value.name,
-                                   .field = reason ? reason->field : "",
-                                   .start_ms = seen.taken_ms,
-                                   .text = reason ? describe(*reason) : threshold_text(seen.value, seen.section),
-                                   .reason = reason},
-                         .model = std::string(seen.model),
-                         .raised_ms = seen.clock_ms});
-    if (reason) standing_.back().fields.push_back({.name = reason->field});
-    return &standing_.back();
-  };
-  if (newest == nullptr) {
-    auto& [pause, hold] = recurrences_[seen.value.name];
+// Sets the latch of a score that alerts. Whether that is announced, which makes its field's alarm the newest.
+bool AlarmLatch::set(const Observation& seen, double score, const std::optional<AlertReason>& reason) {
+  const std::string field = reason ? reason->field : "";
+  auto found = std::ranges::find_if(
+      standing_, [&](const LatchedAlarm& each) { return each.alarm.value == seen.value.name && each.alarm.field == field; });
+  if (found == standing_.end()) found = standing_.insert(found, LatchedAlarm{.model = std::string(seen.model)});
+  const auto [entry, is_new] = found->latches.try_emplace(aspect_of(reason), Latch{.raised_ms = seen.clock_ms});
+  auto& [aspect, latch] = *entry;
+  if (is_new) {
+    auto& [raised, hold] = recurrences_[{seen.value.name, field, aspect}];
     const std::uint64_t most = std::max(kRecurrenceResultsMin, kRecurrenceWindows * seen.window);
-    hold = seen.is_score() && pause && *pause <= most ? std::min(most, std::max(hold, 2 * *pause)) : 0;
-    newest = start(seen.value.reason);
-  } else if (uncovered.empty()) {
-    return false;
-  } else if (!seen.is_spreading(*newest)) {
-    if (const FieldScore* const further = further_fault(seen, uncovered))
-      newest = start(further->reason);
-    else if (newest->age > kLastingWindows * seen.window || newest->fields.empty() || newest->fields.front().calm >= seen.window)
-      return false;
+    hold = seen.is_score() && raised && results_ - *raised <= most ? std::min(most, std::max(hold, 2 * (results_ - *raised))) : 0;
+    raised = results_;
+    if (reason) latch.record(*reason);
+  } else {
+    const bool is_gross = reason && (reason->check == "stuck" || seen.exceeds(score, kGrossFactor));
+    if (!is_gross || !latch.record(*reason)) return false;
   }
-  for (const FieldScore* field : uncovered)
-    if (field->reason.field != newest->alarm.field) newest->fields.push_back({.name = field->reason.field});
+  found->alarm = {.value = seen.value.name,
+                  .field = field,
+                  .start_ms = seen.taken_ms,
+                  .text = reason ? describe(*reason) : threshold_text(seen.value, seen.section),
+                  .reason = reason};
+  std::rotate(found, found + 1, standing_.end());
   return true;
 }
 
-// Whether it has recorded them, which it does when an alarm starts and while a gross fault spreads.
-bool AlarmLatch::record_symptoms(const Observation& seen) {
-  const auto is_starting = [&](const LatchedAlarm& each) {
-    return each.alarm.value == seen.value.name && (each.age == 0 || seen.is_spreading(each));
-  };
-  if (std::ranges::none_of(standing_, is_starting)) return false;
-  for (LatchedAlarm& each : standing_)
-    for (LatchedField& field : each.fields) {
-      const FieldScore* const now = seen.field(field.name);
-      if (now == nullptr || !seen.exceeds(now->score, 1)) continue;
-      const auto [symptom, distance] = symptom_of(now->reason);
-      double& known = field.symptoms[symptom];
-      known = std::max(known, distance);
-      field.mild = 0;
-    }
-  return true;
+bool AlarmLatch::set_alerting(const Observation& seen) {
+  const NamedValue& value = seen.value;
+  if (!value.is_alert.value_or(false)) return false;
+  std::vector<const FieldScore*> alerting;
+  for (const FieldScore& field : seen.fields)
+    if (seen.section.is_alert(field.score)) alerting.push_back(&field);
+  // The newest alarm is the reason of an event. That should be the worst field, and not a relation which it has broken.
+  std::ranges::stable_sort(alerting, {}, [](const FieldScore* each) { return std::pair(aspect_of(each->reason), each->score); });
+  // What the model's list of scores does not explain has a latch too. Its reason is known only if no listed score alerts.
+  const bool is_explained = std::ranges::any_of(
+      alerting, [&](const FieldScore* each) { return value.value - each->score <= kRoundingShare * std::abs(value.value); });
+  bool has_changed = !is_explained && set(seen, value.value, alerting.empty() ? value.reason : std::nullopt);
+  for (const FieldScore* field : alerting) has_changed |= set(seen, field->score, field->reason);
+  return has_changed;
 }
 
 bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, SteadyTime now) {
@@ -230,16 +164,14 @@ bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, Steady
   // The speed at which a video is read must not change its gaps.
   if (event.position_ms && event.file.empty()) now = SteadyTime(std::chrono::milliseconds(event.taken_ms));
   const std::int64_t clock_ms = clock_.advance(event.taken_ms, now);
+  ++results_;
   for (const NamedValue& value : numbers->named) {
     const ValueSection* const section = section_of(value.name);
     if (section == nullptr) continue;
     Observation seen{value, *section, {}, std::max(1U, scoring.window_results), event.taken_ms, clock_ms, scoring.model};
-    const FieldScore worst{value.value, value.reason.value_or(AlertReason())};
-    if (value.reason) seen.fields = scoring.fields.empty() ? std::span(&worst, 1) : std::span(scoring.fields);
-    has_changed |= update_fields(seen);
-    has_changed |= end_calm(seen);
-    has_changed |= start_new(seen);
-    has_changed |= record_symptoms(seen);
+    if (section == &scoring.values.front()) seen.fields = scoring.fields;
+    has_changed |= reset_calm(seen);
+    has_changed |= set_alerting(seen);
   }
   return has_changed;
 }

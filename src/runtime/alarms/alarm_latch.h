@@ -5,6 +5,7 @@
 #include <map>
 #include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "models/output/value_section.h"
@@ -12,7 +13,7 @@
 
 namespace tideline::alarms {
 
-// What one field alone contributes to the model's first value.
+// What one field alone, or its relation to the others, contributes to the model's first value.
 struct FieldScore {
   double score = 0;
   AlertReason reason = {};
@@ -26,30 +27,36 @@ struct Scoring {
   std::string_view model = {};          // its hash
 };
 
-struct LatchedField {
-  std::string name = {};
-  // The symptoms that the alarm covers, each with its distance from the middle of the normal range.
-  std::map<std::string, double> symptoms = {};
-  // In results:
-  std::uint64_t mild = 0;  // since it was last gross, or a symptom was recorded
-  std::uint64_t calm = 0;  // since it was last raised
+// A field has a latch for each. No latch reads the state of another, so no alarm can hide another field's fault.
+enum class Aspect : std::uint8_t { kRelation, kOwn };
+Aspect aspect_of(const std::optional<AlertReason>& reason);
+
+// A latch that is set. Counts are in results.
+struct Latch {
+  struct Symptom {
+    double distance = 0;     // from the middle of the normal range, when it was announced
+    std::uint64_t idle = 0;  // since it was last seen
+  };
+  std::map<std::string, Symptom> symptoms = {};
+  std::uint64_t calm = 0;      // since its score was last raised
+  std::int64_t raised_ms = 0;  // on the clock of its AlarmLatch
+
+  // Whether the symptom is new or much worse.
+  bool record(const AlertReason& reason);
 };
 
+// Of one field, or of a value that names none. It stands while it has a latch.
 struct LatchedAlarm {
-  answers::Alarm alarm = {};
-  std::vector<LatchedField> fields = {};  // alarm.field, and then those that started with it
-  std::string model = {};                 // that last found the value beyond its threshold
-  // In results:
-  std::uint64_t age = 0;
-  std::uint64_t calm = 0;      // since the value was last raised
-  std::int64_t raised_ms = 0;  // on the latch's clock
+  answers::Alarm alarm = {};  // the latest announcement
+  std::map<Aspect, Latch> latches = {};
+  std::string model = {};  // that last scored it
 };
 
 class AlarmLatch {
  public:
   explicit AlarmLatch(std::vector<LatchedAlarm> standing = {}) : standing_(std::move(standing)) {}
 
-  // Whether an alarm has started or ended, or its fields have changed.
+  // Whether an alarm has started or ended, or its latches have changed.
   bool see(const answers::Event& event, const Scoring& scoring, SteadyTime now);
   // The oldest first.
   const std::vector<LatchedAlarm>& standing() const { return standing_; }
@@ -57,26 +64,19 @@ class AlarmLatch {
 
  private:
   struct Observation;
-  // Of one value, in results. It is not stored.
+  // Of one latch, in results. It is not stored.
   struct Recurrence {
-    std::optional<std::uint64_t> pause = {};  // since the value was last raised during an alarm
-    std::uint64_t hold = 0;                   // the calm that ends an alarm which has come back
+    std::optional<std::uint64_t> raised = {};  // when its score was last raised while it was set
+    std::uint64_t hold = 0;                    // the calm that resets a latch which has come back
   };
-  // Of one field, since the sensor was last without an alarm. It is not stored.
-  struct FieldHistory {
-    std::uint64_t alerts = 0;    // results beyond the threshold since it was last calm
-    bool has_recovered = false;  // an alarm of it has ended
-  };
-  bool end_calm(const Observation& seen);
-  bool update_fields(const Observation& seen);
-  bool start_new(const Observation& seen);
-  bool record_symptoms(const Observation& seen);
-  const FieldScore* further_fault(const Observation& seen, const std::vector<const FieldScore*>& uncovered);
+  bool reset_calm(const Observation& seen);
+  bool set(const Observation& seen, double score, const std::optional<AlertReason>& reason);
+  bool set_alerting(const Observation& seen);
 
   answers::FrameClock clock_;
+  std::uint64_t results_ = 0;
   std::vector<LatchedAlarm> standing_;
-  std::map<std::string, Recurrence> recurrences_;
-  std::map<std::string, FieldHistory> histories_;
+  std::map<std::tuple<std::string, std::string, Aspect>, Recurrence> recurrences_;  // by value and field
 };
 
 }  // namespace tideline::alarms

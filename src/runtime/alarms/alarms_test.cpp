@@ -2,6 +2,8 @@
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
+#include <random>
+#include <set>
 #include <thread>
 
 #include <fmt/format.h>
@@ -47,11 +49,19 @@ class Alarms : public testing::Test {
     for (int i = 0; i < count; ++i, wait(1)) {
       const std::vector<FieldScore> fields{{flow, {"flow", flow_check_, 50 + flow_side_ * std::round(45.5 * flow), 40, 60}},
                                            {heat, {"heat", "level", 20 + 10 * heat, 10, 30}}};
-      const FieldScore& worst = fields[heat > flow ? 1 : 0];
-      Event event = event_of(OutputArrays{
-          .named = {{.name = "anomaly", .value = worst.score, .is_alert = worst.score > 1, .reason = worst.reason}}});
-      step_->see(event, {{values_, 32, fields, model_}, true, ++sequence_}, publish_, now());
+      see(fields, fields.size());
     }
+  }
+  // The model lists the first `listed` scores. As in a trained one, a relation is the reason only if no field alerts.
+  void see(std::vector<FieldScore> scores, std::size_t listed) {
+    const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
+    const FieldScore worst = std::ranges::max(scores, {}, [](const FieldScore& each) {
+      return std::pair(each.score > 1 && aspect_of(each.reason) == Aspect::kOwn, each.score);
+    });
+    Event event =
+        event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1, .reason = worst.reason}}});
+    scores.resize(listed);
+    step_->see(event, {{values_, 32, scores, model_}, true, ++sequence_}, publish_, now());
   }
   // Readings that give no result.
   void send_without(int count, const std::vector<std::string>& fields) {
@@ -129,7 +139,7 @@ TEST_F(Alarms, AWorseFaultHidesNoOtherField) {
   report(50, 30, 6);
   EXPECT_EQ(last()["answer"]["reasons"]["anomaly"]["field"], "heat");
   report(1000, 30);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "131 end value heat"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "115 end value heat"));
 }
 
 TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
@@ -159,59 +169,77 @@ TEST_F(Alarms, NeitherAMildStartNorAnOldSpikeHidesAGrossFault) {
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "2 start value flow", "400 start value flow"));
 }
 
-TEST_F(Alarms, AGrossFaultDoesNotJoinAMildAlarm) {
-  start("changes: true");
-  report(18, 1.5);
-  report(100, 1.5, 30);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "18 start value heat"));
-}
-
-TEST_F(Alarms, ALaterFieldIsNamedWhenItsScoreBecomesGross) {
-  start("changes: true");
-  report(60, 25);
-  report(10, 25, 3);
-  report(100, 25, 9);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "70 start value heat"));
-}
-
-TEST_F(Alarms, ALastingFaultIsNamedOnceTheFirstFieldHasRecovered) {
-  start("changes: true");
-  report(10, 5, 2);
-  report(1000, 0.3, 2);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "41 end value flow", "41 start value heat"));
-}
-
-TEST_F(Alarms, AMildFaultBesideAnotherIsNamedIfItLasts) {
-  start("changes: true");
-  report(100, 9);
-  report(50, 9, 2);
-  report(50, 9);
-  report(200, 9, 2);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "295 start value heat"));
-}
-
-TEST_F(Alarms, AFieldThatStartedWithAnotherIsNamedWhenItWorsensAlsoAcrossARestart) {
-  start("changes: true");
-  report(100, 9, 2);
-  start("changes: true");
-  report(100, 9, 20);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "100 start value heat"));
-}
-
-TEST_F(Alarms, AFieldThatKeepsRelapsingBesideAnotherStaysInAlarm) {
-  start("changes: true");
-  for (int round = 0; round < 5; ++round) {
-    report(90, 9);
-    report(10, 9, 6);
+TEST_F(Alarms, AStandingFaultRemovesNoAnnouncementOfAnother) {
+  // The fault of `heat` also breaks its relation with `flow`. The others are steps and pulses of any size and direction.
+  const auto announcements = [&](unsigned seed, bool has_standing_fault) {
+    std::mt19937 random(seed);
+    const auto any_fault = [&] { return std::array{1.2, 3.0, 6.0, 30.0, 200.0}.at(random() % 5); };
+    const double standing = any_fault();
+    const auto onset = static_cast<std::int64_t>(random() % 150);
+    std::vector<FieldScore> scores{{0, {"heat", "level"}}, {0, {"heat", "relation"}}, {0, {"flow", "relation"}},
+                                   {0, {"flow", "level"}}, {0, {"amps", "level"}},    {0, {"amps", "relation"}}};
+    AlarmLatch latch;
+    std::set<std::string> all;
+    for (minute_ = 0; minute_ < 400; ++minute_) {
+      for (FieldScore& each : std::span(scores).first(3))
+        each.reason.value = each.score = has_standing_fault && minute_ >= onset ? standing : 0.3;
+      for (FieldScore& each : std::span(scores).subspan(3)) {
+        if (random() % 30 != 0) continue;
+        each.score = random() % 2 == 0 ? any_fault() : 0.3;
+        each.reason.value = random() % 2 == 0 ? each.score : -each.score;
+      }
+      const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
+      latch.see(event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1}}}),
+                {values_, 32, scores, model_}, now());
+      for (const answers::Alarm& alarm : latch.alarms())
+        if (alarm.start_ms == midnight_ms_ + 60'000 * minute_) all.insert(fmt::format("{} {}", minute_, alarm.text));
+    }
+    return all;
+  };
+  for (unsigned seed = 0; seed < 30; ++seed) {
+    const std::set<std::string> alone = announcements(seed, false), beside = announcements(seed, true);
+    ASSERT_FALSE(alone.empty());
+    for (const std::string& each : alone) ASSERT_TRUE(beside.contains(each)) << "seed " << seed << ": " << each;
   }
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "90 start value heat", "131 end value heat", "190 start value heat"));
 }
 
-TEST_F(Alarms, FieldsThatStartTogetherAreOneAlarm) {
+TEST_F(Alarms, OnlyFieldsThatStartTogetherShareAMessage) {
   start("changes: true");
-  report(3, 6);
-  report(100, 6, 9);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow"));
+  report(10, 9, 2);
+  EXPECT_EQ(last()["alarms"].size(), 2U);
+  EXPECT_EQ(last()["answer"]["reasons"]["anomaly"]["field"], "flow");
+  report(20, 9);
+  report(1, 9, 1.1);
+  EXPECT_THAT(messages(), ElementsAre("0 start value heat", "0 start value flow", "25 end value heat", "30 start value heat"));
+}
+
+TEST_F(Alarms, ASentenceBeginsWithTheWorstFieldAndNamesAll) {
+  start("format: chat");
+  see({{2, {"heat", "level"}}, {9, {"flow", "level"}}, {30, {"amps", "relation"}}, {20, {"rpm", "relation"}}}, 4);
+  EXPECT_THAT(answers::event_sentence(last_),
+              testing::MatchesRegex("pumps north: flow is .* heat is .* Also in alarm: amps, rpm"));
+}
+
+TEST_F(Alarms, AnAlarmStandsUntilItsFieldAndItsRelationAreCalmAlsoAcrossARestart) {
+  for (const auto& [own, relation] : {std::pair(9.0, 20.0), {9, 20}, {0.3, 20}, {2, 20}, {0.3, 0.3}}) {
+    start("changes: true");
+    for (int i = 0; i < 100; ++i, wait(1)) see({{own, {"flow", "level", own}}, {relation, {"flow", "relation", relation}}}, 2);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "300 start value flow", "415 end value flow"));
+}
+
+TEST_F(Alarms, AScoreThatTheModelDoesNotListIsAnnouncedWhenItIsTheHighest) {
+  start("changes: true");
+  for (const double relation : {0.3, 19.0, 0.3})
+    for (int i = 0; i < 50; ++i, wait(1)) see({{1.2, {"heat", "level"}}, {relation, {"flow", "relation"}}}, 1);
+  EXPECT_THAT(messages(), ElementsAre("0 start value heat", "50 start value -"));
+}
+
+TEST_F(Alarms, AFieldBehindTheOnlyOneThatAModelNamesIsNotCalledNormal) {
+  start("changes: true");
+  for (const double flow : {0.3, 3.0, 0.3})
+    for (int i = 0; i < 50; ++i, wait(1)) see({{2, {"heat", "level"}}, {flow, {"flow", "level"}}}, 0);
+  EXPECT_THAT(messages(), ElementsAre("0 start value heat", "50 start value flow"));
 }
 
 TEST_F(Alarms, WhatStandsAfterACooldownIsSentThenAlsoAfterARestart) {

@@ -14,24 +14,29 @@ namespace {
 
 // Empty without a well-formed kFieldsOutput.
 std::vector<alarms::FieldScore> field_scores(const ModelSignature& signature, const std::vector<Tensor>& outputs) {
-  const std::size_t count = signature.reason_fields.size();
+  const std::size_t fields = signature.reason_fields.size(), column_bytes = kFieldsOutputRows * sizeof(float);
   const auto output = std::ranges::find_if(outputs, [&](const Tensor& each) {
     return each.spec.name == kFieldsOutput && each.spec.dtype == DType::kFloat32 &&
-           each.data.size() == kFieldsOutputRows * count * sizeof(float);
+           (each.data.size() == fields * column_bytes || each.data.size() == 2 * fields * column_bytes);
   });
-  if (output == outputs.end() || count == 0 || signature.named_values.empty()) return {};
+  if (output == outputs.end() || fields == 0 || signature.named_values.empty()) return {};
+  const std::size_t count = output->data.size() / column_bytes;
   std::vector<float> numbers(kFieldsOutputRows * count);
   std::memcpy(numbers.data(), output->data.data(), output->data.size());
   const ValueSection& section = signature.named_values.front();
   std::vector<alarms::FieldScore> scores;
-  for (std::size_t field = 0; field < count; ++field) {
-    const auto row = [&](std::size_t index) -> double { return numbers[index * count + field]; };
+  for (std::size_t column = 0; column < count; ++column) {
+    const auto row = [&](std::size_t index) -> double { return numbers[index * count + column]; };
     if (!(row(1) >= 0 && row(1) < kReasonCheckNames.size())) return {};
     const double score = row(0) * section.scale + section.offset;
-    scores.push_back({score, {.field = signature.reason_fields[field]}});
-    if (!section.is_alert(score)) continue;
-    scores.back().reason = {signature.reason_fields[field], std::string(kReasonCheckNames.at(static_cast<std::size_t>(row(1)))),
-                            to_float_digits(row(2)), to_float_digits(row(3)), to_float_digits(row(4))};
+    AlertReason reason{.field = signature.reason_fields[column % fields],
+                       .check = std::string(kReasonCheckNames.at(static_cast<std::size_t>(row(1))))};
+    if (section.is_alert(score)) {
+      reason.value = to_float_digits(row(2));
+      reason.low = to_float_digits(row(3));
+      reason.high = to_float_digits(row(4));
+    }
+    if (column < fields || alarms::aspect_of(reason) == alarms::Aspect::kRelation) scores.push_back({score, std::move(reason)});
   }
   return scores;
 }

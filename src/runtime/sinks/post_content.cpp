@@ -86,18 +86,24 @@ std::string start_words(const std::string& start_utc, const std::string& now_utc
 // An alarm that is sent late, or again, says when it started.
 std::string alarm_words(const nlohmann::json& alarms, const std::string& time) {
   constexpr std::size_t kAlarmsNamedMax = 2;
-  std::vector<std::string> words;
+  std::vector<std::string> words, other_fields;
+  // The newest first, which is also the worst of those that started together.
   for (const bool are_ends : {false, true})
-    for (const nlohmann::json& alarm : alarms) {
+    for (auto each = alarms.rbegin(); each != alarms.rend(); ++each) {
+      const nlohmann::json& alarm = *each;
       const std::string type = word_of(member_of(alarm, "type")), start = word_of(member_of(alarm, "start"));
       if ((type == "end") != are_ends) continue;
+      if (!are_ends && words.size() >= kAlarmsNamedMax && alarm.contains("field"))
+        other_fields.push_back(word_of(member_of(alarm, "field")));
       const std::string text = printable(word_of(member_of(alarm, "text")), kFindingsBytesMax);
       words.push_back(are_ends ? text + time_words(time)
                                : fmt::format("{}{} (since {})", type == "reminder" ? "still in alarm: " : "", text,
                                              start_words(start, time)));
     }
-  const std::size_t others = words.size() - std::min(words.size(), kAlarmsNamedMax);
-  words.resize(words.size() - others);
+  const std::size_t named = std::min(words.size(), kAlarmsNamedMax), others = words.size() - named - other_fields.size();
+  words.resize(named);
+  if (!other_fields.empty())
+    words.push_back(printable(fmt::format("Also in alarm: {}", fmt::join(other_fields, ", ")), kFindingsBytesMax));
   if (others > 0) words.push_back(fmt::format("{} more", others));
   return fmt::format("{}", fmt::join(words, ". "));
 }

@@ -51,7 +51,8 @@ class AnomalyGraph {
     output(reduce("ReduceMax", scores, true), "score", 1);
     const std::string ranks = ranks_of(scores);
     output(reason(ranks), std::string(kReasonOutput), kReasonHeadSize + model_.mean.size());
-    if (model_.mean.size() > 1) output(field_reasons(scores), std::string(kFieldsOutput), kFieldsOutputRows * model_.mean.size());
+    if (const std::vector<Sizes> groups = check_groups(); groups.size() > 1)
+      output(field_reasons(scores, groups), std::string(kFieldsOutput), kFieldsOutputRows * groups.size());
     return proto_.SerializeAsString();
   }
 
@@ -297,11 +298,20 @@ class AnomalyGraph {
     return {op("Mul", {check, is_inside}), field, in_own_unit(numbers, thrice(std), thrice(mean), thrice(rounding))};
   }
 
-  // Without relations, which fail for healthy fields too.
-  std::string field_reasons(const std::string& scores) {
-    std::vector<Sizes> by_field(model_.mean.size());
-    for (std::size_t check = 0; check < explanations_.size(); ++check)
-      if (!explanations_[check].is_relation()) by_field[explanations_[check].field].push_back(static_cast<std::int64_t>(check));
+  // The checks behind each column of kFieldsOutput. Relations have their own columns, since they fail for healthy fields too.
+  std::vector<Sizes> check_groups() const {
+    const std::size_t count = model_.mean.size();
+    std::vector<Sizes> groups(std::ranges::any_of(explanations_, &Explanation::is_relation) ? 2 * count : count);
+    for (std::size_t check = 0; check < explanations_.size(); ++check) {
+      const Explanation& one = explanations_[check];
+      groups[one.field + (one.is_relation() ? count : 0)].push_back(static_cast<std::int64_t>(check));
+    }
+    for (std::size_t column = count; column < groups.size(); ++column)
+      if (groups[column].empty()) groups[column] = groups[column - count];
+    return groups;
+  }
+
+  std::string field_reasons(const std::string& scores, const std::vector<Sizes>& by_field) {
     const std::size_t most = std::ranges::max(by_field, {}, [](const Sizes& checks) { return checks.size(); }).size();
     Sizes table;
     for (std::size_t row = 0; row < most; ++row)

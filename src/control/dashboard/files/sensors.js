@@ -121,7 +121,7 @@ function update(row, sensor) {
   say(history.children[0], many(alerts.length, 'recent alert'));
   keep(
     history.children[1],
-    alerts.map((alert) => /** @type {[string, PastAlert]} */ ([`${alert.value} ${alert.start_ms}`, alert])),
+    alerts.map((each) => /** @type {[string, PastAlert]} */ ([`${each.value} ${each.start_ms} ${each.reason?.field}`, each])),
     () => el('li', {}, el('span'), el('small'), el('button', { type: 'button' })),
     (item, alert) => updateAlert(item, sensor, alert),
   );
