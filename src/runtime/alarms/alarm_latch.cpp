@@ -24,6 +24,8 @@ constexpr std::uint64_t kRecurrenceWindows = 3, kRecurrenceResultsMin = 96;
 // A window of fewer results may pass within a moment, so the value must also stay calm for a time.
 constexpr std::uint64_t kTimedResultsMax = 2;
 constexpr std::int64_t kCalmMs = 3'000;
+// A fault that spreads gets so many messages at once. After that, one message in so many windows has all that is new.
+constexpr std::uint64_t kPromptMessages = 2, kPromptGrossMessages = 4, kFloodWindows = 8;
 
 std::string threshold_text(const NamedValue& value, const ValueSection& section) {
   const bool is_high = section.above && value.value > *section.above;
@@ -69,6 +71,7 @@ struct AlarmLatch::Observation {
   // Other values, such as a temperature, have no zero from which a share could be taken.
   bool is_score() const { return section.above > 0 && (value.reason || !fields.empty() || value.name == "anomaly"); }
   bool exceeds(double score, double share) const { return is_score() && score > share * section.above.value_or(0); }
+  bool is_gross(double score, const AlertReason& reason) const { return reason.check == "stuck" || exceeds(score, kGrossFactor); }
   // Where the model gives no score for a latch, the value is its upper bound.
   bool exceeds(const std::string& field, Aspect aspect, double share) const {
     for (const FieldScore& each : fields)
@@ -109,8 +112,8 @@ bool AlarmLatch::reset_calm(const Observation& seen) {
   return has_changed;
 }
 
-// Sets the latch of a score that alerts. Whether that is announced, which makes its field's alarm the newest.
-bool AlarmLatch::set(const Observation& seen, double score, const std::optional<AlertReason>& reason) {
+// Sets the latch of a score that alerts. That makes its field's alarm the newest.
+void AlarmLatch::set(const Observation& seen, const std::optional<AlertReason>& reason) {
   const std::string field = reason ? reason->field : "";
   auto found = std::ranges::find_if(
       standing_, [&](const LatchedAlarm& each) { return each.alarm.value == seen.value.name && each.alarm.field == field; });
@@ -122,34 +125,71 @@ bool AlarmLatch::set(const Observation& seen, double score, const std::optional<
     const std::uint64_t most = std::max(kRecurrenceResultsMin, kRecurrenceWindows * seen.window);
     hold = seen.is_score() && raised && results_ - *raised <= most ? std::min(most, std::max(hold, 2 * (results_ - *raised))) : 0;
     raised = results_;
-    if (reason) latch.record(*reason);
-  } else {
-    const bool is_gross = reason && (reason->check == "stuck" || seen.exceeds(score, kGrossFactor));
-    if (!is_gross || !latch.record(*reason)) return false;
   }
+  if (reason) latch.record(*reason);
   found->alarm = {.value = seen.value.name,
                   .field = field,
                   .start_ms = seen.taken_ms,
                   .text = reason ? describe(*reason) : threshold_text(seen.value, seen.section),
                   .reason = reason};
   std::rotate(found, found + 1, standing_.end());
-  return true;
 }
 
-bool AlarmLatch::set_alerting(const Observation& seen) {
+// A score that alerts is pending, unless its latch has announced it.
+void AlarmLatch::note(const Observation& seen, double score, const std::optional<AlertReason>& reason) {
+  const std::string field = reason ? reason->field : "";
+  for (LatchedAlarm& each : standing_) {
+    const auto latch = each.latches.find(aspect_of(reason));
+    if (each.alarm.value != seen.value.name || each.alarm.field != field || latch == each.latches.end()) continue;
+    if (!reason || !seen.is_gross(score, *reason)) return;
+    // Latches are stored, so a new symptom is recorded only when it is announced.
+    if (Latch tried = latch->second; !tried.record(*reason)) {
+      latch->second = std::move(tried);
+      return;
+    }
+  }
+  floods_[seen.value.name].pending[{field, aspect_of(reason)}] = {score, reason};
+}
+
+void AlarmLatch::note_alerting(const Observation& seen) {
   const NamedValue& value = seen.value;
-  if (!value.is_alert.value_or(false)) return false;
-  std::vector<const FieldScore*> alerting;
-  for (const FieldScore& field : seen.fields)
-    if (seen.section.is_alert(field.score)) alerting.push_back(&field);
-  // The newest alarm is the reason of an event. That should be the worst field, and not a relation which it has broken.
-  std::ranges::stable_sort(alerting, {}, [](const FieldScore* each) { return std::pair(aspect_of(each->reason), each->score); });
+  if (!value.is_alert.value_or(false)) return;
+  bool has_field = false, is_explained = false;
+  for (const FieldScore& field : seen.fields) {
+    if (!seen.section.is_alert(field.score)) continue;
+    has_field = true;
+    is_explained |= value.value - field.score <= kRoundingShare * std::abs(value.value);
+    note(seen, field.score, field.reason);
+  }
   // What the model's list of scores does not explain has a latch too. Its reason is known only if no listed score alerts.
-  const bool is_explained = std::ranges::any_of(
-      alerting, [&](const FieldScore* each) { return value.value - each->score <= kRoundingShare * std::abs(value.value); });
-  bool has_changed = !is_explained && set(seen, value.value, alerting.empty() ? value.reason : std::nullopt);
-  for (const FieldScore* field : alerting) has_changed |= set(seen, field->score, field->reason);
-  return has_changed;
+  if (!is_explained) note(seen, value.value, has_field ? std::nullopt : value.reason);
+}
+
+bool AlarmLatch::announce_pending(const Observation& seen) {
+  Flood& flood = floods_[seen.value.name];
+  const bool is_over =
+      std::ranges::none_of(standing_, [&](const LatchedAlarm& each) { return each.alarm.value == seen.value.name; });
+  const std::uint64_t pause = results_ - flood.last_message, interval = kFloodWindows * seen.window;
+  if (is_over || pause > 2 * interval) flood.messages = 0;
+  // A relation that has recovered with the fault was a part of it.
+  if (is_over && !seen.value.is_alert.value_or(false))
+    std::erase_if(flood.pending, [](const auto& entry) { return entry.first.second == Aspect::kRelation; });
+  const bool is_gross = std::ranges::any_of(flood.pending, [&](const auto& entry) {
+    const auto& [score, reason] = entry.second;
+    return reason && aspect_of(reason) == Aspect::kOwn && seen.is_gross(score, *reason);
+  });
+  if (flood.pending.empty() || (flood.messages >= (is_gross ? kPromptGrossMessages : kPromptMessages) && pause < interval))
+    return false;
+  std::vector<Flood::Finding> findings;
+  for (auto& [key, finding] : std::exchange(flood.pending, {})) findings.push_back(std::move(finding));
+  // The newest alarm is the reason of an event. That should be the worst field, and not a relation which it has broken.
+  std::ranges::stable_sort(findings, {}, [](const Flood::Finding& each) {
+    return std::tuple(each.reason.has_value(), aspect_of(each.reason), each.score);
+  });
+  for (const Flood::Finding& each : findings) set(seen, each.reason);
+  ++flood.messages;
+  flood.last_message = results_;
+  return true;
 }
 
 bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, SteadyTime now) {
@@ -171,7 +211,8 @@ bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, Steady
     Observation seen{value, *section, {}, std::max(1U, scoring.window_results), event.taken_ms, clock_ms, scoring.model};
     if (section == &scoring.values.front()) seen.fields = scoring.fields;
     has_changed |= reset_calm(seen);
-    has_changed |= set_alerting(seen);
+    note_alerting(seen);
+    has_changed |= announce_pending(seen);
   }
   return has_changed;
 }

@@ -69,14 +69,27 @@ class AlarmLatch {
     std::optional<std::uint64_t> raised = {};  // when its score was last raised while it was set
     std::uint64_t hold = 0;                    // the calm that resets a latch which has come back
   };
+  // Limits the messages of one value while its alarms stand. It is not stored.
+  struct Flood {
+    struct Finding {
+      double score = 0;
+      std::optional<AlertReason> reason = {};
+    };
+    std::map<std::pair<std::string, Aspect>, Finding> pending = {};  // by field
+    std::uint64_t messages = 0;
+    std::uint64_t last_message = 0;  // in results
+  };
   bool reset_calm(const Observation& seen);
-  bool set(const Observation& seen, double score, const std::optional<AlertReason>& reason);
-  bool set_alerting(const Observation& seen);
+  void set(const Observation& seen, const std::optional<AlertReason>& reason);
+  void note(const Observation& seen, double score, const std::optional<AlertReason>& reason);
+  void note_alerting(const Observation& seen);
+  bool announce_pending(const Observation& seen);
 
   answers::FrameClock clock_;
   std::uint64_t results_ = 0;
   std::vector<LatchedAlarm> standing_;
   std::map<std::tuple<std::string, std::string, Aspect>, Recurrence> recurrences_;  // by value and field
+  std::map<std::string, Flood> floods_;                                             // by value
 };
 
 }  // namespace tideline::alarms

@@ -179,28 +179,45 @@ TEST_F(Alarms, AStandingFaultRemovesNoAnnouncementOfAnother) {
     std::vector<FieldScore> scores{{0, {"heat", "level"}}, {0, {"heat", "relation"}}, {0, {"flow", "relation"}},
                                    {0, {"flow", "level"}}, {0, {"amps", "level"}},    {0, {"amps", "relation"}}};
     AlarmLatch latch;
-    std::set<std::string> all;
-    for (minute_ = 0; minute_ < 400; ++minute_) {
+    std::set<std::pair<std::string, std::int64_t>> all;  // field and minute
+    for (minute_ = 0; minute_ < 700; ++minute_) {
       for (FieldScore& each : std::span(scores).first(3))
         each.reason.value = each.score = has_standing_fault && minute_ >= onset ? standing : 0.3;
       for (FieldScore& each : std::span(scores).subspan(3)) {
-        if (random() % 30 != 0) continue;
+        if (random() % 30 != 0 || minute_ >= 400) continue;
         each.score = random() % 2 == 0 ? any_fault() : 0.3;
         each.reason.value = random() % 2 == 0 ? each.score : -each.score;
       }
       const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
       latch.see(event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1}}}),
                 {values_, 32, scores, model_}, now());
-      for (const answers::Alarm& alarm : latch.alarms())
-        if (alarm.start_ms == midnight_ms_ + 60'000 * minute_) all.insert(fmt::format("{} {}", minute_, alarm.text));
+      for (const answers::Alarm& alarm : latch.alarms()) all.emplace(alarm.field, minute_);
     }
     return all;
   };
   for (unsigned seed = 0; seed < 30; ++seed) {
-    const std::set<std::string> alone = announcements(seed, false), beside = announcements(seed, true);
+    const auto alone = announcements(seed, false), beside = announcements(seed, true);
     ASSERT_FALSE(alone.empty());
-    for (const std::string& each : alone) ASSERT_TRUE(beside.contains(each)) << "seed " << seed << ": " << each;
+    // Either may have waited for up to eight windows.
+    for (const auto& [field, minute] : alone) {
+      const auto found = beside.lower_bound({field, minute - 256 - 96});
+      ASSERT_TRUE(found != beside.end() && *found <= std::pair(field, minute + 256)) << seed << ": " << field << " " << minute;
+    }
   }
+}
+
+TEST_F(Alarms, AFaultThatSpreadsNamesEveryFieldInFewMessages) {
+  start("changes: true");
+  for (; minute_ < 300; wait(1)) {
+    std::vector<FieldScore> scores;
+    // One more field fails each minute. The fifth fails grossly, and the last only briefly.
+    for (int n = 0; n < 7; ++n) scores.push_back({minute_ < n ? 0.3 : 2 + 0.1 * n, {std::to_string(n), "level"}});
+    if (minute_ >= 4) scores[4].score = 9;
+    if (minute_ > 6) scores[6].score = 0.3;
+    see(scores, scores.size());
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value 0", "1 start value 1", "4 start value 2", "4 start value 3",
+                                      "4 start value 4", "260 start value 5", "260 start value 6", "276 end value 6"));
 }
 
 TEST_F(Alarms, OnlyFieldsThatStartTogetherShareAMessage) {
