@@ -10,7 +10,7 @@
 #   make downloads  a release's files: those of `package`, the wheel and SHA256SUMS, in an emptied build/packages
 #   make test-downloads  tests them, and the real default detector;  make test-archive  only the archive, on this system
 #   make check-tag TAG=v1.2.3  fails unless the tag names the version
-#   make soak    SOAK_HOURS (2000) simulated hours of a fleet, then SOAK_ROUNDS (300) rounds of the chaos test; SEED repeats a run
+#   make soak    SOAK_ROUNDS (300) rounds of the chaos test, then SOAK_HOURS (2000) simulated hours of a fleet; SEED repeats a run
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
@@ -148,9 +148,9 @@ check-tag:
 
 soak: build
 	@tools/setup test
+	@tests/chaos/chaos.py --rounds $(SOAK_ROUNDS) --longest 40 --log build/soak.log $(if $(SEED),--seed $(SEED))
 	$(call compile,release,-DTIDELINE_TESTS=ON,recovery_test)
 	@TIDELINE_SOAK_HOURS=$(SOAK_HOURS) $(if $(SEED),TIDELINE_SEED=$(SEED)) build/release/bin/recovery_test --gtest_filter='SickServer.No*'
-	@tests/chaos/chaos.py --rounds $(SOAK_ROUNDS) --longest 40 --log build/soak.log $(if $(SEED),--seed $(SEED))
 
 bench:
 	@tools/setup bench
