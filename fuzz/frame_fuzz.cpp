@@ -66,7 +66,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check_all<PrivateOpen, PrivateCircuit, PrivateReady, PrivateDeal, PrivateFetch, PrivateMaterial, PrivateBegin, PrivateRound>(
         *frame);
     check_all<SessionControl, WatchStatus>(*frame);
-    check_all<OfferPieces, PiecesHeld>(*frame);
+    check_all<OfferPieces, PiecesHeld, FetchModel, FetchProgress>(*frame);
     const auto run = decode<Run>(*frame);
     if (run) {
       std::size_t used = 0;

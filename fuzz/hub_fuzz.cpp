@@ -7,6 +7,7 @@
 
 #include "core/http_client/retry.h"
 #include "models/hub/listing.h"
+#include "models/model/hub_origin.h"
 
 using namespace tideline;
 
@@ -42,5 +43,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = hub::parse_snapshot(hub::write_snapshot(*snapshot));
     require(again && *again == *snapshot);
   }
+  if (const auto origin = parse_hub_origin(text)) require(origin->bytes > 0);
   return 0;
 }

@@ -101,6 +101,8 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/RESULT-absent", result);
   write_message(folder + "/frame/OFFER_PIECES", OfferPieces{sha256("segment"), 100, 10, {{40, sha256("piece")}}});
   write_message(folder + "/frame/PIECES_HELD", PiecesHeld{10, false, {0, 1}});
+  write_message(folder + "/frame/FETCH_MODEL", FetchModel{"owner/name", std::string(40, 'a'), sha256("model"), 100});
+  write_message(folder + "/frame/FETCH_PROGRESS", FetchProgress{10, false});
   write_message(folder + "/frame/SESSION", SessionControl{});
   write_message(folder + "/frame/WATCH_STATUS", WatchStatus{250});
   NodeStatus status{.name = "server", .version = "0.1.0", .engine = "ONNX Runtime"};

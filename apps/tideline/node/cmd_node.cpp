@@ -30,6 +30,7 @@
 #include "net/trust/credentials.h"
 #include "net/trust/names.h"
 #include "node/daemon/idle_cores.h"
+#include "node/daemon/model_fetcher.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
 #include "node/streams/video_decoders.h"
@@ -51,6 +52,7 @@ struct NodeArguments {
   std::string listen = "127.0.0.1:7411";
   std::string store = "tideline-segments";
   std::string store_bytes = "20GB";
+  std::optional<std::string> model_source;
   std::string memory;
   std::string request_bytes;
   std::string answers;
@@ -254,6 +256,11 @@ Status run_node(NodeArguments options, Context& context) {
   TIDELINE_TRY(node_options.listen, parse_address(options.listen));
   TIDELINE_CHECK_OK(set_private_role(options.privately, node_options));
   TIDELINE_TRY(node_options.store_bytes, parse_bytes(options.store_bytes));
+  if (options.model_source) {
+    if (const Status usable = ModelFetcher::check_source(*options.model_source); !usable)
+      return with_context(usable.error(), "--fetch-models");
+    node_options.model_source = *options.model_source;
+  }
   // On a small board one request must not take what the host has.
   node_options.buffers_bytes = memory_share_bytes() / kBuffersPart;
   node_options.request_bytes = std::min(kRequestBytes, node_options.buffers_bytes);
@@ -385,6 +392,11 @@ void add_node_command(CLI::App& app, Context& context) {
       ->check(CLI::Range(std::size_t{16}, kConnectionsMost));
   command->add_option("--store", options->store, "Folder for model segments; kept between runs")->capture_default_str();
   command->add_option("--store-bytes", options->store_bytes, "Maximum size of that folder")->capture_default_str();
+  command
+      ->add_option("--fetch-models", options->model_source,
+                   "Get the weights of hf: models instead of receiving them from callers: `hub` downloads public ones, and a "
+                   "folder offers its ONNX files to all callers")
+      ->type_name("SOURCE");
   command->add_option("--memory", options->memory,
                       "Memory limit of the node. Below 128MB and by default, only of its segments and activations (default: "
                       "three quarters of the host's memory)");

@@ -27,6 +27,7 @@
 #include "models/engine/devices.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
+#include "models/model/hub_origin.h"
 #include "models/model/quantised_groups.h"
 #include "net/client/client.h"
 #include "planning/choose/measure_model.h"
@@ -254,8 +255,9 @@ class Asking {
     ThreadPool timer(1);
     if (const auto most = options_.upload_time_max.find(nodes_[i]); most != options_.upload_time_max.end())
       (void)timer.post([&] { over.cancel(); }, deadline_in(std::chrono::duration_cast<Nanos>(most->second)));
+    const HubOrigin* const origin = hub_origin_of(loaded_.model);
     for (const auto& [hash, file] : files.contents)
-      if (Status sent = client_.push(nodes_[i], hash, file.bytes, over, {}, is_direct_[i] != 0, file.tensors); !sent)
+      if (Status sent = client_.push(nodes_[i], hash, file.bytes, over, {}, is_direct_[i] != 0, file.tensors, origin); !sent)
         return over.cancelled() && !cancel_.cancelled() ? defer(i) : sent;
     return {};
   }

@@ -177,7 +177,7 @@ class SiteEditor {
   Status retire_companions() {
     for (const auto& [model, original] : imported_.copies) {
       if (!model.ends_with(".onnx")) continue;
-      for (const char* extension : {".yaml", ".leakage.json", ".readings"}) {
+      for (const char* extension : {".yaml", ".leakage.json", ".readings", ".onnx.origin"}) {
         const std::string name = fs::path(model).replace_extension(extension).string(), path = path_in(stored_.folder, name);
         std::error_code ignored;
         const auto names_it = [&](const fleet::FleetModel& each) { return fs::equivalent(each.config, path, ignored); };

@@ -71,7 +71,7 @@ Result<bool> environment_flag(const char* name) {
   return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected 1 or 0, found '{}'", name, printable(value))};
 }
 
-Result<Client> Client::from_environment(const CancelToken& cancel) {
+Result<Client> Client::without_token(const CancelToken& cancel) {
   Client client;
   client.endpoint_ = environment_value("HF_ENDPOINT");
   if (client.endpoint_.empty()) client.endpoint_ = kDefaultEndpoint;
@@ -79,20 +79,36 @@ Result<Client> Client::from_environment(const CancelToken& cancel) {
   const auto url = http_client::parse_url(client.endpoint_);
   if (!url || client.endpoint_.find_first_of("?#") != std::string::npos)
     return Error{ErrorCode::kInvalidArgument, fmt::format("HF_ENDPOINT: expected an address such as {}", kDefaultEndpoint)};
-  TIDELINE_CHECK_OK(client.read_token(url->scheme == "https" || url->is_loopback()));
   TIDELINE_TRY(client.api_timeout_, timeout_from("HF_HUB_ETAG_TIMEOUT", kApiTimeout));
   TIDELINE_TRY(client.download_timeout_, timeout_from("HF_HUB_DOWNLOAD_TIMEOUT", http_client::kDownloadStallTimeout));
   client.downloader_ = std::make_unique<http_client::Downloader>("", cancel);
   return client;
 }
 
-Status Client::read_token(bool is_safe_to_send) {
+Result<Client> Client::from_environment(const CancelToken& cancel) {
+  TIDELINE_TRY(Client client, without_token(cancel));
+  TIDELINE_CHECK_OK(client.read_token());
+  return client;
+}
+
+Result<Client> Client::anonymous(const CancelToken& cancel) {
+  TIDELINE_TRY(const bool offline, environment_flag("HF_HUB_OFFLINE"));
+  if (offline) return Error{ErrorCode::kInvalidArgument, "HF_HUB_OFFLINE forbids downloads"};
+  TIDELINE_TRY(Client client, without_token(cancel));
+  if (!address_parts(client.endpoint_).credentials.empty())
+    return Error{ErrorCode::kInvalidArgument, "HF_ENDPOINT has a login, which callers must not get to use: remove it"};
+  return client;
+}
+
+Status Client::read_token() {
+  const http_client::Url url = http_client::parse_url(endpoint_).value_or(http_client::Url());
+  const bool is_safe_to_send = url.scheme == "https" || url.is_loopback();
   token_ = environment_value("HF_TOKEN");
   if (!token_.empty() && !is_safe_to_send)
     return Error{ErrorCode::kInvalidArgument, "HF_TOKEN is not sent unencrypted: use an https HF_ENDPOINT, or unset HF_TOKEN"};
   TIDELINE_TRY(const bool ignores_file, environment_flag("HF_HUB_DISABLE_IMPLICIT_TOKEN"));
   // A token would replace the login in a mirror's address.
-  const bool has_login = !http_client::parse_url(endpoint_).value_or(http_client::Url()).user.empty();
+  const bool has_login = !url.user.empty();
   if (token_.empty() && is_safe_to_send && !ignores_file && !has_login)
     if (const auto text = read_file(stored_token_path(), kTokenFileBytesMax)) {
       token_ = trim(*text);

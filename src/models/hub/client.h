@@ -20,6 +20,8 @@ class Client {
 
   // kInvalidArgument names the variable that is wrong. Connects to nothing.
   static Result<Client> from_environment(const CancelToken& cancel);
+  // The same for requests on behalf of others. It reads no token, and refuses an endpoint with a login and HF_HUB_OFFLINE.
+  static Result<Client> anonymous(const CancelToken& cancel);
 
   // Errors of all three: those of Downloader::get(), with advice.
   Result<std::string> commit_of(const Reference& reference, bool retries);
@@ -30,7 +32,8 @@ class Client {
 
  private:
   Client() = default;
-  Status read_token(bool is_safe_to_send);
+  static Result<Client> without_token(const CancelToken& cancel);
+  Status read_token();
   Status get(http_client::Download download, const Receiver& receive);
   Result<std::string> get_json(const std::string& path, bool retries);
 

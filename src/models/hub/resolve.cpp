@@ -12,9 +12,11 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
+#include "core/platform/files.h"
 #include "models/hub/cache.h"
 #include "models/hub/resolve_weights.h"
 #include "models/model/data_files.h"
+#include "models/model/hub_origin.h"
 
 namespace tideline::hub {
 namespace {
@@ -119,6 +121,17 @@ Result<Snapshot> newest_snapshot(const Reference& reference, Content content, co
   return Download(reference, cache, client, control).run(commit, content);
 }
 
+// A cache that cannot be written still serves the model, which nodes then receive from this process.
+void record_origin(const Reference& reference, const Snapshot& snapshot, const Cache& cache) {
+  const File& model = snapshot.files.front();
+  // The hub lists no SHA-256 for small files.
+  const auto hash = parse_sha256(model.hash);
+  if (!hash || std::ranges::count(snapshot.files, hub_origin_file(model.path), &File::path) > 0) return;
+  const HubOrigin origin{reference.repository(), snapshot.commit, *hash, model.size};
+  const std::string path = cache.path_of(snapshot.commit, model);
+  if (read_hub_origin(path) != origin) (void)write_file_atomic(hub_origin_file(path), write_hub_origin(origin));
+}
+
 Result<ResolvedModel> resolve_reference(Reference reference, Content content, const Control& control) {
   const bool follows_branch = !reference.revision.empty() && !is_commit(reference.revision);
   if (reference.revision.empty()) reference.revision = kDefaultBranch;
@@ -136,6 +149,7 @@ Result<ResolvedModel> resolve_reference(Reference reference, Content content, co
       log(LogLevel::kWarning,
           fmt::format("using the cached copy of {}: {}", printable(to_string(reference), 400), newest.error().message));
   }
+  if (content == Content::kModel) record_origin(reference, *snapshot, cache);
   reference.file = snapshot->files.front().path;
   reference.revision = snapshot->commit;
   return ResolvedModel{.file = cache.path_of(snapshot->commit, snapshot->files.front()), .pinned = to_string(reference)};

@@ -163,6 +163,7 @@ Result<Model> Model::load(const std::string& path, const ModelOptions& options) 
   const std::string folder = file.parent_path().string();
   TIDELINE_TRY(auto impl, make_impl(bytes, file.filename().string(),
                                     {.folder = folder.empty() ? "." : folder, .behind_link = folder_behind_link(path)}, options));
+  impl->hub_origin = read_hub_origin(path);
   return Model(std::move(impl));
 }
 

@@ -8,6 +8,7 @@
 
 #include "core/platform/byte_source.h"
 #include "models/model/graph_build.h"
+#include "models/model/hub_origin.h"
 #include "models/model/model.h"
 #include "models/model/own_label.h"
 
@@ -28,6 +29,7 @@ struct Model::Impl {
   std::vector<std::pair<int, onnx::NodeProto>> folded;
   ByteSource stored;        // has the data of stored tensors (stored_tensors.h); empty: all are in `proto`
   bool is_private = false;  // after move_weights_to_file()
+  std::optional<HubOrigin> hub_origin;
 };
 
 }  // namespace tideline

@@ -33,6 +33,8 @@
 
 namespace tideline {
 
+struct HubOrigin;
+
 struct DeployReport {
   std::uint32_t segments = 0;
   std::uint32_t segments_pushed = 0;
@@ -137,9 +139,9 @@ class ClusterClient {
   Result<Peer::Measured> measure(std::size_t node, const wire::MeasureModel& question, const Patience& patience);
   Result<Peer::Measured> profile(std::size_t node, const wire::GetProfile& question, const Patience& patience);
   // Brings it bytes that it has not got, as segments come. `is_direct`: at its own address, not by its route.
-  // `tensors`: as for Peer::push_segment().
+  // `tensors`: as for Peer::push_segment(). With an `origin`, the node is first asked to fetch that file.
   Status push(std::size_t node, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel, const Progress& progress,
-              bool is_direct = false, const std::vector<ByteRange>& tensors = {});
+              bool is_direct = false, const std::vector<ByteRange>& tensors = {}, const HubOrigin* origin = nullptr);
   // An echo of `there` bytes, answered with `back` bytes, by one end of a link of the cluster: where it begins, or over it where
   // it leads.
   Result<Peer::PingReport> ping(const Link& link, bool over_it, std::uint64_t there, std::uint64_t back,
@@ -208,7 +210,7 @@ class ClusterClient {
   Status install(const Deployed& deployed, const Patience& patience);
   // push(), and how many bytes were missing there. An upload resumes after a short outage.
   Result<Bytes> bring(const Way& route, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
-                      const Progress& progress, const std::vector<ByteRange>& tensors = {});
+                      const Progress& progress, const std::vector<ByteRange>& tensors, const HubOrigin* origin);
   // Pushes what a plan needs, and says what there is to install (prepare.cpp).
   class Preparation;
   Result<std::shared_ptr<Deployed>> prepare(const Model& model, const Chain& chain, const Plan& plan,

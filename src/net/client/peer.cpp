@@ -39,6 +39,7 @@ std::string_view what_for(wire::FrameType type) {
   switch (type) {
     case wire::FrameType::kForward: return "to forward messages to other nodes";
     case wire::FrameType::kGetAnswer: return "to store results";
+    case wire::FrameType::kFetchModel: return "to fetch models";
     case wire::FrameType::kMeasureModel:
     case wire::FrameType::kGetProfile: return "to measure models";
     case wire::FrameType::kStartStream:
@@ -320,7 +321,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
 
 Result<Peer::Answer> Peer::relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience) {
   // Who does not know these messages does not pass them on either.
-  if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces)))
+  if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces | wire::kCapFetch)))
     return node_too_old(name_, fmt::format("{}; update it", what_for(forward.inner)));
   std::vector<std::byte> meta;
   TIDELINE_CHECK_OK(wire::encode(forward, meta));

@@ -6,6 +6,7 @@
 
 #include "core/base/error_phrases.h"
 #include "core/codec/video.h"
+#include "models/model/hub_origin.h"
 #include "models/model/streamed.h"
 #include "models/output/score_margin.h"
 #include "net/client/client.h"
@@ -282,7 +283,7 @@ class ClusterClient::Preparation {
     TIDELINE_TRY(const StreamedSegment segment, stream_segment(model_, lowered ? *lowered : chain, first, last));
     TIDELINE_TRY(const Sha256 hash, segment.bytes.hash());
     uploads.remember(key, {hash, segment.outputs});
-    Result<Bytes> brought = client_.bring(at, hash, segment.bytes, cancel_, progress_);
+    Result<Bytes> brought = client_.bring(at, hash, segment.bytes, cancel_, progress_, {}, hub_origin_of(model_));
     constexpr std::chrono::seconds kSessionEndTime{1};
     if (!brought && cancel_.cancelled()) uploads.remember(node_key, {hash, segment.outputs, deadline_in(kSessionEndTime)});
     TIDELINE_TRY(const Bytes pushed, std::move(brought));

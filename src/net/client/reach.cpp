@@ -9,6 +9,8 @@
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "net/client/model_fetch.h"
+#include "net/wire/piece_messages.h"
 #include "planning/cluster/routes.h"
 
 namespace tideline {
@@ -190,13 +192,13 @@ Result<Peer::Measured> ClusterClient::profile(std::size_t node, const wire::GetP
 }
 
 Status ClusterClient::push(std::size_t node, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
-                           const Progress& progress, bool is_direct, const std::vector<ByteRange>& tensors) {
-  const auto brought = bring(is_direct ? Way{node, {}, {}} : ways_[node], hash, bytes, cancel, progress, tensors);
+                           const Progress& progress, bool is_direct, const std::vector<ByteRange>& tensors, const HubOrigin* origin) {
+  const auto brought = bring(is_direct ? Way{node, {}, {}} : ways_[node], hash, bytes, cancel, progress, tensors, origin);
   return brought ? Status() : brought.error();
 }
 
 Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
-                                   const Progress& progress, const std::vector<ByteRange>& tensors) {
+                                   const Progress& progress, const std::vector<ByteRange>& tensors, const HubOrigin* origin) {
   const std::string& name = cluster_.nodes[route.destination()].name;
   bool is_behind_others = false;
   const auto missing = reach(route, {kNoDeadline, cancel}, [&](Peer& target, const Peer::Path& via) {
@@ -207,6 +209,11 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const B
     return with_context(missing.error(), fmt::format("node '{}', or a node on the route to it, cannot be reached", name));
   TIDELINE_CHECK_OK(missing);
   if (missing->empty()) return Bytes{0};
+  if (origin != nullptr && bytes.size() > wire::kPieceBytesMax)
+    TIDELINE_CHECK_OK(reach(route, {kNoDeadline, cancel}, [&](Peer& target, const Peer::Path& via) {
+      await_model_fetch(target, via, *origin, upload_time(cluster_, route.destination(), bytes.size()), cancel);
+      return Status();
+    }));
   // A longer outage is left to the caller, who may prefer another node. The node keeps the partial upload for the next attempt.
   const Nanos outage_max = std::min<Nanos>(timeout_, std::chrono::seconds(15));
   Backoff backoff(std::chrono::milliseconds(100), std::chrono::seconds(2));

@@ -126,6 +126,8 @@ std::string_view to_string(FrameType type) {
     case FrameType::kSegmentProgress: return "SEGMENT_PROGRESS";
     case FrameType::kOfferPieces: return "OFFER_PIECES";
     case FrameType::kPiecesHeld: return "PIECES_HELD";
+    case FrameType::kFetchModel: return "FETCH_MODEL";
+    case FrameType::kFetchProgress: return "FETCH_PROGRESS";
     case FrameType::kInstall: return "INSTALL";
     case FrameType::kInstalled: return "INSTALLED";
     case FrameType::kUninstall: return "UNINSTALL";

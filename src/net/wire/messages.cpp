@@ -376,6 +376,7 @@ bool is_forwardable(FrameType type) {
     case FrameType::kHasSegments:
     case FrameType::kPutSegment:
     case FrameType::kOfferPieces:
+    case FrameType::kFetchModel:
     case FrameType::kInstall:
     case FrameType::kInstallProgram:
     case FrameType::kUninstall:
@@ -397,6 +398,7 @@ std::uint64_t capabilities_for(FrameType type) {
     case FrameType::kHireWorkers: return kCapFlow;  // HIRE_WORKERS came with it and has no bit of its own
     case FrameType::kGetAnswer: return kCapAnswers;
     case FrameType::kOfferPieces: return kCapPieces;
+    case FrameType::kFetchModel: return kCapFetch;
     case FrameType::kSession:
     case FrameType::kWatchStatus: return kCapSharedControl;
     case FrameType::kMeasureModel:

@@ -109,8 +109,10 @@ enum class FrameType : std::uint16_t {
   kInstallProgram = 24,
   kProgramInstalled = 25,
   kForward = 26,
-  kOfferPieces = 27,  // these two: net/wire/piece_messages.h
+  kOfferPieces = 27,  // these four: net/wire/piece_messages.h
   kPiecesHeld = 28,
+  kFetchModel = 29,
+  kFetchProgress = 30,
   kRun = 32,
   kResult = 33,
   kCancel = 34,

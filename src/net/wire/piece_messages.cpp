@@ -31,6 +31,23 @@ void visit(Codec& codec, Ref<Codec, PiecesHeld> message) {
   });
 }
 
+template <class Codec>
+void visit(Codec& codec, Ref<Codec, FetchModel> message) {
+  // The hub allows 96 bytes each for owner and name.
+  constexpr std::size_t kRepositoryBytesMax = 193, kCommitDigits = 40;
+  codec.text(message.repository, kRepositoryBytesMax);
+  codec.text(message.commit, kCommitDigits);
+  codec.hash(message.hash);
+  codec.number(message.total_bytes);
+  codec.require(message.total_bytes >= 1 && message.total_bytes <= limits::kModelFileBytesMax, "has a size that no ONNX file has");
+}
+
+template <class Codec>
+void visit(Codec& codec, Ref<Codec, FetchProgress> message) {
+  codec.number(message.have_bytes);
+  codec.flag(message.complete);
+}
+
 template <>
 bool fits_payload(const OfferPieces& /*message*/, std::uint64_t payload_bytes) {
   return payload_bytes == 0;
@@ -41,7 +58,19 @@ bool fits_payload(const PiecesHeld& /*message*/, std::uint64_t payload_bytes) {
   return payload_bytes == 0;
 }
 
+template <>
+bool fits_payload(const FetchModel& /*message*/, std::uint64_t payload_bytes) {
+  return payload_bytes == 0;
+}
+
+template <>
+bool fits_payload(const FetchProgress& /*message*/, std::uint64_t payload_bytes) {
+  return payload_bytes == 0;
+}
+
 TIDELINE_WIRE_CODING(OfferPieces);
 TIDELINE_WIRE_CODING(PiecesHeld);
+TIDELINE_WIRE_CODING(FetchModel);
+TIDELINE_WIRE_CODING(FetchProgress);
 
 }  // namespace tideline::wire

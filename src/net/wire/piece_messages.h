@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "net/wire/messages.h"
@@ -10,6 +11,7 @@
 namespace tideline::wire {
 
 inline constexpr std::uint64_t kCapPieces = std::uint64_t{1} << 62U;
+inline constexpr std::uint64_t kCapFetch = std::uint64_t{1} << 58U;
 
 // An interrupted upload loses less than one piece to the next file with the same weights.
 inline constexpr std::uint32_t kPieceBytesMax = 64U << 10U;
@@ -41,9 +43,31 @@ struct PiecesHeld {
   bool operator==(const PiecesHeld&) const = default;
 };
 
+// Asks a node to get a public file of the model hub by itself, and to hold its pieces. The response is FETCH_PROGRESS, and the
+// caller repeats the request until that is complete.
+struct FetchModel {
+  static constexpr FrameType kType = FrameType::kFetchModel;
+  std::string repository;  // OWNER/NAME
+  std::string commit;
+  Sha256 hash;
+  std::uint64_t total_bytes = 0;
+  bool operator==(const FetchModel&) const = default;
+};
+
+struct FetchProgress {
+  static constexpr FrameType kType = FrameType::kFetchProgress;
+  std::uint64_t have_bytes = 0;
+  bool complete = false;
+  bool operator==(const FetchProgress&) const = default;
+};
+
 template <>
 bool fits_payload(const OfferPieces&, std::uint64_t);
 template <>
 bool fits_payload(const PiecesHeld&, std::uint64_t);
+template <>
+bool fits_payload(const FetchModel&, std::uint64_t);
+template <>
+bool fits_payload(const FetchProgress&, std::uint64_t);
 
 }  // namespace tideline::wire

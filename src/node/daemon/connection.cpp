@@ -154,7 +154,7 @@ Status NodeConnection::greet() {
                          wire::kCapStreamDispatch;
   ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser;
   ours.role = wire::Role::kNode;
-  ours.capabilities |= wire::kCapPieces | wire::kCapCodeStreams;
+  ours.capabilities |= wire::kCapPieces | wire::kCapFetch | wire::kCapCodeStreams;
   ours.capabilities |=
       wire::kCapStrings |
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);

@@ -81,6 +81,7 @@ class NodeConnection {
   Status handle(const Frame& frame, SteadyTime arrived, bool pipelined);
   Status handle_put(const Frame& frame);
   Status handle_offer(const Frame& frame);
+  Status handle_fetch(const Frame& frame);
   Status handle_run(const Frame& frame, SteadyTime arrived, bool pipelined);
   // REQUIRES: `run` has as many tensors as the stage has inputs.
   Status receive_inputs(const Frame& frame, const wire::Run& run, const Stage& stage, SteadyTime deadline, TensorSet& inputs);

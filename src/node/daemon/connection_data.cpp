@@ -110,6 +110,7 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
     case wire::FrameType::kRun: return handle_run(frame, arrived, pipelined);
     case wire::FrameType::kPutSegment: return handle_put(frame);
     case wire::FrameType::kOfferPieces: return handle_offer(frame);
+    case wire::FrameType::kFetchModel: return handle_fetch(frame);
     case wire::FrameType::kForward: return handle_forward(frame);
     case wire::FrameType::kPing: return handle_ping(frame);
     case wire::FrameType::kGetAnswer: return handle_get_answer(frame);
@@ -286,6 +287,14 @@ Status NodeConnection::handle_offer(const Frame& frame) {
   const auto held = core_.store->offer(caller_->session(), *offer, owner());
   if (!held) return refuse(frame.header.request_id, held.error());
   return send(frame.header.request_id, *held, {}, transfer_deadline(0));
+}
+
+Status NodeConnection::handle_fetch(const Frame& frame) {
+  const auto model = decode<wire::FetchModel>(frame);
+  if (!model) return refuse(frame, model.error());
+  const auto progress = core_.fetcher.request(*model, owner());
+  if (!progress) return refuse(frame.header.request_id, progress.error());
+  return send(frame.header.request_id, *progress, {}, transfer_deadline(0));
 }
 
 Status NodeConnection::handle_forward(const Frame& frame) {

@@ -14,6 +14,7 @@
 #include "node/daemon/compute_slot.h"
 #include "node/daemon/fleet_terms.h"
 #include "node/daemon/measurements.h"
+#include "node/daemon/model_fetcher.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/node_caches.h"
 #include "node/daemon/node_metrics.h"
@@ -50,6 +51,7 @@ struct NodeCore {
   const std::unique_ptr<Engine> slow_engine;
   Engine& engine;
   const std::unique_ptr<SegmentStore> store;
+  ModelFetcher fetcher{options.model_source, *store};
   LoadedSegments segments;
   NodeCaches caches{segments, options.cache_sharing, options.name};
   const std::unique_ptr<KeptAnswers> answers;

@@ -70,6 +70,7 @@ struct NodeOptions {
   std::string private_dealer = {};
   std::string private_dealer_address = {};
   CacheSharing cache_sharing = {};
+  std::string model_source = {};  // as for ModelFetcher
 
   // How many requests of one connection are executed at once. More than the workers, so that a request that has finished and
   // waits for an earlier one leaves no worker idle.

@@ -100,6 +100,10 @@ void PieceLists::rename(const std::string& file, const std::string& new_file) co
 
 void PieceLists::remove(const std::string& file) const { ::unlink(list_of(file).c_str()); }
 
+bool PieceLists::is_public(const std::string& file) const {
+  return read_at(open_in_store(list_of(file), O_RDONLY), 0, kListHeadBytes) == list_head(kPublic);
+}
+
 std::vector<std::optional<PieceLists::Place>> PieceLists::find(const std::string& owner,
                                                                std::span<const wire::Piece> pieces) const {
   namespace fs = std::filesystem;
@@ -118,7 +122,7 @@ std::vector<std::optional<PieceLists::Place>> PieceLists::find(const std::string
       continue;
     }
     const Descriptor list = open_in_store(it->path(), O_RDONLY);
-    if (!list || read_at(list, 0, head.size()) != head) continue;
+    if (const std::string found = read_at(list, 0, head.size()); found != head && found != list_head(kPublic)) continue;
     for_each_entry(list, [&](const Entry& entry) {
       const auto [first, last] = wanted.equal_range(entry.piece.hash);
       for (auto match = first; match != last; ++match)

@@ -25,14 +25,18 @@ class PieceLists {
     std::uint64_t offset = 0;
   };
 
+  // The owner of the files that the node has fetched. No identity can have this name.
+  static constexpr const char* kPublic = "(public)";
+
   explicit PieceLists(std::string store_folder) : store_folder_(std::move(store_folder)) {}
 
   // A `file` is the path of a file in the store's folder. add() replaces a list of another owner.
   void add(const std::string& file, const std::string& owner, std::span<const Entry> entries) const;
   void rename(const std::string& file, const std::string& new_file) const;
   void remove(const std::string& file) const;
+  bool is_public(const std::string& file) const;
 
-  // For each piece, a place where that owner has put it. Deletes the lists of files that are gone.
+  // For each piece, a place where that owner has put it, or a public one. Deletes the lists of files that are gone.
   std::vector<std::optional<Place>> find(const std::string& owner, std::span<const wire::Piece> pieces) const;
   // The piece, verified. Nothing if the file is gone or has other bytes there; it loses its list then.
   std::optional<std::string> read(const Place& place, const wire::Piece& piece) const;

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -19,6 +20,7 @@
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "net/client/divided_file.h"
 #include "node/daemon/quotas.h"
 
 namespace tideline {
@@ -136,6 +138,7 @@ struct SegmentStore::Partial {
   std::uint64_t total = 0;                 // of an orphan: its size
   std::string owner;                       // also of an orphan, unless it was found at the start
   SteadyTime touched{};
+  bool is_fetch = false;
   // So many at its start may be another identity's, which no hash of a piece may be tested against.
   std::atomic<std::uint64_t> foreign_bytes{0};
 
@@ -305,7 +308,8 @@ SegmentStore::Use SegmentStore::drop_segments(const Use& wanted, const std::stri
   for (auto it = fs::directory_iterator(folder_, error); !error && it != fs::directory_iterator(); it.increment(error)) {
     const auto hash = parse_sha256(it->path().stem().native());
     struct stat status {};
-    if (!hash || it->path() != path(*hash) || ::lstat(it->path().c_str(), &status) != 0 || age_of(status) <= kSpared) continue;
+    if (!hash || it->path() != path(*hash) || ::lstat(it->path().c_str(), &status) != 0) continue;
+    if (age_of(status) <= kSpared && !lists_.is_public(path(*hash))) continue;
     if (const auto kept = kept_.find(*hash); kept != kept_.end() && !kept->second.expired()) continue;
     if (!owner.empty() && !owners_.is_owner(*hash, owner)) continue;
     spare.push_back({age_of(status), *hash, static_cast<Bytes>(status.st_size)});
@@ -323,7 +327,7 @@ SegmentStore::Use SegmentStore::drop_segments(const Use& wanted, const std::stri
 }
 
 bool SegmentStore::drop_if_abandoned(const std::shared_ptr<Partial>& partial) {
-  if (partial->session && clock_.now() - partial->touched < limits::kUploadIdle) return false;
+  if (partial->session && !partial->is_fetch && clock_.now() - partial->touched < limits::kUploadIdle) return false;
   const std::unique_lock idle(partial->mutex, std::try_to_lock);
   if (!idle.owns_lock()) return false;
   partial->dropped = true;
@@ -470,7 +474,7 @@ Status SegmentStore::make_room(const wire::SessionId& session, const std::string
     const auto rank = [&, own_bytes = own_bytes, own_count = own_count](const Partial& partial) {
       if (partial.session != session && !own_fit) return 3;  // would not help
       if (!partial.session) return 0;
-      if (now - partial.touched >= limits::kUploadIdle) return 1;
+      if (partial.is_fetch || now - partial.touched >= limits::kUploadIdle) return 1;
       if (partial.session == session || partial.owner != owner) return 3;
       const auto& [bytes, count] = held[*partial.session];
       return bytes > own_bytes + total || count > own_count + 1 ? 2 : 3;
@@ -732,6 +736,47 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
     verified_[partial->hash] = *now;
   }
   return Upload{total, true};
+}
+
+Status SegmentStore::add_public(const Sha256& hash, std::uint64_t total, const std::string& owner,
+                                const std::function<Status(const Receiver&)>& produce) {
+  std::shared_ptr<Partial> partial;
+  {
+    const std::lock_guard lock(mutex_);
+    TIDELINE_TRY(partial, begin(wire::random_session_id(), owner, hash, total));
+    partial->is_fetch = true;
+    partial->touched = clock_.now();
+  }
+  const Error displaced{ErrorCode::kOverloaded, "[store] an upload needed the room of the fetched file"};
+  const Status produced = produce([&](std::string_view bytes) -> Status {
+    const std::lock_guard own(partial->mutex);
+    if (partial->dropped) return displaced;
+    if (bytes.size() > total - partial->bytes) return Error{ErrorCode::kCorrupt, "[store] the file is larger than announced"};
+    TIDELINE_CHECK_OK(append_or_evict(partial, std::as_bytes(std::span(bytes))));
+    const std::lock_guard lock(mutex_);
+    partial->touched = clock_.now();
+    return {};
+  });
+  const std::lock_guard own(partial->mutex);
+  if (!produced || partial->dropped) {
+    forget(partial);
+    return produced ? displaced : produced.error();
+  }
+  TIDELINE_TRY(const Upload stored, finish(partial, total));
+  return stored.complete ? list_as_public(hash) : full(ENOENT);
+}
+
+Status SegmentStore::list_as_public(const Sha256& hash) {
+  TIDELINE_TRY(const ByteSource file, ByteSource::open(path(hash), limits::kModelFileBytesMax));
+  TIDELINE_TRY(const DividedFile divided, DividedFile::divide(file, {}));
+  lists_.remove(path(hash));
+  for (std::uint64_t offset = 0; offset < file.size();) {
+    TIDELINE_TRY(const std::vector<wire::Piece> pieces, divided.describe(offset, wire::kOfferedPiecesMax));
+    std::vector<PieceLists::Entry> entries;
+    for (const wire::Piece& piece : pieces) entries.push_back({std::exchange(offset, offset + piece.bytes), piece});
+    lists_.add(path(hash), PieceLists::kPublic, entries);
+  }
+  return lists_.is_public(path(hash)) ? Status() : full(ENOSPC);
 }
 
 void SegmentStore::leave(const wire::SessionId& session) {

@@ -85,6 +85,14 @@ class SegmentStore {
   // The session is gone: others may go on with its uploads.
   void leave(const wire::SessionId& session);
 
+  // Stores what `produce` passes to its argument, and lets every owner's uploads use its pieces. All bytes must come from
+  // `produce`, also if the store has the file: that proves them public. The file counts for `owner`, but gives way to any upload
+  // that needs its room. Errors as of put(), and those of `produce`.
+  using Receiver = std::function<Status(std::string_view)>;
+  Status add_public(const Sha256& hash, std::uint64_t total, const std::string& owner,
+                    const std::function<Status(const Receiver&)>& produce);
+  bool has_public(const Sha256& hash) const { return lists_.is_public(path(hash)) && has(hash); }
+
  private:
   struct Partial;
   struct Verified;
@@ -93,6 +101,7 @@ class SegmentStore {
   std::string path(const Sha256& hash) const { return folder_ + "/" + hash.hex() + ".segment"; }
   // The file of that segment was used now.
   void touch(const Sha256& hash, int file) const;
+  Status list_as_public(const Sha256& hash);
   // These REQUIRE mutex_.
   void find_orphans();
   void drop_expired();
@@ -103,7 +112,7 @@ class SegmentStore {
   Status make_room(const wire::SessionId& session, const std::string& owner, Bytes total);
   Result<std::shared_ptr<Partial>> begin(const wire::SessionId& session, const std::string& owner, const Sha256& hash,
                                          std::uint64_t total);
-  // Drops an upload that has no session or has been idle, unless it is being written.
+  // Drops an upload that has no session, has been idle or is a fetch, unless it is being written.
   bool drop_if_abandoned(const std::shared_ptr<Partial>& partial);
   void drop(const std::shared_ptr<Partial>& partial);
   // Deletes whole segments that can be missed, those that can be missed most first, until that much is gone or there are no more.
