@@ -20,6 +20,17 @@ void SharedResult::fail() {
   changed_.notify_all();
 }
 
+void SharedResult::drop() {
+  const MutexLock lock(mutex_);
+  if (std::exchange(is_pending_, false)) was_dropped_ = true;
+  changed_.notify_all();
+}
+
+bool SharedResult::was_dropped() const {
+  const MutexLock lock(mutex_);
+  return was_dropped_;
+}
+
 bool SharedResult::has_failed() const {
   const MutexLock lock(mutex_);
   return !is_pending_ && !value_;
@@ -42,6 +53,8 @@ PictureGates::PictureGates(std::vector<Rule> rules) : rules_(std::move(rules)), 
     if (const auto* cache = std::get_if<Cache>(&rule)) {
       cache_.emplace(cache->size, cache->distance, cache->eviction, cache->max_age);
       is_classification_ = cache->is_classification;
+    } else if (const auto* motion = std::get_if<Motion>(&rule)) {
+      motion_ = *motion;
     }
 }
 
@@ -50,11 +63,16 @@ bool PictureGates::SentFrame::may_repeat(SteadyTime now, Nanos max_age) const {
   return !result->has_failed() && now - time + (value != nullptr ? value->age : Nanos(0)) < max_age;
 }
 
-const PictureGates::SentFrame* PictureGates::find_still(const Motion& rule, const PictureLook& look, SteadyTime now) const {
-  if (!last_ || !last_->may_repeat(now, rule.max_age) || last_->look.geometry != look.geometry) return nullptr;
-  if (rule.least && difference(look, last_->look) >= *rule.least) return nullptr;
-  if (rule.cells > 0 && has_changed_region(look, last_->look, rule.cells, rule.threshold)) return nullptr;
-  return last_.get();
+bool PictureGates::has_moved(const Motion& rule, const PictureLook& look) const {
+  return last_->look.geometry != look.geometry || (rule.least && difference(look, last_->look) >= *rule.least) ||
+         (rule.cells > 0 && has_changed_region(look, last_->look, rule.cells, rule.threshold));
+}
+
+bool PictureGates::ends_motion(const PictureLook& look) const {
+  // No model has seen a frame whose boxes were followed.
+  if (const SharedResult::Value* const value = last_->result->get(); value != nullptr && value->is_followed) return true;
+  // A copy of that frame would only get the same result again.
+  return last_->has_moved && (look.grey != last_->look.grey || look.chroma != last_->look.chroma);
 }
 
 std::uint64_t PictureGates::scope_of(const PictureLook& look) const {
@@ -73,13 +91,16 @@ const PictureGates::SentFrame* PictureGates::find_cached(const Cache& rule, cons
 
 PictureGates::Decision PictureGates::decide(const PictureLook& look, SteadyTime now, const Evaluate& evaluate) {
   Decision decision;
+  const bool is_moving = motion_ && last_ && has_moved(*motion_, look);
+  const bool is_still = motion_ && last_ && !is_moving;
+  const bool must_run = is_still && ends_motion(look);
   for (std::size_t i = 0; i < rules_.size() && !decision.gate; ++i) {
     const SentFrame* earlier = nullptr;
     double check = 0;
     if (const auto* motion = std::get_if<Motion>(&rules_[i])) {
-      earlier = find_still(*motion, look, now);
+      if (is_still && !must_run && last_->may_repeat(now, motion->max_age)) earlier = last_.get();
     } else if (const auto* cache = std::get_if<Cache>(&rules_[i])) {
-      earlier = find_cached(*cache, look, now);
+      if (!must_run) earlier = find_cached(*cache, look, now);
       check = cache->check;
     } else {
       decision.known = evaluate(i);
@@ -95,7 +116,7 @@ PictureGates::Decision PictureGates::decide(const PictureLook& look, SteadyTime 
   }
   if (decision.is_hit()) return decision;
   decision.own = std::make_shared<SharedResult>();
-  last_ = std::make_shared<const SentFrame>(SentFrame{look, now, decision.own});
+  last_ = std::make_shared<const SentFrame>(SentFrame{look, now, decision.own, is_moving});
   if (cache_) cache_->put(look.hash, scope_of(look), now, last_);
   return decision;
 }

@@ -25,7 +25,7 @@
 
 namespace tideline {
 
-// The result of a frame that was sent, for the frames that repeat it. It is pending until set() or fail(); the first call counts.
+// The result of a frame that was sent, for the frames that repeat it. It is pending until set(), fail() or drop(); the first call counts.
 class SharedResult {
  public:
   struct Value {
@@ -39,8 +39,11 @@ class SharedResult {
   };
   void set(Value value);
   void fail();
+  // Fails because the frame gave way to a newer one.
+  void drop();
 
   bool has_failed() const;
+  bool was_dropped() const;
   // Null while it is pending, and after a failure. Valid as long as this object.
   const Value* get() const;
   // Waits while it is pending. Null after a failure or `cancel`.
@@ -50,6 +53,7 @@ class SharedResult {
   mutable Mutex mutex_;
   Condition changed_;
   bool is_pending_ TIDELINE_GUARDED_BY(mutex_) = true;
+  bool was_dropped_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<Value> value_ TIDELINE_GUARDED_BY(mutex_);
 };
 
@@ -94,7 +98,7 @@ class PictureGates {
   // Memory of a cache entry beside its outputs.
   static constexpr Bytes kEntryBytes = sizeof(PictureLook) + 600;
 
-  // In the order in which a frame meets them. REQUIRES: at most one Cache.
+  // In the order in which a frame meets them. REQUIRES: at most one Motion and one Cache.
   explicit PictureGates(std::vector<Rule> rules);
 
   // Frames are decided in their order. `now` is of the monotonic clock.
@@ -105,15 +109,20 @@ class PictureGates {
     PictureLook look;
     SteadyTime time;
     std::shared_ptr<SharedResult> result;
+    bool has_moved = false;  // since the frame that was sent before it
     bool may_repeat(SteadyTime now, Nanos max_age) const;
   };
-  const SentFrame* find_still(const Motion& rule, const PictureLook& look, SteadyTime now) const;
+  // Both REQUIRE last_.
+  bool has_moved(const Motion& rule, const PictureLook& look) const;
+  // Whether a still frame is the first after motion, whose last frame may be blurred or show half an object.
+  bool ends_motion(const PictureLook& look) const;
   const SentFrame* find_cached(const Cache& rule, const PictureLook& look, SteadyTime now);
   std::uint64_t scope_of(const PictureLook& look) const;
 
   const std::vector<Rule> rules_;
   std::vector<std::uint64_t> hits_;  // by position
   std::shared_ptr<const SentFrame> last_;
+  std::optional<Motion> motion_;
   std::optional<AnswerCache<std::uint64_t, std::shared_ptr<const SentFrame>>> cache_;
   bool is_classification_ = false;
 };

@@ -158,6 +158,33 @@ TEST(PictureGates, PendingResultsAreSharedAndFailedOnesAreNot) {
   EXPECT_FALSE(gates.decide(look, {}).is_hit());
 }
 
+TEST(PictureGates, OneMoreFrameRunsAfterMotion) {
+  for (const auto& rules : std::vector<std::vector<PictureGates::Rule>>{{kByRegion}, {kByRegion, kBoxCache}, {kBoxCache, kByRegion}}) {
+    PictureGates gates(rules);
+    const auto runs = [&](std::uint32_t seed, std::optional<Figure> figure) {
+      const auto decision = gates.decide(look_of({.noise = 3, .seed = seed, .figure = figure}), {});
+      if (decision.own) decision.own->set({});
+      return !decision.is_hit();
+    };
+    EXPECT_TRUE(runs(0, {}));
+    EXPECT_FALSE(runs(1, {}));
+    EXPECT_TRUE(runs(2, kWalker));
+    EXPECT_FALSE(runs(2, kWalker)) << "a copy of the frame";
+    EXPECT_TRUE(runs(3, kWalker));
+    EXPECT_FALSE(runs(4, kWalker));
+  }
+}
+
+TEST(PictureGates, AStillSceneRepeatsNoFollowedResult) {
+  const PictureLook look = look_of({});
+  PictureGates gates({kByRegion});
+  gates.decide(look, {}).own->set({.outputs = {}, .is_followed = true});
+  const auto next = gates.decide(look, {});
+  ASSERT_FALSE(next.is_hit());
+  next.own->set({});
+  EXPECT_TRUE(gates.decide(look, {}).is_hit());
+}
+
 TEST(PictureGates, AnotherGeometryIsNoHit) {
   for (const PictureGates::Rule& rule : std::vector<PictureGates::Rule>{kByMean, kByRegion, kBoxCache, kClassCache}) {
     EXPECT_TRUE(repeats(rule, {}, {}));

@@ -6,6 +6,7 @@
 
 #include "core/tensor/lists.h"
 #include "net/client/stage_cache.h"
+#include "runtime/executors/dropped_frame.h"
 
 namespace tideline {
 
@@ -32,6 +33,8 @@ class SourceGates::Gated final : public Executor::Pending {
  private:
   Result<InferResponse> repeat() {
     const SharedResult::Value* const known = decision_.known->wait(request_.cancel);
+    // Sent now, it would pass for the newest frame and hold up those behind it.
+    if (decision_.known->was_dropped()) return dropped_frame_error();
     if (known == nullptr) return executor_->run(request_);
     std::optional<std::vector<Tensor>> outputs = decision_.follow ? decision_.follow(*known) : copies_of(known->outputs);
     if (!outputs) return executor_->run(request_);
@@ -64,6 +67,7 @@ class SourceGates::Gated final : public Executor::Pending {
           {copies_of(response->outputs), response->ending, std::ranges::any_of(response->caches, &wire::CacheWord::is_shared),
            std::chrono::duration_cast<Nanos>(repeated_age(response->caches).value_or(response->origin.age.value_or(Millis(0)))),
            response->plan, response->origin.variant, response->origin.is_followed});
+    if (decision_.own && !response && is_dropped_frame(response.error())) decision_.own->drop();
     if (decision_.own) decision_.own->fail();  // the first call counts
     if (!response || !decision_.is_checked) return response;
     if (const SharedResult::Value* const known = decision_.known->wait(request_.cancel)) {

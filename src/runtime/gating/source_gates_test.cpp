@@ -15,6 +15,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
+#include "runtime/executors/dropped_frame.h"
 #include "runtime/gating/gate_tally.h"
 #include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/executor_fixture.h"
@@ -166,6 +167,18 @@ TEST_F(SourceGatesTest, AFrameThatWaitsForAFailedResultIsSent) {
   ASSERT_TRUE(response);
   EXPECT_EQ(number_of(*response), 1);
   EXPECT_FALSE(response->at_source);
+}
+
+TEST_F(SourceGatesTest, AFrameThatRepeatsADroppedOneIsDroppedAndTheNextIsSent) {
+  loaded_->gates = {MotionGate{.least = 0.5, .max_age_ms = kMaxAgeLimitMs}};
+  const auto gates = make().value();
+  const auto drops = [](const InferRequest&) { return Result<InferResponse>(dropped_frame_error()); };
+  const auto first = gates->start(std::make_shared<FunctionExecutor>(drops), {.inputs = picture(0)}).value();
+  const auto second = gates->start(std::make_shared<FunctionExecutor>(one), {.inputs = picture(0)}).value();
+  EXPECT_FALSE(first->wait());
+  const auto repeated = second->wait();
+  EXPECT_TRUE(!repeated && is_dropped_frame(repeated.error()));
+  EXPECT_FALSE(pass(*gates, one).value().at_source);
 }
 
 TEST_F(SourceGatesTest, ARepeatedResultKeepsItsExitAndItsAge) {

@@ -112,7 +112,6 @@ void Scene::add_tracks(Detections::Frame& image, const Event& frame, double star
   const Tracker::Frame seen{.boxes = image.boxes,
                             .time_ms = time_ms_ - (is_overtaken ? taken_ms_ - frame.taken_ms : 0),
                             .size = image.size,
-                            .is_repeated = frame.origin.is_repeated,
                             .start_score = start_score,
                             .is_followed = frame.origin.is_followed};
   if (is_overtaken) {

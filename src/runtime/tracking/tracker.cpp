@@ -246,8 +246,6 @@ bool has_ended(const Track& track, std::int64_t now_ms) {
   if (!track.missing_since_ms) return false;
   const std::int64_t missing_ms = now_ms - *track.missing_since_ms;
   if (!track.is_confirmed) return missing_ms >= kUnconfirmedHoldMs;
-  // A gate may repeat a single missed detection for a long time.
-  if (track.misses < 2) return missing_ms >= kHoldMsMax;
   return missing_ms >= std::clamp((*track.missing_since_ms - track.rest.since_ms) / kRestPerHold, kHoldMs, kHoldMsMax);
 }
 
@@ -311,7 +309,7 @@ void Tracker::update(const Frame& frame) {
   for (Track& track : tracks_) {
     if (track.box) continue;
     track.missing_since_ms = track.missing_since_ms.value_or(now);
-    if (!frame.is_repeated) track.misses = std::min(track.misses + 1, 2);
+    if (!frame.is_followed) track.misses = std::min(track.misses + 1, 2);
   }
   // An object may be back in a frame that no model has seen.
   if (!frame.is_followed) std::erase_if(tracks_, [&](const Track& track) { return has_ended(track, now); });

@@ -50,7 +50,7 @@ struct Track {
   BoxMotion restart;  // from its last box alone, with an unknown velocity
   std::int64_t first_ms;
   std::optional<std::int64_t> missing_since_ms;
-  int misses = 0;  // in a row, without repeated results
+  int misses = 0;  // in a row, without followed frames
   Rect last;       // its last box
   std::int64_t last_ms;
   Rect previous;             // the box before that, if there is one
@@ -77,7 +77,6 @@ class Tracker {
     std::span<const Detection> boxes = {};
     std::int64_t time_ms = 0;                   // never less than that of the previous frame
     std::optional<Detections::Size> size = {};  // of the image; it may change from frame to frame
-    bool is_repeated = false;                   // a gate has repeated an earlier result
     double start_score = answers::kVisitScore;  // the least score of a box that starts a track
     bool is_followed = false;                   // no model has seen it, so it neither starts nor confirms a track
   };

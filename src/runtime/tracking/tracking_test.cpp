@@ -425,15 +425,15 @@ TEST_F(SceneTest, OnlyTheModelEndsAVisit) {
   EXPECT_EQ(visits().back(), "leave person drive lost");
 }
 
-TEST_F(SceneTest, ARepeatedMissIsOneMiss) {
+TEST_F(SceneTest, AVisitEndsOnTimeInAStillScene) {
   show({person_at(100)});
   show({person_at(100)}, 5, true);
   show({});
-  show({}, 50, true);
+  show({}, 10, true);
   show({person_at(100)});
   EXPECT_THAT(visits(), ElementsAre("enter person drive"));
   show({});
-  show({}, 151, true);
+  show({}, 15, true);
   EXPECT_EQ(visits().back(), "leave person drive lost");
 }
 
