@@ -20,6 +20,7 @@
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
 #include "control/site/reception.h"
+#include "control/watch/detector_size.h"
 #include "core/base/error_reason.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
@@ -217,7 +218,12 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       return {};
     }
     report_news(host.supervise(context.interrupted), page.get());
-    if (reception.take_change()) (void)reloader->reload(arguments.file);
+    if (reception.take_change()) {
+      (void)reloader->reload(arguments.file);
+      const auto view = coordinator->view();
+      const std::string offer = view && view->site ? watch::full_size_offer(*host.folder(), *view->site) : "";
+      if (!offer.empty()) report_news({offer}, page.get());
+    }
     if (!is_said && coordinator->has_started()) {
       is_said = true;
       next_trim = {};

@@ -15,6 +15,7 @@
 #include "control/api/site_profiles.h"
 #include "control/launch/fleet_load.h"
 #include "control/tasks/fleet_models.h"
+#include "control/watch/detector_size.h"
 #include "control/watch/ending.h"
 #include "control/watch/fleet_text.h"
 #include "control/watch/model_choice.h"
@@ -64,6 +65,7 @@ struct WatchArguments {
   bool reports_changes = false;
   std::vector<std::string> unset;
   std::string accept;
+  std::string detector_size;
   std::string device;
   PageArguments page;
   FleetPlanArguments plan;
@@ -170,12 +172,36 @@ Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string
 // The profile stays beside the cluster file, where the coordinator finds it.
 Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
                                  const std::string& draft) {
-  print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
   TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, true, arguments.plan.profile_seconds));
   const double rate_hz = site.fixed_rate_hz > 0 ? site.fixed_rate_hz : arguments.max_rate_hz;
   TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, rate_hz, site.fixed_deadline));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
   return watch::too_much_sound(site.fixed_rate_hz, pace);
+}
+
+// Zeros if it is not given.
+watch::DetectorSize wanted_detector_size(const WatchArguments& arguments) {
+  if (arguments.detector_size.empty()) return {};
+  const auto size = watch::parse_detector_size(arguments.detector_size);
+  if (!size) CLI::refuse("--detector-size", size.error().message);
+  return *size;
+}
+
+// A model.yaml of the user's has its own size, and a measurement of leakage holds for one file.
+bool has_resizable_detector(const WatchArguments& arguments) {
+  return arguments.model.empty() && arguments.config.empty() && !arguments.task.choice.question.limits.leakage;
+}
+
+Status fit_default_detector(const Context& context, const WatchArguments& arguments, watch::Site& site, const std::string& draft) {
+  const auto measure = [&](const watch::Site& resized) -> Result<Millis> {
+    TIDELINE_CHECK_OK(watch::write_draft(draft, resized));
+    TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, true, arguments.plan.profile_seconds));
+    return watch::quickest_run(loaded.fleet, loaded.profiles);
+  };
+  const watch::DetectorFit fit{absolute_path_of(site::path_in(draft, "detector")), wanted_detector_size(arguments), measure};
+  TIDELINE_TRY(const std::string note, watch::fit_detector(site, fit, {.cancel = context.interrupted}));
+  print_note(context, note);
+  return watch::write_draft(draft, site);
 }
 
 // As after `| head -1`.
@@ -425,6 +451,8 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
   // The dashboard takes its title from this name.
   const std::string draft = site::path_in(temporary->path(), "watch");
   TIDELINE_CHECK_OK(complete_draft(context, arguments, site, draft));
+  print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
+  if (has_resizable_detector(arguments)) TIDELINE_CHECK_OK(fit_default_detector(context, arguments, site, draft));
   TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, draft));
 
   for (const watch::Source& source : site.sources)
@@ -513,7 +541,9 @@ Status change_site(Context& context, WatchArguments arguments) {
     if (site.has_images && !places.contains(source.task + " " + source.place))
       TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
 
-  TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(site)));
+  TIDELINE_TRY(watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(site)));
+  if (const watch::DetectorSize size = wanted_detector_size(arguments); size.width > 0)
+    TIDELINE_CHECK_OK(watch::resize_site_detector(*edit, size, {.cancel = context.interrupted}, edited));
   if (!arguments.model.empty() || !arguments.config.empty()) {
     TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(folder));
     TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, changed.fleet)));
@@ -556,6 +586,8 @@ Status run_watch(Context& context, WatchArguments arguments) {
   if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
   if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
+  if (wanted_detector_size(arguments).width > 0 && !has_resizable_detector(arguments))
+    CLI::refuse("--detector-size", "it is for the default detector, without a model, --config or --limit");
   if (!arguments.site.empty() && site::is_site(arguments.site)) return change_site(context, std::move(arguments));
   if (!arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
     return Error{ErrorCode::kInvalidArgument, fmt::format("{0} has a fleet, but is no site: run it with `tideline fleet up {0}`",
@@ -603,6 +635,11 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("ALARM");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
+  command
+      .add_option("--detector-size", arguments->detector_size,
+                  "Input of the default detector in pixels: its longer side, 320 to 640, or WIDTHxHEIGHT (default: the camera's "
+                  "aspect ratio, as large as runs in half a second)")
+      ->type_name("SIZE");
   command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
       ->type_name("FILE");
   add_trust_option(command, context);
@@ -639,14 +676,14 @@ void add_watch_command(CLI::App& app, Context& context) {
       "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");
   on_run(command, context, [&context, &command, arguments] {
     // As from an unset shell variable.
-    for (const char* flag : {"--site", "--home-assistant", "--accept"})
+    for (const char* flag : {"--site", "--home-assistant", "--accept", "--detector-size"})
       if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     if (arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept)) return run_watch(context, *arguments);
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
     for (const char* flag :
-         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device"})
+         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device", "--detector-size"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
     if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");

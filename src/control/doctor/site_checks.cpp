@@ -138,7 +138,7 @@ void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
         TIDELINE_CHECK_OK(Model::load(model.file));
       } else {
         TIDELINE_TRY(const LoadedModel loaded, fleet::load_model_of(fleet, m, control));
-        if (watch::is_default_detector_with_rgb(loaded.model.sha256(), model.config))
+        if (watch::is_default_detector_with_rgb(loaded.model, model.config))
           report.findings.push_back({Severity::kWarning, Check::kModel, "model " + model.name,
                                      "the default detector gets RGB but was trained on BGR, so it misses some objects",
                                      fmt::format("set `channels: bgr` in {}, and restart the site", model.config)});

@@ -14,6 +14,7 @@
 #include "core/platform/files.h"
 #include "models/hub/reference.h"
 #include "models/hub/resolve.h"
+#include "models/model/hub_origin.h"
 
 namespace tideline::watch {
 namespace {
@@ -23,8 +24,6 @@ namespace fs = std::filesystem;
 constexpr const char* kDefaultDetector =
     "hf:opencv/object_detection_yolox/object_detection_yolox_2022nov.onnx@78c368f74ce73ee28fc7a1be418a598c71b58b52";
 constexpr const char* kDefaultDetectorSha256 = "c5c2d13e59ae883e6af3b45daea64af4833a4951c92d116ec270d9ddbe998063";
-// The file has 36 MB.
-constexpr Bytes kDefaultDetectorBytesMax = 100'000'000;
 
 bool is_onnx_name(const std::string& name) { return lower_case(name).ends_with(".onnx"); }
 
@@ -94,6 +93,8 @@ Result<ChosenModel> choose_model(const std::string& word, const Control& control
                      .name = model.pinned.empty() ? local_name : model.pinned.substr(0, model.pinned.rfind('@'))};
 }
 
+bool is_default_detector_name(const std::string& name) { return std::string_view(kDefaultDetector).starts_with(name + "@"); }
+
 void set_default_thresholds(Reading& reading) {
   if (!reading.config.output) return;
   for (OutputStep& step : reading.config.output->steps) {
@@ -102,10 +103,13 @@ void set_default_thresholds(Reading& reading) {
   }
 }
 
-bool is_default_detector_with_rgb(const Sha256& model, const std::string& config) {
+bool is_default_detector_with_rgb(const Model& model, const std::string& config) {
+  // A resized copy has a hash of its own.
+  const HubOrigin* const origin = hub_origin_of(model);
+  const Sha256& hash = origin != nullptr ? origin->hash : model.sha256();
   const auto text = read_file(config, limits::kYamlFileBytesMax);
   // The first line that 1.0.0 wrote identifies a mirror's export too.
-  if (!text || (model.hex() != default_detector_sha256() && !text->starts_with("# YOLOX-s of OpenCV's"))) return false;
+  if (!text || (hash.hex() != default_detector_sha256() && !text->starts_with("# YOLOX-s of OpenCV's"))) return false;
   const auto parsed = parse_model_config(*text, config);
   return parsed && parsed->input && parsed->input->channels == ChannelOrder::kRgb;
 }

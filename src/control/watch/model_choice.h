@@ -4,15 +4,19 @@
 #include <string>
 
 #include "core/base/control.h"
-#include "core/base/hash.h"
 #include "core/base/result.h"
+#include "core/base/units.h"
 #include "models/autoconfig/reading.h"
+#include "models/model/model.h"
 
 namespace tideline::watch {
 
 inline constexpr const char* kDefaultDetectorNote =
     "no model named: using YOLOX-s (80 COCO classes, 36 MB, Apache License 2.0) of OpenCV's collection, "
     "hf:opencv/object_detection_yolox";
+
+// The file has 36 MB.
+inline constexpr Bytes kDefaultDetectorBytesMax = 100'000'000;
 
 struct ChosenModel {
   std::string file = {};    // absolute
@@ -25,9 +29,11 @@ struct ChosenModel {
 bool names_model(const std::string& word, bool is_last);
 // An empty `word` is the default detector, which must have its pinned hash.
 Result<ChosenModel> choose_model(const std::string& word, const Control& control);
+// Of a ChosenModel::name.
+bool is_default_detector_name(const std::string& name);
 // The default detector runs unattended, so it reports only boxes of a higher score than `init` would choose.
 void set_default_thresholds(Reading& reading);
 // Whether this is the default detector with the RGB input that 1.0.0 configured. `config`: the path of its model.yaml.
-bool is_default_detector_with_rgb(const Sha256& model, const std::string& config);
+bool is_default_detector_with_rgb(const Model& model, const std::string& config);
 
 }  // namespace tideline::watch

@@ -1,0 +1,214 @@
+#include "control/watch/detector_size.h"
+
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <span>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "control/watch/fleet_text.h"
+#include "control/watch/model_choice.h"
+#include "control/watch/site_import.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/image/image.h"
+#include "core/platform/command_folder.h"
+#include "core/platform/files.h"
+#include "core/yaml_edit/yaml_edit.h"
+#include "models/load/unsplit.h"
+#include "models/model/hub_origin.h"
+#include "models/model/resized_model.h"
+#include "planning/fleet/site.h"
+
+namespace tideline::watch {
+namespace {
+
+// YOLOX's coarsest stride, the side that it was trained at, and half of that.
+constexpr std::uint32_t kSideStep = 32, kFullSide = 640, kSmallestSide = 320;
+// A visit needs two results, and its first frame may wait for a third run. That leaves time to report it within 2 s.
+constexpr Millis kDetectorRunMax{500};
+
+std::uint32_t longer_side(DetectorSize size) { return std::max(size.width, size.height); }
+
+// As the model gets it, after EXIF's rotation.
+Result<DetectorSize> frame_size_of(const std::string& image) {
+  const auto bytes = std::as_bytes(std::span(image));
+  TIDELINE_TRY(const ImageInfo info, image_info(bytes));
+  constexpr int kFirstTurnedOrientation = 5;
+  const auto orientation = exif_orientation(bytes);
+  return orientation && *orientation >= kFirstTurnedOrientation ? DetectorSize{info.height, info.width}
+                                                                : DetectorSize{info.width, info.height};
+}
+
+Result<DetectorSize> configured_size(const std::string& config) {
+  TIDELINE_TRY(const ModelConfig parsed, parse_model_config(config, kConfigFile));
+  if (!parsed.input || parsed.input->width == 0) return Error{ErrorCode::kUnsupported, "the detector has no fixed input size"};
+  return DetectorSize{parsed.input->width, parsed.input->height};
+}
+
+struct DetectorFiles {
+  std::string model;
+  std::string config;
+};
+
+Result<DetectorFiles> resized_files(const std::string& model_file, const std::string& config, DetectorSize size) {
+  DetectorFiles files;
+  TIDELINE_TRY(files.model, read_file(model_file, kDefaultDetectorBytesMax));
+  TIDELINE_TRY(files.model, with_image_size(files.model, size));
+  TIDELINE_TRY(files.config, edit_yaml(config, kConfigFile, {"input", "size"}, fmt::format("[{}, {}]", size.width, size.height)));
+  return files;
+}
+
+// An export with its size in a constant fails in the engine, and one with another grid fails in the step that decodes boxes.
+Status try_detector(const ModelArguments& arguments, const Control& control) {
+  TIDELINE_TRY(const LoadedModel loaded, load_model(arguments, control));
+  TIDELINE_TRY(Unsplit whole, Unsplit::load(loaded));
+  TIDELINE_CHECK_OK(whole.run(loaded.sample, control.cancel));
+  return {};
+}
+
+Error failed_trial(const Error& cause, DetectorSize size) {
+  return with_context(cause, fmt::format("the detector does not run at {} x {} pixels", size.width, size.height));
+}
+
+Result<Site> with_detector_size(Site site, DetectorSize size, const std::string& parent, const Control& control) {
+  const std::string folder = site::path_in(parent, fmt::format("{}x{}", size.width, size.height));
+  const ModelArguments copy{.model = site::path_in(folder, std::filesystem::path(site.model).filename().string()),
+                            .config = site::path_in(folder, kConfigFile),
+                            .input = site::path_in(folder, kSampleFile)};
+  TIDELINE_TRY(const DetectorFiles files, resized_files(site.model, site.files.at(kConfigFile), size));
+  TIDELINE_CHECK_OK(make_folders(folder));
+  TIDELINE_CHECK_OK(write_file_atomic(copy.model, files.model));
+  TIDELINE_CHECK_OK(write_file_atomic(copy.config, files.config));
+  TIDELINE_CHECK_OK(write_file_atomic(copy.input, site.files.at(kSampleFile)));
+  if (const auto origin = read_hub_origin(site.model))
+    TIDELINE_CHECK_OK(write_file_atomic(hub_origin_file(copy.model), write_hub_origin(*origin)));
+  if (const Status runs = try_detector(copy, control); !runs) return failed_trial(runs.error(), size);
+  site.model = copy.model;
+  site.files[kConfigFile] = files.config;
+  return site;
+}
+
+std::string size_note(DetectorSize size, std::string_view reason) {
+  const std::string chosen = fmt::format("the detector's input is {} x {} pixels{}", size.width, size.height, reason);
+  if (longer_side(size) >= kFullSide) return chosen + "; --detector-size changes it";
+  return fmt::format("{}. It finds objects up to about {} % of the distance that --detector-size {} reaches", chosen,
+                     100 * longer_side(size) / kFullSide, kFullSide);
+}
+
+// Null if the site has none.
+const fleet::FleetModel* default_detector_in(const fleet::Fleet& fleet, const site::Settings& settings) {
+  const auto found = std::ranges::find_if(fleet.models, [&](const fleet::FleetModel& model) {
+    return is_default_detector_name(value_of(settings.origins, origin_key(model.name)));
+  });
+  return found == fleet.models.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+Result<DetectorSize> parse_detector_size(std::string_view text) {
+  const auto read_side = [](std::string_view digits, std::uint32_t& side) {
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), side);
+    return error == std::errc() && end == digits.data() + digits.size() && side > 0 && side % kSideStep == 0;
+  };
+  DetectorSize size;
+  const std::size_t cross = text.find('x');
+  if (read_side(text.substr(0, cross), size.width) &&
+      (cross == std::string_view::npos || read_side(text.substr(cross + 1), size.height)) && longer_side(size) >= kSmallestSide &&
+      longer_side(size) <= kFullSide)
+    return size;
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("expected the longer side from {} to {}, or WIDTHxHEIGHT, in multiples of {}; found '{}'", kSmallestSide,
+                           kFullSide, kSideStep, printable(text))};
+}
+
+DetectorSize size_for_frame(DetectorSize frame, std::uint32_t side) {
+  const std::uint64_t step = std::uint64_t{kSideStep} * longer_side(frame);
+  const auto scaled = [&](std::uint64_t pixels) { return static_cast<std::uint32_t>((pixels * side + step - 1) / step) * kSideStep; };
+  return {scaled(frame.width), scaled(frame.height)};
+}
+
+DetectorSize size_for_speed(DetectorSize frame, DetectorSize measured, Millis run) {
+  const Millis per_pixel = run / (measured.width * measured.height);
+  DetectorSize size = measured;
+  while (longer_side(size) > kSmallestSide && per_pixel * (size.width * size.height) > kDetectorRunMax)
+    size = size_for_frame(frame, longer_side(size) - kSideStep);
+  return size;
+}
+
+Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profiles) {
+  const fleet::FleetTask& task = fleet.tasks.front();
+  Millis quickest = Millis::max();
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
+    if (const Profile* const profile = profiles.of_task(task)[node])
+      quickest = std::min(quickest, Millis(fleet::run_ms(fleet, profiles, task, node, 0, static_cast<std::uint32_t>(profile->blocks.size()))));
+  return quickest;
+}
+
+Result<std::string> fit_detector(Site& site, const DetectorFit& fit, const Control& control) {
+  TIDELINE_TRY(const DetectorSize frame, frame_size_of(site.files.at(kSampleFile)));
+  if (fit.wanted.width > 0) {
+    const DetectorSize size = fit.wanted.height > 0 ? fit.wanted : size_for_frame(frame, fit.wanted.width);
+    TIDELINE_TRY(site, with_detector_size(site, size, fit.folder, control));
+    return size_note(size, "");
+  }
+  const auto original = configured_size(site.files.at(kConfigFile));
+  DetectorSize size = size_for_frame(frame, original ? longer_side(*original) : kFullSide);
+  std::string reason = ", for the camera's aspect ratio";
+  auto resized = with_detector_size(site, size, fit.folder, control);
+  if (resized) {
+    TIDELINE_TRY(const Millis run, fit.measure(*resized));
+    if (const DetectorSize smaller = size_for_speed(frame, size, run); smaller != size) {
+      reason = fmt::format(", because a run at {} x {} takes {:.2f} s", size.width, size.height, run.count() / 1e3);
+      size = smaller;
+      resized = with_detector_size(site, size, fit.folder, control);
+    }
+  }
+  TIDELINE_CHECK_OK(control.check());
+  if (!resized) return "using the detector's original size: " + printable(resized.error().message, 300);
+  site = std::move(*resized);
+  return size_note(size, reason);
+}
+
+Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const Control& control, EditedSite& edited) {
+  std::error_code ignored;
+  TIDELINE_TRY(const StoredSite stored, StoredSite::open(std::filesystem::absolute(edit.folder(), ignored).string()));
+  const fleet::FleetModel* const model = default_detector_in(stored.fleet, stored.settings);
+  const Error absent{ErrorCode::kInvalidArgument,
+                     "--detector-size needs a site with its own copy of the default detector and its model.yaml"};
+  if (model == nullptr) return absent;
+  std::string model_name = model->file, config_name = model->config;
+  for (std::string* name : {&model_name, &config_name})
+    if (!name->starts_with('/') || !Import{stored.folder}.make_relative(*name)) return absent;
+  TIDELINE_TRY(const std::string sample, read_file(model->input, limits::kImageFileBytesMax));
+  TIDELINE_TRY(const DetectorSize frame, frame_size_of(sample));
+  const DetectorSize size = wanted.height > 0 ? wanted : size_for_frame(frame, wanted.width);
+  TIDELINE_TRY(const std::string config, read_file(model->config, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const DetectorFiles files, resized_files(model->file, config, size));
+  if (files.config == config && fingerprint(files.model) == file_fingerprint(model->file)) return {};
+  TIDELINE_CHECK_OK(edit.write(model_name, files.model));
+  TIDELINE_CHECK_OK(edit.write(config_name, files.config));
+  if (const Status runs = try_detector({.model = model->file, .config = model->config, .input = model->input}, control); !runs)
+    return failed_trial(runs.error(), size);
+  edited.notes.push_back(size_note(size, ""));
+  for (const fleet::FleetTask& task : stored.fleet.tasks)
+    if (&stored.fleet.models[task.model] == model) edited.tasks.push_back(task.name);
+  return {};
+}
+
+std::string full_size_offer(const std::string& folder, const fleet::Fleet& fleet) {
+  const auto settings = site::read_settings(folder);
+  const fleet::FleetModel* const model = settings ? default_detector_in(fleet, *settings) : nullptr;
+  if (model == nullptr) return {};
+  const auto config = read_file(model->config, limits::kYamlFileBytesMax);
+  const auto size = config ? configured_size(*config) : config.error();
+  if (!size || longer_side(*size) >= kFullSide) return {};
+  return fmt::format(
+      "the detector's input is {} x {} pixels. With a server, the full size finds more distant objects, but sends more bytes "
+      "and is slower during an outage: tideline watch --site {} --detector-size {}",
+      size->width, size->height, suggested_word(folder), kFullSide);
+}
+
+}  // namespace tideline::watch

@@ -1,0 +1,45 @@
+// The input size of the default detector: the camera's aspect ratio, and no more pixels than the machine runs in half a second
+// (docs/reference/site-folder.md). Stateless.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "control/site/folder_edit.h"
+#include "control/watch/site_editor.h"
+#include "core/base/control.h"
+#include "models/input/input_section.h"
+#include "planning/fleet/profiles.h"
+
+namespace tideline::watch {
+
+// As --detector-size has it. With a height of 0, `width` is the longer side, and the other follows from the camera.
+using DetectorSize = InputSection::Size;
+Result<DetectorSize> parse_detector_size(std::string_view text);
+
+// The smallest input that holds such a frame with `side` pixels on its longer side.
+DetectorSize size_for_frame(DetectorSize frame, std::uint32_t side);
+// The largest of those that runs in time if `measured` takes `run`, or else the smallest that is allowed.
+DetectorSize size_for_speed(DetectorSize frame, DetectorSize measured, Millis run);
+// Of the first task's model, on the quickest node.
+Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profiles);
+
+struct DetectorFit {
+  std::string folder;  // gets the resized model, and must last as long as the site refers to that
+  DetectorSize wanted = {};  // by the user; zeros: by the machine
+  std::function<Result<Millis>(const Site&)> measure = {};
+};
+// Resizes the detector of a new site, and returns a note for the user. If its trial run fails, the original stays; with a
+// wanted size that is an error. REQUIRES: the site has kConfigFile and kSampleFile.
+Result<std::string> fit_detector(Site& site, const DetectorFit& fit, const Control& control);
+
+// The same for the copy in an existing site. It adds to the notes and the changed tasks of `edited`.
+Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const Control& control, EditedSite& edited);
+
+// For the log, when a machine has joined the site. Empty unless its default detector is below the full size.
+std::string full_size_offer(const std::string& folder, const fleet::Fleet& fleet);
+
+}  // namespace tideline::watch
