@@ -52,7 +52,7 @@ int sample(const CameraSettings& settings, Orders& orders, std::size_t frames) {
   Hardware hardware(settings.hwaccel, teller);
   Stillness stillness(settings.timeout);
   Session session(settings, AddressKind::kFile, teller, orders, hardware, stillness, settings.timeout);
-  if (const End end = sample_stream(session, frames); !end.why.empty()) teller.trouble(end.why, false);
+  if (const End end = sample_stream(session, frames); !end.why.empty()) teller.trouble(end.why);
   teller.end();
   return EXIT_SUCCESS;
 }
@@ -76,7 +76,11 @@ int run(const CameraSettings& settings, Orders& orders) {
     stillness.start(session.started());
     const RtspTransport transport = mute == kMuteBeforeUdp ? RtspTransport::kUdp : RtspTransport::kTcp;
     const End end = read_source(session, transport);
-    if (!end.why.empty()) teller.trouble(end.why, end.kind == End::Kind::kTimedOut);
+    if (end.kind == End::Kind::kLoginRefused) {
+      teller.trouble(end.why, Message::kLogin);
+      return EXIT_SUCCESS;
+    }
+    if (!end.why.empty()) teller.trouble(end.why, end.kind == End::Kind::kTimedOut ? Message::kTimeout : Message::kError);
     if (end.kind == End::Kind::kOver) {
       teller.end();
       return EXIT_SUCCESS;

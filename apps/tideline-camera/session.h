@@ -20,6 +20,7 @@ struct End {
   enum class Kind : std::uint8_t {
     kFailed,
     kTimedOut,
+    kLoginRefused,
     kStill,  // the pictures repeat: reconnect at once; no outage
     kOver,   // a file: another attempt would give nothing new
   };

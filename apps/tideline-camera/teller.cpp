@@ -27,8 +27,8 @@ void Teller::damage(std::string_view why, int frames) {
   say(Message::Kind::kDamage, frames, why.substr(0, limits::kCameraSentenceBytesMax));
 }
 
-void Teller::trouble(std::string_view sentence, bool is_timeout) {
-  say(Message::Kind::kTrouble, is_timeout ? 1 : 0, sentence.substr(0, limits::kCameraSentenceBytesMax));
+void Teller::trouble(std::string_view sentence, Message::Cause cause) {
+  say(Message::Kind::kTrouble, cause, sentence.substr(0, limits::kCameraSentenceBytesMax));
 }
 
 void Teller::waiting() {

@@ -33,7 +33,7 @@ class Teller {
   void skipped(int frames) { say(Message::Kind::kSkipped, frames, {}); }
   void note(std::string_view warning);
   void damage(std::string_view why, int frames);
-  void trouble(std::string_view sentence, bool is_timeout = false);
+  void trouble(std::string_view sentence, Message::Cause cause = Message::kError);
   void end() { say(Message::Kind::kEnd, 0, {}); }
   // To be called often; says something only after some seconds of silence.
   void waiting();

@@ -31,6 +31,10 @@ bool is_known_host(std::string_view address) {
 
 bool has_user(const Session& session) { return !address_parts(session.settings().address).credentials.empty(); }
 
+End::Kind failure_kind(const Session& session, bool is_unauthorised) {
+  return is_unauthorised && has_user(session) ? End::Kind::kLoginRefused : End::Kind::kFailed;
+}
+
 // Of HTTP and RTSP, which share their status codes.
 std::string status_sentence(const Session& session, int status) {
   switch (status) {
@@ -130,7 +134,8 @@ End end_of(const Session& session, int error, const RtspReply& reply) {
         fmt::format("the camera asks for digest authentication with {}, which is not supported for RTSP: set the camera's RTSP "
                     "digest algorithm to MD5 only",
                     reply.digest)};
-  return {reply.status >= 400 ? status_sentence(session, reply.status) : ffmpeg_sentence(session, error)};
+  return {reply.status >= 400 ? status_sentence(session, reply.status) : ffmpeg_sentence(session, error),
+          failure_kind(session, reply.status == 401 || error == AVERROR_HTTP_UNAUTHORIZED)};
 }
 
 End end_of(const Session& session, const http_client::Client& request) {
@@ -141,7 +146,7 @@ End end_of(const Session& session, const http_client::Client& request) {
   std::string why = status_sentence(session, status);
   if (status == 401 && request.was_redirected())
     why += "; it redirects, and the password is not sent to another host, port or scheme: use the address that it redirects to";
-  return {why, End::Kind::kFailed, std::min(request.retry_after(), kRetryAfterMax)};
+  return {why, failure_kind(session, status == 401), std::min(request.retry_after(), kRetryAfterMax)};
 }
 
 std::string unusable_picture(const Error& error) {

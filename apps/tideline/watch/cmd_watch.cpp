@@ -63,6 +63,7 @@ struct WatchArguments {
   std::string site;
   std::string home_assistant;
   bool reports_changes = false;
+  bool pauses = false;
   std::vector<std::string> unset;
   std::string accept;
   std::string detector_size;
@@ -439,6 +440,7 @@ Status run_site(Context& context, const WatchArguments& arguments, site::FolderE
 // Measures a new site in a temporary folder, and runs it there unless it is for --site.
 Status start_new_site(Context& context, const WatchArguments& arguments) {
   if (!arguments.unset.empty()) CLI::refuse("--unset", "it needs the --site of an existing site");
+  if (arguments.pauses) CLI::refuse("--pause", "it needs the --site of an existing site");
   TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
   if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
@@ -532,6 +534,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments, stored.secrets, needs_met_by(stored, arguments)));
   site.named_tasks = std::move(named_tasks);
   site.unset = arguments.unset;
+  site.pauses = arguments.pauses;
   site.device = arguments.device;
   site.dashboard = options_to_store(arguments.page);
   if (arguments.has_rate) site.rate_hz = arguments.max_rate_hz;
@@ -623,6 +626,8 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_flag("--changes", arguments->reports_changes,
                    "Run the model only on frames with motion, and send Home Assistant changes, visits and a picture instead of "
                    "every result");
+  command.add_flag("--pause", arguments->pauses,
+                   "Disconnect the named cameras of the site, or all, and keep their zones and options. --unset pause resumes them");
   command
       .add_option("--unset", arguments->unset,
                   "Remove an option from the site (repeatable), such as max-loss, home-assistant, zone=NAME or events=SINK")
@@ -683,7 +688,7 @@ void add_watch_command(CLI::App& app, Context& context) {
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
     for (const char* flag :
-         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device", "--detector-size"})
+         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device", "--detector-size", "--pause"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
     if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");

@@ -253,6 +253,7 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
               {"failing", in_state(TaskState::kFailing)},
               {"away", in_state(TaskState::kAway)},
               {"ended", in_state(TaskState::kEnded)},
+              {"paused", view.site ? view.site->paused : std::vector<std::string>()},
               {"on_time", on_time},
               {"lost", lost},
               {"recent_s", std::chrono::seconds(TaskTally::kRecent).count()},

@@ -143,6 +143,11 @@ void SharedFrames::start() {
   if (!std::exchange(is_awaited_, true)) changed_.notify_all();
 }
 
+void SharedFrames::retry_login() {
+  const std::lock_guard lock(mutex_);
+  if (camera_) camera_->retry_login();
+}
+
 bool SharedFrames::await_start() {
   std::unique_lock lock(mutex_);
   return changed_.wait(lock, stop_.source().get_token(), [&] { return is_awaited_; });

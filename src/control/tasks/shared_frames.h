@@ -53,6 +53,8 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   camera::CameraState state() const;
   Listeners<Listener>& listeners() { return listeners_; }
   void start();
+  // As Camera::retry_login().
+  void retry_login();
 
  private:
   class Reader;

@@ -44,6 +44,9 @@ void TaskFeeds::set_tasks(const std::vector<FleetTask>& tasks) {
     const auto now = demands_.find(key);
     if (now == demands_.end() || now->second.hwaccel != was.hwaccel || now->second.timeout != was.timeout) open_.erase(key);
   }
+  // The user may have corrected the account on the camera.
+  for (const auto& [key, connection] : open_)
+    if (const std::shared_ptr<SharedFrames> frames = connection.lock()) frames->retry_login();
 }
 
 const TaskFeeds::Demand& TaskFeeds::add_demand(const FleetTask& task) {

@@ -10,8 +10,8 @@ Result<bool> Ending::has_ended(const fleet::FleetView& view, SteadyTime now) {
   const auto is_reading = [](const fleet::TaskView& task) {
     return task.state != fleet::TaskState::kEnded && task.task.frames.kind != fleet::FrameOrigin::Kind::kCrops;
   };
-  // A site without tasks waits for the next one.
-  if (view.tasks.empty() || std::ranges::any_of(view.tasks, is_reading)) {
+  // A site without tasks waits for the next one, and one with a paused task for that.
+  if (view.tasks.empty() || (view.site && !view.site->paused.empty()) || std::ranges::any_of(view.tasks, is_reading)) {
     last_active_ = now;
     if (is_lasting_) return false;
   }

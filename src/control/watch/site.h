@@ -63,6 +63,7 @@ struct Site {
   bool reports_changes = false;
   // Only for a site that exists:
   std::optional<double> rate_hz = {};         // the user's
+  bool pauses = false;
   std::vector<std::string> named_tasks = {};  // by their name alone
   std::vector<std::string> unset = {};        // OPTION or OPTION=VALUE
   site::Texts dashboard = {};                 // as in site::Settings, with absolute paths

@@ -58,6 +58,7 @@ class SiteEditor {
     TIDELINE_CHECK_OK(select_tasks());
     for (const std::string& option : site_.unset) TIDELINE_CHECK_OK(unset(option));
     TIDELINE_CHECK_OK(put_tasks());
+    if (site_.pauses) TIDELINE_CHECK_OK(pause_tasks());
     TIDELINE_CHECK_OK(put_sinks(text_, stored_.folder, site_, imported_.notes));
     for (auto [flag, value] : site_.dashboard) {
       // Not copied: a renewed certificate or a removed login must take effect.
@@ -353,6 +354,13 @@ class SiteEditor {
     return tasks == FleetText(stored_.text, "").entries("tasks") ? Status() : share_source_node(text_, site_.node);
   }
 
+  Status pause_tasks() {
+    std::vector<std::string> names = selected_;
+    for (const Source& source : site_.sources) names.push_back(source.task);
+    for (const std::string& name : names) TIDELINE_CHECK_OK(text_.set("tasks", *text_.find("tasks", name), {"paused"}, "true"));
+    return {};
+  }
+
   // Models that had no task before are there for submitted ones.
   Status remove_unused_models() {
     const std::set<std::string> used = used_models(text_);
@@ -456,6 +464,12 @@ class SiteEditor {
       const std::string name = text_of(task, "name");
       const bool is_new = !before.contains(name);
       const bool is_changed = !is_new && before.at(name) != task;
+      if (std::ranges::count(partial.paused, name) > 0) {
+        if (is_new || is_changed)
+          edited.notes.push_back(fmt::format("task {0} is paused; to resume it: tideline watch {0} --site {1} --unset pause", name,
+                                             suggested_word(stored_.folder)));
+        continue;
+      }
       if (is_changed) edited.notes.push_back("changed task " + name);
       const bool has_new_files = !written_.empty() && text_of(task, "model") == site_.model_entry;
       if (is_new || is_changed || has_new_files || is_all_changed_) edited.tasks.push_back(name);

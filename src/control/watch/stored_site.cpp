@@ -10,6 +10,7 @@
 #include "core/endpoints/camera_address.h"
 #include "core/platform/files.h"
 #include "core/platform/stored_variables.h"
+#include "planning/fleet/fleet_loader.h"
 
 namespace tideline::watch {
 namespace {
@@ -44,7 +45,7 @@ Result<StoredSite> StoredSite::open(const std::string& folder) {
   TIDELINE_TRY(stored.settings, site::read_settings(folder));
   TIDELINE_TRY(stored.secrets, site::read_secrets(folder));
   TIDELINE_TRY(stored.text, read_file(file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(stored.fleet, fleet::load_fleet(file, true));
+  TIDELINE_TRY(stored.fleet, fleet::load_partial_fleet(file));
   if (stored.fleet.models.empty()) return Error{ErrorCode::kInvalidArgument, file + ": expected at least one model"};
   store_variables(stored.secrets);
   return stored;

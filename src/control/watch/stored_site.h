@@ -33,7 +33,7 @@ struct StoredSite {
   std::string folder;
   site::Settings settings = {};
   site::Texts secrets = {};
-  fleet::Fleet fleet = {};
+  fleet::Fleet fleet = {};  // with its paused tasks
   std::string text = {};  // of the fleet file
 };
 

@@ -107,7 +107,7 @@ Status set_deadline(FleetText& text, std::size_t task, Millis deadline) {
 }
 
 bool can_unset(const std::string& flag) {
-  if (flag == "zone" || flag == "camera-timeout" || flag == "hwaccel" || flag == "tolerance") return true;
+  if (flag == "zone" || flag == "camera-timeout" || flag == "hwaccel" || flag == "tolerance" || flag == "pause") return true;
   const TaskOption* const option = find_option("--" + flag, kAtWatch);
   if (option != nullptr && crop_key(*option)) return true;
   return option != nullptr && (option->where & kAtFleet) != 0 && option->form != OptionForm::kRepeated &&
@@ -117,6 +117,7 @@ bool can_unset(const std::string& flag) {
 Status unset_option(FleetText& text, std::size_t task, const std::string& flag, const std::string& value) {
   if (flag == "camera-timeout" || flag == "hwaccel")
     return text.set(kTasks, task, {"frames", flag == "hwaccel" ? "hwaccel" : "timeout"}, std::nullopt);
+  if (flag == "pause") return text.set(kTasks, task, {"paused"}, std::nullopt);
   if (flag == "zone") {
     const Keys zones = keys_of(value_of(task_entry(text, task), "zones"));
     if (value.empty() || (zones.size() == 1 && zones.contains(value))) return text.set(kTasks, task, {"zones"}, std::nullopt);

@@ -215,6 +215,8 @@ struct Fleet {
   std::map<std::string, double, std::less<>> power_budget_w = {};
   std::string history = {};  // from which an online policy learns: a file, kOwnArrivals, or empty for the policy's default
   std::shared_ptr<const schedule::Instance> past_tasks = nullptr;  // of that file; set by load_fleet()
+  // Names of tasks with `paused`. load_fleet() checks them like the others, and then leaves them out of `tasks`.
+  std::vector<std::string> paused = {};
   bool operator==(const Fleet&) const = default;
 };
 

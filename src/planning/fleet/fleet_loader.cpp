@@ -139,6 +139,10 @@ Result<Fleet> load_fleet_file(const std::string& path, bool may_be_empty) {
 Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) {
   TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty));
   if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
+  const std::set<std::string> paused(fleet.paused.begin(), fleet.paused.end());
+  std::erase_if(fleet.tasks, [&](const FleetTask& task) {
+    return paused.contains(task.frames.kind == FrameOrigin::Kind::kCrops ? task.frames.text : task.name);
+  });
   return fleet;
 }
 

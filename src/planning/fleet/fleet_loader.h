@@ -11,7 +11,7 @@
 namespace tideline::fleet {
 
 // For a file whose tasks are added and removed one by one, as the operator's are. It may have no tasks, and the fleet's sinks
-// need not fit any of them yet: see check_fleet_zones().
+// need not fit any of them yet: see check_fleet_zones(). Paused tasks stay among the others.
 Result<Fleet> load_partial_fleet(const std::string& path);
 
 // The fleet in which that model uses the NAME.yaml beside it. Nothing if it has a config, a task or an array as its sample, or if

@@ -529,7 +529,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
 
 // A task, or a group of them, behind those that are there.
 Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::string, std::less<>>& names,
-                  std::vector<FleetTask>& tasks) {
+                  std::vector<FleetTask>& tasks, std::vector<std::string>& paused) {
   TIDELINE_TRY(YamlMap map, entry.map());
   TIDELINE_TRY(FleetTask task, read_task_keys(map, fleet));
   TIDELINE_TRY(std::optional<FleetTask> second, read_then(map.optional("then"), fleet, task));
@@ -537,6 +537,10 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
   TIDELINE_TRY(const std::int64_t number, count.integer_or(1));
   if (number < 1 || number > static_cast<std::int64_t>(limits::kFleetTasksMax))
     return count.error(fmt::format("expected 1 to {} tasks, found {}", limits::kFleetTasksMax, number));
+  TIDELINE_TRY(const bool is_paused, map.optional("paused").boolean_or(false));
+  // Other sources have queues, whose inputs would be lost.
+  if (is_paused && task.frames.kind != FrameOrigin::Kind::kAddress && task.frames.kind != FrameOrigin::Kind::kCamera)
+    return map.optional("paused").error("only a task that reads a camera, a video or a microphone can be paused");
   TIDELINE_CHECK_OK(check_keys(entry, map, fleet, task));
   TIDELINE_CHECK_OK(check_node_camera(entry, fleet.cluster, task));
   if (task.parties) {
@@ -566,6 +570,7 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
     FleetTask each = task;
     if (count.present()) each.name = fmt::format("{}-{}", task.name, n);
     TIDELINE_CHECK_OK(add(std::move(each)));
+    if (is_paused) paused.push_back(tasks.back().name);
     if (!second) continue;
     second->frames.text = tasks.back().name;
     second->name = second_task_name(tasks.back().name);
@@ -604,7 +609,7 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   std::set<std::string, std::less<>> names;
   std::vector<FleetTask> tasks;
   ErrorList errors;
-  for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks));
+  for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks, fleet.paused));
   for (const FleetTask& task : tasks) {
     if (runs_two_party(task)) fleet.models[task.model].is_private = true;
     if (!task.exit.empty()) fleet.models[task.model].exit = task.exit;
@@ -716,8 +721,11 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   TIDELINE_TRY(const YamlNode root, parse_yaml(yaml, name));
   std::set<std::string, std::less<>> names;
   for (const FleetTask& task : fleet.tasks) names.insert(task.name);
+  names.insert(fleet.paused.begin(), fleet.paused.end());
   std::vector<FleetTask> tasks;
-  TIDELINE_CHECK_OK(read_entry(root, fleet, names, tasks));
+  std::vector<std::string> paused;
+  TIDELINE_CHECK_OK(read_entry(root, fleet, names, tasks, paused));
+  if (!paused.empty()) return root.error("only a task of the fleet file can be paused: remove `paused`");
   if (const Status fits = check_task_zones(fleet, tasks); !fits) return root.error(fits.error().message);
   // The places are open already, and whoever may submit a task may not name files and commands.
   const std::vector<answers::AnswerSink> places = sinks_of(fleet);

@@ -34,6 +34,7 @@
 #include "runtime/camera/camera_link.h"
 #include "runtime/camera/frame_format.h"
 #include "runtime/camera/frame_scale.h"
+#include "runtime/camera/login_retry.h"
 #include "runtime/camera/program.h"
 #include "runtime/camera/video_group.h"
 
@@ -187,6 +188,11 @@ class Camera::Reader {
     if (std::exchange(demand_, demand) != demand) ::eventfd_write(wake_.get(), 1);
   }
 
+  void retry_login() {
+    const std::lock_guard lock(mutex_);
+    login_.request();
+  }
+
   void observe(std::function<void()> observer) {
     observer_ = std::move(observer);
     has_observer_ = true;
@@ -231,10 +237,19 @@ class Camera::Reader {
       const SteadyTime again = std::chrono::steady_clock::now() + backoff.next();
       for (SteadyTime now; !has_stopped_ && !has_ended() && (now = std::chrono::steady_clock::now()) < again;)
         (void)is_readable(-1, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(again - now).count()));
+      while (!has_stopped_ && !may_log_in()) {
+        guarded("reading a camera", [&] { report_change(); });
+        (void)is_readable(-1, kHealthCheckMs);
+      }
     }
     // A short file may end before it is observed.
     while (!has_stopped_ && !has_observer_) (void)is_readable(-1, -1);
     if (!has_stopped_) guarded("reading a camera", [&] { report_change(); });
+  }
+
+  bool may_log_in() const {
+    const std::lock_guard lock(mutex_);
+    return login_.is_due(std::chrono::steady_clock::now());
   }
 
   bool has_ended() const {
@@ -293,6 +308,7 @@ class Camera::Reader {
       if (!message) return fail(message.error().message);
       if (!*message) continue;
       const Message::Kind kind = (*message)->kind;
+      if (kind == Message::Kind::kTrouble && (*message)->number == Message::kLogin) return fail_login((*message)->bytes);
       if (kind != Message::Kind::kSound)
         take_in(std::move(**message));
       else if (const Status taken = take_sound(**message); !taken)
@@ -359,6 +375,7 @@ class Camera::Reader {
       const std::lock_guard lock(mutex_);
       ++state_.frames;
       state_.is_refused = false;
+      login_.accepted();
       health_.delivered(now);
     }
     listener_->take(block);
@@ -386,6 +403,7 @@ class Camera::Reader {
         ++state_.frames;
         arrived_ = std::chrono::steady_clock::now();
         state_.is_refused = false;
+      login_.accepted();
         health_.delivered(std::chrono::steady_clock::now());
         break;
       case Message::Kind::kDamage:
@@ -393,7 +411,7 @@ class Camera::Reader {
         health_.rejected(terminal_safe(message.bytes));
         break;
       case Message::Kind::kTrouble:
-        state_.is_refused = message.number == 0;
+        state_.is_refused = message.number != Message::kTimeout;
         health_.failed(terminal_safe(message.bytes));
         break;
       case Message::Kind::kScaled:
@@ -413,6 +431,14 @@ class Camera::Reader {
     const std::lock_guard lock(mutex_);
     state_.is_refused = true;
     health_.failed(std::string(why));
+  }
+
+  void fail_login(std::string_view why) {
+    const std::lock_guard lock(mutex_);
+    login_.refused(std::chrono::steady_clock::now());
+    state_.is_refused = true;
+    const std::string advice = fmt::format("; to avoid a lock-out, it is tried every {} minutes", LoginRetry::kLongDelay.count());
+    health_.failed(terminal_safe(why) + (login_.is_rare() ? advice : ""));
   }
 
   // Waits for something to read, at most so long; false also when the camera is to end, or has a new demand.
@@ -458,6 +484,7 @@ class Camera::Reader {
   SteadyTime arrived_;  // of the newest frame
   CameraState state_;   // but for what health_ knows
   SourceHealth health_;
+  LoginRetry login_;
   std::thread thread_;
 };
 
@@ -475,6 +502,7 @@ std::optional<Frame> Camera::wait(SteadyTime deadline, const CancelToken& cancel
 CameraState Camera::state() const { return reader_->state(); }
 bool Camera::is_lossless() const { return reader_->is_lossless(); }
 void Camera::observe(std::function<void()> observer) { reader_->observe(std::move(observer)); }
+void Camera::retry_login() { reader_->retry_login(); }
 void Camera::begin_anew() { reader_->begin_anew(); }
 void Camera::want(const FrameDemand& demand) { reader_->want(demand); }
 

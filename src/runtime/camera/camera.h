@@ -68,6 +68,8 @@ class Camera final : public FrameReader {
   void want(const FrameDemand& demand) override;
   // Has the camera's thread call `observer` after each change, and at least once a second while the program runs. Once.
   void observe(std::function<void()> observer);
+  // If the camera has refused the login, ends the long wait for the next attempt (login_retry.h).
+  void retry_login();
 
  private:
   class Reader;

@@ -24,10 +24,12 @@ std::string demand_text(const FrameDemand& demand);
 Result<FrameDemand> parse_demand(std::string_view text);
 
 struct Message {
+  // After kLogin the program ends, because only its parent knows when to try again.
+  enum Cause : std::uint8_t { kError = 0, kTimeout = 1, kLogin = 2 };
   enum class Kind : std::uint8_t {
     kFrame = 1,     // number: when it was taken, in ms since 1970; bytes: a JPEG
     kDamage = 2,    // number: so many frames since the last such message were damaged; bytes: why input was unusable
-    kTrouble = 3,   // an attempt has failed; number: 1 by a timeout, else 0; bytes: why, without the address
+    kTrouble = 3,   // an attempt has failed; number: a Cause; bytes: why, without the address
     kWaiting = 4,   // nothing new; said so often that silence means that the program hangs
     kEnd = 5,       // the file is over
     kVideo = 6,     // as kFrame; bytes: a frame as it is (runtime/camera/video_piece.h)

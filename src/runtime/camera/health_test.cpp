@@ -6,6 +6,7 @@
 #include "core/endpoints/timeouts.h"
 #include "core/platform/wall_time.h"
 #include "runtime/camera/frame_rules.h"
+#include "runtime/camera/login_retry.h"
 
 namespace tideline::camera {
 namespace {
@@ -91,6 +92,20 @@ TEST(CaptureClock, StaysNearOursAndNeverGoesBack) {
     ASSERT_LE(taken, now);
     last = taken;
   }
+}
+
+TEST(LoginRetry, ARefusedLoginIsTriedTwiceAndThenRarelyOrOnRequest) {
+  LoginRetry login;
+  std::vector<int> attempts;
+  for (int second = 0; second < 3600; ++second) {
+    const SteadyTime now{std::chrono::seconds(second)};
+    if (second == 2500 || second == 2501 || second == 2502) login.request();
+    if (second == 3000) login.accepted();
+    if (!login.is_due(now)) continue;
+    attempts.push_back(second);
+    login.refused(now);
+  }
+  EXPECT_EQ(attempts, (std::vector{0, 10, 2110, 2500, 2510, 3000, 3010}));
 }
 
 }  // namespace
