@@ -154,7 +154,8 @@ class DispatchHub::Request final : public Executor::Pending {
     const bool has_arrival = request_.frame.arrived != SteadyTime();
     Submission submitted{.arrived = has_arrival ? Millis(request_.frame.arrived.time_since_epoch()) : began_,
                          .forced_at = began_ + timeout() / 2,
-                         .is_ordered = request_.frame.is_video};
+                         .is_ordered = request_.frame.is_video,
+                         .is_replaceable = !request_.frame.is_video && request_.frame.sequence == 0};
     if (!owner_.options_.choose || owner_.usable_.empty()) return submitted;
     std::vector<std::uint32_t> plans;
     for (const auto& route : owner_.usable_) plans.push_back(route->plan);

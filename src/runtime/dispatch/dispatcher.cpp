@@ -19,6 +19,8 @@ constexpr double kCreditMax = 2;
 constexpr double kGroupLag = 1;
 // So many periods after its arrival, a live frame has a successor.
 constexpr double kSuccessorPeriods = 2;
+// A link makes up for a short fade with the frames that have waited. An engine never catches up.
+constexpr Millis kLinkBacklogMax{1000};
 
 // In runs. Unlike a link, an engine spends on a probe what other tasks could use.
 constexpr double kEngineProbeRest = 4;
@@ -300,7 +302,7 @@ FrameId Dispatcher::submit(Millis now, TaskId task, const Submission& submission
   record_call(recorder_, "submit", now, task, submission);
   Task& known = tasks_.at(task);
   const std::optional<Millis> deadline = known.contract.deadline;
-  active_.insert(task);
+  if (active_.insert(task).second) known.owed_since = Millis::max();
   known.frames[last_id_ + 1] = {
       .submission = submission, .entered = now, .due = deadline ? submission.arrived + *deadline : Millis::max()};
   ++known.waiting;
@@ -427,6 +429,27 @@ void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
   }
 }
 
+void Dispatcher::drop_replaced(Millis now, TaskId id, Task& task) {
+  const Contract& contract = task.contract;
+  const auto is_slow_standby = [&](const RouteState& route) {
+    return route.is_standby() && route.terms.engine_time.count() * contract.guaranteed_hz > 1e3 * route.terms.workers;
+  };
+  const bool is_lowered = contract.period > Millis(0);
+  if (task.routes.empty() || !(is_lowered || std::ranges::all_of(task.routes, is_slow_standby))) return;
+  const bool has_link = std::ranges::any_of(task.routes, [](const RouteState& route) { return route.link != nullptr; });
+  for (auto next = task.frames.begin(); next != task.frames.end() && next->first < task.newest;) {
+    const auto& [frame_id, frame] = *next++;
+    if (has_link && now - frame.submission.arrived < kLinkBacklogMax) break;
+    if (frame.has_started || !frame.submission.is_replaceable) continue;
+    // The newer frame inherits the guarantee, which is unmet only once the task has been behind it for a deadline.
+    if (task.guarantee.has_token(now)) task.owed_since = std::clamp(task.owed_since, now - 2 * *contract.deadline, now);
+    const bool is_guaranteed = now - task.owed_since > *contract.deadline;
+    if (is_guaranteed) note_shortfall(now, task);
+    actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
+    remove(id, task, frame_id, true);
+  }
+}
+
 std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   std::vector<Candidate> candidates;
   for (const TaskId id : active_) {
@@ -492,6 +515,9 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
     task.started_at = now;
     frame.is_guaranteed = chosen.is_guaranteed;
     if (chosen.is_guaranteed) task.guarantee.take(now);
+    // Each frame that starts pays for one period of the guarantee.
+    if (task.owed_since != Millis::max() && task.contract.guaranteed_hz > 0) task.owed_since += Millis(1e3 / task.contract.guaranteed_hz);
+    if (task.owed_since > now) task.owed_since = Millis::max();
     task.served.add(now, 1);
   }
   if (frame.is_waiting()) --task.waiting;
@@ -507,7 +533,10 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
 std::vector<Action> Dispatcher::step(Millis now) {
   for (auto next = active_.begin(); next != active_.end();) {
     const TaskId id = *next++;
-    if (Task& task = tasks_.at(id); task.may_drop()) drop_stale(now, id, task);
+    if (Task& task = tasks_.at(id); task.may_drop()) {
+      drop_stale(now, id, task);
+      drop_replaced(now, id, task);
+    }
   }
   while (const std::optional<Candidate> chosen = choose(now)) start(now, *chosen);
   bool has_changed = !actions_.empty();

@@ -36,6 +36,8 @@ struct Submission {
   bool is_ordered = false;
   // The other routes are standbys for this frame.
   std::optional<RouteId> preferred = {};
+  // The next frame shows the same scene. Windows of readings or sound do not replace each other.
+  bool is_replaceable = false;
 };
 
 struct Action {
@@ -114,6 +116,7 @@ class Dispatcher {
     FrameId newest = 0;
     FrameId newest_complete = 0;
     Millis started_at = Millis::min();  // its latest frame
+    Millis owed_since = Millis::max();  // by how much replaced frames have put it behind its guarantee
     TokenBucket guarantee = {};
     RecentCount served = {};
     LossAccount account = {};
@@ -137,6 +140,8 @@ class Dispatcher {
   // Records a decision, with the state of each route of the task.
   void explain(Millis now, const Task& task, FrameId frame, const std::string& decision);
   void drop_stale(Millis now, TaskId id, Task& task);
+  // Of a task that cannot keep up, only the newest frame waits.
+  void drop_replaced(Millis now, TaskId id, Task& task);
   std::optional<Candidate> choose(Millis now);
   void start(Millis now, const Candidate& chosen);
   // Takes its loss from the task's account. 0: the planned quality.

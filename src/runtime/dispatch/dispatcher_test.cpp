@@ -94,6 +94,51 @@ TEST(LossAccount, SavingsAreBounded) {
   for (const int quantiser : {38, 34, 0}) EXPECT_EQ(account.spend(levels, 5), quantiser);
 }
 
+// A camera of 5 frames a second on an engine that takes 1.5 s for one.
+class SlowGateway : public Decisions {
+ protected:
+  void run(double guaranteed_hz, double share, bool is_replaceable) {
+    contract_ = {.guaranteed_hz = guaranteed_hz, .deadline = Millis(7000), .may_drop = true, .period = Millis(guaranteed_hz < 5 ? 200 : 0)};
+    routes_ = {{kLocal + 1, {.latency = Millis(1500), .engine = "gateway", .engine_time = Millis(1500), .share = share}}};
+    offer();
+    std::map<FrameId, int> arrivals;
+    std::map<int, AttemptId> ends;
+    for (int now = 0; now < 60'000; now += 100) {
+      if (ends.contains(now)) dispatcher_.end(Millis(now), ends[now], {});
+      if (now % 200 == 0) arrivals[submit(now, {.is_replaceable = is_replaceable})] = now;
+      for (const Action& action : step(now)) {
+        shortfalls_ += action.kind == Kind::kDrop && action.is_guaranteed ? 1 : 0;
+        if (action.kind != Kind::kStart) continue;
+        ends[now + 1500] = action.attempt;
+        longest_wait_ = std::max(longest_wait_, now - arrivals[action.frame]);
+      }
+    }
+    EXPECT_THAT(ends, SizeIs(40));
+  }
+  int longest_wait_ = 0, shortfalls_ = 0;
+};
+
+TEST_F(SlowGateway, RunsTheNewestFrameAndKeepsALoweredGuarantee) {
+  run(0.6, 1, true);
+  EXPECT_LT(longest_wait_, 200);
+  EXPECT_EQ(shortfalls_, 0);
+}
+
+TEST_F(SlowGateway, ReportsAGuaranteeThatItCannotKeep) {
+  run(1, 1, true);
+  EXPECT_GT(shortfalls_, 0);
+}
+
+TEST_F(SlowGateway, RunsTheNewestFrameAsAStandby) {
+  run(5, 0, true);
+  EXPECT_LT(longest_wait_, 200);
+}
+
+TEST_F(SlowGateway, KeepsWindowsWhileTheyCanBeOnTime) {
+  run(0.6, 1, false);
+  EXPECT_GT(longest_wait_, 4000);
+}
+
 TEST_F(Decisions, TheLoserOnAnEngineIsCancelled) {
   submit(0);
   const Action first = only_action(0), hedge = only_action(150);
