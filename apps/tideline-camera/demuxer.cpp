@@ -59,7 +59,8 @@ Opened open_rtsp(Session& session, RtspTransport first) {
   if (session.settings().sound && replies.lacks_audio()) return end_of(session, AVERROR_STREAM_NOT_FOUND);
   End end = end_of(session, error, replies.last());
   // FFmpeg's own fallback needs status 461. Cameras also refuse a transport with other statuses, or by granting another one.
-  if (!replies.is_described() || error == AVERROR(EPROTONOSUPPORT) || session.timeout() || end.kind == End::Kind::kLoginRefused) return end;
+  if (!replies.is_described() || error == AVERROR(EPROTONOSUPPORT) || session.timeout() || end.kind == End::Kind::kLoginRefused)
+    return end;
   if (open_by(first == RtspTransport::kTcp ? RtspTransport::kUdp : RtspTransport::kTcp) >= 0) return context;
   return end;
 }

@@ -38,6 +38,8 @@ class Camera(http.server.BaseHTTPRequestHandler):
             time.sleep(options.seconds)
             return
         if options.user and not self.is_logged_in():
+            if options.log and "Authorization" in self.headers:
+                print("refused", flush=True)
             offers = [f'Digest realm="camera", nonce="5f1c", qop="auth", algorithm={name}' for name in options.digest]
             self.answer(401, "text/plain", b"log in", *(("WWW-Authenticate", o) for o in offers or ['Basic realm="camera"']))
             return

@@ -49,18 +49,22 @@ def write_detector(path, size=SIZE):
     path.write_bytes(model.SerializeToString())
 
 
-def publish_default_detector(hub):
-    """Puts a stand-in with the layout of YOLOX-s on a mock hub, and returns the variables that select it. Red is a person."""
+def publish_default_detector(hub, cells=-1):
+    """Puts a stand-in with the layout of YOLOX-s on a mock hub, and returns the variables that select it. Red is a person.
+
+    With 400 `cells` it runs only at its own size.
+    """
     weights = numpy.zeros((85, 3, 1, 1), numpy.float32)
     weights[4, :, 0, 0] = 0, -0.95 / 255, 0.95 / 255  # blue, green, red
     bias = numpy.zeros(85, numpy.float32)
     bias[[0, 1, 5]] = 0.5, 0.5, 1
     model = onnx.parser.parse_model("""<ir_version: 7, opset_import: ["": 13]>
         yolox (float[1, 3, 640, 640] images) => (float[1, 8400, 85] output)
-        <int64[3] shape = {1, 85, 400}, int64[6] finer = {0, 8000, 0, 0, 0, 0}> {
+        <int64[3] shape = {1, 85, CELLS}, int64[3] repeats = {1, 20, 1}> {
             cells = AveragePool<kernel_shape = [32, 32], strides = [32, 32]>(images)
             redness = Conv(cells, weights, bias)  grid = Relu(redness)  columns = Reshape(grid, shape)
-            rows = Transpose<perm = [0, 2, 1]>(columns)  output = Pad(rows, finer) }""")
+            rows = Transpose<perm = [0, 2, 1]>(columns)  zeros = Sub(rows, rows)  finer = Tile(zeros, repeats)
+            output = Concat<axis = 1>(finer, rows) }""".replace("CELLS", str(cells)))
     model.graph.initializer.extend([numpy_helper.from_array(weights, "weights"), numpy_helper.from_array(bias, "bias")])
     content = model.SerializeToString()
     hub.commits["78c368f74ce73ee28fc7a1be418a598c71b58b52"] = {"object_detection_yolox_2022nov.onnx": content}

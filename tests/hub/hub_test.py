@@ -80,7 +80,7 @@ class Hub(Case):
         self.assertIn("in green.jpg: green", self.tideline("init hf:acme/export --input green.jpg").output)
         self.assertIn("mean: 0.25", (self.folder / "export.yaml").read_text())
         self.assertEqual(sorted(path.name for path in self.cache.glob("tideline/hub/acme/export/*/**/*") if path.is_file()),
-                         ["config.json", "model.onnx", "preprocessor_config.json", "w #1.bin"])
+                         ["config.json", "model.onnx", "model.onnx.origin", "preprocessor_config.json", "w #1.bin"])
 
     def test_the_file_of_init_is_used_unless_it_belongs_to_a_local_model(self):
         self.tideline("init hf:acme/colours --input green.jpg")

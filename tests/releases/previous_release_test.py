@@ -26,7 +26,7 @@ import onnx
 from onnx import TensorProto, helper
 from PIL import Image
 
-sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "private")]
+sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "hub", "private")]
 
 import frames
 import harness
@@ -34,6 +34,7 @@ import invariants
 from chaos import Run
 from deployment import PORTS, Deployment, Fleet, Task
 from harness import BINARY, ROOT, TIMEOUT_S, Failure, Node, Service, own_loopback_address, tideline, wait_for, write_json
+from node_fetch_test import Fetches
 from tap import HELLO_BYTES, crc32c
 
 PROGRAMS = {"old": os.path.abspath(os.environ["TIDELINE_PREVIOUS"]), "new": BINARY}
@@ -42,14 +43,14 @@ NODES = ("gateway", "server")
 MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) > 1]
 DENIED = 6
 # Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
-CODE_STREAMS, QUANTISER, STREAM_DISPATCH = 36, 39, 55
+CODE_STREAMS, QUANTISER, STREAM_DISPATCH, FETCH = 36, 39, 55, 58
 EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
 GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL, PIECES, COMPACT_FRAMES = 56, 57, 60, 61, 62, 63
 FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
             TASK_PROGRAMS: "second models on its own sources", GATEWAY_MERGE: "merging tiles", GROUP_SINKS: "sinks of groups",
             HEDGES: "hedging", SHARED_CONTROL: "shared heartbeats", PIECES: "uploads without the weights",
             COMPACT_FRAMES: "compact frames", CODE_STREAMS: "a bottleneck's codes", QUANTISER: "encoding the video",
-            STREAM_DISPATCH: "spare capacity and `max_loss`"}
+            STREAM_DISPATCH: "spare capacity and `max_loss`", FETCH: "fetching models"}
 NODE_SINK = "http-a"
 FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
                                                Task("hall", 2, "coordinator", ("file", "http-b"))))
@@ -604,6 +605,27 @@ class PreviousRelease(unittest.TestCase):
                 if STRINGS not in site.capabilities("server"):
                     self.assertEqual({stage["node"] for stage in report["stages"]}, {"gateway"})
                     self.assertEqual({tuple(each.event["nodes"]) for each in site.events("file", "task")}, {("gateway",)})
+
+
+class HubModels(Fetches):
+    def test_the_weights_are_uploaded_if_any_party_cannot_fetch(self):
+        old, fetch = PROGRAMS["old"], ("--fetch-models", "hub")
+        copies = 0 if fetch[0] in self.tideline("manual --markdown", program=old).stdout else 1
+        self.start(server=old)
+        self.assertEqual(self.copies_sent(), 1)
+        self.start(*fetch, gateway=old)
+        self.assertEqual(self.copies_sent(), copies)
+        self.start(*fetch)
+        self.assertEqual(self.copies_sent(program=old), copies)
+
+    def test_a_store_with_a_fetched_model_survives_a_roll_back(self):
+        self.start("--fetch-models", "hub")
+        self.assertEqual(self.copies_sent(), 0)
+        self.server.stop()
+        self.link.target = self.new_node("server", store="server1", program=PROGRAMS["old"]).start().address
+        self.assertEqual(self.copies_sent(), 0)
+        self.write_derived_model("Abs")
+        self.copies_sent("Abs.onnx --cuts 1")
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/engine/engine.h"
+#include "models/model/hub_origin.h"
 #include "models/model/model_config.h"
 #include "models/model/segment.h"
 #include "node/daemon/segment_store.h"
@@ -305,6 +306,11 @@ TEST(StoredSegment, ListsItsPieces) {
   const wire::OfferPieces offer{sha256("weightshead"), 11, 0, {{7, sha256("weights")}, {4, sha256("head")}}};
   EXPECT_EQ(good((*store)->offer(wire::SessionId{1}, offer, "bob")).have_bytes, 0U);
   EXPECT_TRUE(good((*store)->offer(wire::SessionId{2}, offer, "alice")).complete);
+}
+
+TEST(StoredHubOrigin, Version1) {
+  EXPECT_EQ(read_hub_origin(stored("hub-origin-1/model.onnx")),
+            (HubOrigin{"acme/net", std::string(40, 'a'), sha256("headweights"), 11}));
 }
 
 // Three tables of 720 MB end with 1, 10 and 100, the last beyond 2 GiB. Their zeros become holes in the file.

@@ -242,6 +242,7 @@ Validated validated(const fleet::Fleet& fleet) {
                    {"policy", fleet.policy},
                    {"model", fleet::to_string(fleet.model)},
                    {"arrivals", fleet.periodic ? "periodic" : "poisson"}};
+  if (!fleet.paused.empty()) result.config["paused"] = fleet.paused;
   for (const auto& [node, watts] : fleet.power_budget_w) result.config["power_budget_w"][node] = watts;
   return result;
 }

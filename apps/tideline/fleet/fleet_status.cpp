@@ -329,7 +329,8 @@ void print_status(const StatusJson& status) {
   print_readings(status["tasks"]);
   print_stolen_tiles(status["tasks"]);
   print_status_notes(status["tasks"]);
-  for (const std::string& task : status.value("paused", std::vector<std::string>())) fmt::print("{} is paused\n", printable(task));
+  for (const std::string& task : status.value("paused", std::vector<std::string>()))
+    fmt::print("{} is paused\n", printable(task));
   print_sinks(status);
   print_uses(status);
 }

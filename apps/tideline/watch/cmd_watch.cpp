@@ -193,7 +193,8 @@ bool has_resizable_detector(const WatchArguments& arguments) {
   return arguments.model.empty() && arguments.config.empty() && !arguments.task.choice.question.limits.leakage;
 }
 
-Status fit_default_detector(const Context& context, const WatchArguments& arguments, watch::Site& site, const std::string& draft) {
+Status fit_default_detector(const Context& context, const WatchArguments& arguments, watch::Site& site,
+                            const std::string& draft) {
   const auto measure = [&](const watch::Site& resized) -> Result<Millis> {
     TIDELINE_CHECK_OK(watch::write_draft(draft, resized));
     TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, true, arguments.plan.profile_seconds));
@@ -626,8 +627,9 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_flag("--changes", arguments->reports_changes,
                    "Run the model only on frames with motion, and send Home Assistant changes, visits and a picture instead of "
                    "every result");
-  command.add_flag("--pause", arguments->pauses,
-                   "Disconnect the named cameras of the site, or all, and keep their zones and options. --unset pause resumes them");
+  command.add_flag(
+      "--pause", arguments->pauses,
+      "Disconnect the named cameras of the site, or all, and keep their zones and options. --unset pause resumes them");
   command
       .add_option("--unset", arguments->unset,
                   "Remove an option from the site (repeatable), such as max-loss, home-assistant, zone=NAME or events=SINK")
@@ -687,8 +689,8 @@ void add_watch_command(CLI::App& app, Context& context) {
     if (arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept)) return run_watch(context, *arguments);
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
-    for (const char* flag :
-         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device", "--detector-size", "--pause"})
+    for (const char* flag : {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate",
+                             "--device", "--detector-size", "--pause"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
     if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");

@@ -39,7 +39,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapCodeStreams, "streams of a bottleneck's codes"},
+    std::to_array<Feature>({{wire::kCapFetch, "fetching models from the hub"},
+                            {wire::kCapCodeStreams, "streams of a bottleneck's codes"},
                             {wire::kCapQuantiser, "encoding the video of `max_loss`"},
                             {wire::kCapPieces, "uploads without the weights that it holds"},
                             {wire::kCapStreamDispatch, "spare capacity and `max_loss` for its cameras", true},

@@ -97,7 +97,8 @@ std::string node_command(const Address& node, const std::optional<Address>& issu
   const Address& near = node.host.empty() && issuer ? *issuer : node;
   const std::string any = near.host.find(':') == std::string::npos ? "0.0.0.0" : "::";
   const auto word = [](const std::string& text) { return is_name(text.substr(0, text.rfind(':'))) ? text : shell_word(text); };
-  const std::string start = "tideline node --listen " + word(to_string(Address{is_loopback(near) ? near.host : any, node.port})) + " --fetch-models hub";
+  const std::string start = "tideline node --listen " + word(to_string(Address{is_loopback(near) ? near.host : any, node.port})) +
+                            " --fetch-models hub";
   if (!issuer)
     return fmt::format("{} --trust {}", start, word((std::filesystem::path(out) / "").parent_path().filename().string()));
   const bool is_any = issuer->host == "0.0.0.0" || issuer->host == "::";

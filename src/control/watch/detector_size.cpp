@@ -120,13 +120,15 @@ Result<DetectorSize> parse_detector_size(std::string_view text) {
       longer_side(size) <= kFullSide)
     return size;
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("expected the longer side from {} to {}, or WIDTHxHEIGHT, in multiples of {}; found '{}'", kSmallestSide,
-                           kFullSide, kSideStep, printable(text))};
+               fmt::format("expected the longer side from {} to {}, or WIDTHxHEIGHT, in multiples of {}; found '{}'",
+                           kSmallestSide, kFullSide, kSideStep, printable(text))};
 }
 
 DetectorSize size_for_frame(DetectorSize frame, std::uint32_t side) {
   const std::uint64_t step = std::uint64_t{kSideStep} * longer_side(frame);
-  const auto scaled = [&](std::uint64_t pixels) { return static_cast<std::uint32_t>((pixels * side + step - 1) / step) * kSideStep; };
+  const auto scaled = [&](std::uint64_t pixels) {
+    return static_cast<std::uint32_t>((pixels * side + step - 1) / step) * kSideStep;
+  };
   return {scaled(frame.width), scaled(frame.height)};
 }
 
@@ -143,7 +145,8 @@ Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profi
   Millis quickest = Millis::max();
   for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
     if (const Profile* const profile = profiles.of_task(task)[node])
-      quickest = std::min(quickest, Millis(fleet::run_ms(fleet, profiles, task, node, 0, static_cast<std::uint32_t>(profile->blocks.size()))));
+      quickest = std::min(
+          quickest, Millis(fleet::run_ms(fleet, profiles, task, node, 0, static_cast<std::uint32_t>(profile->blocks.size()))));
   return quickest;
 }
 

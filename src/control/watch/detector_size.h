@@ -28,7 +28,7 @@ DetectorSize size_for_speed(DetectorSize frame, DetectorSize measured, Millis ru
 Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profiles);
 
 struct DetectorFit {
-  std::string folder;  // gets the resized model, and must last as long as the site refers to that
+  std::string folder;        // gets the resized model, and must last as long as the site refers to that
   DetectorSize wanted = {};  // by the user; zeros: by the machine
   std::function<Result<Millis>(const Site&)> measure = {};
 };

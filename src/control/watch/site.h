@@ -62,7 +62,7 @@ struct Site {
   bool has_home_assistant = false;  // as the last of `sinks`
   bool reports_changes = false;
   // Only for a site that exists:
-  std::optional<double> rate_hz = {};         // the user's
+  std::optional<double> rate_hz = {};  // the user's
   bool pauses = false;
   std::vector<std::string> named_tasks = {};  // by their name alone
   std::vector<std::string> unset = {};        // OPTION or OPTION=VALUE

@@ -466,8 +466,8 @@ class SiteEditor {
       const bool is_changed = !is_new && before.at(name) != task;
       if (std::ranges::count(partial.paused, name) > 0) {
         if (is_new || is_changed)
-          edited.notes.push_back(fmt::format("task {0} is paused; to resume it: tideline watch {0} --site {1} --unset pause", name,
-                                             suggested_word(stored_.folder)));
+          edited.notes.push_back(fmt::format("task {0} is paused; to resume it: tideline watch {0} --site {1} --unset pause",
+                                             name, suggested_word(stored_.folder)));
         continue;
       }
       if (is_changed) edited.notes.push_back("changed task " + name);

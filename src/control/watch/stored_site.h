@@ -34,7 +34,7 @@ struct StoredSite {
   site::Settings settings = {};
   site::Texts secrets = {};
   fleet::Fleet fleet = {};  // with its paused tasks
-  std::string text = {};  // of the fleet file
+  std::string text = {};    // of the fleet file
 };
 
 // The key in site::Settings::origins for the name that an entry of `models` was given by.

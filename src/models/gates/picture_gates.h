@@ -25,7 +25,8 @@
 
 namespace tideline {
 
-// The result of a frame that was sent, for the frames that repeat it. It is pending until set(), fail() or drop(); the first call counts.
+// The result of a frame that was sent, for the frames that repeat it. It is pending until set(), fail() or drop(); the first call
+// counts.
 class SharedResult {
  public:
   struct Value {

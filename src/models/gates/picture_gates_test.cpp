@@ -159,7 +159,8 @@ TEST(PictureGates, PendingResultsAreSharedAndFailedOnesAreNot) {
 }
 
 TEST(PictureGates, OneMoreFrameRunsAfterMotion) {
-  for (const auto& rules : std::vector<std::vector<PictureGates::Rule>>{{kByRegion}, {kByRegion, kBoxCache}, {kBoxCache, kByRegion}}) {
+  for (const auto& rules :
+       std::vector<std::vector<PictureGates::Rule>>{{kByRegion}, {kByRegion, kBoxCache}, {kBoxCache, kByRegion}}) {
     PictureGates gates(rules);
     const auto runs = [&](std::uint32_t seed, std::optional<Figure> figure) {
       const auto decision = gates.decide(look_of({.noise = 3, .seed = seed, .figure = figure}), {});

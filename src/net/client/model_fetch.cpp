@@ -46,8 +46,9 @@ void await_model_fetch(Peer& peer, const Peer::Path& via, const HubOrigin& origi
   if (progress || cancel.cancelled()) return;
   const bool is_off = progress.error().code == ErrorCode::kUnsupported;
   if (is_off && wait_max < kNotableUploadTime) return;
-  const std::string text = fmt::format("uploading the weights of hf:{} that node '{}' lacks: {}", printable(origin.repository, 200),
-                                       via.empty() ? peer.name() : via.back().node, progress.error().message);
+  const std::string text =
+      fmt::format("uploading the weights of hf:{} that node '{}' lacks: {}", printable(origin.repository, 200),
+                  via.empty() ? peer.name() : via.back().node, progress.error().message);
   static KeyedLogLimit failures;
   failures.log(text, is_off ? LogLevel::kInfo : LogLevel::kWarning, text);
 }

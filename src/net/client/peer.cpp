@@ -321,7 +321,8 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
 
 Result<Peer::Answer> Peer::relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience) {
   // Who does not know these messages does not pass them on either.
-  if (!knows(wire::capabilities_for(forward.inner) & (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces | wire::kCapFetch)))
+  if (!knows(wire::capabilities_for(forward.inner) &
+             (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces | wire::kCapFetch)))
     return node_too_old(name_, fmt::format("{}; update it", what_for(forward.inner)));
   std::vector<std::byte> meta;
   TIDELINE_CHECK_OK(wire::encode(forward, meta));

@@ -192,7 +192,8 @@ Result<Peer::Measured> ClusterClient::profile(std::size_t node, const wire::GetP
 }
 
 Status ClusterClient::push(std::size_t node, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
-                           const Progress& progress, bool is_direct, const std::vector<ByteRange>& tensors, const HubOrigin* origin) {
+                           const Progress& progress, bool is_direct, const std::vector<ByteRange>& tensors,
+                           const HubOrigin* origin) {
   const auto brought = bring(is_direct ? Way{node, {}, {}} : ways_[node], hash, bytes, cancel, progress, tensors, origin);
   return brought ? Status() : brought.error();
 }

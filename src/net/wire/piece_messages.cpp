@@ -39,7 +39,8 @@ void visit(Codec& codec, Ref<Codec, FetchModel> message) {
   codec.text(message.commit, kCommitDigits);
   codec.hash(message.hash);
   codec.number(message.total_bytes);
-  codec.require(message.total_bytes >= 1 && message.total_bytes <= limits::kModelFileBytesMax, "has a size that no ONNX file has");
+  codec.require(message.total_bytes >= 1 && message.total_bytes <= limits::kModelFileBytesMax,
+                "has a size that no ONNX file has");
 }
 
 template <class Codec>

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "net/wire/denials.h"
+#include "net/wire/piece_messages.h"
 #include "node/daemon/answers.h"
 #include "node/daemon/fleet_terms.h"
 #include "node/daemon/segment_store.h"
@@ -65,6 +66,7 @@ TEST_F(Authorisation, AnObserverReadsStatusOnly) {
   };
   EXPECT_TRUE(is_refused(wire::Ping{1}));
   EXPECT_TRUE(is_refused(wire::HasSegments{}));
+  EXPECT_TRUE(is_refused(wire::FetchModel{"owner/name", std::string(40, 'a'), {}, 1}));
   EXPECT_TRUE(is_refused(wire::Uninstall{1}));
   EXPECT_TRUE(is_refused(wire::GetAnswer{1, 0}));
   EXPECT_TRUE(is_refused(wire::HireWorkers{0, 1, "npy:data"}));

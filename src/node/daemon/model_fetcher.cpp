@@ -40,13 +40,16 @@ Result<FileProducer> find_on_hub(const wire::FetchModel& model, const CancelToke
   const auto found = std::ranges::find(files, model.hash.hex(), &hub::File::hash);
   if (found == files.end() || found->size != model.total_bytes)
     return Error{ErrorCode::kNotFound, "the repository lists no file with that hash and size"};
-  return FileProducer([shared = std::make_shared<hub::Client>(std::move(client)), repository, commit = model.commit, file = *found](
-                          const SegmentStore::Receiver& receive) { return shared->download(repository, commit, file, 0, receive); });
+  return FileProducer(
+      [shared = std::make_shared<hub::Client>(std::move(client)), repository, commit = model.commit,
+       file = *found](const SegmentStore::Receiver& receive) { return shared->download(repository, commit, file, 0, receive); });
 }
 
 Result<FileProducer> find_in_folder(const std::string& folder, const wire::FetchModel& model, const CancelToken& cancel) {
   std::error_code error;
-  for (std::filesystem::recursive_directory_iterator it(folder, std::filesystem::directory_options::skip_permission_denied, error), end;
+  for (std::filesystem::recursive_directory_iterator
+           it(folder, std::filesystem::directory_options::skip_permission_denied, error),
+       end;
        !error && it != end && !cancel.cancelled(); it.increment(error)) {
     if (std::error_code unknown; it->path().extension() != ".onnx" || it->file_size(unknown) != model.total_bytes) continue;
     const auto file = ByteSource::open(it->path().string(), model.total_bytes);
@@ -106,9 +109,11 @@ Result<wire::FetchProgress> ModelFetcher::request(const wire::FetchModel& model,
   return wire::FetchProgress{fetch->have_bytes, false};
 }
 
-Result<std::shared_ptr<ModelFetcher::Fetch>> ModelFetcher::find_or_start(const wire::FetchModel& model, const std::string& owner) {
+Result<std::shared_ptr<ModelFetcher::Fetch>> ModelFetcher::find_or_start(const wire::FetchModel& model,
+                                                                         const std::string& owner) {
   const SteadyTime now = std::chrono::steady_clock::now();
-  std::erase_if(fetches_, [&](const auto& one) { return one->outcome && (*one->outcome || now - one->changed > kFetchFailureMemory); });
+  std::erase_if(fetches_,
+                [&](const auto& one) { return one->outcome && (*one->outcome || now - one->changed > kFetchFailureMemory); });
   for (const std::shared_ptr<Fetch>& one : fetches_)
     if (one->model == model && (one->owner == owner || !one->outcome)) return one;
   if (fetches_.size() >= kFetchesMax || std::ranges::count(fetches_, owner, &Fetch::owner) >= kFetchesPerOwnerMax)

@@ -44,7 +44,7 @@ class ModelFetcher {
   Mutex mutex_;
   Condition has_ended_;
   std::vector<std::shared_ptr<Fetch>> fetches_ TIDELINE_GUARDED_BY(mutex_);  // running or failed
-  ThreadPool pool_;  // last: its jobs use the others
+  ThreadPool pool_;                                                          // last: its jobs use the others
 };
 
 }  // namespace tideline

@@ -403,7 +403,7 @@ class Camera::Reader {
         ++state_.frames;
         arrived_ = std::chrono::steady_clock::now();
         state_.is_refused = false;
-      login_.accepted();
+        login_.accepted();
         health_.delivered(std::chrono::steady_clock::now());
         break;
       case Message::Kind::kDamage:

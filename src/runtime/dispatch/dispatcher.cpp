@@ -516,7 +516,8 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
     frame.is_guaranteed = chosen.is_guaranteed;
     if (chosen.is_guaranteed) task.guarantee.take(now);
     // Each frame that starts pays for one period of the guarantee.
-    if (task.owed_since != Millis::max() && task.contract.guaranteed_hz > 0) task.owed_since += Millis(1e3 / task.contract.guaranteed_hz);
+    if (task.owed_since != Millis::max() && task.contract.guaranteed_hz > 0)
+      task.owed_since += Millis(1e3 / task.contract.guaranteed_hz);
     if (task.owed_since > now) task.owed_since = Millis::max();
     task.served.add(now, 1);
   }

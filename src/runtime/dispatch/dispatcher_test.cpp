@@ -98,7 +98,10 @@ TEST(LossAccount, SavingsAreBounded) {
 class SlowGateway : public Decisions {
  protected:
   void run(double guaranteed_hz, double share, bool is_replaceable) {
-    contract_ = {.guaranteed_hz = guaranteed_hz, .deadline = Millis(7000), .may_drop = true, .period = Millis(guaranteed_hz < 5 ? 200 : 0)};
+    contract_ = {.guaranteed_hz = guaranteed_hz,
+                 .deadline = Millis(7000),
+                 .may_drop = true,
+                 .period = Millis(guaranteed_hz < 5 ? 200 : 0)};
     routes_ = {{kLocal + 1, {.latency = Millis(1500), .engine = "gateway", .engine_time = Millis(1500), .share = share}}};
     offer();
     std::map<FrameId, int> arrivals;

@@ -3,7 +3,8 @@
 // gate for sound. Thread-safe.
 //
 // Each request is decided by what was started before it, however many are in flight. One that repeats the result of an earlier
-// request waits for it; it is sent itself if that fails, and dropped if that is dropped. The state outlives a change of the executor.
+// request waits for it; it is sent itself if that fails, and dropped if that is dropped. The state outlives a change of the
+// executor.
 #pragma once
 
 #include <cstddef>

@@ -1,0 +1,139 @@
+"""`watch` on a small board: the size of the default detector, paused cameras and refused logins."""
+import json
+import shlex
+import unittest
+
+import yaml
+from harness import BINARY, free_port, own_loopback_address, write_json
+from PIL import Image
+from watch_test import QUICK, Commands, MockHub, reader_files
+
+OFF = ("--dashboard", "off", *QUICK)
+
+
+class DetectorSize(Commands):
+    def create(self, *options, cells=-1):
+        self.hub = self.enterContext(MockHub())
+        self.environment |= reader_files.publish_default_detector(self.hub, cells) | {"XDG_CACHE_HOME": str(self.folder / "cache")}
+        # The person fills whole cells at 640 and at 320 pixels.
+        frame = Image.new("RGB", (640, 360), "grey")
+        frame.paste("red", (128, 64, 192, 128))
+        frame.save(self.folder / "photo.jpg")
+        self.watch = self.start(BINARY, "watch", f"door={self.camera()}/mjpeg", "--site", "home", "--events", "events.jsonl",
+                                "--rate", "2", *options, *OFF)
+
+    def size(self):
+        return yaml.safe_load((self.folder / "home/model.yaml").read_text())["input"]["size"]
+
+    def wait_for_box(self, side):
+        def has_box(event):
+            return any([round(box[key]) for key in ("x1", "y1", "x2", "y2")] == [128, 64, 128 + side, 64 + side]
+                       for box in event["answer"]["boxes"])
+
+        self.wait_until(self.watch, lambda: any(map(has_box, self.events("events.jsonl")[-1:])))
+
+    def test_it_follows_the_camera_and_then_the_owner(self):
+        self.create()
+        self.wait_for_box(32)
+        self.assertEqual(self.size(), [640, 384])
+        self.assertEqual(len(list(self.folder.glob("home/models/*.onnx.origin"))), 1)
+        requests = len(self.hub.api.requests)
+        self.assertIn("50 % of the distance", self.tideline("watch --site home --detector-size 320", *QUICK).stderr)
+        self.wait_for_box(64)
+        self.assertEqual((self.size(), len(self.hub.api.requests)), ([320, 192], requests))
+        self.tideline("watch --site home --detector-size 320x192", exit_code=7)
+        for words in "--detector-size 500", "yolov8n.onnx --detector-size 640":
+            self.assertIn("--detector-size", self.tideline(f"watch --site home {words}", exit_code=2).stderr)
+
+        host = own_loopback_address()
+        invited = self.tideline(f"fleet invite home --listen {host}:{free_port(host)} --address {host}:7412 -o json").json()
+        self.assertIn("--fetch-models hub", invited["command"])
+        (self.folder / "token").write_text(invited["token"] + "\n")
+        self.start(BINARY, *shlex.split(invited["command"])[1:], stdin=self.enterContext((self.folder / "token").open()))
+        self.tideline(self.logged(self.watch, r"With a server.*: tideline (.*)\n"), *QUICK)
+        self.wait_for_box(32)
+
+    def test_a_slow_machine_gets_a_smaller_one(self):
+        node = self.new_node("gateway").start()
+        write_json(self.folder / "slow.yaml", {"version": 2, "nodes": [
+            {"name": "gateway", "tier": "edge", "address": node.address, "slowdown": 1000}]})
+        self.create("--cluster", "slow.yaml")
+        self.wait_until(self.watch, lambda: self.events("events.jsonl"))
+        self.assertIn("because a run at 640 x 384 takes", self.log.read_text())
+        self.assertLess(self.size()[0], 640)
+
+    def test_an_export_that_cannot_be_resized_stays_as_it_is(self):
+        self.create(cells=400)
+        self.wait_for_box(32)
+        self.assertIn("using the detector's original size", self.log.read_text())
+        (model,) = self.folder.glob("home/models/*.onnx")
+        before = model.read_bytes()
+        self.assertIn("does not run at 320 x 192", self.tideline("watch --site home --detector-size 320", exit_code=3).stderr)
+        self.assertEqual((self.size(), model.read_bytes()), ([640, 640], before))
+
+
+class PausedCameras(Commands):
+    def tasks(self):
+        status = self.tideline("fleet status home -o json").json()
+        return [task["name"] for task in status["tasks"]], status["paused"]
+
+    def test_a_paused_camera_is_disconnected_and_keeps_its_zones(self):
+        door = self.new_camera("http", "--log", "photo.jpg").start()
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", f"door={door.address}/mjpeg", f"yard={self.camera()}/mjpeg",
+                           "--site", "home", "--events", "events.jsonl", "--rate", "2", "--deadline", "30s", *OFF)
+        self.wait_for_person(watch, {"door", "yard"})
+        # A sink may name a zone that only the paused camera has.
+        self.tideline("watch door --site home --zone step=0,0,1,0,1,1,0,1 --events",
+                      json.dumps({"file": "visits.jsonl", "visits": True, "zones": ["step"]}), *QUICK)
+
+        def wait_for_visits(*types):
+            self.wait_until(watch, lambda: tuple(event["visit"]["type"] for event in self.events("visits.jsonl")) == types)
+
+        wait_for_visits("enter")
+        before, processes = (self.folder / "home/fleet.yaml").read_text(), len(self.children(watch))
+        self.assertIn("--unset pause", self.tideline("watch door --site home --pause").stderr)
+        self.assertEqual(self.tasks(), (["yard"], ["door"]))
+        self.assertIn("door is paused", self.tideline("fleet status home").stdout)
+        self.wait_until(watch, lambda: len(self.children(watch)) < processes)
+        wait_for_visits("enter", "leave")
+
+        connections = door.lines.count("/mjpeg")
+        self.tideline("watch --site home --pause")
+        self.tideline("fleet down home")
+        self.finish(watch)
+        self.tideline("doctor home --no-links")
+        self.tideline("fleet plan home", *QUICK)
+        watch = self.start(BINARY, "watch", "--site", "home", *OFF)
+        self.wait_until(watch, lambda: self.tideline("fleet status home", exit_code=None).returncode == 0)
+        self.assertEqual((self.tasks(), door.lines.count("/mjpeg")), (([], ["door", "yard"]), connections))
+
+        self.tideline("watch --site home --unset pause", *QUICK)
+        wait_for_visits("enter", "leave", "enter")
+        self.assertEqual((self.folder / "home/fleet.yaml").read_text(), before)
+
+    def test_what_cannot_be_paused_is_refused(self):
+        self.assertIn("existing site", self.tideline("watch yolov8n.onnx clip.mp4 --pause", exit_code=2).stderr)
+        write_json(self.folder / "fleet.yaml", {"version": 1, "models": [{"name": "m", "file": "yolov8n.onnx"}], "tasks": [
+            {"name": "t", "model": "m", "rate": "1/s", "deadline": "1s", "frames": {"command": "true"}, "paused": True}]})
+        self.assertIn("can be paused", self.tideline("config validate fleet.yaml", exit_code=3).output)
+
+
+class RefusedLogins(Commands):
+    def test_a_login_is_tried_twice_and_again_after_a_reload(self):
+        camera = self.new_camera("http", "--log", "--user", "viewer", "photo.jpg").start("--password", "other")
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "models": [{"name": "m", "file": "yolov8n.onnx", "input": "photo.jpg"}], "events": [{"file": "events.jsonl"}],
+            "tasks": [{"name": "door", "model": "m", "rate": "1/s", "deadline": "30s",
+                       "frames": camera.address.replace("://", "://viewer:stored@") + "/mjpeg"}]})
+        fleet = self.start(BINARY, "fleet", "up", "fleet.yaml", *OFF)
+        self.wait_until(fleet, lambda: camera.lines.count("refused") >= 2)
+        self.wait_until(fleet, lambda: "every 35 minutes" in self.tideline("fleet status fleet.yaml -o json", exit_code=None).stdout)
+        camera.stop()
+        self.assertEqual(camera.lines.count("refused"), 2)
+        camera.start("--password", "stored", "--port", camera.address.rpartition(":")[2])
+        self.tideline("fleet reload fleet.yaml")
+        self.wait_for_person(fleet, {"door"})
+
+
+if __name__ == "__main__":
+    unittest.main()
