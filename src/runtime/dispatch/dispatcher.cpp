@@ -445,6 +445,7 @@ void Dispatcher::drop_replaced(Millis now, TaskId id, Task& task) {
     if (task.guarantee.has_token(now)) task.owed_since = std::clamp(task.owed_since, now - 2 * *contract.deadline, now);
     const bool is_guaranteed = now - task.owed_since > *contract.deadline;
     if (is_guaranteed) note_shortfall(now, task);
+    if (recorder_) explain(now, task, frame_id, "drop for a newer frame");
     actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
     remove(id, task, frame_id, true);
   }

@@ -30,7 +30,7 @@ auto fields(T& of) {
     return std::tie(of.latency, of.engine, of.workers, of.engine_time, of.link, of.link_time, of.share, of.rate_max_hz,
                     of.is_last_resort, of.option);
   else if constexpr (std::is_same_v<Type, Submission>)
-    return std::tie(of.arrived, of.forced_at, of.is_ordered, of.preferred);
+    return std::tie(of.arrived, of.forced_at, of.is_ordered, of.preferred, of.is_replaceable);
   else if constexpr (std::is_same_v<Type, Ending>)
     return std::tie(of.kind, of.engine_time);
   else
