@@ -461,6 +461,44 @@ TEST_F(ReadingParser, CountersAndStatesOfOneMachineAreRead) {
   EXPECT_THAT(error_of("machine", 1, [](int row) { return row % 20 == 0 ? R"("a")" : R"("b")"; }), HasSubstr("several sensors"));
 }
 
+TEST_F(ReadingParser, MachinesThatSendBurstsAreRefused) {
+  const std::vector<std::array<std::string, 3>> cases{{"machine_id", "0", "1"},
+                                                      {"machine", "1", "2"},
+                                                      {"machine", R"("lathe")", R"("mill")"},
+                                                      {"host", R"("active")", R"("standby")"}};
+  for (const auto& each : cases)
+    for (const int burst : {3, 40})
+      for (const std::string& text : both_formats({"time", each[0], "x", "y"}, 120, [&](int row) {
+             return std::vector<std::string>{unix_time(row), row / burst % 2 == 0 ? each[1] : each[2], "1.5", "2.5"};
+           }))
+        EXPECT_THAT(file_of(text).error, HasSubstr("set `sensor: " + each[0] + "`")) << burst;
+}
+
+TEST_F(ReadingParser, NumbersAtEqualTimesAreMachinesUnlessTheyCount) {
+  struct Case {
+    std::string name;
+    int first;
+    bool is_refused;
+  };
+  const std::vector<Case> cases{{"kiln", 1, true}, {"address", 101, true},  {"press_id", 0, true},    {"gpu", 0, true},
+                                {"idx", 1, false}, {"packet_id", 1, false}, {"SampleIndex", 1, false}};
+  for (const Case& each : cases)
+    for (const bool has_gap : {false, true})
+      for (const std::string& text : both_formats({"time", each.name, "x", "y"}, 120, [&](int row) {
+             const std::string cell = has_gap && row == 7 ? R"("-")" : std::to_string(each.first + row % 3);
+             return std::vector<std::string>{unix_time(row / 3), cell, "1.5", "2.5"};
+           }))
+        EXPECT_EQ(!file_of(text).error.empty(), each.is_refused) << each.name << (has_gap ? " with a missing cell" : "");
+}
+
+TEST_F(ReadingParser, ACounterHidesNoMachines) {
+  for (const std::string& text : both_formats({"time", "pump", "sample", "seq", "x", "y"}, 120, [](int row) {
+         return std::vector<std::string>{
+             unix_time(row / 8), std::to_string(row / 4 % 2), std::to_string(row % 4), std::to_string(row % 16), "1.5", "2.5"};
+       }))
+    EXPECT_THAT(file_of(text).error, HasSubstr("the columns 'pump' and 'sample' name several sensors"));
+}
+
 TEST_F(ReadingParser, ADateThatFewReadingsHaveIsNotTheirTime) {
   for (const std::string& text : both_formats({"time", "alarm", "x", "y"}, 200, [](int row) {
          return std::vector<std::string>{std::to_string(row), row % 10 == 0 ? iso_time(row) : R"("")", "1.5", "2.5"};

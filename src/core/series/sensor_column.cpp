@@ -19,6 +19,15 @@ namespace {
 constexpr std::array<std::string_view, 10> kSourceWords{"asset",   "device", "entity", "equipment", "host",
                                                         "machine", "meter",  "node",   "sensor",    "tag"};
 constexpr std::array<std::string_view, 5> kSourceEndings{"", "id", "name", "no", "number"};
+// Without an ending, these may also hold the state of one machine, or a measurement.
+constexpr auto kStateColumns = std::to_array<std::string_view>({"asset", "device", "equipment", "machine"});
+constexpr auto kMeasurementColumns = std::to_array<std::string_view>({"meter", "sensor", "tag"});
+// One machine may number its rows of equal time under these names.
+constexpr auto kCounterWords = std::to_array<std::string_view>(
+    {"cavity", "count",       "counter",   "cycle",  "fraction",  "frame", "i",      "idx",     "index",
+     "k",      "measurement", "message",   "minute", "msg",       "n",     "offset", "packet",  "part",
+     "point",  "reading",     "record",    "row",    "scan",      "sec",   "second", "seconds", "shot",
+     "step",   "sub",         "subsample", "subsec", "subsecond", "tenth", "tick"});
 // These name machines only in rows of equal time, since `pump` may also say whether one runs.
 constexpr auto kMachineWords =
     std::to_array<std::string_view>({"channel", "compressor", "engine", "fan", "id", "inverter", "line", "motor", "probe", "pump",
@@ -27,8 +36,10 @@ constexpr auto kMachineWords =
 constexpr auto kExportColumns =
     std::to_array<std::string_view>({"entity_id", "_field", "sensor", "sensor_id", "device", "device_id"});
 constexpr auto kStateWords = std::to_array<std::string_view>(
-    {"abnormal", "alarm", "anomaly", "bad", "closed",  "error",   "fail",  "fault", "good",    "idle",    "no",
-     "normal",   "ok",    "open",    "run", "running", "standby", "start", "stop",  "stopped", "warning", "yes"});
+    {"abnormal", "active", "alarm", "anomaly", "auto", "bad",     "busy",    "closed",   "cooling",     "down",
+     "error",    "fail",   "false", "fault",   "good", "heating", "idle",    "inactive", "maintenance", "manual",
+     "no",       "normal", "off",   "ok",      "on",   "open",    "ready",   "run",      "running",     "setup",
+     "standby",  "start",  "stop",  "stopped", "true", "up",      "warning", "yes"});
 constexpr std::size_t kComparedRowsMax = 1024;
 // A field with more values is a measurement.
 constexpr std::size_t kHintedValuesMax = 1000, kHintedFieldValuesMax = 16;
@@ -114,8 +125,10 @@ void SensorColumnCheck::add(const Reading& reading) {
     const std::size_t hash = hash_of(cell.text);
     if (!label->codes.contains(hash)) {
       const bool is_number = is_number_cell(cell.text);
-      label->has_words |= !is_number;
-      label->has_names |= !is_value_cell(cell.text) && std::ranges::count(kStateWords, lower_case(cell.text)) == 0;
+      const bool is_state = std::ranges::count(kStateWords, lower_case(cell.text)) > 0;
+      label->has_states |= is_state;
+      label->has_names |= !is_state && !is_value_cell(cell.text);
+      label->has_zero |= is_number && cell.text.find_first_of("123456789") == std::string::npos;
       label->has_fractions |= is_number && cell.text.find_first_of(".,") != std::string::npos;
     }
     add_cell(*label, hash);
@@ -124,6 +137,7 @@ void SensorColumnCheck::add(const Reading& reading) {
     const double value = reading.values[field];
     Label* const label = std::isnan(value) ? nullptr : label_of(fields_[field], true);
     if (label == nullptr) continue;
+    label->has_zero |= value == 0;
     if (value == std::floor(value))
       add_cell(*label, std::hash<double>()(value));
     else
@@ -164,7 +178,7 @@ bool SensorColumnCheck::takes_turns(const Label& label) const {
     short_runs += label.at(first) != 0 && row - first <= 2 ? 1U : 0U;
     first = row;
   }
-  return label.changes > label.codes.size() && 3 * short_runs >= runs;
+  return label.comes_back() && 3 * short_runs >= runs;
 }
 
 bool SensorColumnCheck::rotates(const Label& label) const {
@@ -213,16 +227,32 @@ bool SensorColumnCheck::separates(const Label& label) const {
   return false;
 }
 
+bool SensorColumnCheck::names_sources(const Label& label) const {
+  const std::string name = lower_case(label.name);
+  if (std::ranges::count(kExportColumns, name) > 0 && !label.is_field && (label.has_names || name.ends_with("_id"))) return true;
+  if (!is_named_after(kSourceWords, name)) return false;
+  const std::string key = name.substr(name.rfind('.') + 1);
+  const bool may_measure = std::ranges::count(kMeasurementColumns, key) > 0;
+  if (!may_measure && std::ranges::count(kStateColumns, key) == 0) return label.comes_back() || overlaps(label);
+  if (label.has_states && !label.has_names) return false;
+  if (overlaps(label)) return true;
+  // A state comes back too, but it lasts.
+  const bool alternates = label.has_states || label.has_zero ? takes_turns(label) : label.comes_back();
+  return alternates && (!may_measure || label.has_names || rotates(label) || separates(label));
+}
+
+bool SensorColumnCheck::names_machines(const Label& label, const Times& times) const {
+  if (label.has_names || overlaps(label)) return true;
+  const std::string name = lower_case(label.name);
+  if (label.has_states || name.starts_with("sample") || name.starts_with("seq")) return false;
+  if (is_named_after(kMachineWords, name) || is_named_after(kSourceWords, name) || separates(label)) return true;
+  // A machine reports at most of the times, unlike one value of a measurement.
+  return !is_named_after(kCounterWords, name) && label.codes.size() * times.first_rows.size() <= 2 * rows();
+}
+
 std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::find_by_name() const {
   for (const Label* label : recurring()) {
-    const std::string name = lower_case(label->name);
-    const bool is_export =
-        std::ranges::count(kExportColumns, name) > 0 && !label->is_field && (label->has_names || name.ends_with("_id"));
-    if (!is_export) {
-      if (!is_named_after(kSourceWords, name) || (label->has_words && !label->has_names)) continue;
-      const bool may_be_measurement = !label->has_words && (name == "sensor" || name == "meter" || name == "tag");
-      if (!overlaps(*label) && !(takes_turns(*label) && (!may_be_measurement || rotates(*label) || separates(*label)))) continue;
-    }
+    if (!names_sources(*label)) continue;
     std::unordered_map<std::size_t, std::uint32_t> first_of_sensor;
     for (std::size_t row = 0; row < rows(); ++row)
       if (label->at(row) != 0 && first_of_sensor.try_emplace(sensors_[row], label->at(row)).first->second != label->at(row))
@@ -248,21 +278,17 @@ std::vector<const SensorColumnCheck::Label*> SensorColumnCheck::find_by_time() c
     for (std::size_t row = 0; row < rows(); ++row) keys.insert(key(row));
     return 2 * keys.size() <= rows();
   };
-  // One machine may number its rows of equal time.
-  const auto names_machines = [&](const Label& label) {
-    constexpr auto kCounters = std::to_array<std::string_view>({"sample", "seq", "sequence"});
-    if (label.has_names || overlaps(label)) return true;
-    if (label.has_words || is_named_after(kCounters, label.name)) return false;
-    return is_named_after(kMachineWords, label.name) || separates(label);
-  };
-  const std::vector<const Label*> labels = recurring();
-  const auto suffices = [&](const Label* label) { return make_unique(*label, *label); };
-  for (const Label* label : labels)
-    if (suffices(label) && names_machines(*label)) return {label};
-  if (std::ranges::any_of(labels, suffices)) return {};
+  std::vector<const Label*> labels;  // that do not suffice alone
+  for (const Label* label : recurring()) {
+    if (!make_unique(*label, *label))
+      labels.push_back(label);
+    else if (names_machines(*label, *times))
+      return {label};
+  }
   for (std::size_t second = 1; second < std::min(labels.size(), kPairedLabelsMax); ++second)
     for (std::size_t first = 0; first < second; ++first)
-      if (make_unique(*labels[first], *labels[second]) && (names_machines(*labels[first]) || names_machines(*labels[second])))
+      if (make_unique(*labels[first], *labels[second]) &&
+          (names_machines(*labels[first], *times) || names_machines(*labels[second], *times)))
         return {labels[second], labels[first]};
   return {};
 }

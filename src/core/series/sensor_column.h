@@ -45,11 +45,13 @@ class SensorColumnCheck {
     std::vector<std::uint16_t> cells = {};                      // by row; 0: empty
     std::size_t count = 0, changes = 0;
     std::uint16_t latest = 0;
-    bool has_words = false;  // some value is no number
-    bool has_names = false;  // ... and no state such as "on" or "fault" either
+    bool has_states = false;  // words such as "on" or "fault"
+    bool has_names = false;   // other words, except those for a missing value
+    bool has_zero = false;
     bool has_fractions = false;
 
     bool recurs() const { return codes.size() >= 2 && count > codes.size(); }
+    bool comes_back() const { return changes > codes.size(); }
     std::uint32_t at(std::size_t row) const { return row < cells.size() ? cells[row] : 0; }
   };
   struct Times {
@@ -71,6 +73,10 @@ class SensorColumnCheck {
   bool overlaps(const Label& label) const;
   // In some field, the rows of one value are far more alike than neighbouring rows.
   bool separates(const Label& label) const;
+  // Whether a label names machines: by its name, or because it tells the rows of equal `times` apart. In doubt it does, since
+  // a refusal has a remedy and mixed windows go unnoticed.
+  bool names_sources(const Label& label) const;
+  bool names_machines(const Label& label, const Times& times) const;
   std::vector<const Label*> find_by_name() const;
   std::vector<const Label*> find_by_time() const;
 
