@@ -4,6 +4,7 @@ import unittest
 import numpy
 import onnx
 import onnx.parser
+import onnxruntime
 from harness import THIRD_PARTY, Case
 from onnx.reference import ReferenceEvaluator
 
@@ -17,6 +18,8 @@ EXTENDED = {
     "ScatterND": ('y = ScatterND<reduction = "add">(x, rows, w)', 'y = ScatterND<reduction = "mean">(x, rows, w)'),
     "ScatterElements": ("y = ScatterElements(x, cells, w)", 'y = ScatterElements<reduction = "mean">(x, cells, w)'),
 }
+QUANTISE = "step = Constant<value_float = 0.5>() q = QuantizeLinear(x, step) d = DequantizeLinear(q, step)"
+WITHOUT_NEWEST_KERNEL = (f"{QUANTISE} y = Gemm(d, w)", "maybe = Optional(x) y = OptionalGetElement(maybe)")
 
 
 def model_of(body, ir_version=onnx.IR_VERSION, opset=OPSET, function=""):
@@ -42,6 +45,32 @@ class CurrentOnnx(Case):
                 self.run_model(model, "--input", "x=x.npy", "--save-output", "out", code=0)
                 (saved,) = self.folder.glob("out/*.npy")
                 numpy.testing.assert_equal(numpy.load(saved), *ReferenceEvaluator(model).run(None, {"x": X}))
+
+    def test_operators_run_whose_kernels_end_at_an_earlier_opset(self):
+        for body, expected in zip(WITHOUT_NEWEST_KERNEL, ([[1, 2], [-9, 22]], X)):
+            for opset in OPSET - 1, OPSET:
+                self.run_model(model_of(body, opset=opset), "--input", "x=x.npy", "--save-output", "out", code=0)
+                (saved,) = self.folder.glob("out/*.npy")
+                numpy.testing.assert_equal(numpy.load(saved), expected)
+
+    def test_a_quantised_model_loses_no_new_attribute(self):
+        body = (f"{QUANTISE} axes = Constant<value_ints = [0, 1]>() image = Unsqueeze(d, axes) "
+                'deep = SpaceToDepth<blocksize = 2, mode = "CRD">(image) y = Flatten(deep)')
+        self.assertIn("attribute: mode", self.run_model(model_of(body), code=3))
+
+    def test_int8_writes_a_model_that_onnxruntime_loads(self):
+        self.tideline("zoo lenet5")
+        onnx.save(onnx.helper.make_model(onnx.load(self.folder / "lenet5.onnx").graph), self.folder / "m.onnx")
+        (self.folder / "samples").mkdir()
+        for number, sample in enumerate(numpy.random.default_rng(1).random((16, 1, 1, 32, 32), numpy.float32)):
+            numpy.save(self.folder / f"samples/{number}.npy", sample)
+        self.tideline("compress m.onnx --method int8 --input samples --out small.onnx")
+        self.assertIn("QuantizeLinear", [node.op_type for node in onnx.load(self.folder / "small.onnx").graph.node])
+        onnxruntime.InferenceSession(self.folder / "small.onnx")
+
+    def test_an_operator_without_a_kernel_gets_a_remedy_that_works(self):
+        self.assertRegex(self.run_model(model_of("y = Swish(x)"), code=3), "Swish.* with an earlier opset, .* operator$")
+        self.run_model(model_of("y = Swish(x)", opset=24), code=0)
 
     def test_nothing_that_is_new_in_the_opset_runs_with_its_old_meaning(self):
         for name in (schema.name for schema in onnx.defs.get_all_schemas() if schema.since_version == OPSET):

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/check.h"
+#include "models/model/newest_opset.h"
 
 namespace tideline::compression {
 namespace {
@@ -188,6 +189,8 @@ Result<std::string> finish(onnx::ModelProto& model) {
   });
   remove_where(*graph.mutable_input(), [&](const onnx::ValueInfoProto& input) { return removed.contains(input.name()); });
   graph.clear_value_info();
+  // The edit may have quantised the model.
+  lower_newest_opset(model);
   if (model.ByteSizeLong() > static_cast<std::size_t>(std::numeric_limits<int>::max()))
     return Error{ErrorCode::kUnsupported, "[compress] the model is larger than 2 GB, the limit of one ONNX file"};
   return model.SerializeAsString();

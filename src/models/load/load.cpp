@@ -246,7 +246,7 @@ Status settle(Model& model, const GivenInputs& given, const Shapes& asked, const
 }
 
 Error with_made_up(Error error, const std::vector<std::string>& made_up) {
-  if (error.code != ErrorCode::kCancelled && error.reason != ErrorReason::kNodeTooOld && !made_up.empty())
+  if (error.code != ErrorCode::kCancelled && error.code != ErrorCode::kUnsupported && !made_up.empty())
     error.message += fmt::format(" (synthetic values were used for {}: give real ones with --input NAME=FILE.npy)",
                                  printable(fmt::format("{}", fmt::join(made_up, ", ")), 200));
   return error;

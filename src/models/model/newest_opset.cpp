@@ -13,43 +13,61 @@ constexpr std::int64_t kNewestOpset = 29;
 constexpr auto kNewOrRedefined = std::to_array<std::string_view>({"CausalConvWithState", "DequantizePacked", "Expm1", "GeGLU",
                                                                   "GroupedMatMul", "HammingWindow", "LinearAttention", "Log1p",
                                                                   "LogCumSumExp", "MeanVarianceNormalization", "Pack", "Unpack"});
+// The engine implements these up to opset 27. Opset 28 only added types, an attribute and an operator, which 27 refuses.
+constexpr std::int64_t kIncompleteOpset = 28;
+constexpr auto kWithoutKernel = std::to_array<std::string_view>(
+    {"DequantizeLinear", "Optional", "OptionalGetElement", "OptionalHasElement", "QuantizeLinear"});
 
 bool is_standard_domain(std::string_view domain) { return domain.empty() || domain == "ai.onnx"; }
 
+bool needs_newest_opset(const onnx::NodeProto& node) {
+  // The engine would ignore this new reduction. A function's caller may supply it.
+  const auto may_be_mean = [](const onnx::AttributeProto& attribute) {
+    return attribute.name() == "reduction" && (attribute.s() == "mean" || attribute.has_ref_attr_name());
+  };
+  return std::ranges::count(kNewOrRedefined, node.op_type()) > 0 ||
+         (node.op_type().starts_with("Scatter") && std::ranges::any_of(node.attribute(), may_be_mean));
+}
+
+bool lacks_kernel(const onnx::NodeProto& node) { return std::ranges::count(kWithoutKernel, node.op_type()) > 0; }
+
+using OperatorTest = bool (*)(const onnx::NodeProto&);
+
 // Of a graph or a function. Recursion is bounded by the parser's limit.
 template <class Body>
-bool needs_newest_opset(const Body& body) {
+bool body_has_operator(const Body& body, OperatorTest test) {
   for (const onnx::NodeProto& node : body.node()) {
-    if (is_standard_domain(node.domain()) && std::ranges::count(kNewOrRedefined, node.op_type()) > 0) return true;
-    for (const onnx::AttributeProto& attribute : node.attribute()) {
-      // The engine would ignore this new reduction. A function's caller may supply it.
-      const bool may_be_mean = attribute.name() == "reduction" && (attribute.s() == "mean" || attribute.has_ref_attr_name());
-      if (may_be_mean && node.op_type().starts_with("Scatter")) return true;
-      if (needs_newest_opset(attribute.g())) return true;
-    }
+    if (is_standard_domain(node.domain()) && test(node)) return true;
+    for (const onnx::AttributeProto& attribute : node.attribute())
+      if (body_has_operator(attribute.g(), test)) return true;
   }
   return false;
 }
 
-bool is_newest_opset(const onnx::OperatorSetIdProto& opset) {
-  return is_standard_domain(opset.domain()) && opset.version() == kNewestOpset;
+bool model_has_operator(const onnx::ModelProto& model, OperatorTest test) {
+  return body_has_operator(model.graph(), test) ||
+         std::ranges::any_of(model.functions(), [&](const auto& function) { return body_has_operator(function, test); });
 }
 
-// Of a model or a function.
-template <class Importer>
-void lower_import(Importer& importer) {
-  for (onnx::OperatorSetIdProto& opset : *importer.mutable_opset_import())
-    if (is_newest_opset(opset)) opset.set_version(kNewestOpset - 1);
+bool imports_opset(const onnx::ModelProto& model, std::int64_t version) {
+  return std::ranges::any_of(model.opset_import(),
+                             [&](const auto& opset) { return is_standard_domain(opset.domain()) && opset.version() == version; });
+}
+
+void lower_imports(onnx::ModelProto& model, std::int64_t version) {
+  const auto lower = [&](auto& importer) {
+    for (onnx::OperatorSetIdProto& opset : *importer.mutable_opset_import())
+      if (is_standard_domain(opset.domain()) && opset.version() == version) opset.set_version(version - 1);
+  };
+  lower(model);
+  for (onnx::FunctionProto& function : *model.mutable_functions()) lower(function);
 }
 
 }  // namespace
 
 void lower_newest_opset(onnx::ModelProto& model) {
-  if (std::ranges::none_of(model.opset_import(), is_newest_opset) || needs_newest_opset(model.graph()) ||
-      std::ranges::any_of(model.functions(), needs_newest_opset<onnx::FunctionProto>))
-    return;
-  lower_import(model);
-  for (onnx::FunctionProto& function : *model.mutable_functions()) lower_import(function);
+  if (imports_opset(model, kNewestOpset) && !model_has_operator(model, needs_newest_opset)) lower_imports(model, kNewestOpset);
+  if (imports_opset(model, kIncompleteOpset) && model_has_operator(model, lacks_kernel)) lower_imports(model, kIncompleteOpset);
 }
 
 }  // namespace tideline

@@ -74,6 +74,8 @@ Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view
   std::string text =
       "[engine] " + std::string(doing) + " the model: " + (is_ours ? "it needs more memory than is available" : trimmed(message));
   if (code == ErrorCode::kOverloaded) text += " (the engine's memory limit; raise it or use a smaller input)";
+  if (contains_any(message, {"Could not find an implementation"}))
+    text += "; export the model with an earlier opset, or with other types for that operator";
   return Error{code, std::move(text), is_ours ? ErrorReason::kMemoryLimit : ErrorReason::kNone};
 }
 
