@@ -188,7 +188,8 @@ class BareSystem(PackageTest):
         (self.root / "srv/tools").mkdir()
         shutil.copy(ROOT / "tools/setup", self.root / "srv/tools")
         said = self.inside("! /srv/tools/setup wheel 2>&1")
-        self.assertRegex(said, r"sudo apt-get install g\+\+ .*libonnx-dev .*nodejs python3-dev")
+        self.assertRegex(said, r"sudo apt-get install g\+\+ .*libonnx-dev .*python3-dev")
+        self.assertNotIn("nodejs", said)
         self.assertFalse((self.root / "usr/bin/g++").exists())
 
 
