@@ -51,6 +51,17 @@ bool may_be_in_the_way(const ModelRoute& route, const Result<DeployReport>& repo
   return !node || plan == nullptr || plan->tiling || std::ranges::count(plan->route, names[*node]) > 0;
 }
 
+// The route with the compute shares that `planned` has on its nodes.
+ModelRoute with_shares_of(const ModelRoute& planned, ModelRoute route) {
+  const auto* const from = std::get_if<PlanRoute>(&planned);
+  auto* const to = std::get_if<PlanRoute>(&route);
+  if (from == nullptr || to == nullptr) return route;
+  for (const auto& [node, share] : from->shares)
+    if (share.compute_ppm > 0 && std::ranges::count(to->plan.route, node) > 0)
+      to->shares[node] = {.compute_ppm = share.compute_ppm, .burst_ms = share.burst_ms};
+  return route;
+}
+
 // A route as the dispatcher sees it: the gates at the source stand in front of that.
 class Ungated final : public Executor {
  public:
@@ -172,6 +183,12 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     for (std::size_t i = needed; i < routes.size(); ++i)
       if (next[i].model && may_be_in_the_way(next[i].route, report, cluster)) (void)deploy(next[i], routes[i], cluster, control);
     report = deploy_first(needed, next, routes, cluster, control);
+    // Requests stay on their route until the next attempt, and would starve there without a share.
+    for (std::size_t i = needed; i < routes.size() && !report; ++i) {
+      const auto* const present = std::get_if<PlanRoute>(&next[i].route);
+      if (next[i].model && is_planned(next[i].offered.terms) && present != nullptr && present->shares.empty())
+        (void)deploy(next[i], with_shares_of(routes.front(), routes[i]), cluster, control);
+    }
   }
   const bool skips_warm_up = report && std::exchange(has_given_way_, false);
   for (std::size_t i = 0; report && !skips_warm_up && i < needed; ++i) {

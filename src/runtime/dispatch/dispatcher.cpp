@@ -200,7 +200,7 @@ class Dispatcher::Selection {
 
   bool may_hedge_on(const Frame& frame, const RouteState& route) const {
     const auto shares_lane = [&](const RouteState& tried) { return has_tried(frame, tried) && !is_alternative(route, tried); };
-    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) && route.has_room(now_, true);
+    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) && has_room(route, frame.is_starved);
   }
 
   std::optional<Candidate> hedge() const {
@@ -487,6 +487,20 @@ bool Dispatcher::note_full_links(Millis now, Task& task) {
   return std::ranges::count(task.routes, now, &RouteState::full_at) > 0;
 }
 
+// A full engine may never have time for a preempted run, so its frame returns to the task's reservation there.
+void Dispatcher::note_starved_frames(Millis now, const EngineLane& engine) {
+  for (const auto& [id, attempt] : attempts_) {
+    if (attempt.engine != &engine || !engine.was_preempted(id) || !tasks_.contains(attempt.task)) continue;
+    Task& task = tasks_.at(attempt.task);
+    const auto found = task.frames.find(attempt.frame);
+    if (found == task.frames.end()) continue;
+    Frame& frame = found->second;
+    const auto is_reserved = [&](const RouteState& route) { return route.engine == &engine && !route.is_standby(); };
+    if (!frame.is_guaranteed || frame.overdue_at == Millis::max() || std::ranges::none_of(task.routes, is_reserved)) continue;
+    if (!std::exchange(frame.is_starved, true)) frame.overdue_at = now;
+  }
+}
+
 void Dispatcher::start(Millis now, const Candidate& chosen) {
   Task& task = tasks_.at(chosen.task);
   Frame& frame = task.frames.at(chosen.frame);
@@ -510,6 +524,7 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .quantiser = lowered_quantiser(now, task, frame, route)});
   if (route.link != nullptr) route.link->begin(now, id, route.link_work(chosen.is_guaranteed));
   if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
+  if (route.engine != nullptr) note_starved_frames(now, *route.engine);
   route.limit.take(now);
   if (route.link == nullptr && now + route.typical > frame.due) route.probe_at = now + kEngineProbeRest * route.typical;
   if (!std::exchange(frame.has_started, true)) {

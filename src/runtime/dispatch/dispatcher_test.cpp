@@ -284,6 +284,25 @@ TEST_F(Decisions, AGuaranteedFramePreemptsOnlyASpareRunThatItCannotWaitFor) {
   }
 }
 
+TEST_F(Decisions, AFrameWhoseStandbyIsPreemptedReturnsToItsReservation) {
+  contract_.deadline = Millis(6000);
+  const RouteOffer local{kLocal, {.latency = Millis(4000), .engine = "gateway", .engine_time = Millis(4000), .share = 0}};
+  const RouteOffer split{kRemote, {.latency = Millis(2500), .engine = "gateway", .engine_time = Millis(2000), .link = "up"}};
+  routes_ = {local};
+  offer();
+  const FrameId frame = submit(0);
+  EXPECT_EQ(only_action(0).route, kLocal);
+  routes_ = {split, local};
+  offer();
+  EXPECT_THAT(step(50), IsEmpty());
+  const TaskId neighbour = dispatcher_.add_task();
+  dispatcher_.offer(neighbour, contract_, {{kLocal, {.latency = Millis(500), .engine = "gateway", .engine_time = Millis(500)}}});
+  dispatcher_.submit(Millis(100), neighbour, {.arrived = Millis(100)});
+  dispatcher_.end(Millis(600), only_action(100).attempt, {});
+  const Action again = only_action(600);
+  EXPECT_EQ(std::pair(again.frame, again.route), std::pair(frame, kRemote));
+}
+
 TEST(EngineLaneTest, AGuaranteedRunPreemptsOnlyTheLastOfSeveralSpareRuns) {
   EngineLane lane;
   lane.set_workers(2);
