@@ -3,7 +3,7 @@ find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module)
 find_package(nanobind CONFIG REQUIRED)
 
 nanobind_add_module(_native NB_SUPPRESS_WARNINGS PROTECT_STACK
-  native/module.cpp native/plan_request.cpp native/request_stream.cpp)
+  native/module.cpp native/request_stream.cpp)
 target_link_libraries(_native PRIVATE tideline_flags tideline_api tideline_choose tideline_hub tideline_load tideline_model
                                       tideline_version fmt::fmt nlohmann_json::nlohmann_json)
 # Other modules in the process, such as onnx and onnxruntime, must not see our symbols.

@@ -31,7 +31,7 @@
 #include "models/load/load.h"
 #include "models/model/declarations.h"
 #include "net/results/result_json.h"
-#include "plan_request.h"
+#include "planning/choose/ask_plan.h"
 #include "planning/task/options.h"
 #include "request_stream.h"
 
@@ -344,18 +344,19 @@ nb::tuple candidate_of(const PlannedWay& way) {
 nb::tuple make_plan(const std::string& model, const std::string& cluster, const std::string& table, const std::string& config,
                     const std::vector<std::string>& shapes, const std::string& sample, const std::vector<std::string>& profiles,
                     const std::vector<std::pair<std::string, std::string>>& settings) {
-  const auto [reply, note] = interruptible([&](const CancelToken& cancel) -> Result<PlanResult> {
+  const PlanReply reply = interruptible([&](const CancelToken& cancel) -> Result<PlanReply> {
     TaskSpec spec{.entry = kAtLibrary};
     for (const auto& [name, value] : settings) set_option(spec, name, value);
     if (const Status read = spec.bad_values.status(); !read) return respelled(read.error(), kAtLibrary);
-    PlanQuery query{
-        table, cluster, model, config, profiles, spec.choice.question, spec.choice.planner, spec.choice.keep_on_source};
-    return plan_request({std::move(query), shapes, sample}, {.cancel = cancel});
+    const PlanQuery query{
+        table,  cluster, model, config, profiles, spec.choice.question, spec.choice.planner, spec.choice.keep_on_source,
+        sample, shapes};
+    return ask_plan(query, {.cancel = cancel});
   });
   nb::list others;
   for (const PlannedWay& other : reply.others) others.append(candidate_of(other));
   return nb::make_tuple(candidate_of(reply.best), others, text_of(reply.verdict), texts_of(reply.changes), text_of(reply.json),
-                        text_of(note));
+                        text_of(reply.note));
 }
 
 nb::list error_codes() {

@@ -29,6 +29,12 @@ def shapes_of(shapes: Shapes | None) -> list[str]:
     return [f"{name}={','.join('?' if size is None else str(size) for size in shape)}" for name, shape in (shapes or {}).items()]
 
 
+def sample_of(sample: Path | None, alias: Path | None) -> Path | None:
+    if sample is not None and alias is not None:
+        raise InvalidArgumentError("input is another name for sample: give only one")
+    return alias if sample is None else sample
+
+
 def settings_of(options: Mapping[str, Option]) -> list[tuple[str, str]]:
     """As text, which the library's table of options reads and checks."""
     settings = []

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from . import _native
-from ._arguments import Path, Shapes, path_of, settings_of, shapes_of, texts_of
+from ._arguments import Path, Shapes, path_of, sample_of, settings_of, shapes_of, texts_of
 from .errors import InvalidArgumentError
 
 
@@ -51,7 +51,7 @@ def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path 
          shapes: Shapes | None = None, sample: Path | None = None, profiles: Path | Iterable[Path] = (),
          objective: Literal["latency", "energy", "period", "upload", "accuracy"] = "latency",
          limits: str | Iterable[str] = (), planner: str = "auto", tolerance: float | None = None,
-         keep_on_source: int | str | None = None) -> Plan:
+         keep_on_source: int | str | None = None, input: Path | None = None) -> Plan:
     """Places a model on a cluster, or plans from a table of measured times. Contacts no node.
 
     `profiles` are FILE or NODE=FILE; without any, those that commands have kept beside `cluster` are used, or else the model is
@@ -59,6 +59,7 @@ def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path 
     meets them. `shapes` and `sample` are as in InferenceSession;
     a RuntimeWarning names the sizes that were assumed for open dimensions.
     """
+    sample = sample_of(sample, input)
     profile_files = texts_of("profiles", profiles)
     if table is not None and (model is not None or config is not None or profile_files):
         raise InvalidArgumentError("a table has its own times: leave out model, config and profiles")

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, Self
 from numpy.typing import NDArray
 
 from . import _native
-from ._arguments import Option, Path, Shapes, path_of, seconds_of, settings_of, shapes_of
+from ._arguments import Option, Path, Shapes, path_of, sample_of, seconds_of, settings_of, shapes_of
 from ._arrays import Spec, arrays_of, tensors_of
 from .errors import InvalidArgumentError, UnsupportedError
 from .planning import Stage
@@ -108,7 +108,8 @@ class InferenceSession:
                  sample: Path | None = None, shapes: Shapes | None = None, plan: Path | None = None,
                  cuts: str | Iterable[int | str] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
                  profile_time: float | str | None = None, tiles: str | None = None, keep_on_source: int | str | None = None,
-                 adapt: bool | None = None, timeout: float | str = 30, **task_options: Option) -> None:
+                 adapt: bool | None = None, timeout: float | str = 30, input: Path | None = None,
+                 **task_options: Option) -> None:
         _check_providers(providers, provider_options, cluster is not None)
         self._timeout = seconds_of("timeout", timeout)
         options = _native.Options()
@@ -116,7 +117,7 @@ class InferenceSession:
         options.cluster = path_of("cluster", cluster)
         options.trust = path_of("trust", trust)
         options.config = path_of("config", config)
-        options.sample = path_of("sample", sample)
+        options.sample = path_of("sample", sample_of(sample, input))
         options.shapes = shapes_of(shapes)
         options.settings = settings_of({
             "plan": plan, "cuts": cuts, "codecs": codecs, "profiles": profiles, "profile_time": profile_time, "tiles": tiles,

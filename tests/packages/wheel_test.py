@@ -382,7 +382,7 @@ class Clusters(WheelCase):
         run(COMMAND, "profile", path, "--shape", "x=1000,4", "--time", "100ms", "--out", self.folder / "p.json")
         for options in ({"shapes": {"x": [1000, 4]}}, {"sample": self.folder / "x.npy"}, {"profiles": self.folder / "p.json"}):
             self.assertGreaterEqual(upload(path, **options), 16_000, options)
-        for options in ({}, {"sample": PHOTO}):
+        for options in ({}, {"input": PHOTO}):
             self.assertGreater(upload(DETECTOR, config=DETECTOR_CONFIG, **options), 0)
         with self.assertRaises(tideline.InfeasibleError):
             upload(path, limits="latency=0.001us")

@@ -3,6 +3,7 @@
 import http.client
 import json
 import re
+import shutil
 import signal
 import unittest
 
@@ -10,7 +11,7 @@ import numpy
 import onnx
 import onnx.numpy_helper
 import onnx.parser
-from harness import Case, frozen_costs, write_json
+from harness import ROOT, Case, frozen_costs, write_json
 from PIL import Image
 
 # The branch from `stem` to `sum` has most of the work, so `plan` allows cuts of two tensors.
@@ -77,6 +78,10 @@ class OnePlan(Case):
             self.assertEqual(done.stdout.splitlines()[0], first.replace("Best", "Plan"))
             self.assertRegex(done.stdout, r"(?s)kind\d.*gateway computes decode \.\. stem")
             self.assertNotIn("profiled", done.stderr)
+        verified = self.tideline(f"run {MODEL} {QUESTION} --verify -n 1")
+        self.assertNotRegex(verified.stdout, "int8|fp16")
+        self.assertIn("--tolerance chooses no codec", verified.stderr)
+        self.assertNotIn("(slowdown", self.tideline("status site.yaml -o json").stdout)
         log = self.serve(f"{MODEL} {QUESTION}").output
         self.assertIn(first[len("Best: "):first.index(" (")], log)
         self.assertNotIn("profiled", log)
@@ -134,6 +139,33 @@ class OnePlan(Case):
         request = {"inputs": [{"name": "ids", "datatype": "FP32", "shape": [1, 2], "data": [1, 2]}]}
         reply = self.post(self.serve("text.onnx --config text.yaml"), "text", json.dumps(request))
         self.assertEqual(reply["outputs"][0]["data"], [1, 2, 7, 7])
+
+    def test_a_released_plan_and_profile_with_constants_still_fit(self):
+        shutil.copytree(ROOT / "tests/stored/constants-a1518c54", self.folder, dirs_exist_ok=True)
+        self.start_nodes()
+        model = "t.onnx --config t.yaml --input t.npy --cluster site.yaml"
+        self.tideline(f"plan {model} --profile t.profile.json")
+        self.tideline(f"run {model} --plan t.plan.json --verify -n 1")
+        # As a client of that release sends the constant to a node.
+        numpy.save(self.folder / "kinds.npy", numpy.full((1, 1), 7, "f"))
+        self.tideline("profile t.onnx --config t.yaml --input ids=t.npy --input kinds=kinds.npy --time 100ms --out new.json")
+        old, new = (json.loads((self.folder / name).read_text())["chain_sha256"] for name in ("t.profile.json", "new.json"))
+        self.assertEqual(new, old)
+
+    def test_a_fleet_names_layers(self):
+        self.start_nodes()
+        self.tideline("profile net.onnx --input photos/0.jpg --time 100ms --out net.json")
+
+        def plan(exit_code=0, **keys):
+            write_json(self.folder / "fleet.yaml", {
+                "version": 1, "cluster": "site.yaml",
+                "models": [{"name": "net", "file": "net.onnx", "config": "net.yaml", "input": "photos/0.jpg", "profiles": "net.json"}],
+                "tasks": [{"name": "t", "model": "net", "source": "gateway", "rate": "1/min", "deadline": "50s", **keys}]})
+            return self.tideline("fleet plan fleet.yaml -o json", exit_code=exit_code)
+
+        self.assertRegex(plan(allowed_cuts=["a"]).stdout, r'"blocks_on_edge": ?5')
+        self.assertRegex(plan(allowed_cuts=["stem", "b"], keep_on_source="a").stdout, r'"blocks_on_edge": ?6')
+        self.assertIn("ends with 'stemm'", plan(3, keep_on_source="stemm").output)
 
 
 if __name__ == "__main__":

@@ -223,6 +223,8 @@ Validated validated(const fleet::Fleet& fleet) {
       tasks.back().update({{"private", true}, {"server", task.parties->server}, {"dealer", task.parties->dealer}});
     if (task.min_accuracy) tasks.back()["min_accuracy"] = *task.min_accuracy;
     if (task.max_loss) tasks.back()["max_loss"] = fmt::format("{:g}%", 100 * *task.max_loss);
+    if (!task.kept_layer.empty()) tasks.back()["keep_on_source"] = task.kept_layer;
+    for (const std::string& layer : task.allowed_layers) tasks.back()["allowed_cuts"].push_back(layer);
     for (const std::uint32_t blocks : task.allowed_cuts)
       tasks.back()["allowed_cuts"].push_back(blocks == fleet::kAllBlocks ? Json("all") : Json(blocks));
     if (!task.may_follow) tasks.back()["following"] = "off";

@@ -15,6 +15,7 @@
 #include "net/health/survey.h"
 #include "net/trust/credentials.h"
 #include "net/trust/names.h"
+#include "net/wire/engine_slowdown.h"
 #include "net/wire/stream_list.h"
 #include "options/trust_option.h"
 #include "planning/choose/read_inputs.h"
@@ -58,11 +59,15 @@ struct StatusArguments {
   std::vector<std::string> stop_streams;
 };
 
+std::string engine_without_slowdown(const wire::NodeStatus& status) {
+  return status.engine.substr(0, status.engine.rfind(wire::kBeforeSlowdown));
+}
+
 nlohmann::json to_json(const wire::NodeStatus& status) {
   nlohmann::json away = nlohmann::json::array();
   for (const auto& each : status.cameras_away) away.push_back({{"camera", each.camera}, {"trouble", each.trouble}});
   return {{"version", status.version},
-          {"engine", status.engine},
+          {"engine", engine_without_slowdown(status)},
           {"threads", status.threads},
           {"workers", status.workers},
           {"uptime_ms", status.uptime_ms},
@@ -254,7 +259,7 @@ class SiteStatus {
     }
     node_table_.add({name,
                      status->draining ? "drains" : "yes",
-                     status->engine,
+                     {status->engine, engine_without_slowdown(*status)},
                      status->threads,
                      {memory_text(*status), static_cast<double>(status->memory_bytes)},
                      status->segments_loaded,

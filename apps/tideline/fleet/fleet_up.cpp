@@ -533,9 +533,9 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       ->type_name("NODE");
   submit_command
       ->add_option("--allowed-cuts", arguments->allowed_cuts,
-                   "The numbers of blocks that the gateway may run; none,all keeps the model whole")
+                   "The last layers, or numbers of blocks, that the gateway may run; none,all keeps the model whole")
       ->delimiter(',')
-      ->type_name("N,..");
+      ->type_name("LAYER,..");
   submit_command->add_option("--tiles", arguments->task["tiles"],
                              "auto (default), off, strips, neurons, strips+neurons or ROWSxCOLUMNS, as in the fleet file");
   submit_command
@@ -552,11 +552,16 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       ->check(CLI::Range(-1000, 1000));
   const auto read_kept = [arguments](const std::string& text) {
     const std::string number = text == "input" ? "1" : text;
+    if (number.find_first_not_of("+-.0123456789") != std::string::npos) {
+      arguments->task["keep_on_source"] = text;
+      return;
+    }
     const char* const end = number.data() + number.size();
     std::uint32_t blocks = 0;
     if (std::from_chars(number.data(), end, blocks) != std::from_chars_result{end, std::errc()} ||
         blocks > limits::kInstanceLayersMax)
-      CLI::refuse("--keep-on-source", fmt::format("expected `input` or a number from 0 to {}", limits::kInstanceLayersMax));
+      CLI::refuse("--keep-on-source",
+                  fmt::format("expected `input`, a layer or a number from 0 to {}", limits::kInstanceLayersMax));
     arguments->keep_on_source = blocks;
   };
   submit_command
@@ -564,7 +569,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
                                          "Keep the input on the source: `input` keeps all blocks through the first layer with "
                                          "learned weights; a number of blocks can keep more. An early cut can be inverted to "
                                          "recover the input; see --limit leakage")
-      ->type_name("N|input");
+      ->type_name("LAYER|N|input");
   submit_command
       ->add_option("--min-accuracy", arguments->min_accuracy,
                    "Allow the model's variants with at least this accuracy, where the full model does not fit")

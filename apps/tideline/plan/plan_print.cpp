@@ -155,6 +155,10 @@ void print_plan(const Context& context, const PlanAnswer& answer) {
   if (context.output == Output::kJson) return fmt::print("{}\n", plan_json(answer));
   if (is_csv(context))
     return print_table(context, candidate_table(answer, answer.pairs.empty() ? answer.candidates : answer.pairs, "candidate"));
+  fmt::print("{}\n", verdict_of(answer));
+  print_candidates(context, answer, answer.candidates, "candidate");
+  print_candidates(context, answer, answer.pairs, "best cut per pair of devices");
+  fmt::print("\n");
   if (is_of_walks(answer)) {
     print_walk(answer);
   } else {
@@ -164,11 +168,8 @@ void print_plan(const Context& context, const PlanAnswer& answer) {
     if (!answer.stats.note.empty()) fmt::print("({})\n", answer.stats.note);
     print_placement(answer);
   }
-  print_candidates(context, answer, answer.candidates, "candidate");
-  print_candidates(context, answer, answer.pairs, "best cut per pair of devices");
   print_changes(answer);
-  fmt::print("\n{}\n", verdict_of(answer));
-  for (const std::string& line : compared_lines(answer)) fmt::print("{}\n", line);
+  if (const auto lines = compared_lines(answer); !lines.empty()) fmt::print("\n{}\n", fmt::join(lines, "\n"));
 }
 
 double frames_per_s(const Values& values) { return 1e3 / std::max(values.period_ms, 1e-6); }

@@ -137,6 +137,13 @@ Result<RunSession> RunSession::open(Context& context, RunArguments arguments, st
   RunSession run(context, arguments);
   TIDELINE_TRY(run.events_, RunAnswers::open(context, arguments.events, arguments.inputs.model.model));
   settings.publisher = run.events_.publisher();
+  // A codec's error is measured on one sample, so a codec that the tolerance allows could fail the check on other inputs.
+  if (PlanChoice& choice = arguments.choice; settings.verify && choice.question.tolerance) {
+    choice.question.tolerance.reset();
+    if (is_prose(context) && !arguments.cluster.empty() && !arguments.is_private && !choice.is_given() && choice.codecs.empty() &&
+        !choice.max_loss)
+      print_note(context, "with --verify, --tolerance chooses no codec: to verify a lossy plan, give its --plan or --codec");
+  }
   TIDELINE_TRY(run.task, load_task(arguments, caller_of(context), settings.features()));
   const Task& task = *run.task;
   // A live source has no default request limit.

@@ -135,7 +135,7 @@ Result<std::string> inferred_config(const Context& context, const watch::Site& s
   return write_model_yaml(*reading);
 }
 
-// A fleet file takes the number of blocks, and no name.
+// Beside `max_loss`, a fleet file takes only the number of blocks.
 Status count_kept_blocks(const Context& context, const ModelArguments& model, TaskSpec& task) {
   for (auto& [option, text] : task.texts) {
     if (option->feature != Feature::kKeepOnSource) continue;

@@ -19,6 +19,7 @@
 #include "models/load/raw_inputs.h"
 #include "models/model/weight_file.h"
 #include "planning/fleet/fleet_loader.h"
+#include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/variant_times.h"
 #include "planning/profile/network_blocks.h"
@@ -95,6 +96,23 @@ Status take_exits(const Fleet& fleet, FleetProfiles& profiles, std::span<LoadedM
   return {};
 }
 
+// `models`: empty if none are loaded; the profiles then name the blocks.
+Status name_fleet_blocks(Fleet& fleet, const FleetProfiles& profiles, std::span<const LoadedModel> models) {
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    std::vector<std::string> names;
+    if (!models.empty())
+      for (const auto& block : models[m].chain.blocks) names.push_back(block.name);
+    for (const Profile* profile : profiles.of[m])
+      if (profile != nullptr && names.empty())
+        for (const auto& block : profile->blocks) names.push_back(block.name);
+    fleet.models[m].block_names = SharedList(std::move(names));
+  }
+  for (FleetTask& task : fleet.tasks)
+    if (const Status named = resolve_layer_names(fleet.models[task.model], task); !named)
+      return with_context(named.error(), fmt::format("task '{}'", task.name));
+  return {};
+}
+
 // Tasks that are submitted later take the cut from their model.
 void set_feature_cut(Fleet& fleet, std::size_t model, std::uint32_t cut) {
   fleet.models[model].feature_cut = cut;
@@ -161,6 +179,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   note_invertible_cuts(caller, fleet, profiles);
   share_variant_times(fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, models));
+  TIDELINE_CHECK_OK(name_fleet_blocks(fleet, profiles, models));
   return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
                      std::move(profiles), std::move(models), std::move(added.pending)};
 }
@@ -209,6 +228,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
     TIDELINE_CHECK_OK(keep_raw_inputs_in_plan(caller, fleet, profiles, m, added.models[m]));
   note_invertible_cuts(caller, fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, {}));
+  TIDELINE_CHECK_OK(name_fleet_blocks(fleet, profiles, {}));
   std::vector<FleetTask*> tasks;
   tasks.reserve(fleet.tasks.size());
   for (FleetTask& task : fleet.tasks) tasks.push_back(&task);

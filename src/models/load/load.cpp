@@ -346,17 +346,19 @@ Result<Configured> configure(const ModelArguments& arguments) {
 
 namespace {
 
+bool is_known_chain(const Chain& chain, const std::vector<Sha256>& known) {
+  return std::ranges::any_of(known, [&](const Sha256& hash) { return hash == chain.sha256 || hash == chain.structure_sha256; });
+}
+
 // As one of the profiles and plans that are at hand has it. Where none fits: as wide as asked, or a single tensor.
 Result<Chain> cut_as_known(const Model& model, ChainOptions& options, const ModelArguments& arguments) {
-  const std::vector<Sha256>& known = arguments.known_chains;
-  const auto is_known = [&](const Sha256& hash) { return std::find(known.begin(), known.end(), hash) != known.end(); };
   std::optional<Chain> narrow;
   const std::uint32_t first = arguments.cut_width.value_or(1),
                       last = arguments.cut_width.value_or(chosen_width_max(model, options));
   for (const auto make : {make_chain, make_ungrouped_chain})
     for (options.cut_width = first; options.cut_width <= last; ++options.cut_width) {
       TIDELINE_TRY(Chain chain, make(model.graph(), model.sha256(), options));
-      if (is_known(chain.sha256) || is_known(chain.structure_sha256)) return chain;
+      if (is_known_chain(chain, arguments.known_chains)) return chain;
       if (!narrow) narrow = std::move(chain);
     }
   options.cut_width = first;
@@ -378,7 +380,10 @@ const std::vector<std::string> kNoLabels;
 constexpr std::string_view kReading = "Reading the model";
 constexpr std::size_t kReadingSteps = 3;
 
-Result<LoadedModel> load(Model model, Configured configured, const ModelArguments& arguments, const Control& control) {
+enum class ConstantSizes : std::uint8_t { kOfRequest, kOne };
+
+Result<LoadedModel> load(Model model, Configured configured, const ModelArguments& arguments, const Control& control,
+                         ConstantSizes constants = ConstantSizes::kOfRequest) {
   std::optional<InputSection> section = std::move(configured.section);
   // Reading a large model takes seconds.
   TIDELINE_CHECK_OK(control.check());
@@ -403,8 +408,12 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   }
   TIDELINE_TRY(GivenInputs given, gather_inputs(arguments, model, section ? &*section : nullptr,
                                                 options.signal ? &*options.signal : nullptr, fixed));
+  // A given value keeps its shape. That is also how a node gets the constants of the client that it profiles for.
+  std::vector<std::string> to_size;
+  for (const std::string& name : options.constants)
+    if (constants == ConstantSizes::kOfRequest && !given.values.contains(name)) to_size.push_back(name);
   TIDELINE_CHECK_OK(add_fixed_inputs(model.graph(), configured, given));
-  TIDELINE_CHECK_OK(size_constants(model, configured, given));
+  TIDELINE_CHECK_OK(size_constants(model, configured, to_size, given));
   std::vector<std::string> made_up;
   std::optional<SignalSample> window;
   if (options.signal) {
@@ -483,6 +492,11 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
                      std::move(result_parts)};
 }
 
+bool fits_known_chains(const LoadedModel& loaded, const std::vector<Sha256>& known) {
+  const auto fits = [&](const Chain& chain) { return is_known_chain(chain, known); };
+  return known.empty() || fits(loaded.chain) || std::ranges::any_of(loaded.exits, fits, &LoadedExit::chain);
+}
+
 }  // namespace
 
 // In its place the steps put the model's input.
@@ -514,7 +528,17 @@ Result<LoadedModel> load_model(const ModelArguments& arguments, const Control& c
 Result<LoadedModel> load_configured(Configured configured, const ModelArguments& arguments, const Control& control) {
   control.report({kReading, 0, kReadingSteps, ""});
   TIDELINE_TRY(Model model, read_model(arguments.model, configured.model_options()));
-  return load(std::move(model), std::move(configured), arguments, control);
+  if (configured.constants.empty() || arguments.model == "-")
+    return load(std::move(model), std::move(configured), arguments, control);
+  Result<LoadedModel> loaded = load(std::move(model), configured, arguments, control);
+  if (loaded && fits_known_chains(*loaded, arguments.known_chains)) return loaded;
+  // Up to 1.1.0, a constant's open dimensions were 1. Plans and profiles of that time need this, and so does a model that gives
+  // one name to unrelated dimensions.
+  TIDELINE_CHECK_OK(control.check());
+  TIDELINE_TRY(Model again, read_model(arguments.model, configured.model_options()));
+  Result<LoadedModel> released = load(std::move(again), std::move(configured), arguments, control, ConstantSizes::kOne);
+  if (released && fits_known_chains(*released, arguments.known_chains)) return released;
+  return loaded;
 }
 
 Result<LoadedModel> load_model_bytes(std::string_view onnx, std::string_view name, const ModelArguments& arguments,

@@ -58,8 +58,9 @@ Status refill(Tensor& constant, std::vector<std::int64_t> shape) {
 
 }  // namespace
 
-Status size_constants(const Model& model, const Configured& configured, GivenInputs& given) {
-  if (configured.constants.empty()) return {};
+Status size_constants(const Model& model, const Configured& configured, const std::vector<std::string>& constants,
+                      GivenInputs& given) {
+  if (constants.empty()) return {};
   const std::vector<std::string> fixed = configured.fixed_inputs();
   NamedSizes of_sample(model);
   for (const auto& [name, value] : given.values)
@@ -67,11 +68,11 @@ Status size_constants(const Model& model, const Configured& configured, GivenInp
   NamedSizes of_requests = of_sample;
   for (const auto& [name, shape] : given.open) of_requests.learn(name, shape);
   for (const auto& [name, shape] : configured.shapes) of_requests.learn(name, shape);
-  for (const ConstantSection& constant : configured.constants) {
-    Tensor& value = given.values.at(constant.input);
+  for (const std::string& constant : constants) {
+    Tensor& value = given.values.at(constant);
     if (!is_one_number(value)) continue;
     TIDELINE_CHECK_OK(refill(value, of_sample.shape_of(value.spec)));
-    given.open.insert_or_assign(constant.input, of_requests.shape_of(value.spec));
+    given.open.insert_or_assign(constant, of_requests.shape_of(value.spec));
   }
   return {};
 }

@@ -2,6 +2,7 @@
 // as token_type_ids[batch,length] follows input_ids[batch,length]. Thread-safe.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "models/load/configured.h"
@@ -9,8 +10,9 @@
 
 namespace tideline {
 
-// Gives such constants the sample's sizes, and leaves open those that vary between requests. REQUIRES: add_fixed_inputs().
-Status size_constants(const Model& model, const Configured& configured, GivenInputs& given);
+// Gives `constants` the sample's sizes, and leaves open those that vary between requests. REQUIRES: add_fixed_inputs().
+Status size_constants(const Model& model, const Configured& configured, const std::vector<std::string>& constants,
+                      GivenInputs& given);
 
 // Gives them the sizes of one request. REQUIRES: `inputs` are the tensors of cut 0, in its order.
 Status fit_constants(const LoadedModel& loaded, std::vector<Tensor>& inputs);

@@ -1,4 +1,4 @@
-// ask_plan() for a caller that has read the cluster and loaded the model itself. Not part of the installed library. Thread-safe.
+// The planning behind ask_plan(), which control/api defines. Not part of the installed library. Thread-safe.
 #pragma once
 
 #include "models/load/load.h"
@@ -6,6 +6,9 @@
 #include "planning/cluster/cluster.h"
 
 namespace tideline {
+
+// For a table, or for profiles that need no sample.
+Result<PlanReply> ask_plan_of_files(const PlanQuery& query, const Control& control);
 
 // `loaded` was made from `arguments`; with `cluster` they replace the query's files, except for its profiles. Errors as of
 // ask_plan().

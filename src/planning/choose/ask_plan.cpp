@@ -46,7 +46,7 @@ Result<PlanAnswer> answer_of(const PlanQuery& query, const Control& control) {
 
 }  // namespace
 
-Result<PlanReply> ask_plan(const PlanQuery& query, const Control& control) {
+Result<PlanReply> ask_plan_of_files(const PlanQuery& query, const Control& control) {
   if (query.table.empty() == query.cluster.empty())
     return Error{ErrorCode::kInvalidArgument, "[plan] give either a table or a cluster"};
   TIDELINE_TRY(const PlanAnswer answer, answer_of(query, control));

@@ -20,10 +20,12 @@ struct PlanQuery {
   std::string cluster = {};                // docs/formats/cluster.md, with
   std::string model = {};                  // an .onnx file, which may stay empty where profiles say all,
   std::string config = {};                 // its model.yaml
-  std::vector<std::string> profiles = {};  // and FILE for every node, or NODE=FILE; a model without is measured here
+  std::vector<std::string> profiles = {};  // and FILE for every node, or NODE=FILE; else kept ones, or measured here
   Question question = {};                  // what to plan for, and within which limits; the least latency unless said otherwise
   std::string planner = "auto";
-  std::string keep_on_source = {};  // as --keep-on-source: "input", a layer's name or a number of blocks
+  std::string keep_on_source = {};       // as --keep-on-source: "input", a layer's name or a number of blocks
+  std::string sample = {};               // as --input; empty: synthetic
+  std::vector<std::string> shapes = {};  // as --shape
 };
 
 struct PlannedWay {
@@ -45,6 +47,7 @@ struct PlanReply {
   std::string verdict;               // "Do not split: everything on server is best. The best split would take 16.7 ms longer."
   std::vector<std::string> changes;  // what would have to change for the others to win
   std::string json;                  // all of it: what `tideline plan -o json` prints
+  std::string note = {};             // the sizes that were assumed for open dimensions; empty: none
 };
 
 // kInfeasible, naming the limits that clash, where no plan keeps them.

@@ -63,9 +63,10 @@ struct FleetModel {
   double window_hz = 0;          // windows a second from one source of sound or readings; 0: model.yaml does not say
   bool is_private = false;       // its tasks have `private`
   std::shared_ptr<const PrivateParts> private_parts = nullptr;  // of such a model, once it is loaded
-  bool is_fitted = false;         // a variant for one scene (task_budget.h), which model.yaml does not list
-  std::string exit = {};          // at which all its tasks stop; empty: none
-  std::uint32_t feature_cut = 0;  // its first_feature_cut(), once it is loaded
+  bool is_fitted = false;                    // a variant for one scene (task_budget.h), which model.yaml does not list
+  std::string exit = {};                     // at which all its tasks stop; empty: none
+  std::uint32_t feature_cut = 0;             // its first_feature_cut(), once it is loaded
+  SharedList<std::string> block_names = {};  // once it is loaded
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -171,6 +172,9 @@ struct FleetTask {
   bool may_follow = true;               // whether `max_loss` may be spent on following boxes
   // The numbers of blocks that its gateway may run, sorted. Empty: any.
   std::vector<std::uint32_t> allowed_cuts = {};
+  // Names in `keep_on_source` and `allowed_cuts`, until resolve_layer_names() has turned them into numbers.
+  std::string kept_layer = {};
+  std::vector<std::string> allowed_layers = {};
 
   // Whether only features may leave the source. The inputs behind a group's devices are features already.
   bool keeps_raw_input() const { return keep_on_source > 0 && !keeps_only_for_noise && devices.empty(); }

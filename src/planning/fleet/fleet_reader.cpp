@@ -346,6 +346,7 @@ void take_options(const TaskSpec& spec, FleetTask& task) {
   task.may_follow = choice.may_follow;
   if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
   task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
+  task.kept_layer = choice.keep_on_source;
   task.exit = choice.exit;
   task.leakage_file = limits.leakage_file;
   if (spec.is_private) task.parties = {spec.server, spec.dealer};
@@ -427,13 +428,17 @@ Status read_allowed_cuts(const YamlNode& yaml, FleetTask& task) {
       cuts.insert(text == "all" ? kAllBlocks : 0);
       continue;
     }
+    if (text.find_first_not_of("+-.0123456789") != std::string::npos) {
+      task.allowed_layers.push_back(text);
+      continue;
+    }
     const auto blocks = item.integer_or(0);
     if (!blocks || *blocks < 0 || *blocks > kBlocksMax)
-      return item.error(fmt::format("expected none, all, or a number of blocks on the gateway up to {}, found '{}'", kBlocksMax,
-                                    printable(text)));
+      return item.error(fmt::format("expected none, all, a layer, or a number of blocks on the gateway up to {}, found '{}'",
+                                    kBlocksMax, printable(text)));
     cuts.insert(static_cast<std::uint32_t>(*blocks));
   }
-  if (cuts.empty()) return yaml.error("expected at least one value; omit the key to allow all cuts");
+  if (list.empty()) return yaml.error("expected at least one value; omit the key to allow all cuts");
   task.allowed_cuts.assign(cuts.begin(), cuts.end());
   task.allows_tiles = false;
   return {};

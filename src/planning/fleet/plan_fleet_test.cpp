@@ -361,10 +361,21 @@ TEST(AllowedCuts, RestrictThePlan) {
       EXPECT_EQ(plan_with_cuts(cuts, {.policy = policy}).value().tasks[0].routes.at(0).blocks, blocks) << cuts << policy;
 }
 
+TEST(AllowedCuts, OfASubmittedTaskMayNameLayers) {
+  Fleet fleet = fleet_with("  - {name: a, model: net, source: gw1, rate: 1/s, deadline: 1s}").value();
+  fleet.models[0].block_names = SharedList(std::vector<std::string>{"stem", "conv", "head"});
+  const auto submit = [&](const std::string& keys) {
+    return parse_tasks("{name: b, model: net, source: gw1, rate: 1/s, deadline: 1s, " + keys + "}", "the task", fleet);
+  };
+  EXPECT_THAT(submit("allowed_cuts: [conv, 2, stem]").value()[0].allowed_cuts, testing::ElementsAre(1U, 2U));
+  EXPECT_EQ(submit("keep_on_source: conv").value()[0].keep_on_source, 2U);
+  EXPECT_THAT(submit("keep_on_source: convv").error().message, testing::HasSubstr("ends with 'convv'"));
+}
+
 TEST(AllowedCuts, AreRefusedWhereTheyCannotHold) {
   for (const auto& [keys, message] : {std::pair{"[]", "at least one"},
-                                      {"[conv]", "expected none, all, or a number"},
-                                      {"[-1]", "expected none, all, or a number"},
+                                      {"[1.5]", "a layer, or a number"},
+                                      {"[-1]", "a layer, or a number"},
                                       {"[4]", "has 3 blocks"},
                                       {"[1], node: cloud", "cannot be used with `node`"},
                                       {"[1], keep_on_source: 2", "none of its `allowed_cuts`"}})

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/suggest.h"
+#include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/camera_limits.h"
 #include "planning/choose/leakage_limit.h"
@@ -104,6 +106,8 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
   if (task.max_loss) {
     if (!may_add_sinks)
       return Error{ErrorCode::kInvalidArgument, "--max-loss adds models, so write the task into the fleet file and reload"};
+    if (!task.kept_layer.empty())
+      return Error{ErrorCode::kInvalidArgument, "with --max-loss, a task's --keep-on-source takes `input` or a number"};
     if (model.is_live)
       return Error{ErrorCode::kInvalidArgument, "--max-loss reloads the model, and standard input can be opened only once"};
     if (task.frames.is_on_node() && has_power_budget(fleet, task.sources.front().node))
@@ -122,6 +126,8 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     task.keep_on_source = std::max(
         task.keep_on_source, std::min(first_cut_within(cuts, *task.max_leakage), static_cast<std::uint32_t>(cuts.size() - 1)));
   }
+  // The model of a submitted task is loaded already.
+  if (!may_add_sinks) TIDELINE_CHECK_OK(resolve_layer_names(model, task));
   task.keep_through(model.feature_cut);
   task.has_image_gates = features.has(Feature::kImageGates);
   task.has_state = features.has(Feature::kState);
@@ -131,7 +137,34 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
   return leave_out_image_sinks(fleet, task, may_add_sinks);
 }
 
+Result<std::uint32_t> blocks_through_layer(const FleetModel& model, const std::string& layer) {
+  const std::vector<std::string_view> names(model.block_names.begin(), model.block_names.end());
+  const auto count = std::ranges::count(names, layer);
+  if (count == 1) return static_cast<std::uint32_t>(std::ranges::find(names, layer) - names.begin() + 1);
+  if (count > 1)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("several blocks of model '{}' are named '{}': give a number", model.name, printable(layer))};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("no block of model '{}' ends with '{}' (a cut of several tensors needs `profiles` of that width){}",
+                           model.name, printable(layer), instead_of(layer, names))};
+}
+
 }  // namespace
+
+Status resolve_layer_names(const FleetModel& model, FleetTask& task) {
+  if (!task.kept_layer.empty()) {
+    TIDELINE_TRY(const std::uint32_t blocks, blocks_through_layer(model, task.kept_layer));
+    task.keep_on_source = std::max(task.keep_on_source, blocks);
+  }
+  for (const std::string& layer : task.allowed_layers) {
+    TIDELINE_TRY(const std::uint32_t blocks, blocks_through_layer(model, layer));
+    if (std::ranges::count(task.allowed_cuts, blocks) == 0) task.allowed_cuts.push_back(blocks);
+  }
+  std::ranges::sort(task.allowed_cuts);
+  task.kept_layer.clear();
+  task.allowed_layers.clear();
+  return {};
+}
 
 Features features_of(const Fleet& fleet, const FleetTask& task) {
   using enum Feature;

@@ -95,18 +95,23 @@ Status read_deadline(Spec spec, Text text) {
   return set_limit(spec, Objective::kLatency, time.count());
 }
 
-// A fleet is read without its models, so it cannot name a block.
+bool reads_as_number(Text text) {
+  char* end = nullptr;
+  (void)std::strtod(text.c_str(), &end);
+  return *end == '\0';
+}
+
+// A fleet is read without its models, so there a name counts as one block until they are loaded.
 Status read_kept_blocks(Spec spec, Text text) {
   if (spec.entry != kAtFleet) return store(spec.choice.keep_on_source, text);
+  if (text != "input" && !reads_as_number(text)) spec.choice.keep_on_source = text;
   return store(spec.choice.question.keep_on_source,
-               number_in<std::uint32_t>(text == "input" ? "1" : text, 0, limits::kInstanceLayersMax));
+               number_in<std::uint32_t>(reads_as_number(text) ? text : "1", 0, limits::kInstanceLayersMax));
 }
 
 // Whatever reads as a number must be a block's; names are looked up once the model is loaded.
 Status read_cut(std::vector<std::string>& cuts, Text text) {
-  char* end = nullptr;
-  (void)std::strtod(text.c_str(), &end);
-  if (*end != '\0') return store(cuts, text);
+  if (!reads_as_number(text)) return store(cuts, text);
   TIDELINE_TRY(const std::uint32_t block, number_in<std::uint32_t>(text));
   return store(cuts, std::to_string(block));
 }
@@ -231,8 +236,8 @@ Rows goal_rows() {
        "Error allowed for lossy codecs, as a fraction of the largest output value. Measures fp16, int8 and JPEG on the sample",
        read_tolerance, kTolerance, kCluster},
       {"--tolerance", kAtRun, kWord, "SHARE",
-       "Error allowed, as a fraction of the largest output value: for the lossy codecs that a plan may choose, and for --verify "
-       "(default: rounding error)", read_tolerance, kNone, kNone, kPrivateSafe},
+       "Error allowed, as a fraction of the largest output value: for --verify (default: rounding error), or else for the "
+       "lossy codecs that a plan may choose", read_tolerance, kNone, kNone, kPrivateSafe},
       {"--limit", kSingle | kAtPlan | kAtWatch | kAtFleet, kPairs, "LIMIT",
        "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
        "memory",

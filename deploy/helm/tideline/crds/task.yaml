@@ -121,7 +121,6 @@ spec:
                 maximum: 1000
                 type: integer
               keep_on_source:
-                pattern: ^input$
                 minimum: 0
                 maximum: 10000
                 x-kubernetes-int-or-string: true
@@ -142,7 +141,6 @@ spec:
                 minItems: 1
                 type: array
                 items:
-                  pattern: ^(none|all)$
                   minimum: 0
                   maximum: 10000
                   x-kubernetes-int-or-string: true
@@ -224,7 +222,6 @@ spec:
                     maximum: 1000
                     type: integer
                   keep_on_source:
-                    pattern: ^input$
                     minimum: 0
                     maximum: 10000
                     x-kubernetes-int-or-string: true

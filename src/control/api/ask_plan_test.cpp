@@ -41,6 +41,7 @@ TEST(AskPlan, SaysWhyThereIsNone) {
   ASSERT_FALSE(none);
   EXPECT_EQ(none.error().code, ErrorCode::kInfeasible);
   EXPECT_THAT(none.error().message, HasSubstr("no plan meets latency <= 1.00 ms"));
+  EXPECT_THAT(ask_plan({.table = query.table, .sample = "a.jpg"}, {}).error().message, HasSubstr("need a model"));
   EXPECT_EQ(ask_plan({}, {}).error().code, ErrorCode::kInvalidArgument);
 }
 
