@@ -268,6 +268,16 @@ TEST_F(Alarms, WhatStandsAfterACooldownIsSentThenAlsoAfterARestart) {
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "60 start value flow"));
 }
 
+TEST(SensorPace, WithGapNeverOnlyASteadySensorIsSilentBeforeADay) {
+  answers::Pace steady, on_change;
+  for (int n = 0; n < 8; ++n) {
+    steady.record_arrival(SteadyTime(minutes(n)));
+    on_change.record_arrival(SteadyTime(minutes(n * n)));
+  }
+  EXPECT_EQ(steady.timeout(Millis::max()), minutes(5));
+  EXPECT_EQ(on_change.timeout(Millis::max()), std::chrono::days(1));
+}
+
 TEST_F(Alarms, ACooldownAloneReminds) {
   start("cooldown: 1h");
   report(130, 2);

@@ -45,13 +45,22 @@ class Pace {
     constexpr int kPausesMissed = 5;
     constexpr Duration kWithoutPace = std::chrono::hours(2), kForGapNever = std::chrono::days(1);
     if (count_ == 0 && !gap) return kWithoutPace;
-    if (!gap) return std::max(kSilenceTimeoutMin, kPausesMissed * usual());
-    const Duration stated = *gap > std::chrono::years(1) ? kForGapNever : std::chrono::duration_cast<Duration>(*gap);
+    const bool is_never = gap > std::chrono::years(1);
+    if (!gap || (is_never && is_steady())) return std::max(kSilenceTimeoutMin, kPausesMissed * usual());
+    const Duration stated = is_never ? kForGapNever : std::chrono::duration_cast<Duration>(*gap);
     // With batches or a long hop, results are further apart than readings.
     return std::max({kSilenceTimeoutMin, stated, count_ == 0 ? kWithoutPace : 3 * usual() / 2});
   }
 
  private:
+  // Whether it reports by a clock, and not on change.
+  bool is_steady() const {
+    constexpr std::size_t kSteadyPausesMin = 5;
+    const auto is_usual = [least = usual() / 2](Duration pause) { return pause >= least; };
+    return count_ >= kSteadyPausesMin &&
+           std::all_of(pauses_.begin(), pauses_.begin() + std::min(count_, pauses_.size()), is_usual);
+  }
+
   static constexpr std::size_t kPausesMin = 3;
   // Two rounds of 16 sensors. A fast source forgets its outages in half a minute.
   std::array<Duration, 32> pauses_ = {};
