@@ -25,7 +25,8 @@ constexpr std::uint64_t kRecurrenceWindows = 3, kRecurrenceResultsMin = 96;
 constexpr std::uint64_t kTimedResultsMax = 2;
 constexpr std::int64_t kCalmMs = 3'000;
 // A fault that spreads gets so many messages at once. After that, one message in so many windows has all that is new.
-constexpr std::uint64_t kPromptMessages = 2, kPromptGrossMessages = 4, kFloodWindows = 8;
+// A gross fault of a field never waits.
+constexpr std::uint64_t kPromptMessages = 2, kFloodWindows = 8;
 
 std::string threshold_text(const NamedValue& value, const ValueSection& section) {
   const bool is_high = section.above && value.value > *section.above;
@@ -148,7 +149,8 @@ void AlarmLatch::note(const Observation& seen, double score, const std::optional
       return;
     }
   }
-  floods_[seen.value.name].pending[{field, aspect_of(reason)}] = {score, reason};
+  const auto [entry, is_new] = floods_[seen.value.name].pending.try_emplace({field, aspect_of(reason)});
+  if (is_new || score > entry->second.score) entry->second = {score, reason};
 }
 
 void AlarmLatch::note_alerting(const Observation& seen) {
@@ -178,8 +180,7 @@ bool AlarmLatch::announce_pending(const Observation& seen) {
     const auto& [score, reason] = entry.second;
     return reason && aspect_of(reason) == Aspect::kOwn && seen.is_gross(score, *reason);
   });
-  if (flood.pending.empty() || (flood.messages >= (is_gross ? kPromptGrossMessages : kPromptMessages) && pause < interval))
-    return false;
+  if (flood.pending.empty() || (!is_gross && flood.messages >= kPromptMessages && pause < interval)) return false;
   std::vector<Flood::Finding> findings;
   for (auto& [key, finding] : std::exchange(flood.pending, {})) findings.push_back(std::move(finding));
   // The newest alarm is the reason of an event. That should be the worst field, and not a relation which it has broken.

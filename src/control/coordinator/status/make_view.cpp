@@ -146,7 +146,7 @@ void show_deployed_routes(const FleetParts& parts, const ManagedTask& task, Task
     const auto same = std::ranges::find_if(planned, [&](const RouteView& other) {
       return other.source == route.source && other.gateway == route.gateway && other.server == route.server;
     });
-    view.routes.push_back(same != planned.end() ? *same : std::move(route));
+    view.routes.push_back(same != planned.end() ? *same : route);
   }
 }
 
