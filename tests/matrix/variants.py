@@ -123,13 +123,13 @@ class Variants(Case):
         plan = f"plan {MODEL} --cluster alone.yaml"
         unlimited = self.tideline(plan)
         self.assertIn("variants of model.yaml are not used", unlimited.stderr)
-        self.assertNotIn("(variant", unlimited.stdout)
+        self.assertNotRegex(unlimited.stdout, "(tiny|half): ")
         for limit, variant in ((0.99, None), (0.98, "half"), (0.5, "tiny")):
             self.tideline(f"{plan} --limit accuracy={limit} --plan-out plan.json")
             self.assertEqual(json.loads((self.folder / "plan.json").read_text()).get("variant"), variant)
         self.assertIn("Requests run the variant half", self.tideline(
             f"plan {MODEL} --cluster site.yaml --limit accuracy=0.95 --limit upload=0B --report plan.html").stdout)
-        self.assertIn("(variant tiny)", self.tideline("plan --cluster alone.yaml --pareto latency,accuracy").stdout)
+        self.assertIn("tiny: everything", self.tideline("plan --cluster alone.yaml --pareto latency,accuracy").stdout)
         self.tideline(f"{plan} --limit accuracy=0.99 --limit latency=1s", exit_code=4)
 
     def test_a_variant_with_other_outputs_is_refused(self) -> None:
