@@ -116,7 +116,7 @@ class Watch(Commands):
         files = [path for path in (self.folder / "site").rglob("*") if path.is_file()]
         saved = {path.name: path.read_bytes() for path in files}
         self.assertEqual(set(saved), {"cluster.yaml", "fleet.yaml", "model.yaml", "sample.jpg", "secrets.env",
-                                      "site-id.txt", "tideline-site.yaml", "yolov8n.onnx"})
+                                      "site-id.txt", "tideline-site.yaml", "yolov8n.onnx", "yolov8n.onnx.origin"})
         self.assertEqual({path.stat().st_mode & 0o777 for path in files}, {0o600})
         self.assertEqual([name for name, content in saved.items() if b"s3cr" in content], ["secrets.env"])
         self.assertNotIn("s3cr", self.log.read_text())
