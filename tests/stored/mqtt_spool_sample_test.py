@@ -69,6 +69,15 @@ class Plant(Site):
             time.sleep(pause_s * topic.endswith("a"))
             self.broker.server.publish(topic, str(value))
 
+    def publish_at_once(self, messages):
+        """In one write, since a join would take a busy host's pause for the end of a round."""
+        packets = [(0x10, mqtt_text("MQTT") + bytes([4, 2, 0, 0]) + mqtt_text("burst"))]
+        packets += [(0x32, mqtt_text(topic) + struct.pack(">H", number) + str(value).encode())
+                    for number, (topic, value) in enumerate(messages, 1)]
+        with socket.create_connection(self.broker.address, TIMEOUT_S) as client:
+            client.sendall(b"".join(bytes([kind, len(body)]) + body for kind, body in packets))
+            self.wait_for_log("Sending PUBACK to burst", len(messages))
+
     def restore_session(self, name, messages):
         """Receives the messages under that name and acknowledges none, so the broker will send them again with their ids."""
         connect = mqtt_text("MQTT") + bytes([4, 0, 0, 0]) + mqtt_text(name)
@@ -126,7 +135,7 @@ class StoredMqttSpool(unittest.TestCase):
     def test_after_a_lost_session_a_round_begins_with_the_stored_first_field(self):
         self.site.prepare()
         self.site.start_coordinator()
-        self.site.publish(MESSAGES[STORED:])
+        self.site.publish_at_once(MESSAGES[STORED:])
         self.assert_results(sensors.expected(ROWS[(STORED + 1) // 2:]))
 
     def test_another_topic_ends_the_stored_subscriptions(self):
