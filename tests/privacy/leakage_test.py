@@ -267,9 +267,10 @@ links:
         # Nodes really sleep for their slowdown: at 1000, one slow page fault would exceed the timeout.
         (self.folder / "run.yaml").write_text(self.CLUSTER.replace("1000 MEMORY", "20"))
         run = f"local run {self.MODEL} --cluster run.yaml -n 1 --warmup 0 --timeout 300s"
+        kept = "split after hidden|everything on camera|camera +0-3"
         for words in ("--split", "--adapt", "--deadline 300s", "--exit early"):
-            self.assertRegex(self.tideline(f"{run} {self.limit} {words}").stdout, "camera +(blocks )?0-3", words)
-        self.assertNotRegex(self.tideline(run).stdout, "camera +(blocks )?0-3")
+            self.assertRegex(self.tideline(f"{run} {self.limit} {words}").stdout, kept, words)
+        self.assertNotRegex(self.tideline(run).stdout, kept)
 
     def test_a_shared_cache_in_front_of_the_cut_is_refused(self):
         def plan(places, code):
