@@ -37,7 +37,8 @@ class Workers(Case):
             with self.subTest(options=options):
                 self.start(*options, before=before)
                 status = self.status()
-                self.assertEqual((status["workers"], status["threads"], status["notes"]), (workers, threads, []))
+                self.assertEqual((status["workers"], status["threads"]), (workers, threads))
+                self.assertEqual(["--slowdown 2" in note for note in status["notes"]], [True] * ("--slowdown" in options))
 
     def test_impossible_counts_are_refused(self):
         self.assertIn("--workers", self.tideline("node", "--workers", "0", exit_code=2).stderr)
