@@ -49,12 +49,14 @@ void freeze(pid_t process) {
 class ClusterTest : public ::testing::Test {
  protected:
   void start(LinkEmulation emulation, const Cluster& cluster = three_nodes()) {
-    local_ = need(
-        LocalCluster::start(
-            cluster,
-            {.binary = binary(), .store_folder = folder_.path() + "/store", .emulation = emulation, .log_folder = folder_.path()},
-            CancelToken()),
-        "local cluster");
+    local_ = need(LocalCluster::start(cluster,
+                                      {.binary = binary(),
+                                       .store_folder = folder_.path() + "/store",
+                                       .emulation = emulation,
+                                       .log_folder = folder_.path(),
+                                       .connections = limits::kNodeConnectionsMax},
+                                      CancelToken()),
+                  "local cluster");
     client_ = std::make_unique<ClusterClient>(*transport_, local_->cluster());
   }
   DeployReport deploy(const Plan& plan) {

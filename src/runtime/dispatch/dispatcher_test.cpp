@@ -298,8 +298,9 @@ TEST_F(Decisions, AFrameWhoseStandbyIsPreemptedReturnsToItsReservation) {
   const TaskId neighbour = dispatcher_.add_task();
   dispatcher_.offer(neighbour, contract_, {{kLocal, {.latency = Millis(500), .engine = "gateway", .engine_time = Millis(500)}}});
   dispatcher_.submit(Millis(100), neighbour, {.arrived = Millis(100)});
-  dispatcher_.end(Millis(600), only_action(100).attempt, {});
-  const Action again = only_action(600);
+  const std::vector<Action> actions = step(100);
+  ASSERT_THAT(actions, SizeIs(2));
+  const Action& again = actions.back();
   EXPECT_EQ(std::pair(again.frame, again.route), std::pair(frame, kRemote));
 }
 
