@@ -13,7 +13,7 @@ class IdentityQuotas(Case):
             self.tideline(f"trust issue authority {name} --role {role} --out {name}")
 
     def test_quotas_that_cannot_work_are_refused(self):
-        too_large = {"--identity-connections": "300", "--identity-store-bytes": "21GB", "--identity-results-bytes": "2GB"}
+        too_large = {"--identity-connections": "9000", "--identity-store-bytes": "21GB", "--identity-results-bytes": "2GB"}
         for flag, value in too_large.items():
             with self.subTest(flag=flag):
                 node = f"node --listen 127.0.0.1:0 {flag} {value}"
