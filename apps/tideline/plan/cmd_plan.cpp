@@ -153,7 +153,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   TIDELINE_TRY(PlanAnswer answer, choose_plan(choice, arguments, loaded ? &*loaded : nullptr, idle, StepBar(context).control()));
   if (!answer.is_predicted && answer.why_not.empty() && answer.front.empty())
     return Error{ErrorCode::kInvalidArgument, answer.inputs.notes.back()};
-  // Whoever asks for a cut needs no offer of tiles.
+  // Tiles are not suggested when a cut is requested.
   if ((choice.split || choice.is_given()) && !answer.plan.tiling) answer.tiles.reset();
   if (group && answer.why_not.empty() && answer.front.empty()) answer.inputs.notes.push_back(group->text(answer));
   return answer;

@@ -15,7 +15,7 @@ void print_headline(std::string_view title, const std::string& label, const Valu
 double frames_per_s(const Values& values);
 // What follows the options of a model: the stages of its plan, and what would change it.
 void print_plan_details(const Context& context, const PlanAnswer& answer);
-// False for a candidate that nobody would choose: a bottleneck that no link carries, or a step that moves to no avail.
+// False for a candidate without a benefit: a bottleneck that crosses no link, or a step that is offloaded without a gain.
 bool is_worth_listing(const PlanAnswer& answer, const Candidate& candidate);
 // A trade-off; also into the files that `arguments` name.
 Status print_front(const Context& context, const QuestionArguments& arguments, const PlanAnswer& answer);

@@ -187,10 +187,10 @@ class Asking {
     const ProfileCache cache(options_.folder, loaded_, node(i).name, options_.codecs);
     // A caller that knows a node to be offline gives it no address, and so saves the timeouts.
     if (node(i).host.empty()) return last_known(i, cache, {ErrorCode::kDisconnected, "it is known to be offline"});
-    const std::chrono::seconds patience = options_.upload_time_max.contains(nodes_[i]) ? kOptionalFirstWord : kFirstWord;
+    const std::chrono::seconds timeout = options_.upload_time_max.contains(nodes_[i]) ? kOptionalFirstWord : kFirstWord;
     // At its own address, or by the nodes before it where that cannot be reached from here.
-    is_direct_[i] = client_.peer(nodes_[i], {deadline_in(patience), cancel_}) ? 1 : 0;
-    const auto it = begin(i, {}, patience);
+    is_direct_[i] = client_.peer(nodes_[i], {deadline_in(timeout), cancel_}) ? 1 : 0;
+    const auto it = begin(i, {}, timeout);
     if (!it) return last_known(i, cache, it.error());
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
     return find_or_measure(i, host, cache);

@@ -83,10 +83,10 @@ void TaskUploads::drop(ManagedTask& task) {
 void TaskUploads::begin(ManagedTask& task, std::vector<Plan> plans) {
   TaskRun& run = task.run;
   const bool is_first = !run.predecessor && run.life.deployed_at == SteadyTime();
-  Nanos patience = is_slow(task) && !run.predecessor ? Nanos(kUploadCheckTime) : kUploadPatience;
-  if (is_held(task) || run.runs_locally() || (is_first && is_slow(task))) patience = Nanos(0);
+  Nanos timeout = is_slow(task) && !run.predecessor ? Nanos(kUploadCheckTime) : kUploadPatience;
+  if (is_held(task) || run.runs_locally() || (is_first && is_slow(task))) timeout = Nanos(0);
   // A task without routes does not wait again for each new plan.
-  const SteadyTime local_at = run.awaits_upload() && !run.runner ? run.upload->local_at : wanted_.setup().clock->now() + patience;
+  const SteadyTime local_at = run.awaits_upload() && !run.runner ? run.upload->local_at : wanted_.setup().clock->now() + timeout;
   drop(task);
   run.upload = std::make_unique<SegmentUpload>();
   run.upload->plans = std::move(plans);
