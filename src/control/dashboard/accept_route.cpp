@@ -61,9 +61,10 @@ Status run_accept(const fleet::Fleet& site, const std::string& request) {
   const ProcessEnd end = ended ? *ended : command.end(std::chrono::seconds(10));
   if (end.good()) return {};
   const Result<std::string> errors = read_file(options.error_file, 1 << 16);
-  return Error{ErrorCode::kInvalidArgument, errors && !errors->empty()
-                                                ? printable(errors->substr(0, errors->find_last_not_of('\n') + 1), 1000)
-                                                : to_string(end)};
+  if (!errors || errors->empty()) return Error{ErrorCode::kInvalidArgument, to_string(end)};
+  constexpr std::string_view kProgram = "tideline: ";
+  const std::string text = errors->substr(errors->starts_with(kProgram) ? kProgram.size() : 0);
+  return Error{ErrorCode::kInvalidArgument, printable(text.substr(0, text.find_last_not_of('\n') + 1), 1000)};
 }
 
 }  // namespace tideline::page

@@ -102,12 +102,16 @@ void SensorBoard::see_notice(const answers::Event& notice, SteadyTime now) {
   std::string unchecked;
   for (const answers::Alarm& alarm : notice.alarms)
     if (alarm.kind != answers::Alarm::Kind::kValue) unchecked += (unchecked.empty() ? "" : "; ") + alarm.text;
-  if (unchecked.empty()) return;
   const Key key{notice.task, notice.source, notice.sensor};
   const std::lock_guard lock(mutex_);
+  if (unchecked.empty()) {
+    // The row of a task without any result gives way to those of its named sensors.
+    if (const auto row = sensors_.find(key); row != sensors_.end() && row->second.values.empty()) sensors_.erase(row);
+    return;
+  }
   if (!sensors_.contains(key)) {
-    // It has had no result. For a source without a name, the state of its task shows that.
-    if (notice.sensor.empty() || !make_room(false)) return;
+    // It has had no result. For a camera, the state of its task shows that.
+    if ((notice.sensor.empty() && !notice.is_of_readings) || !make_room(false)) return;
     sensors_[key].liveness.record_arrival(now, {});
     sensors_[key].time_ms = notice.taken_ms;
   }

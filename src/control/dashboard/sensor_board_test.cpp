@@ -52,6 +52,18 @@ TEST(SensorBoard, AlertsComeFirstAndThenSilentSensors) {
   EXPECT_TRUE(board.summary(at_second(60)).is_null());
 }
 
+TEST(SensorBoard, ATaskWithoutAResultHasARowUntilItsFirstSensorHasOne) {
+  SensorBoard board;
+  answers::Event notice{.task = "pumps"};
+  notice.is_notice = notice.is_of_readings = true;
+  notice.alarms = {{.kind = answers::Alarm::Kind::kSilent, .text = "not checked"}};
+  board.see(notice, {}, at_second(1));
+  EXPECT_EQ(board.list("", 1, at_second(1))["sensors"][0]["unchecked"], "not checked");
+  notice.alarms.clear();
+  board.see(notice, {}, at_second(2));
+  EXPECT_TRUE(board.summary(at_second(2)).is_null());
+}
+
 TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
   Board board;
   const auto report = [&](double score, double heat, std::int64_t second) {

@@ -96,7 +96,8 @@ std::string alarm_words(const nlohmann::json& alarms, const std::string& time) {
       if (!are_ends && words.size() >= kAlarmsNamedMax && alarm.contains("field"))
         other_fields.push_back(word_of(member_of(alarm, "field")));
       const std::string text = printable(word_of(member_of(alarm, "text")), kFindingsBytesMax);
-      words.push_back(are_ends ? text + time_words(time)
+      // A result that a node stored during an outage is older than the silence which it ends.
+      words.push_back(are_ends ? text + (seconds_of(time) < seconds_of(start) ? "" : time_words(time))
                                : fmt::format("{}{} (since {})", type == "reminder" ? "still in alarm: " : "", text,
                                              start_words(start, time)));
     }
