@@ -167,7 +167,8 @@ class Site(Pump):
         self.assertIs(alert["accepted"], False)
         alarm = {"task": "pumps", "sensor": "north", "start_ms": alert["start_ms"]}
         self.assertEqual(self.request("accept", alarm, "text/plain")[0], 415)
-        self.assertEqual(self.request("accept", alarm | {"start_ms": 1})[0], 400)
+        status, reply = self.request("accept", alarm | {"start_ms": 1})
+        self.assertRegex(f"{status} {reply['error']}", "^400 the site has no readings")
         self.assertEqual(self.request("accept", alarm), (200, {}))
         self.assertIs(self.request("sensors")[1]["sensors"][0]["alerts"][0]["accepted"], True)
         self.send(raised + self.pump(40))
@@ -192,8 +193,14 @@ class Site(Pump):
         # The period of the heat has the faulty flow too.
         refusal = self.tideline("watch --site plant --accept pumps/north", exit_code=None).stderr
         self.assertIn("began during the alarm", refusal)
-        self.tideline("watch --site plant --accept", re.search(r"pumps/north@\S+Z", refusal)[0])
+        # With the window that raised the flow's alarm, and without the one that raised the heat's.
+        self.assertIn("accepted 40 readings", self.tideline("watch --site plant --accept", re.search(r"pumps/north@\S+Z", refusal)[0]).output)
         self.tideline("watch --site plant --accept pumps/north")
+
+        # The quota deletes the oldest file first, which has the start of the first alarm.
+        first = re.search(r"pumps/north@\S+Z", self.tideline("watch --site plant --accept pumps", exit_code=3).stderr)[0]
+        min(self.folder.glob("plant/readings/*.readings")).unlink()
+        self.assertIn("no longer kept", self.tideline("watch --site plant --accept", first, exit_code=3).stderr)
 
         self.new_service("fleet", [BINARY, "fleet", "up", "plant", "--profile-time", "0.1"], "control at").start()
         self.assertEqual(self.request("accept", alarm)[0], 403)

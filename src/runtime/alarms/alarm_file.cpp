@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <tuple>
 #include <utility>
 
 #include "core/base/json.h"
@@ -15,8 +16,6 @@ constexpr const char* kFileName = "stored alarms";
 // The year 10000, and ten years: no sum of times overflows.
 constexpr std::int64_t kTimeMsMax = 253'402'300'800'000, kPauseMsMax = 315'360'000'000;
 
-const char* key_of(Aspect aspect) { return aspect == Aspect::kOwn ? "own" : "relation"; }
-
 nlohmann::json stored_alarm(const LatchedAlarm& latched) {
   const Alarm& alarm = latched.alarm;
   nlohmann::json json{{"kind", answers::kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind))},
@@ -25,10 +24,7 @@ nlohmann::json stored_alarm(const LatchedAlarm& latched) {
                       {"start_ms", alarm.start_ms},
                       {"text", alarm.text},
                       {"model", latched.model}};
-  for (const auto& [aspect, latch] : latched.latches) {
-    nlohmann::json& symptoms = json[key_of(aspect)] = nlohmann::json::object();
-    for (const auto& [name, symptom] : latch.symptoms) symptoms[name] = symptom.distance;
-  }
+  for (const auto& [name, symptom] : latched.symptoms) json[name == "relation" ? "relation" : "own"][name] = symptom.distance;
   if (const auto& reason = alarm.reason)
     json.update({{"check", reason->check}, {"reading", reason->value}, {"low", reason->low}, {"high", reason->high}});
   return json;
@@ -55,17 +51,17 @@ Result<LatchedAlarm> read_alarm(const nlohmann::json& json) {
   TIDELINE_TRY(alarm.text, map.text("text"));
   if (const Result<std::string> check = map.text("check"))
     alarm.reason = {alarm.field, *check, number_or_nan(map, "reading"), number_or_nan(map, "low"), number_or_nan(map, "high")};
-  for (const Aspect aspect : {Aspect::kRelation, Aspect::kOwn}) {
-    const auto symptoms = json.find(key_of(aspect));
-    if (symptoms == json.end()) continue;
-    Latch& latch = latched.latches[aspect];
-    for (const auto& symptom : symptoms->items())
-      if (symptom.value().is_number()) latch.symptoms[symptom.key()].distance = symptom.value().get<double>();
-  }
-  if (latched.latches.empty()) {
-    Latch& latch = latched.latches[aspect_of(alarm.reason)];
-    if (alarm.reason) latch.record(*alarm.reason);
-  }
+  const auto restore = [&](const std::string& symptom, double distance) {
+    double& known =
+        latched.symptoms.try_emplace(symptom, LatchedAlarm::Symptom{.distance = kExpiredDistance}).first->second.distance;
+    if (std::isfinite(distance)) known = std::max(known, distance);
+  };
+  for (const std::string group : {"own", "relation"})
+    if (const auto symptoms = json.find(group); symptoms != json.end())
+      for (const auto& each : symptoms->items())
+        if (each.value().is_number()) restore(group == "own" ? each.key() : group, each.value().get<double>());
+  if (json.contains("relation")) restore("relation", kExpiredDistance);
+  if (alarm.reason && !latched.symptoms.contains(symptom_of(*alarm.reason).first)) std::apply(restore, symptom_of(*alarm.reason));
   return latched;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,12 +12,12 @@ namespace {
 
 // Of its threshold. A score that hovers around the threshold is one alarm.
 constexpr double kCalmShare = 0.8;
-// Of its threshold. From this score on, a latch that is set announces new symptoms.
-constexpr double kGrossFactor = 5;
+// Of its threshold. From this score on, a standing alarm announces symptoms that are new or worse.
+constexpr double kGrossFactor = 3;
 // A symptom that is so many times further from normal than announced is another fault.
-constexpr double kWorseningFactor = 4;
-// A symptom is forgotten after so long, or one spike would hide every smaller fault.
-constexpr std::uint64_t kSymptomWindows = 3;
+constexpr double kWorseningFactor = 3;
+// An announced distance expires after so long, or one spike would hide every smaller fault.
+constexpr std::uint64_t kDistanceWindows = 8;
 // A value is rounded to the digits of a float, and the scores of fields are not.
 constexpr double kRoundingShare = 1e-5;
 // An alarm that comes back within this time is an intermittent fault, and must then outlast such pauses.
@@ -24,9 +25,8 @@ constexpr std::uint64_t kRecurrenceWindows = 3, kRecurrenceResultsMin = 96;
 // A window of fewer results may pass within a moment, so the value must also stay calm for a time.
 constexpr std::uint64_t kTimedResultsMax = 2;
 constexpr std::int64_t kCalmMs = 3'000;
-// A fault that spreads gets so many messages at once. After that, one message in so many windows has all that is new.
-// A gross fault of a field never waits.
-constexpr std::uint64_t kPromptMessages = 2, kFloodWindows = 8;
+// An alarm that is further ahead of a result is from before the clock was set back.
+constexpr std::int64_t kStartShiftMsMax = 1'000;
 
 std::string threshold_text(const NamedValue& value, const ValueSection& section) {
   const bool is_high = section.above && value.value > *section.above;
@@ -35,29 +35,46 @@ std::string threshold_text(const NamedValue& value, const ValueSection& section)
                      (is_high ? section.above : section.below).value_or(0), unit);
 }
 
-// How a field is wrong, and by how much. Unlike its score, which follows an average, this is complete at a step's first reading.
-std::pair<std::string, double> symptom_of(const AlertReason& reason) {
-  if (reason.check == "stuck") return {reason.check, 0};
-  const double offset = reason.value - (reason.low + reason.high) / 2;
-  if (reason.check == "variation") return {reason.check, std::abs(offset)};
-  return {offset > 0 ? "high" : "low", std::abs(offset)};
+// A score that alerts.
+struct Finding {
+  double score = 0;
+  std::optional<AlertReason> reason = {};
+};
+
+void renew_symptom(LatchedAlarm& latched, const AlertReason& reason) {
+  const auto [name, distance] = symptom_of(reason);
+  const auto known = latched.symptoms.find(name);
+  if (known != latched.symptoms.end() && kWorseningFactor * distance >= known->second.distance) known->second.idle = 0;
+}
+
+// Whether the symptom is to be announced. The first of the field itself and the first of its relation always are.
+bool record_symptom(LatchedAlarm& latched, const AlertReason& reason, bool is_gross) {
+  renew_symptom(latched, reason);
+  // A stuck field is still high or low, which its average shows again while it recovers.
+  if (reason.check == "stuck") renew_symptom(latched, {reason.field, "level", reason.value, reason.low, reason.high});
+  const auto [name, distance] = symptom_of(reason);
+  const auto known = latched.symptoms.find(name);
+  if (known != latched.symptoms.end()) {
+    if (!(is_gross && distance > kWorseningFactor * known->second.distance)) return false;
+  } else {
+    const bool has_own = latched.symptoms.size() > latched.symptoms.count("relation");
+    if (has_own && !is_gross && !is_relation(reason)) return false;
+  }
+  latched.symptoms[name] = {.distance = distance};
+  return true;
 }
 
 }  // namespace
 
-Aspect aspect_of(const std::optional<AlertReason>& reason) {
-  return reason && reason->check.ends_with("relation") ? Aspect::kRelation : Aspect::kOwn;
-}
+bool is_relation(const std::optional<AlertReason>& reason) { return reason && reason->check.ends_with("relation"); }
 
-bool Latch::record(const AlertReason& reason) {
-  const auto [name, distance] = symptom_of(reason);
-  const auto known = symptoms.find(name);
-  if (known == symptoms.end() || distance > kWorseningFactor * known->second.distance) {
-    symptoms[name] = {.distance = distance};
-    return true;
-  }
-  if (kWorseningFactor * distance >= known->second.distance) known->second.idle = 0;
-  return false;
+// Unlike a score, which follows an average, the distance is complete at a step's first reading.
+std::pair<std::string, double> symptom_of(const AlertReason& reason) {
+  if (reason.check == "stuck") return {reason.check, 0};
+  const double offset = reason.value - (reason.low + reason.high) / 2;
+  if (reason.check == "variation") return {reason.check, std::abs(offset)};
+  if (is_relation(reason)) return {"relation", std::abs(offset)};
+  return {offset > 0 ? "high" : "low", std::abs(offset)};
 }
 
 // One value of one result.
@@ -66,130 +83,93 @@ struct AlarmLatch::Observation {
   const ValueSection& section;
   std::span<const FieldScore> fields;
   std::uint64_t window;
-  std::int64_t taken_ms, clock_ms;
+  std::int64_t start_ms, clock_ms;
   std::string_view model;
 
   // Other values, such as a temperature, have no zero from which a share could be taken.
   bool is_score() const { return section.above > 0 && (value.reason || !fields.empty() || value.name == "anomaly"); }
   bool exceeds(double score, double share) const { return is_score() && score > share * section.above.value_or(0); }
   bool is_gross(double score, const AlertReason& reason) const { return reason.check == "stuck" || exceeds(score, kGrossFactor); }
-  // Where the model gives no score for a latch, the value is its upper bound.
-  bool exceeds(const std::string& field, Aspect aspect, double share) const {
-    for (const FieldScore& each : fields)
-      if (each.reason.field == field && aspect_of(each.reason) == aspect)
-        return section.is_alert(each.score) || exceeds(each.score, share);
-    return value.is_alert.value_or(false) || exceeds(value.value, share);
+  // Where the model does not list the score behind an alarm, the value is its upper bound.
+  bool sustains(const answers::Alarm& alarm, double share) const {
+    bool is_listed = false;
+    for (const FieldScore& each : fields) {
+      if (each.reason.field != alarm.field) continue;
+      if (section.is_alert(each.score) || exceeds(each.score, share)) return true;
+      is_listed |= is_relation(each.reason) == is_relation(alarm.reason);
+    }
+    return !is_listed && (value.is_alert.value_or(false) || exceeds(value.value, share));
+  }
+
+  // The value may come from a relation that its reason does not name. Only the reason for an average shows its own score.
+  double score_of_reason() const {
+    if (!value.reason || value.reason->check != "mean_level") return value.value;
+    const double own = 2 * symptom_of(*value.reason).second / (value.reason->high - value.reason->low);
+    const double scaled = own * section.scale + section.offset;
+    return value.value > kWorseningFactor * scaled ? scaled : value.value;
+  }
+
+  // The newest alarm is the reason of an event, so the worst field comes last, after the relations which it has broken.
+  std::vector<Finding> findings() const {
+    if (!value.is_alert.value_or(false)) return {};
+    std::vector<Finding> all;
+    for (const FieldScore& field : fields)
+      if (section.is_alert(field.score)) all.push_back({field.score, field.reason});
+    if (all.empty()) all.push_back({score_of_reason(), value.reason});
+    // What no field explains has an alarm without a field.
+    if (value.value - std::ranges::max_element(all, {}, &Finding::score)->score > kRoundingShare * std::abs(value.value))
+      all.push_back({value.value});
+    std::ranges::stable_sort(
+        all, {}, [](const Finding& each) { return std::tuple(each.reason.has_value(), !is_relation(each.reason), each.score); });
+    return all;
   }
 };
 
-bool AlarmLatch::reset_calm(const Observation& seen) {
+bool AlarmLatch::end_calm_alarms(const Observation& seen) {
   bool has_changed = false;
-  for (LatchedAlarm& each : standing_) {
-    if (each.alarm.value != seen.value.name) continue;
+  const auto has_ended = [&](LatchedAlarm& each) {
     // A new model may score what it has learnt as normal just below the threshold.
     const bool has_new_model = each.model != seen.model;
     each.model = seen.model;
     has_changed |= has_new_model;
-    for (auto entry = each.latches.begin(); entry != each.latches.end();) {
-      auto& [aspect, latch] = *entry;
-      Recurrence& recurrence = recurrences_[{each.alarm.value, each.alarm.field, aspect}];
-      for (auto& [name, symptom] : latch.symptoms) ++symptom.idle;
-      has_changed |=
-          0 < std::erase_if(latch.symptoms, [&](const auto& one) { return one.second.idle > kSymptomWindows * seen.window; });
-      if (seen.exceeds(each.alarm.field, aspect, has_new_model ? 1 : kCalmShare)) {
-        latch.calm = 0;
-        latch.raised_ms = seen.clock_ms;
-        recurrence.raised = results_;
-      } else if (has_new_model || (++latch.calm >= std::max((seen.window + 1) / 2, recurrence.hold) &&
-                                   (seen.window > kTimedResultsMax || seen.clock_ms - latch.raised_ms > kCalmMs))) {
-        entry = each.latches.erase(entry);
-        has_changed = true;
-        continue;
-      }
-      ++entry;
-    }
-  }
-  std::erase_if(standing_, [](const LatchedAlarm& each) { return each.latches.empty(); });
-  return has_changed;
+    for (auto& [name, symptom] : each.symptoms)
+      if (++symptom.idle > kDistanceWindows * seen.window)
+        has_changed |= std::exchange(symptom.distance, kExpiredDistance) != kExpiredDistance;
+    Recurrence& recurrence = recurrences_[{each.alarm.value, each.alarm.field}];
+    if (!seen.sustains(each.alarm, has_new_model ? 1 : kCalmShare))
+      return has_new_model || (++each.calm >= std::max((seen.window + 1) / 2, recurrence.hold) &&
+                               (seen.window > kTimedResultsMax || seen.clock_ms - each.raised_ms > kCalmMs));
+    each.calm = 0;
+    each.raised_ms = seen.clock_ms;
+    recurrence.raised = results_;
+    return false;
+  };
+  const std::size_t before = standing_.size();
+  for (auto each = standing_.begin(); each != standing_.end();)
+    each = each->alarm.value == seen.value.name && has_ended(*each) ? standing_.erase(each) : each + 1;
+  return has_changed || standing_.size() != before;
 }
 
-// Sets the latch of a score that alerts. That makes its field's alarm the newest.
-void AlarmLatch::set(const Observation& seen, const std::optional<AlertReason>& reason) {
+// Whether the score starts an alarm, which is then the newest.
+bool AlarmLatch::raise(const Observation& seen, double score, const std::optional<AlertReason>& reason) {
   const std::string field = reason ? reason->field : "";
   auto found = std::ranges::find_if(
       standing_, [&](const LatchedAlarm& each) { return each.alarm.value == seen.value.name && each.alarm.field == field; });
-  if (found == standing_.end()) found = standing_.insert(found, LatchedAlarm{.model = std::string(seen.model)});
-  const auto [entry, is_new] = found->latches.try_emplace(aspect_of(reason), Latch{.raised_ms = seen.clock_ms});
-  auto& [aspect, latch] = *entry;
+  const bool is_new = found == standing_.end();
   if (is_new) {
-    auto& [raised, hold] = recurrences_[{seen.value.name, field, aspect}];
+    found = standing_.insert(found, LatchedAlarm{.model = std::string(seen.model), .raised_ms = seen.clock_ms});
+    auto& [raised, hold] = recurrences_[{seen.value.name, field}];
     const std::uint64_t most = std::max(kRecurrenceResultsMin, kRecurrenceWindows * seen.window);
     hold = seen.is_score() && raised && results_ - *raised <= most ? std::min(most, std::max(hold, 2 * (results_ - *raised))) : 0;
     raised = results_;
   }
-  if (reason) latch.record(*reason);
+  if (!(reason ? record_symptom(*found, *reason, seen.is_gross(score, *reason)) : is_new)) return false;
   found->alarm = {.value = seen.value.name,
                   .field = field,
-                  .start_ms = seen.taken_ms,
+                  .start_ms = seen.start_ms,
                   .text = reason ? describe(*reason) : threshold_text(seen.value, seen.section),
                   .reason = reason};
   std::rotate(found, found + 1, standing_.end());
-}
-
-// A score that alerts is pending, unless its latch has announced it.
-void AlarmLatch::note(const Observation& seen, double score, const std::optional<AlertReason>& reason) {
-  const std::string field = reason ? reason->field : "";
-  for (LatchedAlarm& each : standing_) {
-    const auto latch = each.latches.find(aspect_of(reason));
-    if (each.alarm.value != seen.value.name || each.alarm.field != field || latch == each.latches.end()) continue;
-    if (!reason || !seen.is_gross(score, *reason)) return;
-    // Latches are stored, so a new symptom is recorded only when it is announced.
-    if (Latch tried = latch->second; !tried.record(*reason)) {
-      latch->second = std::move(tried);
-      return;
-    }
-  }
-  const auto [entry, is_new] = floods_[seen.value.name].pending.try_emplace({field, aspect_of(reason)});
-  if (is_new || score > entry->second.score) entry->second = {score, reason};
-}
-
-void AlarmLatch::note_alerting(const Observation& seen) {
-  const NamedValue& value = seen.value;
-  if (!value.is_alert.value_or(false)) return;
-  bool has_field = false, is_explained = false;
-  for (const FieldScore& field : seen.fields) {
-    if (!seen.section.is_alert(field.score)) continue;
-    has_field = true;
-    is_explained |= value.value - field.score <= kRoundingShare * std::abs(value.value);
-    note(seen, field.score, field.reason);
-  }
-  // What the model's list of scores does not explain has a latch too. Its reason is known only if no listed score alerts.
-  if (!is_explained) note(seen, value.value, has_field ? std::nullopt : value.reason);
-}
-
-bool AlarmLatch::announce_pending(const Observation& seen) {
-  Flood& flood = floods_[seen.value.name];
-  const bool is_over =
-      std::ranges::none_of(standing_, [&](const LatchedAlarm& each) { return each.alarm.value == seen.value.name; });
-  const std::uint64_t pause = results_ - flood.last_message, interval = kFloodWindows * seen.window;
-  if (is_over || pause > 2 * interval) flood.messages = 0;
-  // A relation that has recovered with the fault was a part of it.
-  if (is_over && !seen.value.is_alert.value_or(false))
-    std::erase_if(flood.pending, [](const auto& entry) { return entry.first.second == Aspect::kRelation; });
-  const bool is_gross = std::ranges::any_of(flood.pending, [&](const auto& entry) {
-    const auto& [score, reason] = entry.second;
-    return reason && aspect_of(reason) == Aspect::kOwn && seen.is_gross(score, *reason);
-  });
-  if (flood.pending.empty() || (!is_gross && flood.messages >= kPromptMessages && pause < interval)) return false;
-  std::vector<Flood::Finding> findings;
-  for (auto& [key, finding] : std::exchange(flood.pending, {})) findings.push_back(std::move(finding));
-  // The newest alarm is the reason of an event. That should be the worst field, and not a relation which it has broken.
-  std::ranges::stable_sort(findings, {}, [](const Flood::Finding& each) {
-    return std::tuple(each.reason.has_value(), aspect_of(each.reason), each.score);
-  });
-  for (const Flood::Finding& each : findings) set(seen, each.reason);
-  ++flood.messages;
-  flood.last_message = results_;
   return true;
 }
 
@@ -206,14 +186,18 @@ bool AlarmLatch::see(const answers::Event& event, const Scoring& scoring, Steady
   if (event.position_ms && event.file.empty()) now = SteadyTime(std::chrono::milliseconds(event.taken_ms));
   const std::int64_t clock_ms = clock_.advance(event.taken_ms, now);
   ++results_;
+  // An alarm is identified by its start, but the readings of a batch may share one time.
+  std::int64_t start_ms = event.taken_ms;
+  if (!standing_.empty())
+    if (const std::int64_t newest = standing_.back().alarm.start_ms; newest >= start_ms && newest < start_ms + kStartShiftMsMax)
+      start_ms = newest + 1;
   for (const NamedValue& value : numbers->named) {
     const ValueSection* const section = section_of(value.name);
     if (section == nullptr) continue;
-    Observation seen{value, *section, {}, std::max(1U, scoring.window_results), event.taken_ms, clock_ms, scoring.model};
+    Observation seen{value, *section, {}, std::max(1U, scoring.window_results), start_ms, clock_ms, scoring.model};
     if (section == &scoring.values.front()) seen.fields = scoring.fields;
-    has_changed |= reset_calm(seen);
-    note_alerting(seen);
-    has_changed |= announce_pending(seen);
+    has_changed |= end_calm_alarms(seen);
+    for (const Finding& each : seen.findings()) has_changed |= raise(seen, each.score, each.reason);
   }
   return has_changed;
 }

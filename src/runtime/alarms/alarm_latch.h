@@ -5,7 +5,7 @@
 #include <map>
 #include <span>
 #include <string>
-#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "models/output/value_section.h"
@@ -27,36 +27,32 @@ struct Scoring {
   std::string_view model = {};          // its hash
 };
 
-// A field has a latch for each. No latch reads the state of another, so no alarm can hide another field's fault.
-enum class Aspect : std::uint8_t { kRelation, kOwn };
-Aspect aspect_of(const std::optional<AlertReason>& reason);
+bool is_relation(const std::optional<AlertReason>& reason);
 
-// A latch that is set. Counts are in results.
-struct Latch {
-  struct Symptom {
-    double distance = 0;     // from the middle of the normal range, when it was announced
-    std::uint64_t idle = 0;  // since it was last seen
-  };
-  std::map<std::string, Symptom> symptoms = {};
-  std::uint64_t calm = 0;      // since its score was last raised
-  std::int64_t raised_ms = 0;  // on the clock of its AlarmLatch
+// How a field is wrong (high, low, stuck, variation or relation), and how far it is from the middle of its normal range.
+std::pair<std::string, double> symptom_of(const AlertReason& reason);
+// Below every distance, also the 0 of a stuck field.
+inline constexpr double kExpiredDistance = -1;
 
-  // Whether the symptom is new or much worse.
-  bool record(const AlertReason& reason);
-};
-
-// Of one field, or of a value that names none. It stands while it has a latch.
+// Of one field, or of a value that names none. None reads the state of another, so none can hide another field's fault.
+// Counts are in results.
 struct LatchedAlarm {
-  answers::Alarm alarm = {};  // the latest announcement
-  std::map<Aspect, Latch> latches = {};
-  std::string model = {};  // that last scored it
+  struct Symptom {
+    double distance = 0;     // when it was announced, or kExpiredDistance
+    std::uint64_t idle = 0;  // since it was last near that distance
+  };
+  answers::Alarm alarm = {};                     // the latest announcement
+  std::map<std::string, Symptom> symptoms = {};  // all that it has announced
+  std::string model = {};                        // that last scored it
+  std::uint64_t calm = 0;                        // since a score of its field was last raised
+  std::int64_t raised_ms = 0;                    // on the clock of its AlarmLatch
 };
 
 class AlarmLatch {
  public:
   explicit AlarmLatch(std::vector<LatchedAlarm> standing = {}) : standing_(std::move(standing)) {}
 
-  // Whether an alarm has started or ended, or its latches have changed.
+  // Whether an alarm has started or ended, or its stored state has changed.
   bool see(const answers::Event& event, const Scoring& scoring, SteadyTime now);
   // The oldest first.
   const std::vector<LatchedAlarm>& standing() const { return standing_; }
@@ -64,32 +60,18 @@ class AlarmLatch {
 
  private:
   struct Observation;
-  // Of one latch, in results. It is not stored.
+  // Of one field, in results. It is not stored.
   struct Recurrence {
-    std::optional<std::uint64_t> raised = {};  // when its score was last raised while it was set
-    std::uint64_t hold = 0;                    // the calm that resets a latch which has come back
+    std::optional<std::uint64_t> raised = {};  // when a score was last raised during an alarm
+    std::uint64_t hold = 0;                    // the calm that ends an alarm which has come back
   };
-  // Limits the messages of one value while its alarms stand. It is not stored.
-  struct Flood {
-    struct Finding {
-      double score = 0;
-      std::optional<AlertReason> reason = {};
-    };
-    std::map<std::pair<std::string, Aspect>, Finding> pending = {};  // by field
-    std::uint64_t messages = 0;
-    std::uint64_t last_message = 0;  // in results
-  };
-  bool reset_calm(const Observation& seen);
-  void set(const Observation& seen, const std::optional<AlertReason>& reason);
-  void note(const Observation& seen, double score, const std::optional<AlertReason>& reason);
-  void note_alerting(const Observation& seen);
-  bool announce_pending(const Observation& seen);
+  bool end_calm_alarms(const Observation& seen);
+  bool raise(const Observation& seen, double score, const std::optional<AlertReason>& reason);
 
   answers::FrameClock clock_;
   std::uint64_t results_ = 0;
   std::vector<LatchedAlarm> standing_;
-  std::map<std::tuple<std::string, std::string, Aspect>, Recurrence> recurrences_;  // by value and field
-  std::map<std::string, Flood> floods_;                                             // by value
+  std::map<std::pair<std::string, std::string>, Recurrence> recurrences_;  // by value and field
 };
 
 }  // namespace tideline::alarms

@@ -55,9 +55,8 @@ class Alarms : public testing::Test {
   // The model lists the first `listed` scores. As in a trained one, a relation is the reason only if no field alerts.
   void see(std::vector<FieldScore> scores, std::size_t listed) {
     const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
-    const FieldScore worst = std::ranges::max(scores, {}, [](const FieldScore& each) {
-      return std::pair(each.score > 1 && aspect_of(each.reason) == Aspect::kOwn, each.score);
-    });
+    const FieldScore worst = std::ranges::max(
+        scores, {}, [](const FieldScore& each) { return std::pair(each.score > 1 && !is_relation(each.reason), each.score); });
     Event event =
         event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1, .reason = worst.reason}}});
     scores.resize(listed);
@@ -94,12 +93,16 @@ class Alarms : public testing::Test {
   std::uint64_t sequence_ = 0;
   std::vector<std::string> messages_;  // "MINUTE TYPE KIND FIELD"
   Event last_;
+  std::vector<answers::Alarm> standing_;
+  std::set<std::pair<std::string, std::int64_t>> sent_;  // field and start
   std::optional<answers::FilterState> memory_;
   std::optional<answers::EventFilter> filter_;
   const AlarmStep::Publish publish_ = [this](const Event& event) {
+    standing_ = event.alarms;
     std::optional<Event> passed = filter_->pass(event, now());
     if (!passed) return;
     last_ = std::move(*passed);
+    for (const answers::AlarmReport& each : last_.reports) sent_.emplace(each.alarm.field, each.alarm.start_ms);
     if (last_.reports.empty()) messages_.push_back(fmt::format("{} result", minute_));
     for (const nlohmann::json& alarm : last().value("alarms", nlohmann::json()))
       messages_.push_back(
@@ -169,55 +172,127 @@ TEST_F(Alarms, NeitherAMildStartNorAnOldSpikeHidesAGrossFault) {
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "2 start value flow", "400 start value flow"));
 }
 
-TEST_F(Alarms, AStandingFaultRemovesNoAnnouncementOfAnother) {
-  // The fault of `heat` also breaks its relation with `flow`. The others are steps and pulses of any size and direction.
-  const auto announcements = [&](unsigned seed, bool has_standing_fault) {
-    std::mt19937 random(seed);
-    const auto any_fault = [&] { return std::array{1.2, 3.0, 6.0, 30.0, 200.0}.at(random() % 5); };
-    const double standing = any_fault();
-    const auto onset = static_cast<std::int64_t>(random() % 150);
-    std::vector<FieldScore> scores{{0, {"heat", "level"}}, {0, {"heat", "relation"}}, {0, {"flow", "relation"}},
-                                   {0, {"flow", "level"}}, {0, {"amps", "level"}},    {0, {"amps", "relation"}}};
-    AlarmLatch latch;
-    std::set<std::pair<std::string, std::int64_t>> all;  // field and minute
-    for (minute_ = 0; minute_ < 700; ++minute_) {
-      for (FieldScore& each : std::span(scores).first(3))
-        each.reason.value = each.score = has_standing_fault && minute_ >= onset ? standing : 0.3;
-      for (FieldScore& each : std::span(scores).subspan(3)) {
-        if (random() % 30 != 0 || minute_ >= 400) continue;
-        each.score = random() % 2 == 0 ? any_fault() : 0.3;
-        each.reason.value = random() % 2 == 0 ? each.score : -each.score;
-      }
-      const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
-      latch.see(event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1}}}),
-                {values_, 32, scores, model_}, now());
-      for (const answers::Alarm& alarm : latch.alarms()) all.emplace(alarm.field, minute_);
+// Steps and pulses of any size, direction and check, in three fields and their relations.
+class RandomFaults {
+ public:
+  explicit RandomFaults(unsigned seed) : random_(seed), mean_length_(10U << (seed % 5)) {
+    for (const char* field : {"flow", "heat", "amps"})
+      for (const char* check : {"level", "relation"}) scores_.push_back({0.3, {field, check}});
+  }
+  const std::vector<FieldScore>& next() {
+    for (auto& [score, reason] : scores_) {
+      if (random_() % mean_length_ != 0) continue;
+      score = random_() % 2 == 0 ? 0.3 : std::array{0.9, 1.2, 3.0, 6.0, 30.0, 200.0}.at(random_() % 6);
+      reason.value = random_() % 2 == 0 ? score : -score;
+      if (!is_relation(reason)) reason.check = std::array{"level", "mean_level", "variation", "stuck"}.at(random_() % 4);
     }
-    return all;
+    return scores_;
+  }
+
+ private:
+  std::mt19937 random_;
+  unsigned mean_length_;
+  std::vector<FieldScore> scores_;
+};
+
+TEST_F(Alarms, EveryFaultIsInAlarmAtOnceWhateverOtherFieldsDo) {
+  using Starts = std::map<std::string, std::int64_t>;  // by field
+  const auto starts_after = [&](AlarmLatch& latch, const std::vector<FieldScore>& scores) {
+    const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
+    latch.see(event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1}}}),
+              {values_, 32, scores, model_}, now());
+    Starts starts;
+    for (const answers::Alarm& alarm : latch.alarms()) starts[alarm.field] = (alarm.start_ms - midnight_ms_) / 60'000;
+    return starts;
   };
-  for (unsigned seed = 0; seed < 30; ++seed) {
-    const auto alone = announcements(seed, false), beside = announcements(seed, true);
-    ASSERT_FALSE(alone.empty());
-    // Either may have waited for up to eight windows.
-    for (const auto& [field, minute] : alone) {
-      const auto found = beside.lower_bound({field, minute - 256 - 96});
-      ASSERT_TRUE(found != beside.end() && *found <= std::pair(field, minute + 256)) << seed << ": " << field << " " << minute;
+  for (unsigned seed = 0; seed < 10; ++seed) {
+    RandomFaults faults(seed);
+    AlarmLatch shared;
+    std::array<AlarmLatch, 3> separate{AlarmLatch(), AlarmLatch(), AlarmLatch()};
+    Starts before;
+    for (minute_ = 0; minute_ < 700; ++minute_) {
+      SCOPED_TRACE(fmt::format("seed {}, minute {}", seed, minute_));
+      const std::vector<FieldScore>& scores = faults.next();
+      Starts together = starts_after(shared, scores), alone;
+      for (std::size_t i = 0; i < separate.size(); ++i)
+        alone.merge(starts_after(separate.at(i), {scores[2 * i], scores[2 * i + 1]}));
+      ASSERT_EQ(together, alone);
+      for (const auto& [score, reason] : scores) {
+        if (score <= 1) continue;
+        ASSERT_TRUE(together.contains(reason.field));
+        ASSERT_TRUE(before.contains(reason.field) || together.at(reason.field) == minute_);
+      }
+      before = std::move(together);
     }
   }
 }
 
-TEST_F(Alarms, AFaultThatSpreadsNamesEveryFieldInFewMessages) {
-  start("changes: true");
-  for (; minute_ < 300; wait(1)) {
-    std::vector<FieldScore> scores;
-    // One more field fails each minute. The fifth fails grossly, and the last only briefly.
-    for (int n = 0; n < 7; ++n) scores.push_back({minute_ < n ? 0.3 : 2 + 0.1 * n, {std::to_string(n), "level"}});
-    if (minute_ >= 4) scores[4].score = 9;
-    if (minute_ > 6) scores[6].score = 0.3;
-    see(scores, scores.size());
+TEST_F(Alarms, EveryStandingAlarmIsSentAlsoAfterARestartAndWithoutFurtherResults) {
+  const std::array<std::pair<const char*, int>, 4> delays{{{"changes: true", 0},
+                                                           {"changes: true, cooldown: 1h", 60},
+                                                           {"cooldown: 2h", 120},
+                                                           {"format: chat, hours: 03:00-23:00", 240}}};
+  for (unsigned seed = 0; seed < 8; ++seed) {
+    const auto& [keys, delay] = delays.at(seed % delays.size());
+    RandomFaults faults(seed);
+    for (int i = 0; i < 450; ++i, wait(1)) {
+      if (i % 150 == 0) start(keys);
+      if (i < 200) see(faults.next(), 6);
+      for (const answers::Alarm& alarm : standing_) {
+        const bool is_due = alarm.start_ms <= midnight_ms_ + 60'000 * (minute_ - delay);
+        ASSERT_TRUE(!is_due || sent_.contains({alarm.field, alarm.start_ms})) << "seed " << seed << ", minute " << minute_;
+      }
+    }
   }
-  EXPECT_THAT(messages(), ElementsAre("0 start value 0", "1 start value 1", "4 start value 2", "4 start value 3",
-                                      "4 start value 4", "260 start value 5", "260 start value 6", "276 end value 6"));
+  EXPECT_GT(sent_.size(), 50U);
+}
+
+TEST_F(Alarms, ABrokenRelationHidesNoMildFaultOfItsFieldNorTheReverse) {
+  start("changes: true");
+  for (const double later : {0.3, 1.1})
+    for (int i = 0; i < 50; ++i, wait(1))
+      see({{30, {"rpm", "relation"}}, {later, {"rpm", "level"}}, {30, {"amps", "level"}}, {later, {"amps", "relation"}}}, 4);
+  EXPECT_THAT(messages(), ElementsAre("0 start value rpm", "0 start value amps", "50 start value amps", "50 start value rpm"));
+}
+
+TEST_F(Alarms, TheRecoveryOfAStuckFieldStartsNoAlarm) {
+  start("changes: true");
+  for (const auto& [check, count] : {std::pair("level", 15), {"stuck", 300}, {"mean_level", 5}}) {
+    flow_check_ = check;
+    report(count, 4);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "15 start value flow"));
+}
+
+TEST_F(Alarms, ACyclingLoadRepeatsNoSymptom) {
+  start("changes: true");
+  for (; minute_ < 2000; wait(1)) {
+    const double load = std::cos(static_cast<double>(minute_) / 23);
+    see({{1.1 * load, {"amps", "level", load}}, {9 * std::abs(load), {"amps", "relation", load}}}, 2);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value amps"));
+}
+
+TEST_F(Alarms, AFaultThatWorsensWithinABatchOfOneTimeIsSent) {
+  start("changes: true");
+  for (const double score : {1.2, 9.0, 90.0}) see({{score, {"flow", "level", score}}}, 1);
+  EXPECT_EQ(messages().size(), 3U);
+}
+
+TEST_F(Alarms, AnUnlistedRelationIsNotBlamedOnTheStandingFault) {
+  start("changes: true");
+  for (const double relation : {0.3, 19.0})
+    for (int i = 0; i < 300; ++i, wait(1)) see({{1.2, {"heat", "mean_level", 32, 10, 30}}, {relation, {"flow", "relation"}}}, 0);
+  EXPECT_THAT(messages(), ElementsAre("0 start value heat", "300 start value -"));
+}
+
+TEST_F(Alarms, AStoredResultDoesNotDateTheEndOfSilenceBeforeItsStart) {
+  start("changes: true");
+  report(10, 0.5);
+  Event stored = event_of(OutputArrays());
+  wait(10);
+  step_->see(stored, {{values_, 32}, true}, publish_, now());
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: checked again");
 }
 
 TEST_F(Alarms, OnlyFieldsThatStartTogetherShareAMessage) {
@@ -242,7 +317,7 @@ TEST_F(Alarms, AnAlarmStandsUntilItsFieldAndItsRelationAreCalmAlsoAcrossARestart
     start("changes: true");
     for (int i = 0; i < 100; ++i, wait(1)) see({{own, {"flow", "level", own}}, {relation, {"flow", "relation", relation}}}, 2);
   }
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "300 start value flow", "415 end value flow"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "415 end value flow"));
 }
 
 TEST_F(Alarms, AScoreThatTheModelDoesNotListIsAnnouncedWhenItIsTheHighest) {
@@ -423,6 +498,14 @@ TEST_F(Alarms, Version1StillOpensAndADamagedLineCostsOnlyItself) {
   EXPECT_THAT(messages(), testing::Contains("1 start value flow"));
 }
 
+TEST_F(Alarms, StoredSymptomsAreNotAnnouncedAgain) {
+  std::filesystem::copy_file(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/alarms-1/symptoms.alarms", file_);
+  start("changes: true");
+  see({{9, {"amps", "level", 20}}, {9, {"amps", "relation", 20}}, {9, {"rpm", "relation", 1000}}}, 3);
+  ASSERT_EQ(standing_.size(), 2U);
+  for (const answers::Alarm& alarm : standing_) EXPECT_NE(alarm.start_ms, midnight_ms_) << alarm.field;
+}
+
 TEST(Pace, IsLearnedFromSlowSensorsAndNotFromAnOutageOrABatch) {
   const auto after = [](std::initializer_list<int> readings) {
     answers::Pace pace;
@@ -462,6 +545,17 @@ TEST(ReadingArchive, ANewAlarmIsWrittenWithoutWaitingForTheBatch) {
     for (int i = 0; i < 6000 && latest_alarm_ms() != start_ms; ++i) std::this_thread::sleep_for(std::chrono::milliseconds(10));
     EXPECT_EQ(latest_alarm_ms(), start_ms);
   }
+}
+
+TEST(ReadingArchive, AFirstWindowShowsWhatStoodBeforeItsAlarm) {
+  const TempFolder site = TempFolder::make("tideline-test").value();
+  ASSERT_TRUE(make_folders(site.path() + "/readings"));
+  ASSERT_TRUE(write_file_atomic(site.path() + "/readings/quota", "20kB\n"));
+  ReadingArchive(site.path())
+      .add({.task = "pumps", .taken_ms = 9, .alarms = {{.start_ms = 5}, {.start_ms = 9}}}, {"flow"},
+           std::vector{1.0F, 2.0F, 3.0F}, true);
+  EXPECT_THAT(series::parse_kept_readings(read_file(kept_files(site.path()).at(0), 20'000).value(), "").value().batches,
+              ElementsAre(series::KeptBatch{"", 5, {1, 2}}, series::KeptBatch{"", 9, {3}}));
 }
 
 TEST(ReadingArchive, KeepsTheNewestWithinItsQuotaAndSurvivesATornEnd) {

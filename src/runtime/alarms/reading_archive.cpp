@@ -57,16 +57,28 @@ ReadingArchive::~ReadingArchive() {
   guarded("keeping readings", [this] { flush(); });
 }
 
-void ReadingArchive::add(const answers::Event& event, const std::vector<std::string>& fields, std::span<const float> rows) {
+void ReadingArchive::add(const answers::Event& event, const std::vector<std::string>& fields, std::span<const float> rows,
+                         bool follows_gap) {
   const std::int64_t alarm_ms = event.alarms.empty() ? 0 : event.alarms.back().start_ms;
   const std::lock_guard lock(mutex_);
   if (waiting_bytes_ > kWaitingBytesMax) return;
   if (waiting_.empty() && !pool_.post([this] { flush(); }, deadline_in(flush_period_))) return;
   // Until a new alarm is written, `--accept` would take the previous one for the latest.
-  if (alarm_ms != 0 && alarm_ms == event.taken_ms) (void)pool_.post([this] { flush(); });
+  const bool is_new = alarm_ms != 0 && alarm_ms == event.taken_ms;
+  if (is_new) (void)pool_.post([this] { flush(); });
   std::vector<series::KeptBatch>& batches = waiting_[{event.task, fields}][event.sensor];
-  if (batches.empty() || batches.back().alarm_ms != alarm_ms) batches.push_back({event.sensor, alarm_ms});
-  batches.back().values.insert(batches.back().values.end(), rows.begin(), rows.end());
+  const auto keep = [&](std::int64_t mark_ms, std::span<const float> values) {
+    if (values.empty()) return;
+    if (batches.empty() || batches.back().alarm_ms != mark_ms) batches.push_back({event.sensor, mark_ms});
+    batches.back().values.insert(batches.back().values.end(), values.begin(), values.end());
+  };
+  // Accepting needs to know what stood before an alarm, also if a sensor's first window raised it.
+  std::int64_t older_ms = 0;
+  for (const answers::Alarm& each : event.alarms)
+    if (each.start_ms != alarm_ms) older_ms = each.start_ms;
+  const std::size_t lead = is_new && follows_gap ? rows.size() - fields.size() : 0;
+  keep(older_ms, rows.first(lead));
+  keep(alarm_ms, rows.subspan(lead));
   waiting_bytes_ += rows.size_bytes();
 }
 

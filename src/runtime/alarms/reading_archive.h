@@ -26,7 +26,8 @@ class ReadingArchive {
   ReadingArchive& operator=(const ReadingArchive&) = delete;
 
   // `rows`: the readings that are new in the event's window. Does not wait for the disk.
-  void add(const answers::Event& event, const std::vector<std::string>& fields, std::span<const float> rows);
+  void add(const answers::Event& event, const std::vector<std::string>& fields, std::span<const float> rows,
+           bool follows_gap = false);
   void flush();
 
  private:

@@ -36,7 +36,7 @@ std::vector<alarms::FieldScore> field_scores(const ModelSignature& signature, co
       reason.low = to_float_digits(row(3));
       reason.high = to_float_digits(row(4));
     }
-    if (column < fields || alarms::aspect_of(reason) == alarms::Aspect::kRelation) scores.push_back({score, std::move(reason)});
+    if (column < fields || alarms::is_relation(reason)) scores.push_back({score, std::move(reason)});
   }
   return scores;
 }
@@ -103,7 +103,7 @@ void EventPublisher::route_result(answers::Event& event, const EventSource& from
                 .sequence = request.frame.sequence},
                [&](const answers::Event& seen) { route(seen, from.sinks, &from); });
   if (const std::vector<float> rows = archive_ ? new_readings(signature, request) : std::vector<float>(); !rows.empty())
-    archive_->add(event, signature.reason_fields, rows);
+    archive_->add(event, signature.reason_fields, rows, request.frame.follows_gap);
 }
 
 void EventPublisher::route_notice(const answers::Event& notice) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <functional>
 #include <set>
+#include <utility>
 
 #include <fmt/ranges.h>
 
@@ -64,7 +65,7 @@ void for_each_kept_batch(const std::string& site, const Period& of, const std::f
       std::ranges::for_each(kept->batches, visit);
 }
 
-// With the window that raised the alarm, and without the time in which a newer alarm stood.
+// With the window that raised the alarm, and without a newer alarm and the window that raised that one.
 Result<Period> kept_period(const std::string& site, const std::string& task, const SignalSection& input,
                            const std::string& word) {
   const Period any{task, input.field_names, {}};
@@ -82,18 +83,28 @@ Result<Period> kept_period(const std::string& site, const std::string& task, con
   Period period = *found;
   std::vector<float>& values = period.batch.values;
   const auto lead = static_cast<std::ptrdiff_t>((input.length - 1) * any.fields.size());
-  bool has_begun = false;
+  const std::ptrdiff_t window = lead + std::ssize(any.fields);
+  bool has_lead = false, has_begun = false, was_own = false;
   Period previous{task, {}, {period.batch.sensor}};
   for_each_kept_batch(site, any, [&](const KeptBatch& batch) {
+    if (batch.sensor != period.batch.sensor) return;
     const bool is_own = batch.alarm_ms == period.batch.alarm_ms;
-    if (batch.sensor != period.batch.sensor || (has_begun && !is_own)) return;
+    // A mild fault begins up to a window before its alarm.
+    if (std::exchange(was_own, is_own) && batch.alarm_ms > period.batch.alarm_ms)
+      values.erase(values.end() - std::clamp<std::ptrdiff_t>(std::ssize(values) - window, 0, lead), values.end());
+    if (has_begun && !is_own) return;
     values.insert(values.end(), batch.values.begin(), batch.values.end());
     has_begun = is_own;
     if (has_begun) return;
+    has_lead = true;
     previous.batch.alarm_ms = batch.alarm_ms;
     values.erase(values.begin(), values.end() - std::min(lead, std::ssize(values)));
   });
-  if (!has_begun) return Error{ErrorCode::kNotFound, "the readings of that alarm have just been deleted for the quota"};
+  if (!has_lead || !has_begun)
+    return Error{ErrorCode::kNotFound,
+                 fmt::format("the start of this alarm is no longer kept within {}, so its readings may include an earlier fault; "
+                             "add the period to the recording and train the model again",
+                             series::kKeptQuotaFile)};
   if (std::error_code ignored; previous.batch.alarm_ms != 0 && !fs::exists(fs::path(site) / previous.file(), ignored))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("this alarm began during the alarm {}, whose fault the model would learn too; "
