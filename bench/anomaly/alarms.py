@@ -31,7 +31,9 @@ class Outcome:
 
     scores: dict[int, float] = field(default_factory=dict)
     starts: list[int] = field(default_factory=list)
-    in_alarm: set[int] = field(default_factory=set)
+    in_alarm: dict[int, frozenset[str]] = field(default_factory=dict)  # the fields
+    # Starts that a site does not send, because it keeps an alarm that still alerts under a new model.
+    continued: set[int] = field(default_factory=set)
 
 
 def write(path: Path, *parts: list[Row]) -> None:
@@ -61,11 +63,15 @@ def run(work: Workspace, rows: list[Row], first: int = 0) -> Outcome:
     results = take_events(work.folder / "all.jsonl")
     outcome = Outcome({row_at[unix_time(event["time"])]: event["answer"]["values"]["anomaly"] for event in results})
     messages = [(row_at[unix_time(event["time"])], event) for event in take_events(work.folder / "alarms.jsonl")]
+    fields: frozenset[str] = frozenset()
     for (row, event), end in zip(messages, [row for row, _ in messages[1:]] + [len(rows)]):
         if any(alarm["type"] == "start" for alarm in event["alarms"]):
             outcome.starts.append(row)
-        if event["answer"]["alerts"]:
-            outcome.in_alarm.update(range(row, end))
+        for alarm in event["alarms"]:
+            name = {f"{alarm['kind']} {alarm.get('field')}"}
+            fields = fields - name if alarm["type"] == "end" else fields | name
+        if fields:
+            outcome.in_alarm.update(dict.fromkeys(range(row, end), fields))
     return outcome
 
 
@@ -76,7 +82,7 @@ def plain_latch(scores: dict[int, float]) -> Outcome:
             outcome.starts.append(row)
         left = WINDOW if score > (0.8 if left else 1) else max(0, left - 1)
         if left:
-            outcome.in_alarm.add(row)
+            outcome.in_alarm[row] = frozenset(["any"])
     return outcome
 
 
@@ -100,9 +106,11 @@ def with_accepting(work: Workspace, machine: Machine, replay: Replay, outcome: O
         # The next model often comes soon, and the rest need not be replayed with this one.
         for stop in [due + rows for rows in (500, 2500) if due + 2 * rows < len(replay.rows)] + [len(replay.rows)]:
             later = run(work, replay.rows[:stop], due)
+            continues = due in later.in_alarm and later.in_alarm[due] <= outcome.in_alarm.get(due - 1, frozenset())
             outcome = Outcome({row: score for row, score in outcome.scores.items() if row < due} | later.scores,
                               [row for row in outcome.starts if row < due] + [row for row in later.starts if row >= due],
-                              {row for row in outcome.in_alarm if row < due} | later.in_alarm)
+                              {row: fields for row, fields in outcome.in_alarm.items() if row < due} | later.in_alarm,
+                              {row for row in outcome.continued if row < due} | ({due} if continues else set()))
             if period := next_period(replay, outcome, start):
                 break
     return outcome
@@ -110,23 +118,27 @@ def with_accepting(work: Workspace, machine: Machine, replay: Replay, outcome: O
 
 def count(replay: Replay, outcome: Outcome) -> Counter[str]:
     normal = replay.normal_rows()
-    starts = [sum(row in fault for row in outcome.starts) for fault in replay.faults]
-    return Counter(false=len(normal.intersection(outcome.starts)), true=sum(starts), announced=sum(map(bool, starts)),
+    sent = [row for row in outcome.starts if row not in outcome.continued]
+    starts = [sum(row in fault for row in sent) for fault in replay.faults]
+    onsets = {name: row for row, fields in sorted(outcome.in_alarm.items(), reverse=True) for name in fields}
+    return Counter(false=len(normal.intersection(sent)), true=sum(starts), announced=sum(map(bool, starts)),
+                   first=sum(row in fault for row in set(onsets.values()) for fault in replay.faults),
                    found=sum(any(outcome.scores.get(row, 0) > 1 for row in fault) for fault in replay.faults),
-                   normal=len(normal), in_alarm=len(normal & outcome.in_alarm))
+                   normal=len(normal), in_alarm=len(normal.intersection(outcome.in_alarm)))
 
 
 def print_rows(wanted: str, totals: dict[tuple[str, str], Counter[str]]) -> None:
     for (name, rule), each in totals.items():
         if name == wanted:
             print(f"| {name} | {rule} | {each['false']} | {100 * each['in_alarm'] / each['normal']:.1f} % | {each['found']} "
-                  f"| {each['announced']} | {each['true']} |", flush=True)
+                  f"| {each['announced']} | {each['true']} | {each['first']} |", flush=True)
 
 
 def measure(folder: Path, accepts: bool) -> dict[tuple[str, str], Counter[str]]:
     """By set and rule. Prints a row for each."""
     totals: dict[tuple[str, str], Counter[str]] = {}
-    print("| set | rule | false alarms | normal time in alarm | faults found | with a new alarm | alarms in faults |\n" + "|---" * 7 + "|")
+    print("| set | rule | false alarms | normal time in alarm | faults found | with a new alarm | alarms in faults "
+          "| of these, a field's first |\n" + "|---" * 8 + "|")
     for read in SETS:
         name = read.__name__
         for machine in read(folder / name):
