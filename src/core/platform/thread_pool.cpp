@@ -10,6 +10,8 @@ namespace {
 
 // A thread that has had no job for this long ends.
 constexpr std::chrono::seconds kPoolIdleTime{5};
+// Idle threads take jobs in turn, so a trickle of jobs would keep all threads of a burst. Those beyond this number end too.
+constexpr std::size_t kPoolIdleThreadsMax = 2;
 
 }  // namespace
 
@@ -81,6 +83,7 @@ void ThreadPool::run_first(Lock& lock) {
 }
 
 void ThreadPool::work(std::list<std::thread>::iterator self) {
+  const SteadyTime kept_until = std::chrono::steady_clock::now() + kPoolIdleTime;
   Lock lock(mutex_);
   while (!is_finishing_ || !jobs_.empty()) {
     if (!ended_.empty()) {
@@ -93,6 +96,7 @@ void ThreadPool::work(std::list<std::thread>::iterator self) {
       run_first(lock);
       ++idle_;
     } else if (jobs_.empty() || has_timer_) {
+      if (idle_ > kPoolIdleThreadsMax && std::chrono::steady_clock::now() >= kept_until) break;
       const bool is_unused = spare_.wait_for(lock, kPoolIdleTime) == std::cv_status::timeout;
       if (is_unused && (jobs_.empty() || has_timer_)) break;
     } else {

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <future>
+#include <latch>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -26,6 +27,19 @@ TEST(ThreadPool, EachJobRunsOnceOnABoundedNumberOfThreads) {
   }
   for (const auto& count : done) EXPECT_EQ(count, 1);
   EXPECT_LE(most, 4);
+}
+
+TEST(ThreadPool, ATrickleOfJobsDoesNotKeepTheThreadsOfABurst) {
+  constexpr int kBurst = 30;
+  std::latch all_run(kBurst + 1);
+  ThreadPool pool;
+  for (int i = 0; i < kBurst; ++i) ASSERT_TRUE(pool.post([&] { all_run.arrive_and_wait(); }));
+  all_run.arrive_and_wait();
+  for (int i = 0; i < 6000 && pool.threads() > 4; ++i) {
+    ASSERT_TRUE(pool.post([] {}));
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  EXPECT_LE(pool.threads(), 4U);
 }
 
 TEST(ThreadPool, PostingDoesNotWaitForAJob) {
