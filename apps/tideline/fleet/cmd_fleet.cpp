@@ -8,6 +8,7 @@
 
 #include "commands.h"
 #include "control/coordinator/control.h"
+#include "control/doctor/fleet_limits.h"
 #include "control/launch/fleet_load.h"
 #include "control/site/invitations.h"
 #include "core/base/limits.h"
@@ -15,6 +16,7 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/platform/local_socket.h"
+#include "core/platform/open_files.h"
 #include "fleet_print.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
@@ -129,6 +131,8 @@ Status plan(Context& context, const FleetArguments& arguments) {
     fmt::print("{}\n", fleet_plan_json(fleet, planned).dump());
   else
     print_fleet_plan(fleet, planned);
+  for (const doctor::Finding& limit : doctor::check_limits(fleet, &planned, open_file_limit()))
+    print_note(context, fmt::format("{} {}: {}", limit.subject, limit.message, limit.fix));
   return {};
 }
 

@@ -13,6 +13,7 @@
 
 #include "control/coordinator/control.h"
 #include "control/doctor/checks.h"
+#include "control/doctor/fleet_limits.h"
 #include "control/site/folder.h"
 #include "control/site/invitation_ledger.h"
 #include "control/site/invitations.h"
@@ -21,6 +22,7 @@
 #include "core/base/limits.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/local_socket.h"
+#include "core/platform/open_files.h"
 #include "core/platform/thread_pool.h"
 #include "models/hub/resolve.h"
 #include "planning/fleet/fleet_loader.h"
@@ -319,6 +321,7 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
   if (status.is_object()) check_running(status, report);
   check_addresses(file, fleet.cluster, report);
   check_unused_nodes(file, fleet, report);
+  for (Finding& limit : check_limits(fleet, nullptr, open_file_limit())) report.findings.push_back(std::move(limit));
   check_unused_certificates(file, fleet.cluster, report);
   std::ranges::stable_sort(report.findings, std::greater(), &Finding::severity);
   return SiteSummary{
