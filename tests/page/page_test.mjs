@@ -420,6 +420,31 @@ tasks:
   assert.equal((await up.ended).code, 0);
 }
 
+/** The state of the real site, multiplied to 90 gateways and 1,000 tasks, of which one gateway is dead and one task late. */
+async function testLargeFleet(browser, url) {
+  const site = await (await fetch(new URL('state', url))).json();
+  const [task, node, link] = [site.tasks['yard-1'], site.nodes.gw2, Object.values(site.links).find(({ to }) => to === 'cloud')];
+  Object.assign(site, { tasks: {}, nodes: { cloud: site.nodes.cloud }, links: {} });
+  for (let n = 0; n < 1000; ++n) {
+    const at = `gw${n % 90}`;
+    site.nodes[at] = { ...node, used: 0 };
+    site.links[`${at} -> cloud`] = { ...link, from: at };
+    const state = at === 'gw77' ? 'down' : 'running';
+    site.tasks[`t${n}`] = { ...task, state, sources: [at], gateways: [at], nodes: [at], recent: [100, n === 500 ? 2 : 0, 0] };
+  }
+  site.nodes.gw77.silent = { since_ms: site.time_ms, tasks: [] };
+  const page = await browser.newPage();
+  page.setDefaultTimeout(kPatience);
+  const body = `event: state\ndata: ${JSON.stringify(site)}\n\n`;
+  await page.route(/\/events$/, (route) => route.fulfill({ contentType: 'text/event-stream', body }));
+  await page.goto(url);
+  await page.locator('#map button', { hasText: '89 gateways' }).waitFor();
+  const names = await page.locator('#rows th > :first-child').allTextContents();
+  assert.deepEqual(names.slice(0, 3), ['gw77: digits, down (11 tasks)', 't500', 'gw0: digits (12 tasks)']);
+  assert.equal(names.length, 91);
+  await page.close();
+}
+
 async function test() {
   writeFleet();
   const names = ['cam1', 'gw1', 'gw2', 'cloud'];
@@ -452,6 +477,7 @@ async function test() {
     await shows('#summary', '5 of 5 tasks run');
     await shows('#map button', 'gw1');
     await shows('#rows tr', 'yard (4 tasks)');
+    await testLargeFleet(browser, url);
     // The picture, and names that stay names.
     await shows('#answers figcaption', kNasty);
     await page.waitForFunction(() => document.querySelector('#answers img')?.naturalWidth > 0);

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -25,6 +27,8 @@ namespace {
 
 // One screen; -o json has everything.
 constexpr std::size_t kGroupsShown = 16;
+constexpr std::size_t kGatewayGroupsShown = 8;
+constexpr std::size_t kSilentNodesShown = 6;
 constexpr std::size_t kUsesShown = 10;
 constexpr std::size_t kBarsShown = 40;
 constexpr std::size_t kReasonsShown = 3;
@@ -33,7 +37,7 @@ constexpr std::size_t kLossesShown = 3;
 
 std::uint64_t lost_of(const StatusJson& entry) { return entry.value("lost", std::uint64_t{0}); }
 
-// Of tasks with readings, and before those of any task with a loss, a backlog or an outage.
+// Of a small fleet's tasks with readings, and before those of any task with a loss, a backlog or an outage.
 void print_accounts(const StatusJson& tasks) {
   std::vector<std::pair<bool, std::string>> lines;
   for (const auto& task : tasks) {
@@ -42,7 +46,7 @@ void print_accounts(const StatusJson& tasks) {
     const Millis outage(task.value("outage_ms", 0.0));
     const bool had_outage = outage >= std::chrono::seconds(1) && count("received") > 0;
     const bool is_notable = had_outage || count("lost") + count("queued") > 0;
-    if (!is_notable && !task["frames"].contains("readings")) continue;
+    if (!is_notable && (tasks.size() > kGroupsShown || !task["frames"].contains("readings"))) continue;
     lines.emplace_back(is_notable, fmt::format("{}: {} received = {} answered + {} dropped + {} queued + {} lost{}",
                                                task["name"].get<std::string>(), count("received"), count("answered"),
                                                count("filtered"), count("queued"), count("lost"),
@@ -110,11 +114,12 @@ std::string time_of(const StatusJson& value) { return value.is_number() ? format
 
 std::string tasks_text(std::size_t count) { return fmt::format("{} task{}", count, count == 1 ? "" : "s"); }
 
-// Tasks of one group, as the file has them, that are of one model and in one state.
+// Tasks of one group in the file, or of one gateway, that are of one model and in one state.
 struct Group {
   std::string name, state, model;
   std::string cut, nodes, deadline;  // of all of them, or "various"
   std::size_t count = 0;
+  std::vector<const StatusJson*> tasks = {};
   std::uint64_t requests = 0, late = 0, dropped = 0;
   double median_ms = 0, p99_ms = 0;  // of the worst
   double wanted_hz = 0, guaranteed_hz = 0;
@@ -142,6 +147,7 @@ void merge(std::string& shown, const std::string& other, bool is_first) {
 
 void add_to(Group& group, const StatusJson& task) {
   const bool is_first = group.count++ == 0;
+  group.tasks.push_back(&task);
   std::vector<std::string> nodes;
   for (const StatusJson& node : task["nodes"]) nodes.push_back(node);
   merge(group.cut, group.runs() ? placement_text(task["cut"].get<std::string>(), tiles_in(task)) : "-", is_first);
@@ -161,20 +167,70 @@ void add_to(Group& group, const StatusJson& task) {
   group.p99_ms = std::max(group.p99_ms, task["latency_ms"]["p99"].get<double>());
 }
 
-std::vector<Group> groups_of(const StatusJson& tasks) {
+std::vector<Group> groups_of(const std::vector<const StatusJson*>& tasks,
+                             const std::function<std::string(const StatusJson&)>& name_of) {
   std::vector<Group> groups;
   std::map<std::tuple<std::string, std::string, std::string>, std::size_t> known;
-  for (const StatusJson& task : tasks) {
-    Group group{.name = group_name(task["name"]), .state = task["state"], .model = task["model"]};
+  for (const StatusJson* task : tasks) {
+    Group group{.name = name_of(*task), .state = (*task)["state"], .model = (*task)["model"]};
     const auto [at, is_new] = known.try_emplace({group.name, group.state, group.model}, groups.size());
     if (is_new) groups.push_back(std::move(group));
-    add_to(groups[at->second], task);
+    add_to(groups[at->second], *task);
   }
   // What does not run first, then what is late.
   std::stable_sort(groups.begin(), groups.end(), [](const Group& a, const Group& b) {
     return std::tuple(a.state == "running", b.late + b.dropped) < std::tuple(b.state == "running", a.late + a.dropped);
   });
   return groups;
+}
+
+void print_groups(const std::vector<Group>& groups) {
+  for (std::size_t n = 0; n < std::min(groups.size(), kGroupsShown); ++n) {
+    const Group& group = groups[n];
+    const std::string name = group.name.substr(0, 18);
+    fmt::print("{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9} {:>8} {:>10} {:>8}\n",
+               group.count == 1 ? name : fmt::format("{} ({} tasks)", name, group.count), group.state, group.model.substr(0, 14),
+               group.cut.substr(0, 24), group.nodes.substr(0, 22), group.deadline, group.requests, group.late, group.dropped,
+               time_of(group.median_ms), time_of(group.p99_ms), rate_text(group.wanted_hz), rate_text(group.guaranteed_hz),
+               rate_text(group.achieved_hz));
+  }
+  if (groups.size() <= kGroupsShown) return;
+  std::size_t left = 0;
+  for (std::size_t n = kGroupsShown; n < groups.size(); ++n) left += groups[n].count;
+  fmt::print("and {} more groups of {} tasks (-o json has all tasks)\n", groups.size() - kGroupsShown, left);
+}
+
+// Older coordinators report neither recent requests nor gateways.
+bool needs_attention(const StatusJson& task) {
+  if (task["state"] != "running" || !task.contains("gateways")) return true;
+  return (task.contains("recent") ? task["recent"] : task)["on_time"] != true;
+}
+
+// Gateways beyond the first few share one row for each model.
+void print_by_gateway(const std::vector<const StatusJson*>& tasks) {
+  std::vector<Group> groups = groups_of(tasks, [](const StatusJson& task) {
+    return fmt::format("at {}", fmt::join(task["gateways"].get<std::set<std::string>>(), ", "));
+  });
+  if (groups.size() <= kGatewayGroupsShown + 1) return print_groups(groups);
+  std::vector<const StatusJson*> rest;
+  for (std::size_t n = kGatewayGroupsShown; n < groups.size(); ++n)
+    rest.insert(rest.end(), groups[n].tasks.begin(), groups[n].tasks.end());
+  groups.resize(kGatewayGroupsShown);
+  for (Group& group : groups_of(rest, [](const StatusJson&) { return "other gateways"; })) groups.push_back(std::move(group));
+  print_groups(groups);
+}
+
+// If the names do not fit on a screen, only the tasks that need attention keep theirs.
+void print_task_rows(const StatusJson& tasks) {
+  const auto by_name = [](const StatusJson& task) { return group_name(task["name"]); };
+  std::vector<const StatusJson*> all, faulty, healthy;
+  for (const StatusJson& task : tasks) {
+    all.push_back(&task);
+    (needs_attention(task) ? faulty : healthy).push_back(&task);
+  }
+  if (const std::vector<Group> groups = groups_of(all, by_name); groups.size() <= kGroupsShown) return print_groups(groups);
+  print_groups(groups_of(faulty, by_name));
+  print_by_gateway(healthy);
 }
 
 // Nodes that do not answer, since when, and how many tasks they had. Older coordinators name them and no more.
@@ -187,6 +243,10 @@ std::string silent_nodes(const StatusJson& status) {
   for (const StatusJson& node : status["silent"])
     shown.push_back(fmt::format("{} (silent for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
                                 node["tasks"].empty() ? "" : fmt::format("; {} affected", tasks_text(node["tasks"].size()))));
+  if (const std::size_t count = shown.size(); count > kSilentNodesShown) {
+    shown.resize(kSilentNodesShown);
+    shown.push_back(fmt::format("and {} more", count - kSilentNodesShown));
+  }
   return fmt::format("{}", fmt::join(shown, ", "));
 }
 
@@ -202,7 +262,7 @@ void print_reasons(const StatusJson& tasks) {
   }
 }
 
-// Those with a problem first.
+// Those with a problem first, and in a large fleet only those.
 void print_readings(const StatusJson& tasks) {
   constexpr std::size_t kShown = 10;
   std::vector<std::pair<bool, std::string>> lines;
@@ -214,6 +274,7 @@ void print_readings(const StatusJson& tasks) {
                        fmt::format("{}: {}", task["name"].get<std::string>(), readings.value("summary", "")));
   }
   std::ranges::stable_partition(lines, [](const auto& line) { return line.first; });
+  if (lines.size() > kGroupsShown) std::erase_if(lines, [](const auto& line) { return !line.first; });
   for (std::size_t i = 0; i < std::min(lines.size(), kShown); ++i) fmt::print("{}\n", printable(lines[i].second, 600));
   if (lines.size() > kShown) fmt::print("and {} more tasks with readings (-o json has all tasks)\n", lines.size() - kShown);
 }
@@ -310,21 +371,7 @@ void print_status(const StatusJson& status) {
   fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9} {:>8} {:>10} {:>8}\n", "tasks", "state",
              "model", "placement", "nodes", "deadline", "requests", "late", "dropped", "median", "p99", "wanted", "guaranteed",
              "achieved");
-  const std::vector<Group> groups = groups_of(status["tasks"]);
-  for (std::size_t n = 0; n < std::min(groups.size(), kGroupsShown); ++n) {
-    const Group& group = groups[n];
-    const std::string name = group.name.substr(0, 18);
-    fmt::print("{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9} {:>8} {:>10} {:>8}\n",
-               group.count == 1 ? name : fmt::format("{} ({} tasks)", name, group.count), group.state, group.model.substr(0, 14),
-               group.cut.substr(0, 24), group.nodes.substr(0, 22), group.deadline, group.requests, group.late, group.dropped,
-               time_of(group.median_ms), time_of(group.p99_ms), rate_text(group.wanted_hz), rate_text(group.guaranteed_hz),
-               rate_text(group.achieved_hz));
-  }
-  if (groups.size() > kGroupsShown) {
-    std::size_t left = 0;
-    for (std::size_t n = kGroupsShown; n < groups.size(); ++n) left += groups[n].count;
-    fmt::print("and {} more groups of {} tasks (-o json has all tasks)\n", groups.size() - kGroupsShown, left);
-  }
+  print_task_rows(status["tasks"]);
   print_reasons(status["tasks"]);
   print_readings(status["tasks"]);
   print_stolen_tiles(status["tasks"]);

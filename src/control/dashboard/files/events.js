@@ -47,11 +47,13 @@ function sensorNotes({ sensors }) {
 /** @param {Site} site */
 export function showNotes(site) {
   const notes = sensorNotes(site);
-  for (const [name, node] of Object.entries(site.nodes))
+  const silent = Object.entries(site.nodes).filter(([, node]) => node.silent);
+  for (const [name, node] of silent.slice(0, 5))
     if (node.silent) {
       const text = `${name} has been unreachable since ${clock(node.silent.since_ms)}${fate(site, node.silent.tasks)}.`;
       notes.push([`node ${name}`, { text, kind: 'bad' }]);
     }
+  if (silent.length > 5) notes.push(['nodes', { text: `In all, ${silent.length} nodes are unreachable.`, kind: 'bad' }]);
   if (site.state_error)
     notes.push(['state', { text: `The coordinator cannot save its state: ${plain(site.state_error)}`, kind: 'bad' }]);
   const expiring = certificates(site).filter(([, each]) => each.expires_soon);
@@ -89,7 +91,9 @@ export function showNotes(site) {
   const starting = Object.keys(site.tasks).filter((name) => site.tasks[name].starting);
   if (starting.length > 0) notes.push(['starting', { text: `Starting ${some(starting)}.`, kind: 'late' }]);
   const filling = Object.entries(site.tasks).filter(([, task]) => task.state === 'running' && task.waiting_readings !== undefined);
-  for (const [name, { waiting_readings: count = 0 }] of filling.slice(0, 5)) {
+  if (filling.length > 5)
+    notes.push(['filling', { text: `${some(filling.map(([name]) => name))} wait for their first full window.`, kind: 'late' }]);
+  for (const [name, { waiting_readings: count = 0 }] of filling.length > 5 ? [] : filling) {
     const text = `${name} has no result yet: it needs a full window, and has ${many(count, 'reading')}.`;
     notes.push([`filling ${name}`, { text, kind: 'late' }]);
   }

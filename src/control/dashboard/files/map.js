@@ -19,6 +19,8 @@ import { runs } from './state.js';
 
 // Devices at the same gateways are one box when there are more.
 const kDevicesMax = 6;
+// The same for gateways at the same servers, except those that are silent or full.
+const kGatewaysMax = 16;
 const kTiers = ['device', 'edge', 'cloud'];
 
 /** @param {Site} site @returns {Map<string, number>} tasks by node and by link */
@@ -36,10 +38,11 @@ function boxesOf(site, tasks) {
   const groups = new Map();
   const neighbours = new Map(Object.keys(site.nodes).map((name) => [name, /** @type {string[]} */ ([])]));
   for (const link of Object.values(site.links)) neighbours.get(link.from)?.push(link.to);
-  const devices = Object.values(site.nodes).filter((node) => node.tier === 'device').length;
+  const count = (/** @type {string} */ tier) => Object.values(site.nodes).filter((node) => node.tier === tier).length;
+  const crowded = [...(count('device') > kDevicesMax ? ['device'] : []), ...(count('edge') > kGatewaysMax ? ['edge'] : [])];
   for (const [name, node] of Object.entries(site.nodes)) {
-    const isAlone = node.tier !== 'device' || devices <= kDevicesMax || node.silent;
-    const key = isAlone ? `node ${name}` : `at ${neighbours.get(name)?.sort().join(' ')}`;
+    const isAlone = !crowded.includes(node.tier) || node.silent || (node.tier === 'edge' && node.used > 0.9 * (node.cores ?? 1));
+    const key = isAlone ? `node ${name}` : `${node.tier} at ${neighbours.get(name)?.sort().join(' ')}`;
     groups.set(key, [...(groups.get(key) ?? []), name]);
   }
   /** @type {Map<string, Box>} */
@@ -47,7 +50,7 @@ function boxesOf(site, tasks) {
   for (const members of groups.values()) {
     const nodes = members.map((name) => site.nodes[name]);
     const box = {
-      name: members.length === 1 ? members[0] : `${members.length} devices`,
+      name: members.length === 1 ? members[0] : `${members.length} ${nodes[0].tier === 'edge' ? 'gateways' : 'devices'}`,
       members,
       column: kTiers.indexOf(nodes[0].tier),
       tasks: members.reduce((sum, name) => sum + (tasks.get(name) ?? 0), 0),

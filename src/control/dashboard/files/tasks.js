@@ -1,6 +1,6 @@
 // Tasks beside their promises: rate, latency of the last minutes, what was missed. Tasks of one group are one row that opens.
 import { byId, digits, duration, el, keep, many, plain, rate, say, set, some, svg } from './dom.js';
-import { runs } from './state.js';
+import { isInTime, runs } from './state.js';
 
 /**
  * @typedef {import('./state.js').Site} Site
@@ -11,6 +11,8 @@ import { runs } from './state.js';
 
 // Groups of fewer tasks are no groups.
 const kGroupLeast = 4;
+// With more rows than this, tasks are grouped by gateway and model.
+const kRowsByName = 24;
 const kWidth = 150;
 const kHeight = 30;
 // The deadline stands here, so that what is late is seen to be.
@@ -53,16 +55,24 @@ function missedOf(tasks) {
 function troubleOf(row) {
   const [requests, missed] = missedOf(row.tasks);
   const idle = row.tasks.some(({ task }) => task.state !== 'running') ? 2 : 0;
-  return idle + (requests > 0 ? Math.min(1, missed / requests) : 0);
+  const late = row.tasks.some(({ task }) => !isInTime(task)) ? 0.5 : 0;
+  return idle + late + (requests > 0 ? Math.min(1, missed / requests) : 0);
 }
 
-/** @param {Site} site @param {string} wanted @returns {Row[]} */
-function rowsOf(site, wanted) {
+/** "gw3: yolo", or "gw3: yolo, down", so that healthy tasks hide no others. @param {Named} named @returns {string} */
+function placeOf({ task }) {
+  const gateways = [...new Set(task.gateways?.length ? task.gateways : task.sources)];
+  const place = `${oneOrMany(gateways)}: ${task.model}`;
+  if (task.state !== 'running') return `${place}, ${task.starting ? 'starting' : task.state}`;
+  return isInTime(task) ? place : `${place}, late`;
+}
+
+/** @param {Named[]} all @param {(named: Named) => string} keyOf @returns {Row[]} */
+function grouped(all, keyOf) {
   /** @type {Map<string, Named[]>} */
   const groups = new Map();
-  for (const [name, task] of Object.entries(site.tasks)) {
-    if (!isWanted({ name, task }, wanted)) continue;
-    const group = groupOf(name);
+  for (const { name, task } of all) {
+    const group = keyOf({ name, task });
     const members = groups.get(group);
     if (members) members.push({ name, task });
     else groups.set(group, [{ name, task }]);
@@ -73,6 +83,14 @@ function rowsOf(site, wanted) {
     if (tasks.length >= kGroupLeast) rows.push({ name, tasks, isOpen: opened.has(name), isInner: false });
     else for (const named of tasks) rows.push({ name: named.name, tasks: [named], isOpen: false, isInner: false });
   }
+  return rows;
+}
+
+/** @param {Site} site @param {string} wanted @returns {Row[]} */
+function rowsOf(site, wanted) {
+  const all = Object.entries(site.tasks).map(([name, task]) => ({ name, task })).filter((named) => isWanted(named, wanted));
+  const named = grouped(all, ({ name }) => groupOf(name));
+  const rows = named.length > kRowsByName ? grouped(all, placeOf) : named;
   const trouble = new Map(rows.map((row) => [row, Math.round(10 * troubleOf(row))]));
   rows.sort((a, b) => (trouble.get(b) ?? 0) - (trouble.get(a) ?? 0) || byName(a.name, b.name));
   return rows.flatMap((row) => {
