@@ -1,5 +1,6 @@
 #include "control/coordinator/coordinator.h"
 
+#include <algorithm>
 #include <system_error>
 #include <utility>
 
@@ -14,6 +15,10 @@ namespace tideline::fleet {
 namespace {
 
 constexpr std::chrono::milliseconds kRoundPeriod{100};
+// A round visits all tasks, and each deployment that ends asks for one. Without a pause, a fail-over would have a quadratic cost.
+constexpr std::chrono::microseconds kRoundPausePerTask{100};
+// For the same reason, a larger fleet shows a change with its next snapshot, or when the status is requested.
+constexpr std::size_t kPromptViewTasksMax = 64;
 
 Error request_overload() { return {ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"}; }
 
@@ -52,7 +57,9 @@ Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, 
   try {
     coordinator->thread_ = std::thread([self = coordinator.get()] {
       do {
-        self->parts_->wakeup.wait_for(kRoundPeriod);
+        const Nanos pause = std::min<Nanos>(kRoundPeriod, kRoundPausePerTask * std::ssize(self->parts_->wanted.tasks()));
+        std::this_thread::sleep_for(pause);
+        self->parts_->wakeup.wait_for(kRoundPeriod - pause);
       } while (self->run_round());
     });
   } catch (const std::system_error&) {
@@ -109,7 +116,8 @@ Status Coordinator::run_parts() {
   std::list<PendingRequest> replied = poll_requests();
   const bool is_store_requested = parts.status.take_store_request();
   const bool has_new_snapshot = parts.state.save_if_due(is_store_requested);
-  if (has_deployed || has_decided || has_new_snapshot || !replied.empty()) parts.publish();
+  const bool shows_change = (has_deployed || has_decided) && parts.wanted.tasks().size() <= kPromptViewTasksMax;
+  if (shows_change || has_new_snapshot || !replied.empty()) parts.publish();
   if (is_store_requested) parts.status.confirm_store();
   // Replies come last, so that the status already shows their effect.
   for (PendingRequest& pending : replied) pending.promise.set_value(std::move(pending.reply));

@@ -1,5 +1,6 @@
 #include "control/coordinator/fleet_parts.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "control/coordinator/director.h"
@@ -53,16 +54,20 @@ Status restore_tasks(FleetParts& parts, const std::vector<ListedTask>& listed) {
 }
 
 Status start_probes(FleetParts& parts) {
-  // If this fails, so does the next probe. Coordinator::failure() reports a refusal.
-  parts.health.start([term = parts.io.streams().term()](const std::string& node, Peer& peer, SteadyTime deadline) {
-    (void)term->renew(node, peer, deadline);
-  });
+  parts.health.start(parts.io.streams().term());
   for (const auto& task : parts.wanted.tasks()) {
     TIDELINE_CHECK_OK(parts.health.watch_task(task->task));
     if (!task->assigned.tile_nodes.empty()) TIDELINE_CHECK_OK(parts.health.watch_tiles(task->task));
   }
   if (parts.wanted.setup().is_stepped) parts.health.probes().probe_all();
   return parts.health.probes().check_access(deadline_in(kAccessCheckTime));
+}
+
+StatusBoard::Progress progress_of(const FleetParts& parts) {
+  const auto is_deploying = [](const auto& task) { return task->run.attempt || task->run.awaits_upload(); };
+  return {.has_plan = parts.planner.has_plan(),
+          .has_retried = parts.planner.has_retried(),
+          .deployments = static_cast<std::size_t>(std::ranges::count_if(parts.wanted.tasks(), is_deploying))};
 }
 
 }  // namespace
@@ -81,7 +86,7 @@ FleetParts::FleetParts(CoordinatorSetup setup, Transport& node_transport, Budget
       io(wanted, costs, health, transport),
       state(wanted, costs, online, io),
       deployer(wanted, health, speed, io, budgets.keeper(), transport, wakeup),
-      planner(wanted, costs, health, speed, online, deployer, news) {}
+      planner(wanted, costs, health, speed, online, deployer, news, [this] { refresh_status(); }) {}
 
 Status FleetParts::open(Director& director, const Control& control) {
   const CoordinatorSetup& setup = wanted.setup();
@@ -137,13 +142,19 @@ bool FleetParts::take_deployments() {
   return results.has_any || !results.failures.empty();
 }
 
+void FleetParts::refresh_status() {
+  if (!status.has_started()) return;
+  (void)health.update();
+  status.publish(refresh_view(*this, *status.view()), progress_of(*this));
+}
+
 void FleetParts::publish() {
   const std::shared_ptr<const FleetView> view = make_view(*this);
   std::set<std::string> running;
   for (const TaskView& task : view->tasks)
     if (task.state != TaskState::kEnded) running.insert(task.task.name);
   io.publisher().set_running(std::move(running));
-  status.publish(view, {.has_plan = planner.has_plan(), .has_retried = planner.has_retried()});
+  status.publish(view, progress_of(*this));
 }
 
 }  // namespace tideline::fleet

@@ -24,6 +24,8 @@ struct FleetParts {
   bool take_deployments();
   // Makes the present state visible to other threads.
   void publish();
+  // The same for what is observed. It is safe in the middle of a change, while the planner searches.
+  void refresh_status();
 
   Transport& transport;
   const MonotonicClock& clock;

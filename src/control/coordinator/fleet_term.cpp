@@ -10,7 +10,7 @@
 namespace tideline::fleet {
 namespace {
 
-// Sources are probed four times a second, and each probe renews the claim.
+// While the lease is unconfirmed, sources are probed four times a second, and each probe renews the claim.
 constexpr std::chrono::seconds kClaimConfirms{2};
 
 std::uint64_t random_holder() {

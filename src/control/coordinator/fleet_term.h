@@ -54,6 +54,8 @@ class FleetTerm {
   // Whether an elected coordinator is known to lead: it holds the lease, or a node has just accepted its term. So it goes on
   // while the lease cannot be renewed, and is silent when it wakes from a freeze. Always true without an election.
   bool may_publish() const;
+  // Whether that depends on calls of renew() now.
+  bool needs_renewals() const { return leadership_ && leadership_->lease() == LeaseState::kUnconfirmed; }
 
  private:
   wire::FleetClaim claim() const;  // with mutex_

@@ -507,7 +507,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   stream.outputs = std::move(parts.outputs);
   stream.endings = std::move(parts.endings);
   stream.variant = plan.variant;
-  Status started = setup_.streams.start(own.node(), stream, inputs, cancel);
+  Status started = setup_.streams.start(own.node(), stream, inputs, cancel, peer);
   if (!started && started.error().reason == ErrorReason::kFilterRefused && own.runs_filters.exchange(false))
     return start(source, routes, seen, use, cancel);
   own.has_begun(started.has_value());

@@ -5,6 +5,7 @@
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "net/wire/link_messages.h"
 
 namespace tideline::fleet {
 namespace {
@@ -17,6 +18,13 @@ constexpr std::chrono::seconds kSlowLinkTimeout{30};
 // processor time to read the answer, and asks again.
 constexpr int kAskedTimes = 2;
 constexpr int kAskedTimesMax = 5;
+// SiteSpeed needs a recent load to blame a node for a stall, and blames none with less than this.
+constexpr double kBusyCores = 0.2;
+constexpr std::chrono::milliseconds kBusyHoldMax{15'000};
+// A source is probed once when its results have stopped for so long, since idle heartbeats are slow to find a frozen one.
+constexpr std::chrono::seconds kResultGap{1};
+constexpr int kRetriesPerPeriod = 4;
+constexpr std::chrono::seconds kRetryDelayMax{4};
 
 }  // namespace
 
@@ -59,18 +67,18 @@ bool ResultTimes::has_result_since(const std::string& from, const std::string& t
   return found != latest_.end() && found->second >= since;
 }
 
-NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source, Probe probe, bool is_stepped,
+NodeWatch::NodeWatch(Transport& transport, Cluster cluster, std::shared_ptr<FleetTerm> term, Probe probe, bool is_stepped,
                      std::shared_ptr<const ResultTimes> results)
     : transport_(transport),
       cluster_(std::move(cluster)),
-      on_source_(std::move(on_source)),
+      term_(std::move(term)),
       probe_(std::move(probe)),
       is_stepped_(is_stepped),
       results_(std::move(results)) {}
 
 NodeWatch::~NodeWatch() {
-  for (auto& [way, watched] : watched_) watched->monitor->stop();
-  for (auto& [way, watched] : watched_) watched->monitor.reset();
+  stop_.cancel();
+  pool_.finish();
 }
 
 Status NodeWatch::add(const WatchedWay& way) {
@@ -85,28 +93,83 @@ Status NodeWatch::add(const WatchedWay& way) {
     });
   auto watched = std::make_unique<Watched>();
   watched->client = std::make_unique<ClusterClient>(transport_, seen, kAskTimeout);
-  watched->monitor =
-      std::make_unique<HealthMonitor>([this, &one = *watched, way](const CancelToken& stop) { return check(one, way, stop); },
-                                      HealthSchedule{kAskPeriod, kAskPeriod, kAskPeriod});
-  HealthMonitor& monitor = *watched_.emplace(way, std::move(watched)).first->second->monitor;
-  if (is_stepped_ || monitor.check_now()) return {};
+  Watched& added = *watched_.emplace(way, std::move(watched)).first->second;
+  if (is_stepped_ || schedule(added, way, Nanos(0))) return {};
   watched_.erase(way);
   return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to monitor the nodes"};
 }
 
 void NodeWatch::probe_all() {
-  for (auto& [way, watched] : watched_) (void)check(*watched, way, CancelToken::none());
+  for (auto& [way, watched] : watched_) check(*watched, way);
 }
 
-Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way, const CancelToken& stop) const {
+bool NodeWatch::schedule(Watched& watched, const WatchedWay& way, Nanos delay) {
+  const auto run = [this, &watched, way] {
+    // Without memory for the next job, this one goes on.
+    do {
+      guarded("probing a node", [&] {
+        if (!stop_.cancelled() && !follow_poll(watched, way) && may_probe(watched, way)) check(watched, way);
+      });
+    } while (!schedule(watched, way, kAskPeriod) && !stop_.wait_for(kAskPeriod));
+  };
+  bool is_posted = false;
+  guarded("scheduling a probe", [&] { is_posted = pool_.post(run, deadline_in(delay)); });
+  return is_posted;
+}
+
+bool NodeWatch::follow_poll(Watched& watched, const WatchedWay& way) {
+  std::unique_ptr<StatusPoll> poll = std::move(watched.poll);
+  if (!poll || !watched.is_up) return false;
+  const auto status = poll->take();
+  if (!status) return false;
+  watched.poll = std::move(poll);
+  if (*status) note_status(watched, **status);
+  const bool have_results_stopped =
+      has_result_since(way, watched.probed_at) && !has_result_since(way, std::chrono::steady_clock::now() - kResultGap);
+  if (watched.is_busy || have_results_stopped || (term_ && term_->needs_renewals())) return false;
+  if (*status) keep_contact(watched, way);
+  return true;
+}
+
+bool NodeWatch::may_probe(const Watched& watched, const WatchedWay& way) {
+  const SteadyTime now = std::chrono::steady_clock::now();
+  if (watched.is_up || way.node == way.source || now - watched.probed_at > kRetryDelayMax || status(way.node, watched.probed_at))
+    return true;
+  const std::lock_guard lock(mutex_);
+  const auto source = watched_.find({way.source, way.source});
+  // A way that fails before that node must not take the turn of others.
+  if (watched.answers != false || (source != watched_.end() && source->second->answers == false)) return true;
+  Retries& retries = retries_[way.node];
+  if (now - retries.since >= kAskPeriod) retries = {.since = now};
+  return ++retries.count <= kRetriesPerPeriod;
+}
+
+void NodeWatch::note_status(Watched& watched, const wire::NodeStatus& status) {
+  watched.is_busy = 1e-6 * status.load_ppm * status.workers >= kBusyCores;
+  const std::lock_guard lock(mutex_);
+  watched.status = status;
+  watched.status_at = std::chrono::steady_clock::now();
+}
+
+void NodeWatch::keep_contact(Watched& watched, const WatchedWay& way) const {
+  const Patience patience(deadline_in(kAskTimeout), stop_);
+  const auto peer = watched.client->peer(way.node, patience);
+  // Without a poll the next probe tries again. Coordinator::failure() reports a refused term.
+  if (!peer || (term_ && !term_->renew(cluster_.nodes[way.node].name, **peer, patience))) return watched.poll.reset();
+  if (watched.poll || is_stepped_ || !(*peer)->knows(wire::kCapSharedControl)) return;
+  if (auto poll = StatusPoll::start(*peer, deadline_in(kAskTimeout))) watched.poll = std::move(*poll);
+}
+
+Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way) const {
   if (probe_) return probe_(way.node);
   if (!watched.is_up) {
     watched.can_hold = true;
     watched.hold.reset();
   } else if (watched.can_hold) {
-    // Each probe of a source renews the coordinator's term.
-    const auto hold = way.node == way.source || is_stepped_ ? std::chrono::milliseconds(0) : watched.hold.next();
-    auto status = watched.client->watch_status(way.node, hold, {deadline_in(hold + kSlowLinkTimeout), stop});
+    // The long poll of a source is a StatusPoll.
+    auto hold = way.node == way.source || is_stepped_ ? std::chrono::milliseconds(0) : watched.hold.next();
+    if (watched.is_busy) hold = std::min(hold, kBusyHoldMax);
+    auto status = watched.client->watch_status(way.node, hold, {deadline_in(hold + kSlowLinkTimeout), stop_});
     watched.can_hold = status || status.error().code != ErrorCode::kUnsupported;
     if (watched.can_hold) return status;
   }
@@ -119,13 +182,14 @@ bool NodeWatch::has_result_since(const WatchedWay& way, SteadyTime since) const 
   return results_ && results_->has_result_since(cluster_.nodes[from].name, cluster_.nodes[way.node].name, since);
 }
 
-Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelToken& stop) {
+void NodeWatch::check(Watched& watched, const WatchedWay& way) {
+  watched.probed_at = std::chrono::steady_clock::now();
   ClusterClient& client = *watched.client;
   const auto status_of = [&](std::size_t node) { return probe_ ? probe_(node) : client.status(node, deadline_in(kAskTimeout)); };
   bool was_late = false;
   const auto ask = [&](bool& restarted) {
     const SteadyTime asked = std::chrono::steady_clock::now();
-    const auto status = request_status(watched, way, stop);
+    const auto status = request_status(watched, way);
     const SteadyTime ended = std::chrono::steady_clock::now();
     was_late = ended - asked >= kAskTimeout + kAskPeriod;
     // A refusal is no timeout: results that a node had stored may be older than it. Nor is a long poll that the heartbeat has
@@ -144,9 +208,7 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
     if (!status) return watched.is_up || status.error().code == ErrorCode::kOverloaded;
     const Millis uptime(static_cast<double>(status->uptime_ms));
     restarted = watched.started.has_restarted(asked, std::chrono::steady_clock::now(), uptime);
-    const std::lock_guard lock(mutex_);
-    watched.status = *status;
-    watched.status_at = std::chrono::steady_clock::now();
+    note_status(watched, *status);
     return true;
   };
   const auto gateway_responds = [&] { return way.gateway == WatchedWay::kStraight || static_cast<bool>(status_of(way.gateway)); };
@@ -154,15 +216,12 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
   Answers answers = true;
   try {
     answers = ask(restarted);
-    if (stop.cancelled()) return {};
+    if (stop_.cancelled()) return;
     // A failure counts only if the gateway responds before and after it: one that has just come back was the cause itself.
     const bool is_gateway_silent = !*answers && !gateway_responds();
     for (int asked = 1; !*answers && !is_gateway_silent && (asked < kAskedTimes || was_late) && asked < kAskedTimesMax; ++asked)
       answers = ask(restarted);
-    if (*answers && on_source_ && !probe_ && way.node == way.source) {
-      const SteadyTime deadline = deadline_in(kAskTimeout);
-      if (const auto peer = client.peer(way.node, deadline)) on_source_(cluster_.nodes[way.node].name, **peer, deadline);
-    }
+    if (*answers && !probe_ && way.node == way.source) keep_contact(watched, way);
     if (!*answers && (is_gateway_silent || !gateway_responds())) answers = std::nullopt;
   } catch (const std::exception&) {
     // A fault of this process says nothing about the node.
@@ -174,7 +233,6 @@ Status NodeWatch::check(Watched& watched, const WatchedWay& way, const CancelTok
   watched.restarted = watched.restarted || restarted;
   watched.asked = true;
   changed_.notify_all();
-  return answers.value_or(true) ? Status() : Error{ErrorCode::kDisconnected, "no response"};
 }
 
 bool NodeWatch::all_asked() const {

@@ -1,8 +1,8 @@
-// NodeWatch: whether the nodes of a site answer, asked by the ways that requests take, each way by a
-// HealthMonitor. A node is dead when there are ways to it whose other nodes live and it answers on none of them: of a gateway
+// NodeWatch: whether the nodes of a site answer, asked by the ways that requests take.
+// A node is dead when there are ways to it whose other nodes live and it answers on none of them: of a gateway
 // whose only camera does not answer nothing is known, nor of a cloud whose gateways do not. Nodes that have started anew are
-// noticed by how long they say they have been up. Sources are asked four times a second. Other nodes hold a long poll, which
-// costs an idle link almost nothing and ends with their connection or heartbeat.
+// noticed by how long they say they have been up. Nodes hold a long poll, which costs an idle link almost nothing and ends with
+// their connection or heartbeat. That of a source needs no thread. Only a busy source is also asked four times a second.
 //
 // Thread-safe; nothing but settle() waits.
 //
@@ -22,11 +22,14 @@
 #include <utility>
 #include <vector>
 
+#include "control/coordinator/fleet_term.h"
+#include "control/coordinator/status_poll.h"
+#include "core/base/backoff.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "core/platform/thread_pool.h"
 #include "net/client/client.h"
 #include "net/client/peer.h"
-#include "net/health/health_monitor.h"
 #include "net/transport/transport.h"
 #include "net/wire/messages.h"
 #include "planning/cluster/cluster.h"
@@ -74,14 +77,12 @@ class ResultTimes {
 
 class NodeWatch {
  public:
-  // Called after each successful probe of a source, on the probe's thread and with its connection.
-  using OnSource = std::function<void(const std::string& node, Peer& peer, SteadyTime deadline)>;
   // In place of a status request over `transport`.
   using Probe = std::function<Result<wire::NodeStatus>(std::size_t node)>;
   // `transport` must outlive it. `is_stepped`: it has no threads, and probes only in probe_all(). A probe that times out
-  // behind a deep queue does not count while `results` come the same way.
-  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr, Probe probe = nullptr, bool is_stepped = false,
-            std::shared_ptr<const ResultTimes> results = nullptr);
+  // behind a deep queue does not count while `results` come the same way. `term` is renewed after each response of a source.
+  NodeWatch(Transport& transport, Cluster cluster, std::shared_ptr<FleetTerm> term = nullptr, Probe probe = nullptr,
+            bool is_stepped = false, std::shared_ptr<const ResultTimes> results = nullptr);
   ~NodeWatch();
   NodeWatch(const NodeWatch&) = delete;
   NodeWatch& operator=(const NodeWatch&) = delete;
@@ -122,24 +123,41 @@ class NodeWatch {
     StartTime started;
     bool is_up = false;
     bool can_hold = true;  // no node on the way is known to be too old for long polls
-    Backoff hold{std::chrono::milliseconds(250), std::chrono::seconds(15)};
+    bool is_busy = false;
+    SteadyTime probed_at;
+    Backoff hold{std::chrono::milliseconds(250), std::chrono::seconds(30)};
     std::unique_ptr<ClusterClient> client;
-    std::unique_ptr<HealthMonitor> monitor;
+    std::unique_ptr<StatusPoll> poll;  // of a source that is up
   };
-  Status check(Watched& watched, const WatchedWay& way, const CancelToken& stop);
-  Result<wire::NodeStatus> request_status(Watched& watched, const WatchedWay& way, const CancelToken& stop) const;
+  bool schedule(Watched& watched, const WatchedWay& way, Nanos delay);
+  // Returns whether the long poll of a source makes a probe unnecessary.
+  bool follow_poll(Watched& watched, const WatchedWay& way);
+  // Of many broken ways to one node, only a few are probed at the full rate. The others follow when it has responded.
+  bool may_probe(const Watched& watched, const WatchedWay& way);
+  void check(Watched& watched, const WatchedWay& way);
+  Result<wire::NodeStatus> request_status(Watched& watched, const WatchedWay& way) const;
+  void note_status(Watched& watched, const wire::NodeStatus& status);
+  // Renews the term at a source, and starts its long poll if it has none.
+  void keep_contact(Watched& watched, const WatchedWay& way) const;
   bool has_result_since(const WatchedWay& way, SteadyTime since) const;
   bool all_asked() const;  // with mutex_
 
   Transport& transport_;
   const Cluster cluster_;
-  const OnSource on_source_;
+  const std::shared_ptr<FleetTerm> term_;
   const Probe probe_;
   const bool is_stepped_;
   const std::shared_ptr<const ResultTimes> results_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::map<WatchedWay, std::unique_ptr<Watched>> watched_;  // guarded by mutex_
+  struct Retries {
+    SteadyTime since;
+    int count = 0;
+  };
+  std::map<std::size_t, Retries> retries_;  // by node, in the present period; guarded by mutex_
+  const CancelToken stop_;
+  ThreadPool pool_;  // last: its jobs use the members above
 };
 
 }  // namespace tideline::fleet

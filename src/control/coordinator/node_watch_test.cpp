@@ -132,6 +132,27 @@ TEST_F(NodeWatchOnNodes, ANodeIsBlamedForItsOwnSilenceButNotForASourceThatComesB
   EXPECT_EQ(first_seen(0).dead, std::set<std::size_t>{2});
 }
 
+TEST_F(NodeWatchOnNodes, AnIdleSourceConfirmsTheTermOnlyWhenNeededAndReportsATakeover) {
+  std::atomic<LeaseState> lease = LeaseState::kHeld;
+  const auto term_of = [&](std::uint64_t number) {
+    return std::make_shared<FleetTerm>("owner",
+                                       Leadership{.term = number, .holder = number, .lease = [&] { return lease.load(); }});
+  };
+  const auto first = term_of(1);
+  NodeWatch watch(*transport_, cluster_, first);
+  ASSERT_TRUE(watch.add({}));
+  watch.settle(deadline_in(60s));
+  const auto is_quiet = [&] { return !watch.status(0, std::chrono::steady_clock::now() - 600ms); };
+  ASSERT_TRUE(soon(is_quiet));
+  lease = LeaseState::kUnconfirmed;
+  EXPECT_TRUE(soon([&] { return !is_quiet() && first->may_publish(); }));
+  lease = LeaseState::kHeld;
+  ASSERT_TRUE(soon(is_quiet));
+  NodeWatch successor(*transport_, cluster_, term_of(2));
+  ASSERT_TRUE(successor.add({}));
+  EXPECT_TRUE(soon([&] { return first->superseded().has_value(); }));
+}
+
 TEST_F(NodeWatchOnNodes, ASilentNodeHasNoRecentStatus) {
   Result<wire::NodeStatus> response = wire::NodeStatus();
   NodeWatch watch(

@@ -17,8 +17,8 @@
 namespace tideline::fleet {
 namespace {
 
-// The state of a camera is at most this old; results come at once.
-constexpr std::chrono::milliseconds kNewsPeriod{2'000};
+// The longest poll of a node without wire::kCapQuietPolls, whose streams count as unread meanwhile. See kOrphanSilence.
+constexpr std::chrono::milliseconds kOldNodePoll{4'000};
 // While an acknowledgement is due. The node writes a result to its disk if that takes a second.
 constexpr std::chrono::milliseconds kAcknowledgePeriod{250};
 // Between reports of a node's sinks, which would otherwise come with every result.
@@ -32,8 +32,8 @@ constexpr std::uint64_t kUnsecuredMax = 256;
 constexpr std::uint64_t kUndeliveredMax = 10'000;
 // Of those that a node has merged: a day's, at one a second.
 constexpr std::uint32_t kFailuresCounted = 100'000;
-// A coordinator reads its streams every kNewsPeriod. A stream of another owner that has not been read for this long is orphaned;
-// one that is still read after kOrphanWatch belongs to another fleet.
+// A stream of another owner that has not been read for this long is orphaned; one that is still read after kOrphanWatch belongs
+// to another fleet.
 constexpr std::chrono::seconds kOrphanSilence{5}, kOrphanWatch{15};
 constexpr std::chrono::seconds kSweepPeriod{1};
 
@@ -135,10 +135,14 @@ std::shared_ptr<const Cluster> SiteStreams::present_cluster() const {
 }
 
 void SiteStreams::set_cluster(Cluster cluster) {
+  const std::lock_guard sites(mutex_);
   const std::lock_guard lock(cluster_mutex_);
   // A removed node's streams have yet to be drained and ended.
   for (std::size_t node = 0; node < cluster_->nodes.size(); ++node)
     if (is_removed_node(cluster.nodes[node])) cluster.nodes[node] = cluster_->nodes[node];
+  for (const auto& [node, site] : sites_)
+    if (cluster.nodes[node].host != cluster_->nodes[node].host || cluster.nodes[node].port != cluster_->nodes[node].port)
+      site->news.cancel();
   cluster_ = std::make_shared<const Cluster>(std::move(cluster));
 }
 
@@ -157,6 +161,7 @@ SiteStreams::Site& SiteStreams::site(std::size_t node) {
 
 Status SiteStreams::wake(std::size_t node) {
   Site& at = site(node);
+  at.quiet_from = deadline_in(2 * wire::kStreamStatePeriod);
   at.news.cancel();
   changed_.notify_all();
   if (at.thread.joinable() || stop_) return {};
@@ -262,7 +267,8 @@ std::unique_ptr<ClusterClient> SiteStreams::client_at(std::size_t node) const {
   return std::make_unique<ClusterClient>(transport_, seen);
 }
 
-Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel) {
+Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel,
+                          std::shared_ptr<Peer> peer) {
   std::shared_ptr<Stream> own;
   {
     const std::lock_guard lock(mutex_);
@@ -279,9 +285,10 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
     own->wish = Wish::kAsItIs;
     format = formats_[own->stored.format];
   }
-  const auto client = client_at(node);
   const Patience patience(deadline_in(limits::kForwardTimeout), cancel);
-  TIDELINE_TRY(const auto peer, client->peer(node, patience));
+  if (!peer || !peer->alive()) {
+    TIDELINE_TRY(peer, client_at(node)->peer(node, patience));
+  }
   TIDELINE_CHECK_OK(sweep(node, *peer, patience));
   TIDELINE_TRY(stream.claim, term_->claim_for(name_of(node), *peer, patience));
   std::vector<std::span<const std::byte>> payload(inputs.begin(), inputs.end());
@@ -290,10 +297,9 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
     payload.insert(payload.end() - (stream.format_bytes > 0 ? 1 : 0), std::as_bytes(std::span(format)));
   }
   TIDELINE_CHECK_OK(peer->start_stream(stream, payload, patience));
-  // There is something to hear now.
+  // Ending a poll costs a connection, and the present one already follows a stream that only gets another plan.
   const std::lock_guard lock(mutex_);
-  site(node).news.cancel();
-  return {};
+  return own->exists && !site(node).is_unreachable ? Status() : wake(node);
 }
 
 Status SiteStreams::end_stream(std::size_t node, Peer& peer, wire::EndStream request, const Patience& patience) {
@@ -522,8 +528,11 @@ SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
   }
   const std::uint64_t secured = watermarks_.secured();
   std::size_t spare = limits::kNodeConnectionsMax - std::min(limits::kNodeConnectionsMax, streams.size());
-  Poll poll{.request = {.patience_ms = static_cast<std::uint32_t>(kNewsPeriod.count()), .streams = {}}, .streams = {}};
+  Poll poll{.request = {.patience_ms = static_cast<std::uint32_t>(wire::kStreamStatePeriod.count()), .streams = {}},
+            .streams = {}};
+  std::size_t settled = 0;
   for (const auto& [id, stream] : streams) {
+    if (!stream->listener) ++settled;
     const auto first = draining.find(stream->stored.task);
     if (first != draining.end() && stream->stored.order > first->second) continue;
     if (poll.streams.size() == limits::kNodeConnectionsMax) break;
@@ -531,6 +540,8 @@ SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
     const StreamProgress& progress = stream->progress;
     if (progress.unsecured() > 0 || stream->is_retired)
       poll.request.patience_ms = static_cast<std::uint32_t>(kAcknowledgePeriod.count());
+    else if (stream->wish == Wish::kAsItIs && stream->unlogged == 0)
+      ++settled;
     poll.request.streams.push_back({id, progress.secured().run, progress.secured().number});
     if (progress.unsecured() > 0 && has_cursor && spare > 0) {
       --spare;
@@ -539,7 +550,18 @@ SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
     }
     poll.streams.push_back(stream);
   }
+  poll.is_settled = settled == streams.size();
   return poll;
+}
+
+void SiteStreams::fit_to_node(Poll& poll, const Site& at, const Peer& peer) {
+  const SteadyTime now = std::chrono::steady_clock::now();
+  const bool are_sinks_due = at.sinks.empty() || now >= at.sinks_due;
+  poll.request.wants_sinks = peer.knows(wire::kCapStreamSinks) && are_sinks_due;
+  poll.request.wants_loads = peer.knows(wire::kCapCameraLoads);
+  if (poll.is_settled && are_sinks_due && !at.sweep_due && now >= at.quiet_from)
+    poll.request.patience_ms =
+        static_cast<std::uint32_t>((peer.knows(wire::kCapQuietPolls) ? wire::kQuietPollMax : kOldNodePoll).count());
 }
 
 void SiteStreams::wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news) {
@@ -596,6 +618,8 @@ void SiteStreams::note_state(Stream& stream, const wire::StreamNews::Stream& tol
   if (told.lost > stream.stored.node_lost)
     note_lost(stream, told.lost - stream.stored.node_lost, "the node's store was full or damaged; see the node's log");
   stream.stored.node_lost = told.lost;
+  stream.exists = told.exists;
+  if (told.lacks_plan) at.quiet_from = deadline_in(wire::kStreamStatePeriod);
   // A stream whose start fails exists for a moment, and has no results.
   const bool has_run = told.exists && (stream.was_there || told.pictures > 0 || told.waiting > 0);
   if (std::exchange(stream.was_there, has_run) && !told.exists && !stream.is_retired)
@@ -623,8 +647,8 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   std::unique_lock lock(mutex_);
   Poll poll = next_poll(node, has_cursor);
   const bool has_sinks = peer && (*peer)->knows(wire::kCapStreamSinks);
-  poll.request.wants_sinks = has_sinks && std::chrono::steady_clock::now() >= site(node).sinks_due;
-  poll.request.wants_loads = peer && (*peer)->knows(wire::kCapCameraLoads);
+  Site& at = site(node);
+  if (peer) fit_to_node(poll, at, **peer);
   lock.unlock();
   if (poll.streams.empty()) return false;
   const auto hear = [&](const Stream& stream, const Result<wire::StreamNews::Stream>& state) {
@@ -637,12 +661,21 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
     if (!peer) return peer.error();
     const std::string name = name_of(node);
     TIDELINE_TRY(poll.request.claim, term_->claim_for(name, **peer, patience));
-    TIDELINE_TRY(auto reply, (*peer)->read_streams(poll.request, patience));
-    if (reply.news.refused) TIDELINE_CHECK_OK(term_->renew(name, **peer, patience));
+    const SteadyTime deadline = deadline_in(std::chrono::milliseconds(poll.request.patience_ms) + kReadTimeout);
+    TIDELINE_TRY(auto reply, (*peer)->read_streams(poll.request, {deadline, news}));
+    if (reply.news.refused) {
+      TIDELINE_CHECK_OK(term_->renew(name, **peer, {deadline, news}));
+    } else if ((*peer)->knows(wire::kCapQuietPolls) && wire::is_quiet_poll(poll.request)) {
+      if (Status restored = std::exchange(at.reported, {}).restore_unchanged(poll.request, reply.news); !restored) {
+        // A new connection reports everything.
+        (*peer)->shut_down();
+        return restored.error();
+      }
+      at.reported = {poll.request, reply.news};
+    }
     return reply;
   }();
   lock.lock();
-  Site& at = site(node);
   if (reading || !news.cancelled()) at.is_unreachable = !reading;
   if (reading) at.has_backlog = false;
   if (reading && (poll.request.wants_sinks || !has_sinks)) {
@@ -696,7 +729,7 @@ void SiteStreams::work(std::size_t node) {
       site(node).news = news;
     }
     bool is_there = false;
-    guarded("fetching a node's results", [&] {
+    const bool is_done = guarded("fetching a node's results", [&] {
       if (const auto now = present_cluster(); std::exchange(cluster, now) != now) client.reset();
       if (!client) client = client_at(node);
       if (!say_wishes(node, *client)) {
@@ -707,6 +740,8 @@ void SiteStreams::work(std::size_t node) {
       const Result<bool> heard = read(node, *client, news);
       is_there = heard && *heard;
     });
+    // The node would not repeat the changes of a reply that was lost here.
+    if (!is_done) client.reset();
     if (is_there)
       backoff.reset();
     else if (!news.cancelled())

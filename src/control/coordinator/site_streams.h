@@ -33,6 +33,7 @@
 #include "core/platform/thread_pool.h"
 #include "net/client/client.h"
 #include "net/transport/transport.h"
+#include "net/wire/stream_changes.h"
 #include "net/wire/stream_messages.h"
 #include "planning/cluster/cluster.h"
 #include "runtime/sinks/outlet.h"
@@ -105,8 +106,9 @@ class SiteStreams {
   const std::shared_ptr<FleetTerm>& term() const { return term_; }
 
   // Adds claim and description, and returns when the plan is installed. The result format is the last of `inputs`, if there is
-  // one. kUnsupported names a node that is too old, or that reads no cameras.
-  Status start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel);
+  // one. kUnsupported names a node that is too old, or that reads no cameras. `peer`: that node, if it is connected.
+  Status start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel,
+               std::shared_ptr<Peer> peer = nullptr);
   // The node stops reading the camera. Its stored results are still fetched.
   void rest(std::size_t node, const Sha256& id);
   // The same for a task that is removed; the stream ends when it is drained.
@@ -139,6 +141,7 @@ class SiteStreams {
     bool is_drained = false;  // it is retired, and all of its results are fetched
     bool is_removed = false;  // its task is, so that its losses count for the site alone
     bool was_there = false;   // on the node, in the last reply
+    bool exists = false;      // the same, also before its first frame
     StreamProgress progress;
     std::uint64_t unlogged = 0;  // lost results
     std::string why_lost;
@@ -154,6 +157,8 @@ class SiteStreams {
     std::vector<wire::StreamNews::Sink> sinks;
     SteadyTime sinks_due = {};  // when to ask for them again
     bool is_unreachable = false;
+    SteadyTime quiet_from = {};      // polls are short until then, so that listeners hear an unchanged state again
+    wire::ReportedStreams reported;  // of its thread
 
     std::optional<SteadyTime> sweep_due = SteadyTime();  // nothing: no orphans are left
     std::optional<SteadyTime> first_sweep;
@@ -164,6 +169,7 @@ class SiteStreams {
   struct Poll {
     wire::ReadStreams request;
     std::vector<std::shared_ptr<Stream>> streams;
+    bool is_settled = true;  // nothing here needs another poll unless the node has news
   };
   // With mutex_:
   Site& site(std::size_t node);
@@ -172,6 +178,7 @@ class SiteStreams {
   // Advances what may be acknowledged. False while no more of its results are to be fetched.
   bool secure(Stream& stream, std::uint64_t secured) const;
   Poll next_poll(std::size_t node, bool has_cursor);
+  static void fit_to_node(Poll& poll, const Site& at, const Peer& peer);
   void note_lost(Stream& stream, std::uint64_t count, std::string why);
   static void log_lost(Stream& stream);
   void note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at);

@@ -2,6 +2,8 @@
 // Method: a real node over the loopback transport whose store the test fills, and watermarks that the test moves.
 #include "control/coordinator/site_streams.h"
 
+#include <future>
+
 #include <gmock/gmock.h>
 
 #include "control/coordinator/result_format.h"
@@ -118,6 +120,49 @@ TEST_F(SiteStreamsTest, AStuckSinkStopsAcknowledgementsAndNotFetching) {
   begin();
   ASSERT_TRUE(soon([&] { return on_node(id).waiting == 0; }));
   EXPECT_THAT(taken(), testing::ElementsAre("a 299", "a 300"));
+}
+
+TEST_F(SiteStreamsTest, AQuietPollReportsOnlyChangesAndEndsWithATakeover) {
+  const Sha256 still = sha256("still"), busy = sha256("busy");
+  store_on_node(still, 0, 3);
+  store_on_node(busy, 2);
+  ClusterClient client(*transport_, cluster_);
+  // Before a whole poll has ended.
+  const SteadyTime deadline = deadline_in(wire::kQuietPollMax - std::chrono::seconds(1));
+  const auto peer = client.peer(0, deadline).value();
+  wire::ReadStreams request{.patience_ms = static_cast<std::uint32_t>(wire::kQuietPollMax.count()),
+                            .streams = {{still}, {busy}},
+                            .claim = wire::FleetClaim{.fleet = sha256("fleet"), .term = 1, .holder = 1}};
+  const wire::StreamNews whole = peer->read_streams(request, deadline).value().news;
+  ASSERT_EQ(whole.streams.size(), 2U);
+  wire::StreamNews changes = peer->read_streams(request, deadline).value().news;
+  ASSERT_EQ(changes.streams.size(), 1U);
+  wire::StreamNews unknown = changes;
+  EXPECT_FALSE(wire::ReportedStreams().restore_unchanged(request, unknown));
+  ASSERT_TRUE(wire::ReportedStreams(request, whole).restore_unchanged(request, changes));
+  EXPECT_TRUE(changes == whole);
+
+  // The acknowledgement shows that the node holds the poll.
+  request.streams[1] = {busy, whole.streams[1].run, 2};
+  auto held = std::async(std::launch::async, [&] {
+    auto reply = peer->read_streams(request, deadline);
+    return reply && !reply->news.refused ? peer->read_streams(request, deadline) : std::move(reply);
+  });
+  EXPECT_TRUE(soon([&] { return on_node(busy).waiting == 0; }));
+  const wire::FleetClaim next{.fleet = sha256("fleet"), .term = 2, .holder = 2};
+  EXPECT_TRUE(peer->read_streams({.streams = {}, .claim = next}, deadline));
+  EXPECT_EQ(held.get().value().news.refused.value().term, 2U);
+}
+
+TEST(ReportedStreams, AFrameCountEndsNoPollButAnOutageDoes) {
+  const wire::ReadStreams request{.streams = {{sha256("id")}}};
+  wire::StreamNews news{.streams = {{.is_up = true, .pictures = 5}}};
+  const wire::ReportedStreams reported(request, news);
+  news.streams[0].pictures = 55;
+  EXPECT_FALSE(reported.differs_notably(request, news));
+  reported.omit_unchanged(request, news);
+  news.streams.at(0).is_up = false;
+  EXPECT_TRUE(reported.differs_notably(request, news));
 }
 
 TEST_F(SiteStreamsTest, LossesAreCountedOnceAcrossRestarts) {

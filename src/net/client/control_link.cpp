@@ -8,7 +8,8 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
-#include "net/transport/silence.h"
+#include "core/platform/thread_pool.h"
+#include "net/transport/idle_sockets.h"
 
 namespace tideline {
 namespace {
@@ -19,25 +20,52 @@ using SessionAction = wire::SessionControl::Action;
 constexpr std::chrono::seconds kControlFrameTimeout{1};
 // TLS checks the peer's certificate at each receive.
 constexpr std::chrono::seconds kControlReceiveTimeout{1};
+// A node that floods its connection must not suspend its own supervision. The next tick reads on.
+constexpr int kControlFramesAtOnce = 1024;
 
 }  // namespace
 
+struct ControlThreads {
+  // It grows while a job waits, so a link that is stuck delays no other.
+  ThreadPool pool;
+  std::unique_ptr<IdleSockets> sockets;  // null for lack of descriptors or threads
+};
+
+struct ControlLink::Handle {
+  explicit Handle(ControlLink* owner) : link(owner) {}
+  Mutex mutex;
+  ControlLink* link TIDELINE_GUARDED_BY(mutex);  // null once it is destroyed
+};
+
+ControlLink::ControlLink(std::unique_ptr<Channel> channel, std::uint64_t capabilities, std::shared_ptr<ControlThreads> threads)
+    : channel_(std::move(channel)),
+      capabilities_(capabilities),
+      threads_(std::move(threads)),
+      handle_(std::make_shared<Handle>(this)),
+      has_own_reader_(!threads_->sockets || channel_->connection().descriptor() < 0) {}
+
 Result<std::shared_ptr<ControlLink>> ControlLink::start(std::unique_ptr<Channel> channel, std::uint64_t capabilities,
-                                                        Session& first) {
-  std::shared_ptr<ControlLink> link(new ControlLink(std::move(channel), capabilities));
+                                                        Session& first, std::shared_ptr<ControlThreads> threads) {
+  std::shared_ptr<ControlLink> link(new ControlLink(std::move(channel), capabilities, std::move(threads)));
   {
     const MutexLock lock(link->mutex_);
     link->sessions_.insert(&first);
   }
-  const auto run = [raw = link.get()](void (ControlLink::*loop)()) {
-    guarded("supervising a node", [&] { (raw->*loop)(); });
-    raw->end();
-  };
+  const Error no_thread{ErrorCode::kOverloaded, "[peer] cannot start a heartbeat thread"};
+  if (!link->threads_->pool.post(link->job_of(&ControlLink::tick))) return no_thread;
+  if (!link->has_own_reader_) {
+    if (!link->await_input()) return no_thread;
+    return link;
+  }
   try {
-    link->reader_ = std::thread(run, &ControlLink::read);
-    link->beater_ = std::thread(run, &ControlLink::beat);
+    link->reader_ = std::thread([raw = link.get()] {
+      guarded("supervising a node", [&] {
+        while (!raw->ended_.cancelled() && raw->read_frames(kControlReceiveTimeout)) continue;
+      });
+      raw->end();
+    });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[peer] cannot start a heartbeat thread"};
+    return no_thread;
   }
   return link;
 }
@@ -45,7 +73,20 @@ Result<std::shared_ptr<ControlLink>> ControlLink::start(std::unique_ptr<Channel>
 ControlLink::~ControlLink() {
   end();
   if (reader_.joinable()) reader_.join();
-  if (beater_.joinable()) beater_.join();
+  const MutexLock lock(handle_->mutex);
+  handle_->link = nullptr;
+  if (!has_own_reader_) threads_->sockets->remove(channel_->connection().descriptor());
+}
+
+std::function<void()> ControlLink::job_of(Step step) const {
+  return [handle = handle_, step] {
+    const MutexLock lock(handle->mutex);
+    ControlLink* const link = handle->link;
+    if (link == nullptr || link->ended_.cancelled()) return;
+    bool goes_on = false;
+    guarded("supervising a node", [&] { goes_on = (link->*step)(); });
+    if (!goes_on) link->end();
+  };
 }
 
 void ControlLink::end() {
@@ -125,75 +166,81 @@ void ControlLink::begin_wait() {
   if (waiting_++ == 0) waiting_since_ = std::chrono::steady_clock::now();
 }
 
-void ControlLink::read() {
-  while (!ended_.cancelled()) {
-    const auto frame = channel_->receive(deadline_in(kControlReceiveTimeout));
-    if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded) continue;
-    if (!frame) return;
-    const auto pong = decode<wire::Pong>(*frame);
-    if (!channel_->skip_payload(*frame, deadline_in(kControlFrameTimeout))) return;
-    const std::uint64_t id = frame->header.request_id;
-    if (frame->header.type == wire::FrameType::kGoodbye) continue;
-    if (!pong && (frame->header.type != wire::FrameType::kError || id == 0)) return;
-    MutexLock lock(mutex_);
-    if (id == 0) {
-      // The node asks whether this process is still there, and counts from the acknowledgement of its question. A reply at once
-      // travels with that; a later one may wait behind what has entered the link's queue meanwhile.
-      const std::uint64_t reply = ++last_id_;
-      lock.unlock();
-      send(reply, wire::Ping{});
-      continue;
-    }
-    if (const auto awaited = replies_.find(id); awaited != replies_.end()) {
-      awaited->second = pong ? Status() : Status(pong.error());
-      replied_.notify_all();
-    }
+bool ControlLink::await_input() {
+  return threads_->sockets->add(channel_->connection().descriptor(),
+                                [&pool = threads_->pool, job = job_of(&ControlLink::on_input)] {
+                                  bool is_posted = false;
+                                  guarded("supervising a node", [&] { is_posted = pool.post(job); });
+                                  if (!is_posted) job();
+                                });
+}
+
+bool ControlLink::read_frames(Nanos wait) {
+  for (int count = 0; count < kControlFramesAtOnce; ++count) {
+    const auto frame = channel_->receive(deadline_in(wait));
+    if (!frame) return frame.error().code == ErrorCode::kDeadlineExceeded;
+    if (!take_frame(*frame)) return false;
   }
+  return true;
 }
 
-// The first at once: a node closes connections without heartbeats first.
-void ControlLink::beat() {
-  while (exchange_heartbeat() && sleep_until_due()) continue;
-}
-
-bool ControlLink::sleep_until_due() {
-  const SteadyTime latest = deadline_in(wire::kIdleHeartbeatPeriod);
-  for (Nanos pause = limits::kHeartbeatPeriod; !ended_.wait_for(pause);) {
-    const SteadyTime now = std::chrono::steady_clock::now();
-    const MutexLock lock(mutex_);
-    for (Session* session : sessions_) session->on_tick(now);
-    // A response that comes within one period needs no heartbeat.
-    pause = limits::kHeartbeatPeriod - (waiting_ > 0 ? now - waiting_since_.load() : Nanos(0));
-    if (is_check_due_.exchange(false) || !is_shared() || now >= latest || pause <= Nanos(0)) return true;
-  }
-  return false;
-}
-
-bool ControlLink::exchange_heartbeat() {
-  TrafficByConnection traffic;
+bool ControlLink::take_frame(const Frame& frame) {
+  const auto pong = decode<wire::Pong>(frame);
+  if (!channel_->skip_payload(frame, deadline_in(kControlFrameTimeout))) return false;
+  const std::uint64_t id = frame.header.request_id;
+  if (frame.header.type == wire::FrameType::kGoodbye) return true;
+  if (!pong && (frame.header.type != wire::FrameType::kError || id == 0)) return false;
   MutexLock lock(mutex_);
+  if (id == 0) {
+    // The node asks whether this process is still there, and counts from the acknowledgement of its question. A reply at once
+    // travels with that; a later one may wait behind what has entered the link's queue meanwhile.
+    const std::uint64_t reply = ++last_id_;
+    lock.unlock();
+    send(reply, wire::Ping{});
+    return true;
+  }
+  if (heartbeat_ && heartbeat_->id == id) {
+    heartbeat_.reset();
+    if (stalled_.cancelled() && !ended_.cancelled()) stalled_ = CancelToken();
+    return pong.has_value();
+  }
+  if (const auto awaited = replies_.find(id); awaited != replies_.end()) {
+    awaited->second = pong ? Status() : Status(pong.error());
+    replied_.notify_all();
+  }
+  return true;
+}
+
+bool ControlLink::tick() {
+  const auto again_in = [this](Nanos pause) { return threads_->pool.post(job_of(&ControlLink::tick), deadline_in(pause)); };
+  // Also without input, so that TLS notices a revocation.
+  if (!has_own_reader_ && !read_frames(Nanos(0))) return false;
+  MutexLock lock(mutex_);
+  if (heartbeat_) return check_heartbeat() && again_in(limits::kHeartbeatPeriod);
+  const SteadyTime now = std::chrono::steady_clock::now();
+  for (Session* session : sessions_) session->on_tick(now);
+  // A response that comes within one period needs no heartbeat.
+  const Nanos pause = limits::kHeartbeatPeriod - (waiting_ > 0 ? now - waiting_since_.load() : Nanos(0));
+  if (!is_check_due_.exchange(false) && is_shared() && now < idle_heartbeat_at_ && pause > Nanos(0)) return again_in(pause);
   const std::uint64_t id = ++last_id_;
-  const auto awaited = replies_.try_emplace(id).first;
+  idle_heartbeat_at_ = now + wire::kIdleHeartbeatPeriod;
+  heartbeat_.emplace(Heartbeat{id, Silence(channel_->connection(), limits::kHeartbeatPeriod, limits::kHeartbeatsMissedMax, 0)});
+  (void)has_progressed(heartbeat_->traffic);
   lock.unlock();
   send(id, wire::Ping{});
-  lock.lock();
-  (void)has_progressed(traffic);
-  std::uint64_t progress = 0;
-  Silence silence(channel_->connection(), limits::kHeartbeatPeriod, limits::kHeartbeatsMissedMax, progress);
-  while (true) {
-    const SteadyTime until = deadline_in(limits::kHeartbeatPeriod);
-    while (!awaited->second && !ended_.cancelled() && replied_.wait_until(lock, until)) continue;
-    if (ended_.cancelled()) return false;
-    progress += awaited->second || has_progressed(traffic) ? 1 : 0;
-    if (silence.is_over(progress)) return false;
-    if (silence.has_lasted(limits::kConnectTimeout)) {
-      stalled_.cancel();
-      replied_.notify_all();
-    } else if (stalled_.cancelled()) {
-      stalled_ = CancelToken();
-    }
-    if (awaited->second) return static_cast<bool>(*replies_.extract(awaited).mapped());
+  return again_in(limits::kHeartbeatPeriod);
+}
+
+bool ControlLink::check_heartbeat() {
+  heartbeat_->progress += has_progressed(heartbeat_->traffic) ? 1 : 0;
+  if (ended_.cancelled() || heartbeat_->silence.is_over(heartbeat_->progress)) return false;
+  if (heartbeat_->silence.has_lasted(limits::kConnectTimeout)) {
+    stalled_.cancel();
+    replied_.notify_all();
+  } else if (stalled_.cancelled()) {
+    stalled_ = CancelToken();
   }
+  return true;
 }
 
 bool ControlLink::has_progressed(TrafficByConnection& last) {
@@ -218,6 +265,17 @@ bool ControlLink::has_progressed(TrafficByConnection& last) {
   });
   last = std::move(present);
   return has_moved;
+}
+
+std::shared_ptr<ControlThreads> ControlLinks::threads() {
+  const MutexLock lock(mutex_);
+  if (auto running = threads_.lock()) return running;
+  const auto made = std::make_shared<ControlThreads>();
+  guarded("watching control connections", [&] {
+    if (auto sockets = IdleSockets::start()) made->sockets = std::move(*sockets);
+  });
+  threads_ = made;
+  return made;
 }
 
 std::shared_ptr<ControlLink> ControlLinks::find_or_add(const PeerOptions& options, std::shared_ptr<ControlLink> offered) {

@@ -1,6 +1,8 @@
 // ControlLink: a CONTROL connection to a node, with its heartbeat. All sessions that reach the node over one transport and for
 // one originator share it. Heartbeats have their full rate only while responses are awaited and none arrives. A node without
-// wire::kCapSharedControl gets a link for each session, always at the full rate. Thread-safe; has two threads.
+// wire::kCapSharedControl gets a link for each session, always at the full rate. Thread-safe.
+//
+// The links of a transport share a few threads. Only a connection without a descriptor needs a reader of its own.
 #pragma once
 
 #include <atomic>
@@ -14,9 +16,12 @@
 
 #include "core/base/mutex.h"
 #include "net/client/peer.h"
+#include "net/transport/silence.h"
 #include "net/wire/link_messages.h"
 
 namespace tideline {
+
+struct ControlThreads;
 
 class ControlLink {
  public:
@@ -32,7 +37,8 @@ class ControlLink {
   };
 
   // `channel` has been greeted for `first`. `capabilities`: the node's. kOverloaded without threads.
-  static Result<std::shared_ptr<ControlLink>> start(std::unique_ptr<Channel> channel, std::uint64_t capabilities, Session& first);
+  static Result<std::shared_ptr<ControlLink>> start(std::unique_ptr<Channel> channel, std::uint64_t capabilities, Session& first,
+                                                    std::shared_ptr<ControlThreads> threads);
   ~ControlLink();
   ControlLink(const ControlLink&) = delete;
   ControlLink& operator=(const ControlLink&) = delete;
@@ -66,22 +72,39 @@ class ControlLink {
   };
   using TrafficByConnection = std::map<const Connection*, Traffic>;
 
-  ControlLink(std::unique_ptr<Channel> channel, std::uint64_t capabilities)
-      : channel_(std::move(channel)), capabilities_(capabilities) {}
+  // One that awaits its reply.
+  struct Heartbeat {
+    std::uint64_t id = 0;
+    Silence silence;
+    TrafficByConnection traffic = {};
+    std::uint64_t progress = 0;
+  };
+  // How jobs reach the link, one at a time. It outlives the link.
+  struct Handle;
+  // Returns false when the link is to end.
+  using Step = bool (ControlLink::*)();
+
+  ControlLink(std::unique_ptr<Channel> channel, std::uint64_t capabilities, std::shared_ptr<ControlThreads> threads);
+  std::function<void()> job_of(Step step) const;
   // A failure ends the connection.
   template <class Message>
   void send(std::uint64_t id, const Message& message);
-  void read();
-  void beat();
-  // These two return false when the link has ended, or is to end.
-  bool exchange_heartbeat();
-  bool sleep_until_due();
+  // These return false when the link is to end.
+  bool read_frames(Nanos wait);
+  bool take_frame(const Frame& frame);
+  bool await_input();
+  bool on_input() { return read_frames(Nanos(0)) && await_input(); }
+  bool tick();
+  bool check_heartbeat() TIDELINE_REQUIRES(mutex_);
   // Whether data connections have shown life since `last`, which is updated.
   bool has_progressed(TrafficByConnection& last) TIDELINE_REQUIRES(mutex_);
   void end();
 
   const std::unique_ptr<Channel> channel_;
   const std::uint64_t capabilities_;
+  const std::shared_ptr<ControlThreads> threads_;
+  const std::shared_ptr<Handle> handle_;
+  const bool has_own_reader_;
   const CancelToken ended_;
   std::atomic<std::uint64_t> waiting_{0};
   std::atomic<SteadyTime> waiting_since_{SteadyTime{}};
@@ -93,7 +116,10 @@ class ControlLink {
   std::set<Session*> sessions_ TIDELINE_GUARDED_BY(mutex_);
   std::map<std::uint64_t, std::optional<Status>> replies_ TIDELINE_GUARDED_BY(mutex_);  // that are awaited, by request id
   std::uint64_t last_id_ TIDELINE_GUARDED_BY(mutex_) = 0;
-  std::thread reader_, beater_;
+  std::optional<Heartbeat> heartbeat_ TIDELINE_GUARDED_BY(mutex_);
+  // The first is due at once: a node closes connections without heartbeats first.
+  SteadyTime idle_heartbeat_at_ TIDELINE_GUARDED_BY(mutex_) = {};
+  std::thread reader_;
 };
 
 // The shared links of one transport. Their sessions own them. Thread-safe.
@@ -101,9 +127,12 @@ class ControlLinks {
  public:
   // The working link for these options. If there is none, `offered`, which may be null, becomes it.
   std::shared_ptr<ControlLink> find_or_add(const PeerOptions& options, std::shared_ptr<ControlLink> offered);
+  // They end with the last link.
+  std::shared_ptr<ControlThreads> threads();
 
  private:
   Mutex mutex_;
+  std::weak_ptr<ControlThreads> threads_ TIDELINE_GUARDED_BY(mutex_);
   std::map<std::string, std::weak_ptr<ControlLink>> links_ TIDELINE_GUARDED_BY(mutex_);
 };
 

@@ -19,6 +19,7 @@
 #include "net/wire/compact_frame.h"
 #include "net/wire/denials.h"
 #include "net/wire/piece_messages.h"
+#include "net/wire/stream_changes.h"
 
 namespace tideline {
 namespace {
@@ -135,7 +136,7 @@ Status Peer::join_link(const Patience& patience) {
     if (attached || !known->has_ended() || Clock::now() >= soon.deadline) return attached;
   }
   TIDELINE_TRY(auto channel, open(wire::ConnectionKind::kControl, soon));
-  TIDELINE_TRY(control_, ControlLink::start(std::move(channel), capabilities_, *member_));
+  TIDELINE_TRY(control_, ControlLink::start(std::move(channel), capabilities_, *member_, links.threads()));
   if (!control_->is_shared()) return {};
   // Sessions do not wait for each other to connect. The link that was ready first stays.
   const auto first = links.find_or_add(options_, control_);
@@ -192,7 +193,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   hello.session = options_.session;
   hello.name = options_.own_name;
   hello.message = options_.on_behalf_of;
-  hello.capabilities |= wire::kCapDenials | wire::kCapHedges;
+  hello.capabilities |= wire::kCapDenials | wire::kCapHedges | wire::kCapQuietPolls;
   const auto theirs = channel->greet(hello, patience.deadline);
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;
@@ -280,7 +281,8 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
                                     ConstPieces payload, const Patience& patience) {
   if (!knows(wire::capabilities_for(type))) return node_too_old(name_, fmt::format("{}; update it", what_for(type)));
   const SteadyTime deadline = patience.deadline;
-  const Waiting waiting = purpose == wire::FrameType::kWatchStatus ? nullptr : begin_wait();
+  const bool may_be_held = purpose == wire::FrameType::kWatchStatus || purpose == wire::FrameType::kReadStreams;
+  const Waiting waiting = may_be_held ? nullptr : begin_wait();
   auto answer = with_connection(patience, [&](Lease& connection) -> Result<Answer> {
     Channel& channel = connection.channel();
     const EndsWith ending(channel, patience);
@@ -439,6 +441,7 @@ Status Peer::end_stream(const wire::EndStream& stream, const Patience& patience)
 }
 
 Result<Peer::StreamReading> Peer::read_streams(const wire::ReadStreams& wanted, const Patience& patience) {
+  const Waiting waiting = std::chrono::milliseconds(wanted.patience_ms) <= limits::kHeartbeatPeriod ? begin_wait() : nullptr;
   StreamReading reading;
   TIDELINE_TRY(reading.news, ask<wire::StreamNews>(wanted, {}, patience, {}, &reading.payload));
   return reading;

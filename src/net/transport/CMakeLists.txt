@@ -1,6 +1,6 @@
 tideline_library(transport
   SOURCES channel.cpp loopback/loopback.cpp shaped/link.cpp shaped/shaped.cpp tcp/connection.cpp tcp/dial.cpp tcp/resolver.cpp tcp/tcp.cpp
-          tls/connection.cpp tls/listener.cpp tls/session.cpp tls/tls.cpp
+          idle_sockets.cpp tls/connection.cpp tls/listener.cpp tls/session.cpp tls/tls.cpp
   DEPENDS tideline_base tideline_platform tideline_trust tideline_wire Threads::Threads)
 tideline_test(transport_conformance_test SOURCES conformance_test.cpp DEPENDS tideline_transport)
 tideline_test(transport_test

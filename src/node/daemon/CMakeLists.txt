@@ -1,6 +1,6 @@
 tideline_library(node
   SOURCES answers.cpp asked_nodes.cpp authorisation.cpp buffer_pool.cpp cache_sharing.cpp call_line.cpp caller.cpp coding.cpp compute_slot.cpp connection.cpp connection_data.cpp connection_streams.cpp execute.cpp feature_cache.cpp fleet_terms.cpp gates.cpp hired_workers.cpp host_health.cpp kept_event.cpp measurements.cpp next_node.cpp node.cpp node_caches.cpp node_metrics.cpp outbox.cpp request.cpp
-          connection_control.cpp idle_sockets.cpp private_deals.cpp private_memory.cpp private_models.cpp private_session.cpp
+          connection_control.cpp private_deals.cpp private_memory.cpp private_models.cpp private_session.cpp
           merge_tiles.cpp piece_lists.cpp quotas.cpp segment_owners.cpp segment_store.cpp segments.cpp shares.cpp slow_engine.cpp stage.cpp upstream.cpp video_hop.cpp
           idle_cores.cpp model_fetcher.cpp
   DEPENDS tideline_batch tideline_client tideline_codec tideline_engine tideline_model tideline_transport tideline_wire tideline_platform tideline_base

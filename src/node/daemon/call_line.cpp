@@ -10,11 +10,11 @@
 
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "net/transport/idle_sockets.h"
 #include "net/wire/code_streams.h"
 #include "net/wire/compact_frame.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
-#include "node/daemon/idle_sockets.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/upstream.h"
 #include "node/daemon/video_hop.h"

@@ -159,7 +159,7 @@ Status NodeConnection::greet() {
       wire::kCapStrings |
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);
   ours.kind = hello_.kind;
-  ours.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames;
+  ours.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames | wire::kCapQuietPolls;
   ours.session = hello_.session;
   ours.name = core_.options.name;
   if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));

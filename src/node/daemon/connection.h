@@ -19,6 +19,7 @@
 #include "net/transport/channel.h"
 #include "net/wire/denials.h"
 #include "net/wire/link_messages.h"
+#include "net/wire/stream_changes.h"
 #include "node/daemon/authorisation.h"
 #include "node/daemon/core.h"
 #include "node/daemon/hired_workers.h"
@@ -96,6 +97,7 @@ class NodeConnection {
   Status handle_start_stream(const Frame& frame);
   Status handle_end_stream(const Frame& frame);
   Status handle_read_streams(const Frame& frame);
+  NodeStreams::Reading poll_streams(const wire::ReadStreams& request, bool is_quiet);
   Status check_video(const Codec& codec) const;  // whether this node makes pictures of what comes so
   Result<std::uint64_t> install(std::uint64_t epoch, const std::vector<wire::ProgramStage>& stages);  // nanoseconds of loading
   // Answers with an ERROR; the payload must have been read.
@@ -137,6 +139,8 @@ class NodeConnection {
   };
   std::multimap<wire::SessionId, Attached> sessions_;  // whose CONTROL connection this is
   std::optional<wire::NodeStatus> watched_;            // the last response to WATCH_STATUS
+  std::uint64_t watched_takeovers_ = 0;                // FleetTerms::takeovers() at that time
+  wire::ReportedStreams reported_;
   // For whoever trains over this connection; of the serving thread, which they end with. The flag is for any thread.
   std::unique_ptr<HiredWorkers> hired_;
   std::atomic<bool> has_hired_{false};

@@ -12,10 +12,10 @@
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "net/transport/idle_sockets.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/connection.h"
 #include "node/daemon/gates.h"
-#include "node/daemon/idle_sockets.h"
 #include "node/daemon/video_hop.h"
 
 namespace tideline {
@@ -95,11 +95,14 @@ Status NodeConnection::handle_watch(const Frame& frame) {
   const SteadyTime until = deadline_in(std::chrono::milliseconds(request->hold_ms));
   wire::NodeStatus now = status();
   for (; watched_ && !differs_notably(*watched_, now) && Clock::now() < until; now = status()) {
+    // A coordinator renews its claim after each response, and so learns that it is superseded.
+    if (core_.terms.takeovers() != watched_takeovers_) break;
     const auto next = channel_.receive(std::min(until, deadline_in(limits::kHeartbeatPeriod)));
     if (next) return Error{ErrorCode::kCorrupt, "[node] a frame arrived during WATCH_STATUS"};
     if (next.error().code != ErrorCode::kDeadlineExceeded) return next.error();
   }
   watched_ = std::move(now);
+  watched_takeovers_ = core_.terms.takeovers();
   return send(frame.header.request_id, *watched_, {}, transfer_deadline(0));
 }
 

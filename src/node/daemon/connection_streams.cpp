@@ -1,4 +1,5 @@
 // What comes over a DATA connection about the streams of this node. Without any, its operator has named no cameras.
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -67,24 +68,51 @@ Status NodeConnection::handle_end_stream(const Frame& frame) {
   return send(frame.header.request_id, wire::StreamNews{}, {}, transfer_deadline(0));
 }
 
+NodeStreams::Reading NodeConnection::poll_streams(const wire::ReadStreams& request, bool is_quiet) {
+  std::optional<wire::HeldTerm> refused;
+  const auto is_over = [&] {
+    refused = refusal_of_claim(core_, request.claim, owner());
+    return refused || core_.stopping || core_.draining || channel_.connection().ended();
+  };
+  // The operator lists all streams, but reads neither the results nor the descriptions of others.
+  const bool lists_all = is_operator(core_, channel_.connection().identity(), hello_) &&
+                         (request == wire::list_request(true) || request == wire::list_request(false));
+  auto left = std::min(std::chrono::milliseconds(request.patience_ms), wire::kQuietPollMax);
+  const SteadyTime until = deadline_in(left);
+  wire::ReadStreams part = request;
+  while (true) {
+    // Each part also tells the store that the streams still have a reader.
+    if (is_quiet) part.patience_ms = static_cast<std::uint32_t>(std::min(left, wire::kStreamStatePeriod).count());
+    const SteadyTime part_ends = deadline_in(std::chrono::milliseconds(part.patience_ms));
+    NodeStreams::Reading reading = core_.options.streams->read(part, is_over, lists_all ? std::string() : owner());
+    wire::cut_for(hello_.capabilities, reading.news);
+    const SteadyTime now = std::chrono::steady_clock::now();
+    left = std::chrono::ceil<std::chrono::milliseconds>(until - now);
+    if (!is_over() && is_quiet && now >= part_ends && now < until && !reported_.differs_notably(request, reading.news)) continue;
+    if (refused) reading = {.news = {.streams = {}, .refused = refused}, .payload = {}};
+    return reading;
+  }
+}
+
 Status NodeConnection::handle_read_streams(const Frame& frame) {
   const auto request = decode<wire::ReadStreams>(frame);
   if (!request) return refuse(frame, request.error());
+  const bool is_quiet = (hello_.capabilities & wire::kCapQuietPolls) != 0 && wire::is_quiet_poll(*request);
   NodeStreams::Reading reading;
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) {
     reading.news.refused = held;
   } else if (core_.options.streams != nullptr) {
-    // The operator lists all streams, but reads neither the results nor the descriptions of others.
-    const bool lists_all = is_operator(core_, channel_.connection().identity(), hello_) &&
-                           (*request == wire::list_request(true) || *request == wire::list_request(false));
-    reading = core_.options.streams->read(
-        *request, [this] { return core_.stopping || core_.draining || channel_.connection().ended(); },
-        lists_all ? std::string() : owner());
+    reading = poll_streams(*request, is_quiet);
   } else {
     for (std::size_t i = 0; i < request->streams.size(); ++i)
       reading.news.streams.push_back({.index = static_cast<std::uint16_t>(i), .exists = false});
   }
-  wire::cut_for(hello_.capabilities, reading.news);
+  // Until the reply has been sent nothing counts as reported, since an exception becomes an ERROR in its place.
+  std::optional<wire::ReportedStreams> reported;
+  if (is_quiet && !reading.news.refused) {
+    reported.emplace(*request, reading.news);
+    reported_.omit_unchanged(*request, reading.news);
+  }
   if (!knows_denials()) wire::downgrade_denials(reading.news);
   std::vector<std::span<const std::byte>> pieces;
   std::uint64_t bytes = 0;
@@ -93,7 +121,9 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
     pieces.push_back(std::as_bytes(std::span(piece)));
     bytes += piece.size();
   }
-  return send(frame.header.request_id, reading.news, pieces, transfer_deadline(bytes));
+  TIDELINE_CHECK_OK(send(frame.header.request_id, reading.news, pieces, transfer_deadline(bytes)));
+  if (reported) reported_ = std::move(*reported);
+  return {};
 }
 
 }  // namespace tideline

@@ -56,6 +56,7 @@ std::optional<wire::HeldTerm> FleetTerms::claim(const wire::FleetClaim& claim, S
           .holder = claim.holder,
           .started = is_holder ? std::min(lead.started.value_or(started), started) : started,
           .used = ++claims_};
+  if (is_new_term) ++takeovers_;
   if (is_new_term || (retry_at_ && now >= *retry_at_)) save(now);
   return std::nullopt;
 }

@@ -4,6 +4,7 @@
 // answered. While the disk takes nothing, terms hold in memory and the write is retried. Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -29,6 +30,8 @@ class FleetTerms {
 
   // Nothing if the claim is accepted. Each `owner`, an authenticated name or empty on plain TCP, has its own terms.
   std::optional<wire::HeldTerm> claim(const wire::FleetClaim& claim, SteadyTime now, const std::string& owner = {});
+  // Changes whenever any fleet gets a new term.
+  std::uint64_t takeovers() const { return takeovers_; }
 
  private:
   struct Lead {
@@ -43,6 +46,7 @@ class FleetTerms {
 
   const std::string folder_;
   const std::string path_;
+  std::atomic<std::uint64_t> takeovers_{0};
   std::mutex mutex_;
   // Guarded by mutex_:
   std::map<std::pair<std::string, Sha256>, Lead> leads_;  // by owner and fleet

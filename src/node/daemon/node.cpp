@@ -8,9 +8,9 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/platform/heap.h"
+#include "net/transport/idle_sockets.h"
 #include "node/daemon/connection.h"
 #include "node/daemon/core.h"
-#include "node/daemon/idle_sockets.h"
 
 namespace tideline {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
-#include "node/daemon/idle_sockets.h"
+#include "net/transport/idle_sockets.h"
 
 namespace tideline {
 namespace {

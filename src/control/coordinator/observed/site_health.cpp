@@ -10,14 +10,14 @@
 
 namespace tideline::fleet {
 
-void SiteHealth::start(NodeWatch::OnSource on_source) {
-  on_source_ = std::move(on_source);
+void SiteHealth::start(std::shared_ptr<FleetTerm> term) {
+  term_ = std::move(term);
   make_watch();
 }
 
 void SiteHealth::make_watch() {
   const CoordinatorSetup& setup = wanted_.setup();
-  watch_ = std::make_unique<NodeWatch>(transport_, wanted_.cluster(), on_source_, setup.probe, setup.is_stepped, result_times_);
+  watch_ = std::make_unique<NodeWatch>(transport_, wanted_.cluster(), term_, setup.probe, setup.is_stepped, result_times_);
 }
 
 void SiteHealth::restart() {

@@ -19,8 +19,8 @@ class SiteHealth {
   SiteHealth(const WantedFleet& wanted, const FleetCosts& costs, Transport& transport)
       : wanted_(wanted), costs_(costs), transport_(transport) {}
 
-  // `on_source` is called after each successful probe of a source.
-  void start(NodeWatch::OnSource on_source);
+  // The probes of sources renew `term`.
+  void start(std::shared_ptr<FleetTerm> term);
   // Starts again on an edited cluster. The present view holds until the new probes have results.
   void restart();
 
@@ -45,7 +45,7 @@ class SiteHealth {
   const FleetCosts& costs_;
   Transport& transport_;
   const std::shared_ptr<ResultTimes> result_times_ = std::make_shared<ResultTimes>();
-  NodeWatch::OnSource on_source_;
+  std::shared_ptr<FleetTerm> term_;
   std::unique_ptr<NodeWatch> watch_;
   std::optional<SteadyTime> settled_by_;  // after restart()
   NodesSeen seen_;

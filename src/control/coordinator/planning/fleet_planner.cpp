@@ -50,7 +50,8 @@ bool has_same_demand(const FleetTask& a, const FleetTask& b) {
 }  // namespace
 
 FleetPlanner::FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed,
-                           OnlineAdmission& online, TaskDeployer& deployer, NewsQueue& news)
+                           OnlineAdmission& online, TaskDeployer& deployer, NewsQueue& news,
+                           std::function<void()> while_searching)
     : wanted_(wanted),
       costs_(costs),
       health_(health),
@@ -59,7 +60,8 @@ FleetPlanner::FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, S
       deployer_(deployer),
       retry_backoff_(lifecycle::kRedeployDelay, kReplanDelayMax),
       log_(wanted, news),
-      review_(wanted.setup().is_stepped) {}
+      review_(wanted.setup().is_stepped),
+      searches_(wanted.setup().is_stepped ? nullptr : std::move(while_searching)) {}
 
 SearchOptions FleetPlanner::search_options() const {
   const CoordinatorSetup& setup = wanted_.setup();
@@ -169,7 +171,8 @@ void FleetPlanner::replan() {
   online_.decide_waiting_tasks();
   PlanningInput input = make_input();
   const SearchOptions search = search_options();
-  auto next = fleet::replan(input.fleet, costs_.profiles(), input.history, search.limits, search.quick);
+  auto next =
+      searches_.run([&] { return fleet::replan(input.fleet, costs_.profiles(), input.history, search.limits, search.quick); });
   if (next) return adopt(std::move(input), std::move(*next));
   log(LogLevel::kWarning, next.error().message);
   plan_ = {};
@@ -233,8 +236,9 @@ void FleetPlanner::replan_after_edit(bool has_new_policy) {
     online_.decide_waiting_tasks();
     PlanningInput input = make_input();
     const SearchOptions search = search_options();
-    if (auto first = first_plan_of(input.fleet, costs_.profiles(), input.history, search.limits, search.quick, search.full))
-      return adopt(std::move(input), std::move(*first));
+    auto first = searches_.run(
+        [&] { return first_plan_of(input.fleet, costs_.profiles(), input.history, search.limits, search.quick, search.full); });
+    if (first) return adopt(std::move(input), std::move(*first));
   }
   replan();
   for (const auto& task : wanted_.tasks())
@@ -423,8 +427,8 @@ bool FleetPlanner::adopt_fresh_plan() {
     if (task.assigned.home && is_valid(input.fleet, costs_.profiles(), task.task, *task.assigned.home))
       task.assigned.home.reset();
   }
-  (void)log_.record("a review has found a better one", PlanLog::StoppedTasks::kCount,
-                    [&] { adopt(input, with_fewest_moves(present, *fresh, costs_.profiles(), search_options().quick)); });
+  Replanned next = searches_.run([&] { return with_fewest_moves(present, *fresh, costs_.profiles(), search_options().quick); });
+  (void)log_.record("a review has found a better one", PlanLog::StoppedTasks::kCount, [&] { adopt(input, std::move(next)); });
   return true;
 }
 

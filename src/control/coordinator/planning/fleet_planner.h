@@ -13,6 +13,7 @@
 #include "control/coordinator/planning/online_admission.h"
 #include "control/coordinator/planning/plan_log.h"
 #include "control/coordinator/planning/plan_review.h"
+#include "control/coordinator/planning/search_thread.h"
 #include "control/coordinator/planning/task_places.h"
 #include "control/coordinator/tasks/task_deployer.h"
 
@@ -24,7 +25,7 @@ class FleetPlanner {
   using Reasons = std::map<std::size_t, std::string>;
 
   FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed, OnlineAdmission& online,
-               TaskDeployer& deployer, NewsQueue& news);
+               TaskDeployer& deployer, NewsQueue& news, std::function<void()> while_searching);
 
   // `before_deploying` is called when a plan has been found. It fails if no task could run even on a working site.
   Status make_first_plan(const std::function<void()>& before_deploying);
@@ -56,6 +57,7 @@ class FleetPlanner {
   // that cannot run on the present site.
   PlanningInput make_input();
   SearchOptions search_options() const;
+  SearchThread& searches() { return searches_; }
   void apply(const PlanningInput& input, const FleetPlan& plan, const Reasons& reasons = {});
 
   const FleetPlan& plan() const { return plan_; }
@@ -94,6 +96,7 @@ class FleetPlanner {
   Backoff retry_backoff_;
   PlanLog log_;
   PlanReview review_;
+  SearchThread searches_;
 };
 
 }  // namespace tideline::fleet

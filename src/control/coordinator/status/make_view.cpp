@@ -195,6 +195,16 @@ void add_source_state(const Fleet& fleet, const ManagedTask& task, SteadyTime no
   }
 }
 
+void add_counters(const ManagedTask& task, SteadyTime now, TaskView& view) {
+  const TaskTally& tally = *task.io.tally;
+  view.recent = tally.recent(now);
+  view.last_failure = tally.last_failure();
+  view.frames = task.io.frame_counts();
+  view.totals = tally.totals();
+  view.achieved_hz = tally.achieved_hz(now);
+  if (const auto last = tally.last_result()) view.since_result = std::max<Nanos>(Nanos(0), now - *last);
+}
+
 TaskView unfit_view(const UnfitTask& task, std::size_t position) {
   const auto spec = nlohmann::json::parse(task.stored.spec, nullptr, false);
   TaskView view{.submitted = true, .state = TaskState::kDown, .why = task.why, .stored = position};
@@ -225,7 +235,6 @@ void add_tasks(const FleetParts& parts, FleetView& fleet) {
     view.stored = position;
     const bool works = view.state == TaskState::kRunning || view.state == TaskState::kEnded || task.run.predecessor;
     view.outage = task.io.tally->note_outage(parts.status.has_started() && !works, now);
-    if (const auto last = task.io.tally->last_result()) view.since_result = std::max<Nanos>(Nanos(0), now - *last);
   }
   std::size_t position = tasks.size();
   for (const UnfitTask& task : parts.wanted.unfit_tasks()) fleet.tasks.push_back(unfit_view(task, position++));
@@ -235,7 +244,6 @@ void add_tasks(const FleetParts& parts, FleetView& fleet) {
 
 TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
   const SteadyTime now = parts.clock.now();
-  const TaskTally& tally = *task.io.tally;
   TaskView view{.task = task.task,
                 .model = parts.wanted.fleet().models[task.task.model].name,
                 .submitted = !task.spec.empty(),
@@ -244,12 +252,8 @@ TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
                 .is_starting = task.is_starting(),
                 .predicted = task.assigned.plan.predicted,
                 .bound = task.assigned.plan.bound,
-                .recent = tally.recent(now),
-                .last_failure = tally.last_failure(),
-                .frames = task.io.frame_counts(),
-                .totals = tally.totals(),
-                .lacks_capacity = task.assigned.lacks_capacity,
-                .achieved_hz = tally.achieved_hz(now)};
+                .lacks_capacity = task.assigned.lacks_capacity};
+  add_counters(task, now, view);
   if (const auto& runner = task.run.runner) {
     view.gates = runner->gates();
     view.notes = runner->notes();
@@ -303,6 +307,30 @@ std::shared_ptr<const FleetView> make_view(const FleetParts& parts) {
   view->sinks = parts.state.sinks();
   view->internal_errors = exception_count();
   return view;
+}
+
+std::shared_ptr<const FleetView> refresh_view(const FleetParts& parts, const FleetView& last) {
+  const SteadyTime now = parts.clock.now();
+  const auto fleet = std::make_shared<FleetView>(last);
+  const auto stored = std::make_shared<StoredFleet>(*last.stored);
+  fleet->sinks = parts.state.update_totals(*stored);
+  std::map<std::string_view, const ManagedTask*> tasks;
+  for (const auto& task : parts.wanted.tasks())
+    if (!task->is_removed) tasks[task->task.name] = task.get();
+  for (TaskView& view : fleet->tasks) {
+    const auto found = tasks.find(view.task.name);
+    if (found == tasks.end() || view.stored >= stored->tasks.size()) continue;
+    const ManagedTask& task = *found->second;
+    stored->tasks[view.stored].counters = task.io.tally->counters();
+    add_counters(task, now, view);
+    if (view.state == TaskState::kRunning) add_source_state(parts.wanted.fleet(), task, now, view);
+  }
+  fleet->stored = stored;
+  fleet->silent = parts.health.silent_nodes();
+  // A reload in progress may have added nodes.
+  const Cluster& cluster = last.site->cluster;
+  std::erase_if(fleet->silent, [&](const SilentNode& node) { return node_index(cluster, node.name) == cluster.nodes.size(); });
+  return fleet;
 }
 
 }  // namespace tideline::fleet

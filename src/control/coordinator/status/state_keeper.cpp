@@ -8,6 +8,8 @@ namespace tideline::fleet {
 namespace {
 
 constexpr std::chrono::milliseconds kSnapshotPeriod{500};
+// A snapshot and its view copy all tasks, which is most of the idle cost of a large fleet.
+constexpr std::size_t kFrequentSnapshotTasksMax = 500;
 // The time between writes of request statistics alone. Each write is several pages and a sync, which wears out a memory card.
 constexpr std::chrono::seconds kStatisticsPeriod{60};
 
@@ -32,8 +34,7 @@ void StateKeeper::take_snapshot() {
   StoredFleet stored{.owner = io_.owner(),
                      .streams = {},
                      .file_sha256 = wanted_.setup().file_sha256,
-                     .seconds = at_start_->seconds + std::chrono::duration<double>(snapshot_at_ - started_at_).count(),
-                     .used = io_.use().used(),
+                     .used = {},
                      .tasks = {},
                      .plan_inputs_sha256 = wanted_.plan_inputs(),
                      .arrivals = online_.history()};
@@ -51,13 +52,15 @@ void StateKeeper::take_snapshot() {
       store_placement(wanted_.fleet(), costs_.profiles(), task->task, *home, stored.tasks.back());
   }
   for (const UnfitTask& task : wanted_.unfit_tasks()) stored.tasks.push_back(task.stored);
-  add_sinks(stored);
+  sinks_ = update_totals(stored);
   snapshot_ = std::make_shared<const StoredFleet>(std::move(stored));
 }
 
-void StateKeeper::add_sinks(StoredFleet& stored) {
-  sinks_ = io_.publisher().sink_statuses();
-  for (answers::SinkStatus& sink : sinks_) {
+std::vector<answers::SinkStatus> StateKeeper::update_totals(StoredFleet& stored) const {
+  stored.seconds = at_start_->seconds + std::chrono::duration<double>(wanted_.setup().clock->now() - started_at_).count();
+  stored.used = io_.use().used();
+  std::vector<answers::SinkStatus> sinks = io_.publisher().sink_statuses();
+  for (answers::SinkStatus& sink : sinks) {
     if (sink.id.empty()) continue;
     if (const auto before = at_start_->sinks.find(sink.id); before != at_start_->sinks.end()) {
       sink.delivered += before->second.delivered;
@@ -67,7 +70,8 @@ void StateKeeper::add_sinks(StoredFleet& stored) {
     stored.sinks[sink.id] = {.delivered = sink.delivered, .lost = sink.lost, .last_error = sink.last_error};
   }
   // Nodes store the counters of their own sinks.
-  for (answers::SinkStatus& sink : io_.streams().sink_statuses()) sinks_.push_back(std::move(sink));
+  for (answers::SinkStatus& sink : io_.streams().sink_statuses()) sinks.push_back(std::move(sink));
+  return sinks;
 }
 
 Status StateKeeper::save() {
@@ -84,8 +88,9 @@ Status StateKeeper::write_snapshot() {
 
 bool StateKeeper::save_if_due(bool is_requested) {
   const SteadyTime now = wanted_.setup().clock->now();
+  const auto period = (wanted_.tasks().size() > kFrequentSnapshotTasksMax ? 2 : 1) * kSnapshotPeriod;
   // A client that polls causes at most two writes a second.
-  const bool is_new = now - snapshot_at_ > kSnapshotPeriod || (is_requested && now - written_at_ > kSnapshotPeriod);
+  const bool is_new = now - snapshot_at_ > period || (is_requested && now - written_at_ > kSnapshotPeriod);
   if (!is_new && !is_requested) return false;
   io_.commit_inputs();
   if (is_new) take_snapshot();

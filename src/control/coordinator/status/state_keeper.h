@@ -21,9 +21,11 @@ class StateKeeper {
 
   // Collects the present state without writing it.
   void take_snapshot();
+  // Sets `seconds`, `used` and `sinks` to the present values. Returns the sinks as sinks() has them.
+  std::vector<answers::SinkStatus> update_totals(StoredFleet& stored) const;
   // Takes a snapshot and writes it. After an error, none of it is stored.
   Status save();
-  // Takes a snapshot twice a second, and writes it if that cannot wait or `is_requested`. Returns whether it did either.
+  // Takes a snapshot once or twice a second, and writes it if that cannot wait or `is_requested`. Returns whether it did either.
   bool save_if_due(bool is_requested);
 
   const std::shared_ptr<const StoredFleet>& snapshot() const { return snapshot_; }
@@ -36,7 +38,6 @@ class StateKeeper {
 
  private:
   Status write_snapshot();
-  void add_sinks(StoredFleet& stored);
 
   const WantedFleet& wanted_;
   const FleetCosts& costs_;

@@ -15,6 +15,8 @@ namespace {
 constexpr std::size_t kTasksNamed = 3;
 // News of tasks wait this long for other tasks that are still being deployed.
 constexpr std::chrono::seconds kAnnounceDelay{5};
+// They also wait while more running tasks than this are moving, each of which would get a line of its own.
+constexpr std::size_t kPromptMovesMax = 8;
 // A task whose deployment fails again and again delays the report of the start for this long.
 constexpr std::chrono::seconds kStartRetryTime{20};
 // A status request waits this long for its counters to be stored.
@@ -97,7 +99,7 @@ void StatusBoard::publish(const std::shared_ptr<const FleetView>& next, const Pr
     before = announced_ = without_faults(*next);
   }
   announce_site(*before, *next, news_);
-  if (is_settled || now - announced_at_ > kAnnounceDelay) {
+  if ((is_settled && progress.deployments <= kPromptMovesMax) || now - announced_at_ > kAnnounceDelay) {
     announce_tasks(*std::exchange(announced_, next), *next, news_);
     announced_at_ = now;
   }

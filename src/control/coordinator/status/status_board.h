@@ -15,7 +15,8 @@ class StatusBoard {
  public:
   struct Progress {
     bool has_plan = false;
-    bool has_retried = false;  // A deployment has failed, and was planned again.
+    bool has_retried = false;     // A deployment has failed, and was planned again.
+    std::size_t deployments = 0;  // in progress
   };
 
   StatusBoard(const MonotonicClock& clock, NewsQueue& news, Wakeup& wakeup)

@@ -47,6 +47,24 @@ TEST_F(StatusTest, AViewShowsThatACameraIsAwayAlthoughItsTaskIsDeployed) {
   EXPECT_GT(view.outage, Millis(0));
 }
 
+TEST_F(StatusTest, ASearchDoesNotHoldUpCountersOrSilentNodes) {
+  start(camera("door"));
+  const double before = parts_->status.view()->stored->seconds;
+  dead_ = {kGateway};
+  parts_->health.probes().probe_all();
+  task("door").io.tally->dropped(7);
+  clock_.advance(3s);
+  const auto view = SearchThread([&] { parts_->refresh_status(); }).run([&] {
+    while (parts_->status.view()->silent.empty()) std::this_thread::sleep_for(10ms);
+    return parts_->status.view();
+  });
+  EXPECT_GE(view->stored->seconds, before + 3);
+  EXPECT_EQ(view->stored->tasks.at(0).counters.dropped, 7U);
+  EXPECT_THAT(parts_->news.take(), has_line("node gw1 cannot be reached"));
+  run(1s);
+  EXPECT_EQ(task("door").state(), TaskState::kDown) << "the next round still plans for it";
+}
+
 TEST_F(StatusTest, AStatusRequestGetsAViewAlsoWhenNobodyStores) {
   start(camera("door"));
   EXPECT_EQ(parts_->status.stored_view(), parts_->status.view());

@@ -158,10 +158,12 @@ Status Submission::admit(FleetParts& parts, const FleetTask& task, GrowingPlan& 
   }
   fleet.tasks.push_back(task);
   growing.placement.emplace_back();
-  auto outcome =
-      readmit_with_variants(fleet, parts.costs.profiles(), growing.placement, growing.placement.size() - 1,
-                            {.moves = request_.moves.value_or(0), .evictions = request_.evictions, .may_deepen = !request_.moves},
-                            parts.planner.search_options().quick);
+  auto outcome = parts.planner.searches().run([&] {
+    return readmit_with_variants(
+        fleet, parts.costs.profiles(), growing.placement, growing.placement.size() - 1,
+        {.moves = request_.moves.value_or(0), .evictions = request_.evictions, .may_deepen = !request_.moves},
+        parts.planner.search_options().quick);
+  });
   if (!outcome || !outcome->admitted) {
     fleet.tasks.pop_back();
     growing.placement.pop_back();

@@ -23,9 +23,11 @@ class IdleSockets {
   IdleSockets(const IdleSockets&) = delete;
   IdleSockets& operator=(const IdleSockets&) = delete;
 
-  // Calls `on_ready` once, when the socket has input or has ended. It must stay open until then, or until stop(). False if it
-  // cannot be watched.
+  // Calls `on_ready` once, when the socket has input or has ended. It must stay open until then, or until remove() or stop().
+  // False if it cannot be watched.
   bool add(int socket, std::function<void()> on_ready);
+  // A callback that has begun may still be running.
+  void remove(int socket);
   // No callback runs after it. From one thread.
   void stop();
 

@@ -1,4 +1,4 @@
-#include "node/daemon/idle_sockets.h"
+#include "net/transport/idle_sockets.h"
 
 #include <utility>
 
@@ -39,6 +39,11 @@ bool IdleSockets::add(int socket, std::function<void()> on_ready) {
   return false;
 }
 
+void IdleSockets::remove(int socket) {
+  const MutexLock lock(mutex_);
+  if (callbacks_.erase(socket) > 0) ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, socket, nullptr);
+}
+
 void IdleSockets::stop() {
   if (!thread_.joinable()) return;
   ::eventfd_write(stop_.get(), 1);
@@ -55,7 +60,7 @@ void IdleSockets::run() {
     ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, socket, nullptr);
     const auto ready = callbacks_.extract(socket);
     lock.unlock();
-    guarded("resuming a connection", ready.mapped());
+    if (ready) guarded("resuming a connection", ready.mapped());
   }
 }
 

@@ -1,0 +1,49 @@
+#include "control/coordinator/status_poll.h"
+
+#include <utility>
+
+#include "core/base/limits.h"
+#include "net/wire/link_messages.h"
+#include "net/wire/stream_changes.h"
+
+namespace tideline::fleet {
+namespace {
+
+// A node without wire::kCapQuietPolls does not end the poll at a takeover, so this is how late the previous leader may learn of
+// it.
+constexpr std::uint32_t kOldNodeHoldMs = 4'000;
+
+}  // namespace
+
+Result<std::unique_ptr<StatusPoll>> StatusPoll::start(std::shared_ptr<Peer> peer, SteadyTime deadline) {
+  std::unique_ptr<StatusPoll> poll(new StatusPoll(std::move(peer)));
+  TIDELINE_TRY(Peer::Line line, poll->peer_->open_line(deadline));
+  poll->channel_ = std::move(line.channel);
+  TIDELINE_CHECK_OK(poll->request());
+  return poll;
+}
+
+StatusPoll::~StatusPoll() {
+  if (channel_) peer_->forget(*channel_);
+}
+
+Status StatusPoll::request() {
+  const std::uint32_t hold_ms = peer_->knows(wire::kCapQuietPolls) ? wire::kWatchHoldMsMax : kOldNodeHoldMs;
+  overdue_at_ = deadline_in(std::chrono::milliseconds(hold_ms) + limits::kTransferTimeout);
+  return channel_->send(++id_, wire::WatchStatus{hold_ms}, deadline_in(limits::kConnectTimeout));
+}
+
+Result<std::optional<wire::NodeStatus>> StatusPoll::take() {
+  const std::optional<wire::NodeStatus> pending;
+  const SteadyTime now = std::chrono::steady_clock::now();
+  if (now > overdue_at_) return Error{ErrorCode::kDeadlineExceeded, "[fleet] a node has not responded to a status poll"};
+  const auto frame = channel_->receive(now);
+  if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded) return pending;
+  TIDELINE_CHECK_OK(frame);
+  if (frame->header.type == wire::FrameType::kCredit && !channel_->owes_payload()) return pending;
+  TIDELINE_TRY(wire::NodeStatus status, decode<wire::NodeStatus>(*frame));
+  TIDELINE_CHECK_OK(request());
+  return std::optional(std::move(status));
+}
+
+}  // namespace tideline::fleet
