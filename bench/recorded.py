@@ -110,6 +110,7 @@ BENCHMARKS = {
     "codecs": Benchmark(['"$BIN/codec_bench" --small'], "Lower quartile of the times of 60 rounds.", codec_table),
     "planning": Benchmark(['"$BIN/bench_plan"'], "Medians of 301 calls.", planning_table),
     "idle": Benchmark(["bench/adapt/costs --only idle"], "One run of 200 s."),
+    "scale": Benchmark(["bench/fleet/scale"], "One run, with all nodes on the same machine."),
     "month": Benchmark(['"$PYTHON" bench/month/quiet_site "$YOLOX_NANO" "$ROOM_SCENE" '
                         '--visits 4-20,20-46,48-70,72-88,90-120,122-137'], "One run, with two visits for each camera.",
                        needs_idle=False),
