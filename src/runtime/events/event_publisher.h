@@ -75,7 +75,7 @@ class EventPublisher {
 
   using SinksByTask = std::map<std::string, std::vector<answers::AnswerSink>>;
   // Changes the sinks while events are published. The events of `tasks` go to the given sinks from now on, whatever their
-  // EventSource says. If the sinks differ, all are closed and opened again; events wait in memory meanwhile, and counters and
+  // EventSource says. Only the sinks that change are closed or opened; events wait in memory meanwhile, and counters and
   // sequence numbers continue. After an error, as of open(), the previous sinks are in use. Not concurrently with itself or
   // finish(). `may_send` and `owed_leaves` stay those of open(). For queued events see backlog.h.
   Status reconfigure(std::vector<answers::AnswerSink> sinks, answers::OutletOptions options, const SinksByTask& tasks);
@@ -143,7 +143,7 @@ class EventPublisher {
   const std::vector<answers::AnswerSink>& sinks_of(const std::string& task, const std::vector<answers::AnswerSink>& own) const;
   std::vector<answers::SinkStatus> with_earlier_counts(std::vector<answers::SinkStatus> statuses) const;
   // Events are held from now on.
-  answers::Backlog close_outlet();
+  answers::Backlog close_outlet(const answers::Routing& next);
   // Publishes the held events.
   void use_outlet(std::unique_ptr<answers::Outlet> outlet, std::vector<answers::AnswerSink> sinks, const SinksByTask& tasks);
 

@@ -50,7 +50,7 @@ Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answe
   answers::Backlog backlog;
   // This thread alone writes outlet_ and sinks_.
   if (outlet_) {
-    TIDELINE_CHECK_OK(outlet_->check(sinks, store_, options));
+    TIDELINE_CHECK_OK(answers::Outlet::check(sinks, store_, options, sinks_));
     if (sinks == sinks_ && announced_routes(sinks, options.routes) == announced_routes(sinks_, options_.routes) &&
         !changes_destinations(options_.routes, options.routes)) {
       std::unique_lock writing(outlet_mutex_);
@@ -62,7 +62,7 @@ Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answe
     }
     std::set<std::string> leaves = tracking_->announce_closing(tasks, sinks);
     // A spool has one owner at a time.
-    backlog = close_outlet();
+    backlog = close_outlet({sinks, options.routes});
     backlog.closing_leaves = std::move(leaves);
   }
   auto opened = answers::Outlet::open(sinks, store_, options, &backlog);
@@ -89,17 +89,18 @@ void EventPublisher::set_zones(std::map<std::string, std::vector<Zone>> tasks) {
   task_zones_ = std::move(tasks);
 }
 
-answers::Backlog EventPublisher::close_outlet() {
+answers::Backlog EventPublisher::close_outlet(const answers::Routing& next) {
   const std::uint64_t mark = secured();
   std::unique_lock writing(outlet_mutex_);
   const std::unique_ptr<answers::Outlet> outlet = std::move(outlet_);
   secured_before_ = mark;
   base_ += outlet->published() + 1;
   writing.unlock();
-  answers::Backlog backlog = outlet->hand_over();
-  backlog.routing = {sinks_, options_.routes};
+  answers::Backlog backlog = outlet->hand_over(next);
   writing.lock();
-  if (std::ranges::all_of(backlog.queues, [](const auto& queue) { return queue.unspooled.empty(); })) secured_before_ = base_ - 1;
+  if (backlog.open_lanes.empty() &&
+      std::ranges::all_of(backlog.queues, [](const auto& queue) { return queue.unspooled.empty(); }))
+    secured_before_ = base_ - 1;
   for (const answers::SinkStatus& sink : with_earlier_counts(outlet->sink_statuses()))
     if (!sink.id.empty()) earlier_[sink.id] = sink;
   writing.unlock();

@@ -220,13 +220,13 @@ TEST_F(AlertsTest, AnEditKeepsCooldownsAndQueuedPictures) {
   };
   const auto before = open({hook}, held);
   before->publish(0, person(1'000, "door"));
-  Backlog backlog = before->hand_over();
+  Backlog backlog = before->hand_over({});
   const auto after = Outlet::open({of_sensors, hook}, path("store"), held, &backlog).value();
   after->publish(1, person(2'000, "door"));
   after->publish(0, person(2'000, "yard"));
   ASSERT_EQ(after->sink_statuses().size(), 1U);
   EXPECT_EQ(status(*after).queued, 2U);
-  const std::vector<Event> with_pictures = after->hand_over().queues.at(0).with_pictures;
+  const std::vector<Event> with_pictures = after->hand_over({}).queues.at(0).with_pictures;
   ASSERT_EQ(with_pictures.size(), 1U);
   EXPECT_EQ(*with_pictures[0].picture, "door");
 }

@@ -75,6 +75,13 @@ std::vector<std::string> Replacements::targets(const std::string& path, const Ev
   return paths;
 }
 
+bool Replacements::involves(const std::string& path) const {
+  for (const auto& [from, tasks] : replaced_)
+    for (const auto& [task, paths] : tasks)
+      if (from == path || std::ranges::count(paths, path) > 0) return true;
+  return false;
+}
+
 Status Replacements::move_spooled(Backlog::Queue& queue) const {
   if (queue.spooled == 0 || !replaced_.contains(queue.path)) return {};
   TIDELINE_TRY(Spool from, Spool::open(queue.path, ""));

@@ -21,9 +21,8 @@ class SinkEdit : public DeliveryFixture {
     if (is_disk_full) full.emplace();
     publish(*outlet, 0, 3);
     publish(*outlet, 3, 5, 0, "yard");
-    Backlog backlog = outlet->hand_over();
+    Backlog backlog = outlet->hand_over({});
     EXPECT_EQ(backlog.queues.at(0).unspooled.size(), is_disk_full ? 5U : 0U);
-    backlog.routing = routing;
     return backlog;
   }
 };

@@ -59,27 +59,42 @@ class InferredLimit {
 class MqttSink : public Sink {
  public:
   MqttSink(MqttSinkSettings settings, SinkHealth& health)
-      : entries_(std::move(settings.entries)),
-        topic_(entries_.front().topic),
+      : topic_(settings.entries.front().topic),
+        discovery_ids_(settings.discovery_ids),
         is_site_(settings.is_site),
         is_sparse_(settings.site_id.is_sparse),
         status_topic_(status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)),
-        accounts_(std::move(settings.accounts)),
+        accounts_(settings.accounts),
         health_(health),
-        settings_{.config = entries_.front(), .client_id = client_id_of(entries_.front()), .will_topic = status_topic_} {
+        settings_{.config = settings.entries.front(),
+                  .client_id = client_id_of(settings.entries.front()),
+                  .will_topic = status_topic_} {
     retain(status_topic_, "online");
     settings_.on_message = [this](const MqttMessage& message) { see_status(message); };
-    for (const AnswerSink& entry : entries_) {
-      states_.emplace_back();
-      if (entry.home_assistant)
-        states_.back().emplace(entry, is_site_ ? status_topic_ : "", settings.discovery_ids, settings.site_id);
-      if (const auto& states = states_.back()) sensor_filter_ = states->sensor_status_filter();
+    update(std::move(settings));
+    for (const auto& states : states_)
+      if (states) sensor_filter_ = states->sensor_status_filter();
+  }
+
+  void update(MqttSinkSettings settings) {
+    const std::lock_guard lock(mutex_);
+    std::vector<std::unique_ptr<TaskStates>> next(settings.entries.size());
+    for (std::size_t i = 0; i < next.size(); ++i) {
+      const AnswerSink& entry = settings.entries[i];
+      if (!entry.home_assistant) continue;
+      for (std::size_t known = 0; known < entries_.size() && !next[i]; ++known)
+        if (entries_[known] == entry) next[i] = std::move(states_[known]);
+      if (!next[i])
+        next[i] = std::make_unique<TaskStates>(entry, is_site_ ? status_topic_ : "", discovery_ids_, settings.site_id);
+      std::vector<Route> routes = settings.routes;
+      std::erase_if(routes, [&](const Route& route) { return route.sink != i; });
+      next[i]->set_routes(routes, std::chrono::steady_clock::now());
     }
-    for (const Route& route : settings.routes)
-      if (auto& states = states_[route.sink]) {
-        states->expect(route.task, route.source, route.period_ms, route.is_numeric);
-        if (route.has_zones) states->reset_zones(route.task, route.source);
-      }
+    for (const auto& removed : states_)
+      if (removed) removed->end();
+    collect_states();
+    entries_ = std::move(settings.entries);
+    states_ = std::move(next);
     collect_states();
   }
 
@@ -365,8 +380,8 @@ class MqttSink : public Sink {
   // At most this many messages are in flight when the broker closes the connection.
   static constexpr std::size_t kSentSinglyMax = 20;
 
-  const std::vector<AnswerSink> entries_;
   const std::string topic_;
+  const std::shared_ptr<DiscoveryIds> discovery_ids_;
   const bool is_site_;
   const bool is_sparse_;
   const std::string status_topic_;
@@ -389,9 +404,10 @@ class MqttSink : public Sink {
 
   mutable std::mutex mutex_;
   // Guarded by mutex_:
-  std::vector<std::optional<TaskStates>> states_;  // by entry
-  std::map<std::string, Retained> retained_;       // by topic
-  std::deque<std::string> pending_;                // topics, the longest waiting first
+  std::vector<AnswerSink> entries_;
+  std::vector<std::unique_ptr<TaskStates>> states_;  // by entry; null without `home_assistant`
+  std::map<std::string, Retained> retained_;         // by topic
+  std::deque<std::string> pending_;                  // topics, the longest waiting first
 };
 
 // The sink of a site with an id. A connection has only one will, and the status of the prefix and that of the site each need one,
@@ -405,6 +421,11 @@ class SiteMqttSink : public Sink {
         own_(own_part(std::move(settings)), health) {}
 
   Status check() const { return shared_.check(); }
+
+  void update(MqttSinkSettings settings) {
+    shared_.update(shared_part(settings));
+    own_.update(own_part(std::move(settings)));
+  }
 
   void observe(const AnswerSink& entry, const Event& event, const Event* passed) override {
     shared_.observe(shared_entry(entry, site_id_), event, passed);
@@ -499,6 +520,12 @@ Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHeal
     return open_checked<SiteMqttSink>(std::move(settings), health);
   settings.site_id = {};
   return open_checked<MqttSink>(std::move(settings), health);
+}
+
+void update_mqtt_sink(Sink& sink, MqttSinkSettings settings) {
+  if (auto* const of_site = dynamic_cast<SiteMqttSink*>(&sink)) return of_site->update(std::move(settings));
+  settings.site_id = {};
+  dynamic_cast<MqttSink&>(sink).update(std::move(settings));
 }
 
 }  // namespace tideline::answers

@@ -34,5 +34,8 @@ std::string status_topic_of(const std::string& topic);
 
 // As the other sinks in sink.h. kInvalidArgument also for a task whose events would go to the status topic.
 Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHealth& health);
+// Gives such a sink other entries and routes while it delivers. Nothing is published about the tasks that stay. REQUIRES: the
+// other settings are the same, and so is whether any entry has `home_assistant`. Not concurrently with Sink::observe().
+void update_mqtt_sink(Sink& sink, MqttSinkSettings settings);
 
 }  // namespace tideline::answers

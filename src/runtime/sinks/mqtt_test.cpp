@@ -317,8 +317,7 @@ INSTANTIATE_TEST_SUITE_P(Version, MqttTest, testing::Values(false, true),
 // A camera is away when none of its answers has come for long, and a task with another camera is not.
 TEST(TaskStates, ZonesAreEmptyBeforeTheFirstResult) {
   TaskStates states({.kind = AnswerSink::Kind::kMqtt, .topic = "home/{task}"}, "home/status");
-  states.expect("door", "gateway", 500);
-  states.reset_zones("door", "gateway");
+  states.set_routes({{.task = "door", .source = "gateway", .has_zones = true}}, {});
   EXPECT_EQ(states.take_new()["home/door/zones"], "{}");
 }
 

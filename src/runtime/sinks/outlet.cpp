@@ -22,6 +22,24 @@
 #include "runtime/sinks/spool_migration.h"
 
 namespace tideline::answers {
+
+// One destination.
+struct OutletLane {
+  OutletLane(AnswerSink first, Destination where, const std::string& store, std::string first_name)
+      : config(std::move(first)),
+        destination(std::move(where)),
+        path(spool_path(store, destination)),
+        health(std::move(first_name), kind_name(config.kind)) {}
+  const AnswerSink config;  // of its first entry
+  const Destination destination;
+  const std::string path;  // of its spool, if it has one
+  std::string name;        // in its status; an edit may add a sink from which it must differ
+  SinkHealth health;
+  std::unique_ptr<Delivery> delivery;
+  std::mutex mutex;             // orders publishers, and guards `tasks` and the filters of its entries
+  std::set<std::string> tasks;  // whose events may be queued
+};
+
 namespace {
 
 constexpr const char* kSinkRemoved = "an edit removed the sink, and no new sink of the same kind and filter took its events";
@@ -59,6 +77,23 @@ std::vector<AnswerSink> as_destinations(std::vector<AnswerSink> sinks) {
   return sinks;
 }
 
+// What a Sink is opened with, as opposed to what the Outlet or update_mqtt_sink() applies.
+AnswerSink connection_part(AnswerSink sink) {
+  sink.filter = {};
+  if (sink.kind == AnswerSink::Kind::kMqtt) sink.picture = sink.home_assistant = false;
+  return sink;
+}
+
+// By task, the entries that give Home Assistant its states through this connection.
+std::map<std::string, std::vector<AnswerSink>> announcing_entries(const Routing& routing, const AnswerSink& connection) {
+  std::map<std::string, std::vector<AnswerSink>> tasks;
+  for (const Route& route : routing.routes)
+    if (const AnswerSink& sink = routing.sinks[route.sink];
+        sink.home_assistant && connection_part(sink) == connection && std::ranges::count(tasks[route.task], sink) == 0)
+      tasks[route.task].push_back(sink);
+  return tasks;
+}
+
 class DeliveryOutlet final : public Outlet {
  public:
   DeliveryOutlet() = default;
@@ -74,16 +109,21 @@ class DeliveryOutlet final : public Outlet {
   Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options, Backlog& backlog) {
     add_entries(sinks, store, backlog);
     TIDELINE_TRY(const Discovery discovery, prepare_discovery(options));
+    store_ = store;
+    options_ = options;
+    site_id_ = discovery.site_id;
+    published_ = backlog.published;
+    filter_state_ = backlog.filter_state;
     // All are checked before any of them touches a spool or a broker.
     std::vector<std::unique_ptr<Sink>> opened;
     for (const auto& lane : lanes_) {
-      auto sink = open_sink(*lane, options, discovery);
+      auto sink = lane->delivery ? std::unique_ptr<Sink>() : open_sink(*lane, options, discovery);
       if (!sink) return with_context(sink.error(), "sink " + lane->health.name());
       opened.push_back(std::move(*sink));
     }
     for (const Route& route : options.routes) entries_.at(route.sink)->lane->tasks.insert(route.task);
     const std::vector<AnswerSink> destinations = as_destinations(sinks);
-    backlog.routing.sinks = as_destinations(std::move(backlog.routing.sinks));
+    destinations_ = destinations;
     const Replacements replacements(backlog, {destinations, options.routes}, store);
     move_spools(backlog, replacements, options.owed_leaves.get());
     SpoolMigration migration = migrate_spools(store, destinations, options.routes, options.is_same_config);
@@ -94,6 +134,7 @@ class DeliveryOutlet final : public Outlet {
         remember_changes(store + ".changes");
       for (std::size_t i = 0; i < lanes_.size(); ++i) {
         Lane& lane = *lanes_[i];
+        if (lane.delivery) continue;
         const bool has_spool = needs_spool(lane.config, options.is_site);
         DeliverySettings settings = delivery_settings(options.is_site, has_spool);
         settings.may_send = options.may_send;
@@ -107,20 +148,29 @@ class DeliveryOutlet final : public Outlet {
     } catch (const std::system_error& failure) {
       return Error{ErrorCode::kOverloaded, fmt::format("[events] cannot start a delivery thread: {}", failure.what())};
     }
+    for (const auto& lane : std::exchange(backlog.open_lanes, {}))
+      if (lane->config.kind == AnswerSink::Kind::kMqtt && lane_at(lane->path) == lane.get())
+        update_mqtt_sink(lane->delivery->sink(), mqtt_settings(*lane, options, discovery));
     if (options.owed_leaves) send_inherited(*options.owed_leaves, options.routes);
     adopt(backlog, replacements, options.routes);
     return {};
   }
 
-  Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) const override {
-    DeliveryOutlet next;
-    next.add_entries(sinks, store, {});
-    TIDELINE_TRY(const Discovery discovery, next.prepare_discovery(options));
-    for (const auto& lane : next.lanes_) {
-      const bool is_open = std::ranges::any_of(lanes_, [&](const auto& own) { return own->destination == lane->destination; });
+  // Those of the backlog must outlast this outlet.
+  void release_lanes(const Backlog& backlog) {
+    std::erase_if(lanes_, [&](const auto& lane) { return std::ranges::count(backlog.open_lanes, lane) > 0; });
+  }
+
+  Status try_sinks(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options,
+                   const std::vector<AnswerSink>& open) {
+    add_entries(sinks, store, {});
+    TIDELINE_TRY(const Discovery discovery, prepare_discovery(options));
+    std::set<std::string> open_paths;
+    for (const AnswerSink& sink : as_destinations(open)) open_paths.insert(spool_path(store, destination_of(sink, store)));
+    for (const auto& lane : lanes_) {
       // A broker's topics depend on the tasks.
-      if (is_open && lane->config.kind != AnswerSink::Kind::kMqtt) continue;
-      if (const auto sink = next.open_sink(*lane, options, discovery); !sink)
+      if (open_paths.contains(lane->path) && lane->config.kind != AnswerSink::Kind::kMqtt) continue;
+      if (const auto sink = open_sink(*lane, options, discovery); !sink)
         return with_context(sink.error(), "sink " + lane->health.name());
     }
     return {};
@@ -179,6 +229,7 @@ class DeliveryOutlet final : public Outlet {
       // In this order, an event that has left the queue is already counted.
       const std::uint64_t queued = lane->delivery->queue().size();
       statuses.push_back(lane->health.status());
+      statuses.back().name = lane->name;
       statuses.back().queued = queued;
       statuses.back().id = lane->destination.key + "-" + lane->destination.access;
     }
@@ -202,9 +253,12 @@ class DeliveryOutlet final : public Outlet {
     is_closed_ = true;
   }
 
-  Backlog hand_over() override {
+  Backlog hand_over(const Routing& next) override {
+    Backlog backlog{.routing = {destinations_, options_.routes}, .lost = lost_with_sinks_, .filter_state = filter_state_};
+    backlog.open_lanes = staying_lanes(backlog, {as_destinations(next.sinks), next.routes});
+    if (!backlog.open_lanes.empty()) backlog.published = published_;
+    release_lanes(backlog);
     drain();
-    Backlog backlog{.lost = lost_with_sinks_};
     for (const auto& lane : lanes_) {
       Backlog::Queue queue{.path = lane->path, .key = lane->destination.key, .name = lane->health.name(), .tasks = lane->tasks};
       lane->delivery->close(&queue.unspooled);
@@ -213,33 +267,51 @@ class DeliveryOutlet final : public Outlet {
       if (queue.spooled > 0 || !queue.unspooled.empty()) backlog.queues.push_back(std::move(queue));
     }
     for (const auto& entry : entries_)
-      if (entry->config.filter.cooldown_ms > 0) backlog.cooling.push_back({entry->config, entry->filter});
+      if (entry->config.filter.cooldown_ms > 0 || lane_at(entry->lane->path) == nullptr)
+        backlog.filters.push_back({entry->config, entry->filter});
     is_closed_ = true;
     return backlog;
   }
 
  private:
-  // One destination.
-  struct Lane {
-    Lane(AnswerSink first, Destination where, const std::string& store, std::string name)
-        : config(std::move(first)),
-          destination(std::move(where)),
-          path(spool_path(store, destination)),
-          health(std::move(name), kind_name(config.kind)) {}
-    const AnswerSink config;  // of its first entry
-    const Destination destination;
-    const std::string path;  // of its spool, if it has one
-    SinkHealth health;
-    std::unique_ptr<Delivery> delivery;
-    std::mutex mutex;             // orders publishers, and guards `tasks` and the filters of its entries
-    std::set<std::string> tasks;  // whose events may be queued
-  };
+  using Lane = OutletLane;
   // One entry of the configuration.
   struct Entry {
     AnswerSink config;
     Lane* lane = nullptr;
     EventFilter filter;
   };
+
+  // A task's states cannot pass from one entry to another, and the site's id decides about topics and connections.
+  bool keeps_states(const AnswerSink& connection, const Routing& before, const Routing& after) const {
+    const auto was = announcing_entries(before, connection), is = announcing_entries(after, connection);
+    if (was.empty() || is.empty()) return was.empty() == is.empty();
+    const auto id = site_id_of(options_);
+    return id && id->name == site_id_.name && id->is_sparse == site_id_.is_sparse &&
+           std::ranges::all_of(was,
+                               [&](const auto& task) { return !is.contains(task.first) || is.at(task.first) == task.second; });
+  }
+
+  // Events move between spools only while both are closed.
+  std::vector<std::shared_ptr<Lane>> staying_lanes(const Backlog& backlog, const Routing& after) const {
+    const Replacements replacements(backlog, after, store_);
+    std::map<std::string, std::vector<AnswerSink>> wanted;
+    for (const AnswerSink& sink : after.sinks) wanted[spool_path(store_, destination_of(sink, store_))].push_back(sink);
+    std::set<std::string> removed_keys;
+    for (const auto& lane : lanes_)
+      if (!wanted.contains(lane->path)) removed_keys.insert(lane->destination.key);
+    std::vector<std::shared_ptr<Lane>> staying;
+    for (const auto& lane : lanes_) {
+      if (removed_keys.contains(lane->destination.key) || replacements.involves(lane->path)) continue;
+      const std::vector<AnswerSink>& entries = wanted.at(lane->path);
+      const AnswerSink connection = connection_part(lane->config);
+      const bool gets_leaves = std::ranges::any_of(entries, [](const AnswerSink& sink) { return sink.filter.cooldown_ms == 0; });
+      if (std::ranges::all_of(entries, [&](const AnswerSink& sink) { return connection_part(sink) == connection; }) &&
+          (!options_.owed_leaves || gets_leaves == may_get_leaves(*lane)) && keeps_states(connection, backlog.routing, after))
+        staying.push_back(lane);
+    }
+    return staying;
+  }
 
   bool may_get_leaves(const Lane& lane) const {
     return std::ranges::any_of(entries_,
@@ -325,26 +397,29 @@ class DeliveryOutlet final : public Outlet {
     const std::vector<AnswerSink> destinations = as_destinations(sinks);
     const std::vector<std::string> names = distinct_sink_names(destinations, store);
     for (std::size_t i = 0; i < sinks.size(); ++i) {
-      const auto kept = std::ranges::find(backlog.cooling, sinks[i], &Backlog::Cooling::entry);
+      const auto kept = std::ranges::find(backlog.filters, sinks[i], &Backlog::Filter::entry);
       entries_.push_back(std::make_unique<Entry>(
           Entry{.config = sinks[i],
-                .lane = lane_for(destinations[i], names[i], store),
-                .filter = kept == backlog.cooling.end() ? EventFilter(sinks[i].filter, sinks[i].notifies()) : kept->filter}));
+                .lane = lane_for(destinations[i], names[i], store, backlog),
+                .filter = kept == backlog.filters.end() ? EventFilter(sinks[i].filter, sinks[i].notifies()) : kept->filter}));
     }
   }
 
-  Lane* lane_for(const AnswerSink& sink, const std::string& name, const std::string& store) {
-    Destination destination = destination_of(sink, store);
-    auto lane = std::find_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return each->destination == destination; });
-    if (lane == lanes_.end()) lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), store, name));
-    return lane->get();
+  Lane* lane_for(const AnswerSink& sink, const std::string& name, const std::string& store, const Backlog& backlog) {
+    const Destination destination = destination_of(sink, store);
+    if (Lane* const known = lane_at(spool_path(store, destination))) return known;
+    const auto open = std::ranges::find(backlog.open_lanes, destination, &Lane::destination);
+    lanes_.push_back(open != backlog.open_lanes.end() ? *open : std::make_shared<Lane>(sink, destination, store, name));
+    lanes_.back()->name = name;
+    return lanes_.back().get();
+  }
+
+  static Result<SiteId> site_id_of(const OutletOptions& options) {
+    return options.is_site && options.node.empty() ? read_site_id(options.folder) : SiteId();
   }
 
   Result<Discovery> prepare_discovery(const OutletOptions& options) const {
-    SiteId site_id;
-    if (options.is_site && options.node.empty()) {
-      TIDELINE_TRY(site_id, read_site_id(options.folder));
-    }
+    TIDELINE_TRY(SiteId site_id, site_id_of(options));
     std::vector<std::string> topics;
     for (const Route& route : options.routes)
       if (const AnswerSink& sink = entries_.at(route.sink)->config; sink.home_assistant && !route.task.empty())
@@ -361,6 +436,10 @@ class DeliveryOutlet final : public Outlet {
       case AnswerSink::Kind::kPost: return open_post_sink(config, lane.health);
       case AnswerSink::Kind::kMqtt: break;
     }
+    return open_mqtt_sink(mqtt_settings(lane, options, discovery), lane.health);
+  }
+
+  MqttSinkSettings mqtt_settings(const Lane& lane, const OutletOptions& options, const Discovery& discovery) const {
     MqttSinkSettings settings{
         .is_site = options.is_site, .discovery_ids = discovery.ids, .node = options.node, .site_id = discovery.site_id};
     for (std::size_t i = 0; i < entries_.size(); ++i) {
@@ -373,17 +452,21 @@ class DeliveryOutlet final : public Outlet {
       settings.entries.push_back(entries_[i]->config);
     }
     settings.accounts = options.accounts;
-    return open_mqtt_sink(std::move(settings), lane.health);
+    return settings;
   }
 
   void remember_changes(const std::string& path) {
-    filter_state_ = std::make_unique<FilterState>(path);
+    if (!filter_state_) filter_state_ = std::make_shared<FilterState>(path);
     for (const auto& entry : entries_)
       entry->filter.remember_in(filter_state_->memory(memory_prefix(entry->lane->destination.key, entry->config.filter)));
   }
 
-  std::unique_ptr<FilterState> filter_state_;  // null: nothing to remember
-  std::vector<std::unique_ptr<Lane>> lanes_;
+  std::string store_;
+  OutletOptions options_;
+  SiteId site_id_;
+  std::vector<AnswerSink> destinations_;       // by entry
+  std::shared_ptr<FilterState> filter_state_;  // null: nothing to remember
+  std::vector<std::shared_ptr<Lane>> lanes_;
   std::vector<std::unique_ptr<Entry>> entries_;
   std::vector<SinkStatus> orphans_;
   std::uint64_t lost_with_sinks_ = 0;
@@ -399,8 +482,15 @@ Result<std::unique_ptr<Outlet>> Outlet::open(const std::vector<AnswerSink>& sink
                                              const OutletOptions& options, Backlog* backlog) {
   Backlog none;
   auto outlet = std::make_unique<DeliveryOutlet>();
-  TIDELINE_CHECK_OK(outlet->start(sinks, store, options, backlog != nullptr ? *backlog : none));
-  return std::unique_ptr<Outlet>(std::move(outlet));
+  const Status started = outlet->start(sinks, store, options, backlog != nullptr ? *backlog : none);
+  if (started) return std::unique_ptr<Outlet>(std::move(outlet));
+  if (backlog != nullptr) outlet->release_lanes(*backlog);
+  return started.error();
+}
+
+Status Outlet::check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options,
+                     const std::vector<AnswerSink>& open) {
+  return DeliveryOutlet().try_sinks(sinks, store, options, open);
 }
 
 }  // namespace tideline::answers

@@ -25,6 +25,7 @@
 namespace tideline::answers {
 
 struct Backlog;
+struct Routing;
 class OwedLeaves;
 
 struct OutletOptions {
@@ -59,8 +60,9 @@ class Outlet {
   // Closes, and logs the news that nobody has taken.
   virtual ~Outlet() = default;
 
-  // The error that open() would return for another configuration. Touches no spool, no broker and no file that this has open.
-  virtual Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) const = 0;
+  // The error that open() would return. Touches no spool, no broker, and no file of the sinks that are `open` already.
+  static Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options,
+                      const std::vector<AnswerSink>& open);
 
   // `sink`: its index in `sinks`.
   virtual void publish(std::size_t sink, Event event) = 0;
@@ -80,8 +82,9 @@ class Outlet {
 
   // Delivers what it can, and spools the rest. Later events are counted as lost. From one thread.
   virtual void close() = 0;
-  // The same for an edit: what cannot be spooled is returned. REQUIRES: nothing is published any more.
-  virtual Backlog hand_over() = 0;
+  // The same for an edit: what cannot be spooled is returned, and so are the destinations that stay open because `next` has them
+  // too. They leave sink_statuses(). REQUIRES: nothing is published any more.
+  virtual Backlog hand_over(const Routing& next) = 0;
 };
 
 }  // namespace tideline::answers

@@ -79,9 +79,23 @@ void TaskStates::expect(const std::string& task, const std::string& source, std:
   if (expected.status.empty()) set_status(topic, expected, "offline");
 }
 
-void TaskStates::reset_zones(const std::string& task, const std::string& source) {
-  const std::string topic = with_names(sink_.topic, task, source);
-  send_zones(topic, task_at(topic, task));
+void TaskStates::set_routes(const std::vector<Route>& routes, Time now) {
+  const std::set<std::string> before = std::exchange(routed_, {});
+  for (const Route& route : routes) {
+    const std::string topic = with_names(sink_.topic, route.task, route.source);
+    routed_.insert(topic);
+    removed_.erase(topic);
+    // The entities of a known task follow its results.
+    expect(route.task, route.source, route.period_ms, route.is_numeric || before.contains(topic));
+    // A process that crashed has left its last counts at the broker.
+    if (route.has_zones && !before.contains(topic)) send_zones(topic, tasks_.at(topic));
+  }
+  for (auto& [topic, task] : tasks_) {
+    const std::string of_task = task.is_sensor ? topic.substr(0, topic.rfind("/sensors/")) : topic;
+    if (!before.contains(of_task) || routed_.contains(of_task)) continue;
+    removed_[of_task] = now;
+    end_task(topic, task);
+  }
 }
 
 TaskStates::Source& TaskStates::record_arrival(const std::string& topic, Task& task, const Event& event, Time now) {
@@ -95,6 +109,8 @@ void TaskStates::see(const Event& event, Time now) {
   // A leave may come from a source that has long been silent.
   if (event.visit || event.is_notice) return;
   std::string topic = with_names(sink_.topic, event.task, event.source);
+  // The last results of a removed task must not bring it back. Later ones belong to a submitted task of that name.
+  if (const auto removed = removed_.find(topic); removed != removed_.end() && now - removed->second < kSilenceTimeoutMin) return;
   std::chrono::milliseconds task_timeout{0};
   if (!event.sensor.empty()) {
     Task& parent = task_at(topic, event.task);
@@ -178,11 +194,13 @@ void TaskStates::look(Time now) {
 }
 
 void TaskStates::end() {
-  for (auto& [topic, task] : tasks_) {
-    for (const auto& [name, source] : task.sources)
-      if (task.zones.clear(name)) send_zones(topic, task);
-    set_status(topic, task, "offline");
-  }
+  for (auto& [topic, task] : tasks_) end_task(topic, task);
+}
+
+void TaskStates::end_task(const std::string& topic, Task& task) {
+  for (const auto& [name, source] : task.sources)
+    if (task.zones.clear(name)) send_zones(topic, task);
+  set_status(topic, task, "offline");
 }
 
 void TaskStates::send_zones(const std::string& topic, Task& task) {

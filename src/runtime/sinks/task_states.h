@@ -20,6 +20,7 @@
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/liveness.h"
+#include "runtime/sinks/route.h"
 #include "runtime/sinks/site_id.h"
 #include "runtime/sinks/zone_states.h"
 
@@ -50,8 +51,8 @@ class TaskStates {
 
   // Announces a task before its first event. It is offline until then. Numeric sensors are announced with their first value.
   void expect(const std::string& task, const std::string& source, std::int64_t period_ms, bool is_numeric = false);
-  // Publishes empty zones for an expected task, because a process that crashed has left its last counts at the broker.
-  void reset_zones(const std::string& task, const std::string& source);
+  // Expects the new ones of these, and takes the tasks offline that have lost theirs.
+  void set_routes(const std::vector<Route>& routes, Time now);
   void see(const Event& event, Time now);
   // By task.
   void see_accounts(const std::map<std::string, SourceAccount>& accounts);
@@ -85,6 +86,7 @@ class TaskStates {
     ZoneStates zones;
     std::set<std::string> zone_entities;  // their discovery topics
   };
+  void end_task(const std::string& topic, Task& task);
   Task& task_at(const std::string& topic, const std::string& name);
   Source& record_arrival(const std::string& topic, Task& task, const Event& event, Time now);
   // Publishes the discovery message of an entity of the task's device, and returns its topic.
@@ -103,7 +105,9 @@ class TaskStates {
   const std::shared_ptr<DiscoveryIds> ids_;
   const SiteId site_id_;
   EventFilter filter_;
-  std::map<std::string, Task> tasks_;  // by their topic
+  std::map<std::string, Task> tasks_;    // by their topic
+  std::set<std::string> routed_;         // topics
+  std::map<std::string, Time> removed_;  // by topic: when it lost its routes
   std::map<std::string, std::string> new_;
   std::map<std::string, std::set<std::string>> recalled_;  // sensors' topics, by that of their task
 };
