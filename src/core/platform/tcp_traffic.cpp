@@ -1,9 +1,11 @@
 #include "core/platform/tcp_traffic.h"
 
+#include <ifaddrs.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <linux/tcp.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -12,9 +14,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstddef>
+#include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -72,6 +77,19 @@ Bytes ip_bytes_of(const tcp_info& info, const IpAddress& peer) {
   return info.tcpi_bytes_sent + info.tcpi_bytes_received + header * (Bytes{info.tcpi_segs_out} + info.tcpi_segs_in);
 }
 
+Millis least_round_trip_of(const tcp_info& info) { return Millis(info.tcpi_min_rtt == ~0U ? 0 : 1e-3 * info.tcpi_min_rtt); }
+
+std::set<std::uint64_t> own_socket_ids() {
+  std::set<std::uint64_t> ids;
+  std::error_code error;
+  for (std::filesystem::directory_iterator each("/proc/self/fd", error), end; !error && each != end; each.increment(error)) {
+    const auto descriptor = static_cast<int>(std::strtol(each->path().filename().c_str(), nullptr, 10));
+    std::uint64_t id = 0;
+    if (socklen_t size = sizeof id; ::getsockopt(descriptor, SOL_SOCKET, SO_COOKIE, &id, &size) == 0) ids.insert(id);
+  }
+  return ids;
+}
+
 Error tcp_traffic_error(int number) {
   return {ErrorCode::kUnsupported, std::string("the kernel does not list TCP connections (sock_diag): ") + std::strerror(number)};
 }
@@ -104,7 +122,8 @@ Status add_tcp_connection(std::span<const std::byte> body, std::vector<TcpTraffi
                    .peer = peer,
                    .peer_port = ntohs(socket.id.idiag_dport),
                    .is_own_user = socket.idiag_uid == ::geteuid(),
-                   .ip_bytes = ip_bytes_of(kernel_struct_at<tcp_info>(value), peer)});
+                   .ip_bytes = ip_bytes_of(kernel_struct_at<tcp_info>(value), peer),
+                   .least_round_trip = least_round_trip_of(kernel_struct_at<tcp_info>(value))});
   }
   return {};
 }
@@ -163,7 +182,9 @@ std::optional<TcpTraffic> tcp_traffic_of(int descriptor) {
                     .peer = host,
                     .peer_port = port,
                     .is_own_user = true,
-                    .ip_bytes = ip_bytes_of(info, host)};
+                    .ip_bytes = ip_bytes_of(info, host),
+                    .is_own_process = true,
+                    .least_round_trip = least_round_trip_of(info)};
 }
 
 }  // namespace
@@ -178,6 +199,34 @@ std::vector<IpAddress> ip_addresses_of(const std::string& host) {
     if (each->ai_family == AF_INET || each->ai_family == AF_INET6) addresses.push_back(ip_endpoint_of(each->ai_addr).first);
   ::freeaddrinfo(found);
   return addresses;
+}
+
+std::vector<InterfaceAddress> interface_addresses() {
+  std::vector<InterfaceAddress> all;
+  ifaddrs* found = nullptr;
+  if (::getifaddrs(&found) != 0) return all;
+  for (const ifaddrs* each = found; each != nullptr; each = each->ifa_next) {
+    if (each->ifa_addr == nullptr || each->ifa_netmask == nullptr) continue;
+    if (each->ifa_addr->sa_family != AF_INET && each->ifa_addr->sa_family != AF_INET6) continue;
+    all.push_back({each->ifa_name, ip_endpoint_of(each->ifa_addr).first, ip_endpoint_of(each->ifa_netmask).first,
+                   (each->ifa_flags & IFF_BROADCAST) != 0});
+  }
+  ::freeifaddrs(found);
+  return all;
+}
+
+IpAddress source_address_for(const IpAddress& peer) {
+  sockaddr_in four{.sin_family = AF_INET, .sin_port = 1, .sin_addr = {}, .sin_zero = {}};
+  sockaddr_in6 six{.sin6_family = AF_INET6, .sin6_port = 1, .sin6_flowinfo = 0, .sin6_addr = {}, .sin6_scope_id = 0};
+  std::memcpy(&four.sin_addr, &peer[kMappedIpv4Prefix.size()], sizeof four.sin_addr);
+  std::memcpy(&six.sin6_addr, peer.data(), peer.size());
+  const bool is_ipv4 = std::equal(kMappedIpv4Prefix.begin(), kMappedIpv4Prefix.end(), peer.begin());
+  sockaddr* const address = is_ipv4 ? reinterpret_cast<sockaddr*>(&four) : reinterpret_cast<sockaddr*>(&six);
+  socklen_t size = is_ipv4 ? sizeof four : sizeof six;
+  // Connecting a UDP socket only looks up the route.
+  const Descriptor socket(::socket(address->sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (::connect(socket.get(), address, size) != 0 || ::getsockname(socket.get(), address, &size) != 0) return {};
+  return ip_endpoint_of(address).first;
 }
 
 TcpTrafficReader::TcpTrafficReader() {
@@ -197,6 +246,8 @@ Result<std::vector<TcpTraffic>> TcpTrafficReader::read() const {
   TIDELINE_CHECK_OK(list_tcp_connections(AF_INET, all));
   // A kernel may lack IPv6.
   (void)list_tcp_connections(AF_INET6, all);
+  const std::set<std::uint64_t> own_ids = own_socket_ids();
+  for (TcpTraffic& connection : all) connection.is_own_process = own_ids.contains(connection.id);
   ClosedSockets& closed = closed_sockets();
   const MutexLock lock(closed.mutex);
   std::vector<TcpTraffic>& own = closed.by_reader.at(this);

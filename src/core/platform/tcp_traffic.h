@@ -25,7 +25,19 @@ struct TcpTraffic {
   std::uint16_t peer_port = 0;
   bool is_own_user = false;
   Bytes ip_bytes = 0;  // both ways since it was opened, with headers, acknowledgements and its own retransmissions
+  bool is_own_process = false;
+  Millis least_round_trip{0};  // 0: not measured yet
 };
+
+struct InterfaceAddress {
+  std::string name;  // of the interface
+  IpAddress address = {};
+  IpAddress mask = {};
+  bool has_neighbours = true;  // unlike a modem or an IP tunnel
+};
+std::vector<InterfaceAddress> interface_addresses();
+// The address that the routing table gives this host for reaching `peer`; zeros without a route. Nothing is sent.
+IpAddress source_address_for(const IpAddress& peer);
 
 class TcpTrafficReader {
  public:

@@ -33,6 +33,7 @@ void MonthlyPace::add(std::int64_t now_ms, Bytes bytes, bool is_upload) {
     count_.held_bytes += bytes;
   }
   count_.bytes += bytes;
+  if (is_upload) count_.upload_bytes += bytes;
   now_ms_ = std::max(now_ms, count_.since_ms);
 }
 
@@ -46,7 +47,7 @@ Bytes MonthlyPace::forecast() const {
   const auto at_rate = [&](Bytes bytes, std::int64_t ms) {
     return used + static_cast<double>(bytes) * static_cast<double>(ends_ms() - now_ms_) / static_cast<double>(ms);
   };
-  const double unpaced = at_rate(count_.bytes, std::max<std::int64_t>(1, now_ms_ - count_.since_ms));
+  const double unpaced = at_rate(count_.bytes - count_.upload_bytes, std::max<std::int64_t>(1, now_ms_ - count_.since_ms));
   const double least = count_.held_ms >= kHeldTimeMinMs ? at_rate(count_.held_bytes, count_.held_ms) : used;
   const double paced = std::min(unpaced, kPacedShare * static_cast<double>(budget_));
   return static_cast<Bytes>(std::min(kForecastMax, std::max(least, paced)));

@@ -16,6 +16,8 @@ constexpr std::chrono::seconds kMeterPeriod{1};
 constexpr int kReadingsPerLookUp = 30;
 // The kernel's list may skip a connection while others come and go. If that were forgotten, all its bytes would count again.
 constexpr int kAbsencesMax = 60;
+// No mobile or satellite link is that quick.
+constexpr Millis kLocalRoundTripMax{5};
 
 bool is_ipv4(const IpAddress& address) {
   return std::ranges::count(address.begin(), address.begin() + 10, 0) == 10 && address[10] == 0xFF && address[11] == 0xFF;
@@ -25,14 +27,34 @@ bool is_on_this_host(const TcpTraffic& connection) {
   return connection.peer == connection.local || (is_ipv4(connection.peer) && connection.peer[12] == 127);
 }
 
-// A private or link-local address, or one in the same /24 or /64 as this host.
-bool is_in_local_network(const TcpTraffic& connection) {
-  const IpAddress& peer = connection.peer;
-  if (std::equal(peer.begin(), peer.begin() + (is_ipv4(peer) ? 15 : 8), connection.local.begin())) return true;
-  if (!is_ipv4(peer)) return (peer[0] & 0xFEU) == 0xFC || (peer[0] == 0xFE && (peer[1] & 0xC0U) == 0x80);
-  const unsigned first = peer[12], second = peer[13];
-  return first == 10 || (first == 172 && (second & 0xF0U) == 16) || (first == 192 && second == 168) ||
-         (first == 169 && second == 254);
+bool is_neighbour(const InterfaceAddress& own, const IpAddress& peer) {
+  for (std::size_t i = 0; i < peer.size(); ++i)
+    if (((peer[i] ^ own.address[i]) & own.mask[i]) != 0) return false;
+  return own.has_neighbours && is_ipv4(peer) == is_ipv4(own.address);
+}
+
+std::string interface_at(const LinkTally& tally, const IpAddress& local) {
+  const auto found = std::ranges::find(tally.interfaces, local, &InterfaceAddress::address);
+  return found == tally.interfaces.end() ? "" : found->name;
+}
+
+// A camera in another subnet of the site has the same route as the Internet, but it responds sooner than the link could.
+bool is_before_link(const LinkTally& tally, const TcpTraffic& connection) {
+  return connection.least_round_trip < kLocalRoundTripMax && tally.server_round_trip > 2 * kLocalRoundTripMax &&
+         std::ranges::count(tally.server, connection.peer, &LinkTally::Endpoint::first) == 0;
+}
+
+void read_routes(LinkTally& tally) {
+  tally.interfaces = interface_addresses();
+  tally.to_server.clear();
+  tally.to_internet.clear();
+  const auto add = [&](const IpAddress& peer, std::set<std::string>& names) {
+    if (std::string name = interface_at(tally, source_address_for(peer)); !name.empty()) names.insert(std::move(name));
+  };
+  for (const LinkTally::Endpoint& endpoint : tally.server) add(endpoint.first, tally.to_server);
+  // These are reserved for documentation, so they take the default routes.
+  for (const char* unused : {"198.51.100.254", "2001:db8:ffff::1"})
+    for (const IpAddress& peer : ip_addresses_of(unused)) add(peer, tally.to_internet);
 }
 
 std::vector<LinkTally::Endpoint> resolved_endpoints(const Address& address) {
@@ -51,15 +73,27 @@ bool LinkTally::crosses_link(const TcpTraffic& connection) const {
   if (reaches_server(connection)) return true;
   if (is_on_this_host(connection) || std::ranges::count(other_nodes, Endpoint(connection.peer, connection.peer_port)) > 0)
     return false;
-  return connection.is_own_user &&
-         (std::ranges::count(server, connection.peer, &Endpoint::first) > 0 || !is_in_local_network(connection));
+  if (!connection.is_own_user || is_before_link(*this, connection)) return false;
+  if (std::ranges::count(server, connection.peer, &Endpoint::first) > 0) return true;
+  const std::string through = interface_at(*this, connection.local);
+  const auto is_near = [&](const InterfaceAddress& own) { return is_neighbour(own, connection.peer); };
+  // A VPN may look like a local network.
+  const bool is_in_vpn = to_server.contains(through) && !to_internet.empty() && !to_internet.contains(through) &&
+                         std::ranges::any_of(interfaces, [&](const InterfaceAddress& own) {
+                           return is_near(own) && is_neighbour(own, server.front().first);
+                         });
+  if (std::ranges::any_of(interfaces, is_near)) return is_in_vpn;
+  // Beside a tunnel, the connection of another process may be the one that carries it.
+  return to_server.contains(through) || (to_internet.contains(through) && connection.is_own_process);
 }
 
 Bytes LinkTally::add(const std::vector<TcpTraffic>& reading) {
   Bytes added = 0;
   for (auto& [id, known] : counted) ++known.absences;
+  for (const TcpTraffic& connection : reading)
+    if (reaches_server(connection) && connection.least_round_trip > Millis(0)) server_round_trip = connection.least_round_trip;
   for (const TcpTraffic& connection : reading) {
-    if (!counted.contains(connection.id) && !crosses_link(connection)) continue;
+    if (counted.contains(connection.id) ? is_before_link(*this, connection) : !crosses_link(connection)) continue;
     Counted& known = counted[connection.id];
     added += connection.ip_bytes - std::min(connection.ip_bytes, known.bytes);
     // The kernel's counts of packets wrap around, so a lower figure is the new base.
@@ -81,7 +115,8 @@ Result<std::shared_ptr<LinkMeter>> LinkMeter::start(const Cluster& cluster) {
                              gateway.name, gateway.host)};
   auto meter =
       std::make_shared<LinkMeter>(link->host.empty() ? Address{server.host, server.port} : Address{link->host, link->port});
-  LinkTally tally{.server = resolved_endpoints(meter->server_)};
+  LinkTally tally{.server = resolved_endpoints(meter->server_), .server_round_trip = link->rtt};
+  read_routes(tally);
   for (const Node& node : cluster.nodes)
     if (&node != &server && !node.host.empty())
       std::ranges::copy(resolved_endpoints({node.host, node.port}), std::back_inserter(tally.other_nodes));
@@ -116,6 +151,7 @@ bool LinkMeter::update() {
   const auto connections = reader_.read();
   reading_.error = connections ? "" : connections.error().message;
   if (!connections) return false;
+  read_routes(tally_);
   reading_.bytes += tally_.add(*connections);
   bool is_connected = false;
   for (const TcpTraffic& connection : *connections) is_connected = is_connected || tally_.reaches_server(connection);

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,6 +22,10 @@ struct LinkTally {
   using Endpoint = std::pair<IpAddress, std::uint16_t>;
   std::vector<Endpoint> server = {};
   std::vector<Endpoint> other_nodes = {};  // They have links of their own.
+  std::vector<InterfaceAddress> interfaces = {};
+  // The interfaces of the routes to the server, and of the default routes. They differ under a VPN.
+  std::set<std::string> to_server = {}, to_internet = {};
+  Millis server_round_trip{0};
 
   bool reaches_server(const TcpTraffic& connection) const;
   bool crosses_link(const TcpTraffic& connection) const;

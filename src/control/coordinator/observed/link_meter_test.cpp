@@ -15,18 +15,44 @@ namespace {
 IpAddress numeric_ip(const std::string& text) { return ip_addresses_of(text).at(0); }
 
 TcpTraffic connection_to(const std::string& peer, std::uint16_t port, const std::string& local = "198.51.100.7") {
-  return {.id = 1, .local = numeric_ip(local), .peer = numeric_ip(peer), .peer_port = port, .is_own_user = true};
+  return {.id = 1,
+          .local = numeric_ip(local),
+          .peer = numeric_ip(peer),
+          .peer_port = port,
+          .is_own_user = true,
+          .is_own_process = true,
+          .least_round_trip = Millis(40)};
 }
 
-TEST(LinkTally, CountsTheServersHostAndTheInternet) {
-  const LinkTally tally{.server = {{numeric_ip("10.8.0.1"), 7411}}, .other_nodes = {{numeric_ip("203.0.113.9"), 7411}}};
-  for (const char* remote : {"10.8.0.1", "203.0.113.9", "172.32.0.1", "100.64.0.1"})
+// The server is in a VPN, and a second network leads to the plant.
+LinkTally tally_with_vpn() {
+  const IpAddress mask = numeric_ip("255.255.255.0");
+  return {.server = {{numeric_ip("10.8.0.1"), 7411}},
+          .other_nodes = {{numeric_ip("203.0.113.9"), 7411}},
+          .interfaces = {{"eth0", numeric_ip("198.51.100.7"), mask},
+                         {"eth0", numeric_ip("2001:db8:2::7"), numeric_ip("ffff:ffff:ffff:ffff::")},
+                         {"eth1", numeric_ip("172.16.0.7"), mask},
+                         {"vpn", numeric_ip("10.8.0.7"), mask}},
+          .to_server = {"vpn"},
+          .to_internet = {"eth0"},
+          .server_round_trip = Millis(50)};
+}
+
+TEST(LinkTally, FollowsTheRoutes) {
+  const LinkTally tally = tally_with_vpn();
+  for (const char* remote : {"10.8.0.1", "10.8.0.2", "192.168.7.5"})
+    EXPECT_TRUE(tally.crosses_link(connection_to(remote, 1883, "10.8.0.7"))) << remote;
+  for (const char* remote : {"203.0.113.9", "192.168.8.5"})
     EXPECT_TRUE(tally.crosses_link(connection_to(remote, 1883))) << remote;
-  for (const char* local : {"10.8.0.2", "192.168.1.5", "172.31.0.1", "169.254.1.1", "127.0.0.5", "198.51.100.8"})
-    EXPECT_FALSE(tally.crosses_link(connection_to(local, 1883))) << local;
+  for (const char* local : {"127.0.0.5", "198.51.100.8"}) EXPECT_FALSE(tally.crosses_link(connection_to(local, 1883))) << local;
+  EXPECT_FALSE(tally.crosses_link(connection_to("172.17.0.5", 1883, "172.16.0.7")));
+  TcpTraffic camera = connection_to("192.168.8.5", 554), carrier = connection_to("203.0.113.9", 1194);
+  camera.least_round_trip = Millis(1);
+  carrier.is_own_process = false;
+  EXPECT_FALSE(tally.crosses_link(camera));
+  EXPECT_FALSE(tally.crosses_link(carrier));
   EXPECT_TRUE(tally.crosses_link(connection_to("2001:db8:1::5", 443, "2001:db8:2::7")));
-  for (const char* local : {"2001:db8:2::5", "fd00::1", "fe80::1"})
-    EXPECT_FALSE(tally.crosses_link(connection_to(local, 443, "2001:db8:2::7"))) << local;
+  EXPECT_FALSE(tally.crosses_link(connection_to("2001:db8:2::5", 443, "2001:db8:2::7")));
   EXPECT_FALSE(tally.crosses_link(connection_to("203.0.113.9", 7411)));
   // The gateway's node may run as another user.
   TcpTraffic foreign = connection_to("10.8.0.1", 7411);
@@ -37,7 +63,7 @@ TEST(LinkTally, CountsTheServersHostAndTheInternet) {
 }
 
 TEST(LinkTally, AConnectionThatIsSkippedOrListedTwiceCountsOnce) {
-  LinkTally tally;
+  LinkTally tally = tally_with_vpn();
   TcpTraffic first = connection_to("203.0.113.9", 443), later = first;
   first.ip_bytes = 1000;
   later.ip_bytes = 1500;
