@@ -373,6 +373,25 @@ async function drawZones(page, url) {
     assert.equal((await page.request.post(`${url}zones`, { data, headers })).status(), status);
 }
 
+/** The times are given, because real ones depend on the host. */
+async function adviseSlowCameras(page) {
+  const slow = { state: 'running', sources: ['gw'], rate_hz: 5, guaranteed_rate_hz: 0.5, achieved_rate_hz: 0.6, deadline_ms: 7000,
+    recent: [100, 0, 87, 0], past: { 1: [50, 44, 1600, 1900] }, runs: { gw: [13, 1500, 0] } };
+  for (const [server, change, expected] of [
+    [undefined, {}, /^A run takes 1.5 s on gw.*Add a server/],
+    [undefined, { deadline_ms: 2000 }, /--deadline/],
+    [undefined, { runs: { gw: [13, 50, 0] } }, /--rate/],
+    [{ silent: {} }, {}, /server is unreachable/],
+    [{ upload_left_ms: 300_000 }, {}, /Wait about 5 min/],
+    [{}, { runs: { gw: [3, 1500, 0], server: [10, 50, 900] } }, /900 ms to reach server.*--max-loss/],
+    [{}, { guaranteed_rate_hz: 5, past: { 1: [50, 0, 100, 120] } }, /^$/],
+  ]) {
+    const site = server ? { nodes: { gw: {}, server }, links: { up: { from: 'gw', to: 'server' } } } : { nodes: { gw: {} }, links: {} };
+    const advice = await page.evaluate(async (both) => (await import('./advice.js')).adviceFor(...both), [site, { ...slow, ...change }]);
+    assert.match(Object.values(advice ?? {}).join(' '), expected);
+  }
+}
+
 /** One of five pumps is in alert and a camera is offline: the page opens with both. Uses the files of showVisits(). */
 async function runSite(browser) {
   execFileSync(binary, ['zoo', 'series-forecaster', '--fields', '1', '--length', '4', '-o', 'pump.onnx'], { cwd: folder });
@@ -395,6 +414,7 @@ tasks:
     rate: 2/s
     deadline: 5s
   - {name: shed, model: objects, rate: 1/s, deadline: 5s, frames: "http://127.0.0.1:${refusing.address().port}/"}
+  - {name: porch, model: objects, rate: 1/s, deadline: 5s, frames: "http://127.0.0.1:${refusing.address().port}/", paused: true}
   - {name: pumps, model: pump, rate: 20/s, deadline: 5s, frames: {file: pumps.csv, sensor: pump}}\n`,
     { mode: 0o600 },
   );
@@ -410,6 +430,8 @@ tasks:
   await page.locator('figure', { hasText: 'shed' }).locator('.trouble', { hasText: 'offline' }).waitFor();
   assert.doesNotMatch(await page.locator('main').innerText(), /\[[a-z]+\]/);
   await findsNothingSerious(page, 'sensors');
+  await page.locator('figure', { hasText: 'porch' }).locator('.trouble', { hasText: '--unset pause' }).waitFor();
+  await adviseSlowCameras(page);
   await drawZones(page, url);
   // A real sensor would take 30 s to get this row.
   const unchecked = { task: 'pumps', sensor: 'new', state: 'silent', silent: true, time_ms: 1, values: [] };

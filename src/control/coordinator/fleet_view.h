@@ -154,6 +154,12 @@ struct FleetView {
   std::vector<CertificateView> certificates;    // by expiry; of a silent node as it last reported
   std::vector<PlannedPower> power = {};
   std::optional<MonthlyUse> monthly = {};
+  struct Upload {
+    std::string node;
+    Bytes left = 0;
+    double bytes_per_s = 0;  // 0: not known yet
+  };
+  std::vector<Upload> uploads = {};
   std::size_t running() const;
   std::map<std::string, SourceAccount> accounts() const;
 };

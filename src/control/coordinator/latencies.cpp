@@ -23,6 +23,11 @@ void Latencies::add(double ms) {
   ++count_;
 }
 
+void Latencies::add(const Latencies& more) {
+  for (const auto& [step, count] : more.steps_) steps_[step] += count;
+  count_ += more.count_;
+}
+
 Latencies Latencies::since(const Latencies& before) const {
   Latencies later;
   auto old = before.steps_.begin();

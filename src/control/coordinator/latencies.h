@@ -17,6 +17,7 @@ namespace tideline::fleet {
 class Latencies {
  public:
   void add(double ms);
+  void add(const Latencies& more);
   std::uint64_t count() const { return count_; }
   // Those that have come since. REQUIRES: `before` is an earlier state of this.
   Latencies since(const Latencies& before) const;

@@ -64,6 +64,11 @@ void TaskTally::answered(Millis latency, Millis deadline, bool is_right) {
   fails_since_.reset();
 }
 
+void TaskTally::ran(const std::string& node, const RunTotals& run) {
+  const std::lock_guard lock(mutex_);
+  runs_[node].add(run);
+}
+
 double TaskTally::achieved_hz(SteadyTime now) const {
   const std::lock_guard lock(mutex_);
   // The present second and the task's first one are incomplete.
@@ -132,7 +137,8 @@ TaskTotals TaskTally::totals() const {
   return {.late = counters_.late - at_start_.late,
           .dropped = counters_.dropped - at_start_.dropped,
           .failed = counters_.failed - at_start_.failed,
-          .latency = histogram_.counts()};
+          .latency = histogram_.counts(),
+          .runs = runs_};
 }
 
 std::uint64_t TaskTally::wrong() const {

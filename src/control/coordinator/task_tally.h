@@ -49,12 +49,22 @@ struct RequestCounts {
   bool on_time() const { return requests > 0 && 100 * (late + dropped + lost) <= requests + lost; }
 };
 
+// Results that were computed and not repeated, with the sums of their times.
+struct RunTotals {
+  std::uint64_t count = 0;
+  Millis compute{0};
+  Millis transfer{0};
+  void add(const RunTotals& more) { *this = {count + more.count, compute + more.compute, transfer + more.transfer}; }
+};
+using RunsByNode = std::map<std::string, RunTotals>;  // by the farthest node of their route
+
 // Since this process started. They never decrease, not even when the model changes.
 struct TaskTotals {
   std::uint64_t late = 0;  // answered after the deadline, or not at all
   std::uint64_t dropped = 0;
   std::uint64_t failed = 0;
   metrics::HistogramCounts latency = {};  // of all answered requests
+  RunsByNode runs = {};
 };
 
 class TaskTally {
@@ -70,6 +80,7 @@ class TaskTally {
   void begins();
   // `is_right`: false if the result differs from the reference.
   void answered(Millis latency, Millis deadline, bool is_right = true);
+  void ran(const std::string& node, const RunTotals& run);
   void failed(const Error& error);
   // An attempt has failed, and is repeated.
   void retried(const Error& error);
@@ -110,6 +121,7 @@ class TaskTally {
   TaskCounters counters_;
   const RequestCounts at_start_;
   metrics::Histogram histogram_;
+  RunsByNode runs_;
   std::uint64_t wrong_ = 0;
   std::optional<Error> first_failure_;
   std::string last_failure_;

@@ -1,6 +1,6 @@
 # One page for a site. Its files are part of the program, so that nothing is looked for when it runs.
 set(page_files index.html page.css page.js state.js dom.js map.js tasks.js answers.js events.js sinks.js visits.js
-               monthly.js sensors.js views.js zones.js what_if.js icon.svg)
+               monthly.js advice.js sensors.js views.js zones.js what_if.js icon.svg)
 list(TRANSFORM page_files PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/files/" OUTPUT_VARIABLE page_paths)
 string(REPLACE ";" " " page_names "${page_files}")
 set(page_source "${CMAKE_CURRENT_BINARY_DIR}/page_files.cpp")
@@ -14,7 +14,7 @@ tideline_library(dashboard
           accept_route.cpp "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
-  PRIVATE tideline_sqlite tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_site tideline_sqlite tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
 # It changes more often than the rest.
 set_source_files_properties("${page_source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 tideline_test(page_test SOURCES parts_test.cpp sensor_board_test.cpp site_page_test.cpp visit_history_test.cpp zone_editor_test.cpp

@@ -132,10 +132,13 @@ TEST(PagePast, HasEachPartByItself) {
   past.look(view_with(7, 50, 6000), begin + 2 * kPart);
   EXPECT_EQ(past.of("door").rbegin()->second.requests, 7u);
   EXPECT_NEAR(past.of("door").rbegin()->second.p99_ms, 50, 0.5);
+  EXPECT_NEAR(past.recent("door").median_ms, 5, 0.05);
+  EXPECT_NEAR(past.recent("door").p99_ms, 50, 0.5);
   EXPECT_DOUBLE_EQ(past.use_of("gw1 -> cloud"), 0);
   for (int i = 3; i < 100; ++i) past.look(view_with(7, 50, 6000), begin + i * kPart);
   EXPECT_EQ(past.of("door").size(), kPartsMax);
   EXPECT_EQ(past.of("door").rbegin()->second, PartFigures{});
+  EXPECT_EQ(past.recent("door").p99_ms, 0);
   past.look(view_with(7, 50, 6000, "yard"), begin + 100 * kPart);
   EXPECT_TRUE(past.of("door").empty());
 }

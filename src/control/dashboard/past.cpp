@@ -19,11 +19,12 @@ void Past::end_part(const fleet::FleetView& view) {
   // Tasks may have come and gone, so that places differ.
   std::map<std::string, const fleet::TaskCounters*> known;
   for (const fleet::StoredTask& task : begin_.stored->tasks) known[task.name] = &task.counters;
-  std::map<std::string, Parts> kept;
+  std::map<std::string, TaskPast> kept;
   for (const fleet::TaskView& task : view.tasks) {
     const std::string& name = task.task.name;
     if (task.stored >= view.stored->tasks.size()) continue;
-    Parts& parts = kept[name] = std::move(parts_[name]);
+    TaskPast& own = kept[name] = std::move(tasks_[name]);
+    Parts& parts = own.parts;
     const fleet::TaskCounters& after = view.stored->tasks[task.stored].counters;
     const auto found = known.find(name);
     static const fleet::TaskCounters kNone;
@@ -36,14 +37,36 @@ void Past::end_part(const fleet::FleetView& view) {
                       .median_ms = latencies.quantile(0.5),
                       .p99_ms = latencies.quantile(0.99)};
     if (parts.size() > kPartsMax) parts.erase(parts.begin());
+    add_to_minutes(own, latencies, task.totals ? task.totals->runs : fleet::RunsByNode());
   }
-  parts_ = std::move(kept);
+  tasks_ = std::move(kept);
 }
 
 const Past::Parts& Past::of(const std::string& task) const {
   static const Parts kNone;
-  const auto found = parts_.find(task);
-  return found == parts_.end() ? kNone : found->second;
+  const auto found = tasks_.find(task);
+  return found == tasks_.end() ? kNone : found->second.parts;
+}
+
+RecentFigures Past::recent(const std::string& task) const {
+  const auto found = tasks_.find(task);
+  return found == tasks_.end() ? RecentFigures() : found->second.recent;
+}
+
+void Past::add_to_minutes(TaskPast& task, const fleet::Latencies& latencies, const fleet::RunsByNode& totals) const {
+  Minute& minute = task.minutes[number_ * kPart / std::chrono::minutes(1)];
+  minute.latencies.add(latencies);
+  for (const auto& [node, now] : totals)
+    if (const fleet::RunTotals& was = task.counted[node]; now.count > was.count)
+      minute.runs[node].add({now.count - was.count, now.compute - was.compute, now.transfer - was.transfer});
+  task.counted = totals;
+  if (std::ssize(task.minutes) > fleet::TaskTally::kRecent.count()) task.minutes.erase(task.minutes.begin());
+  Minute all;
+  for (const auto& [number, each] : task.minutes) {
+    all.latencies.add(each.latencies);
+    for (const auto& [node, runs] : each.runs) all.runs[node].add(runs);
+  }
+  task.recent = {all.latencies.quantile(0.5), all.latencies.quantile(0.99), std::move(all.runs)};
 }
 
 double Past::use_of(const std::string& name) const {

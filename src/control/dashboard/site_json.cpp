@@ -44,6 +44,7 @@ class SiteWriter {
     if (site_.time_scale != 1) json["time_scale"] = site_.time_scale;
     set_text(json, "state_error", view_.state_error);
     for (const fleet::TaskView& task : view_.tasks) json["tasks"][task.task.name] = task_json(task);
+    if (view_.site && !view_.site->paused.empty()) json["paused"] = view_.site->paused;
     if (view_.internal_errors > 0) json["internal_errors"] = view_.internal_errors;
     for (const answers::SinkStatus& sink : view_.sinks) {
       Json& entry = json["sinks"][sink.name] = {{"delivered", sink.delivered}, {"queued", sink.queued}, {"lost", sink.lost}};
@@ -81,6 +82,9 @@ class SiteWriter {
       node["reserved"] = rounded(resource.reserved);
       if (r < view_.node_status.size() && view_.node_status[r]) node["segments"] = view_.node_status[r]->segments_loaded;
     }
+    for (const fleet::FleetView::Upload& upload : view_.uploads)
+      if (upload.bytes_per_s > 0 && nodes.contains(upload.node))
+        nodes[upload.node]["upload_left_ms"] = rounded(1e3 * static_cast<double>(upload.left) / upload.bytes_per_s);
     const SteadyTime now = view_.clock->now();
     for (const fleet::SilentNode& silent : view_.silent) {
       // To the second: two clocks are never read at once.
@@ -88,6 +92,14 @@ class SiteWriter {
       nodes[silent.name]["silent"] = {{"since_ms", (since_ms + 500) / 1000 * 1000}, {"tasks", silent.tasks}};
     }
     return nodes;
+  }
+
+  // The coordinator's uploads take a node's only link. Of several, it is not known which.
+  double upload_rate(const Link& link) const {
+    const auto upload =
+        std::ranges::find(view_.uploads, cluster_.nodes[static_cast<std::size_t>(link.to)].name, &fleet::FleetView::Upload::node);
+    if (upload == view_.uploads.end() || std::ranges::count(cluster_.links, link.to, &Link::to) > 1) return 0;
+    return cluster_.nodes[static_cast<std::size_t>(link.from)].tier == Tier::kDevice ? 0 : upload->bytes_per_s;
   }
 
   Json links() const {
@@ -99,7 +111,7 @@ class SiteWriter {
                      {"to", cluster_.nodes[static_cast<std::size_t>(link.to)].name},
                      {"mbit_s", rounded(8e-6 * link.bytes_per_s)},
                      {"rtt_ms", rounded(link.rtt.count())},
-                     {"used", rounded(8e-6 * past_.use_of(name))}};
+                     {"used", rounded(8e-6 * (past_.use_of(name) + upload_rate(link)))}};
     }
     for (const fleet::FleetResource& resource : view_.resources)
       if (resource.is_link) links[resource.name]["reserved"] = rounded(resource.reserved);
@@ -163,6 +175,11 @@ class SiteWriter {
     for (const GateCount& gate : task.gates)
       json["gates"][gate.gate] = {gate.seen,  gate.answered,    gate.checked,
                                   gate.wrong, gate.bytes_saved, rounded(gate.time_saved.count())};
+    const RecentFigures recent = past_.recent(task.task.name);
+    if (recent.median_ms > 0) json["latency_ms"] = {rounded(recent.median_ms), rounded(recent.p99_ms)};
+    for (const auto& [node, runs] : recent.runs)
+      json["runs"][node] = {runs.count, rounded((runs.compute / runs.count).count()),
+                            rounded((runs.transfer / runs.count).count())};
     for (const auto& [number, part] : past_.of(task.task.name))
       json["past"][std::to_string(number)] = {part.requests, part.missed, rounded(part.median_ms), rounded(part.p99_ms)};
     return json;

@@ -86,10 +86,10 @@ class SegmentUpload {
     return decode<Reply>({{.type = reply.type, .payload_bytes = reply.payload.size()}, reply.meta});
   }
 
-  void advance(std::uint64_t have, bool is_complete) {
+  void advance(std::uint64_t have, bool is_complete, Bytes sent = 0) {
     is_complete_ = is_complete_ || is_complete;
     have_ = is_complete_ ? file_.bytes.size() : have;
-    transfer_.advance(have_);
+    transfer_.advance(have_, sent);
     if (progress_) progress_(have_);
   }
 
@@ -216,7 +216,7 @@ class SegmentUpload {
     // The time of the last chunk includes writing the file to the disk.
     if (chunk.is_full && !chunk.reply->complete)
       transfer_.window().observe(chunk.in_flight, chunk.ended - chunk.began, chunk.ended);
-    advance(is_expected ? std::max(have_, chunk.expected) : chunk.reply->have_bytes, chunk.reply->complete);
+    advance(is_expected ? std::max(have_, chunk.expected) : chunk.reply->have_bytes, chunk.reply->complete, chunk.range.size);
     return {};
   }
 

@@ -1,6 +1,7 @@
 #include "net/client/uploads.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
@@ -17,6 +18,8 @@ constexpr std::chrono::seconds kTurnTime{10};
 // An upload whose connection hangs holds the others up for no longer.
 constexpr std::chrono::seconds kTurnSilenceMax{5};
 constexpr std::chrono::seconds kFirstProgressLine{2}, kProgressLinePeriod{15};
+// The pace forgets half of its past after this time.
+constexpr std::chrono::seconds kPaceMemory{30};
 // An entry has some hundred bytes, and a forgotten one costs one extraction.
 constexpr std::size_t kExtractedMax = 4096;
 
@@ -60,6 +63,17 @@ std::vector<std::string> Uploads::progress(const std::string& node) const {
   for (const Transfer* transfer : transfers_)
     if (transfer->node_ == node) lines.push_back(transfer->text());
   return lines;
+}
+
+std::map<std::string, Uploads::Pace> Uploads::paces() const {
+  std::map<std::string, Pace> nodes;
+  const std::lock_guard lock(mutex_);
+  for (const Transfer* transfer : transfers_) {
+    Pace& pace = nodes[transfer->node_];
+    pace.left += transfer->total_ - std::min<Bytes>(transfer->total_, transfer->done_);
+    pace.bytes_per_s += transfer->bytes_per_s();
+  }
+  return nodes;
 }
 
 Uploads::Transfer::Transfer(Uploads& uploads, std::string node, std::string route, Bytes done, Bytes total)
@@ -127,22 +141,37 @@ void Uploads::Transfer::await_turn(const CancelToken& cancel) {
   window_.resume(steady_clock::now());
 }
 
-void Uploads::Transfer::advance(Bytes done) {
+void Uploads::Transfer::advance(Bytes done, Bytes sent) {
   const SteadyTime now = std::chrono::steady_clock::now();
   done_ = std::min(done, total_);
-  {
-    const std::lock_guard lock(uploads_.mutex_);
-    if (Line& line = uploads_.lines_[node_]; !line.transfers.empty() && line.transfers.front() == this) line.moved_at = now;
+  std::unique_lock lock(uploads_.mutex_);
+  if (Line& line = uploads_.lines_[node_]; !line.transfers.empty() && line.transfers.front() == this) line.moved_at = now;
+  sent_ += sent;
+  if (now - sent_since_ > kPaceMemory) {
+    sent_ /= 2;
+    sent_since_ += (now - sent_since_) / 2;
   }
   if (!uploads_.is_background_ || now < log_at_) return;
   log_at_ = now + kProgressLinePeriod;
-  log(LogLevel::kInfo, text());
+  const std::string line = text();
+  lock.unlock();
+  log(LogLevel::kInfo, line);
+}
+
+double Uploads::Transfer::bytes_per_s() const {
+  const std::chrono::duration<double> time = std::chrono::steady_clock::now() - sent_since_;
+  return time < kFirstProgressLine ? 0 : static_cast<double>(sent_) / time.count();
 }
 
 std::string Uploads::Transfer::text() const {
   const Bytes done = done_;
-  return fmt::format("uploading to node '{}': {} of {} ({} %)", node_, format_bytes(done), format_bytes(total_),
-                     100 * done / std::max<Bytes>(1, total_));
+  std::string line = fmt::format("uploading to node '{}': {} of {} ({} %)", node_, format_bytes(done), format_bytes(total_),
+                                 100 * done / std::max<Bytes>(1, total_));
+  const double rate = bytes_per_s();
+  if (rate <= 0 || done >= total_) return line;
+  const double seconds = std::ceil(static_cast<double>(total_ - done) / rate);
+  return seconds < 100 ? fmt::format("{}, about {:.0f} s left", line, seconds)
+                       : fmt::format("{}, about {:.0f} min left", line, seconds / 60);
 }
 
 }  // namespace tideline

@@ -50,6 +50,12 @@ class Uploads {
   void run_in_background() { is_background_ = true; }
   // One line for each upload to that node.
   std::vector<std::string> progress(const std::string& node) const;
+  // Of all uploads to one node.
+  struct Pace {
+    Bytes left = 0;
+    double bytes_per_s = 0;  // of about the last half minute; 0: not known yet
+  };
+  std::map<std::string, Pace> paces() const;
 
   // One upload, used by one thread.
   class Transfer {
@@ -65,13 +71,14 @@ class Uploads {
     bool is_turn_over() const;
     // Passes from one upload on the route to the next.
     UploadWindow& window() { return window_; }
-    // After each response, with the bytes that the node has.
-    void advance(Bytes done);
+    // After each response, with the bytes that the node has, and those of them that have just crossed the link.
+    void advance(Bytes done, Bytes sent = 0);
 
    private:
     friend class Uploads;
+    // These REQUIRE the mutex of uploads_.
     std::string text() const;
-    // Both REQUIRE the mutex of uploads_.
+    double bytes_per_s() const;
     bool has_used_up_turn(SteadyTime now) const;
     void leave_line();
 
@@ -83,6 +90,9 @@ class Uploads {
     UploadWindow window_;
     SteadyTime turn_began_{};
     SteadyTime log_at_;
+    // Guarded by the mutex of uploads_:
+    Bytes sent_ = 0;
+    SteadyTime sent_since_ = std::chrono::steady_clock::now();
   };
 
  private:

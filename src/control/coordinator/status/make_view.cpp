@@ -292,6 +292,8 @@ std::shared_ptr<const FleetView> make_view(const FleetParts& parts) {
   view->policy = plan.policy.empty() ? setup.plan.policy : plan.policy;
   view->power = plan.power;
   view->monthly = parts.data_budget.use();
+  for (const auto& [node, pace] : parts.transport.shared<Uploads>().paces())
+    view->uploads.push_back({node, pace.left, pace.bytes_per_s});
   view->resources = plan.resources;
   for (const FleetResource& resource : plan.resources)
     view->node_status.push_back(resource.is_link ? std::nullopt : parts.health.probes().status(resource.index));

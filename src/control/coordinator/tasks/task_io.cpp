@@ -47,6 +47,17 @@ void count_use(UseTally& use, const TilingDetails& tiling) {
   }
 }
 
+void count_run(TaskTally& tally, const RunAnswer& answer) {
+  if (answer.stages.empty() || answer.origin.is_repeated) return;
+  RunTotals run{.count = 1};
+  const StageReport* farthest = &answer.stages.front();
+  for (const StageReport& stage : answer.stages) {
+    run.add({0, stage.compute, stage.send});
+    if (&*std::ranges::find(answer.stages, stage.node, &StageReport::node) == &stage) farthest = &stage;
+  }
+  tally.ran(farthest->node, run);
+}
+
 Status check_inputs(const Fleet& fleet, const FleetTask& task, const HeldModel& model) {
   if (task.devices.empty() && model.group != nullptr) return lacks_devices(fleet, task);
   TIDELINE_CHECK_OK(check_leakage_file(fleet, task, *model.inputs.loaded));
@@ -227,6 +238,7 @@ RequestSink TaskIo::sink_of(const ManagedTask& task) const {
     times->note(answer.stages);
     times->note(answer.overtaken);
     count_use(*use, answer);
+    count_run(*tally, answer);
     if (observer) observer(own, latency, answer);
   };
   sink.failed = [tally, traffic](const Error& error) {

@@ -1,4 +1,5 @@
 // The newest answers: pictures as cameras made them, with boxes and names drawn over them.
+import { adviceFor } from './advice.js';
 import { byId, clock, duration, el, keep, plain, say, set, svg } from './dom.js';
 import { stateName } from './state.js';
 import { editZones } from './zones.js';
@@ -105,7 +106,14 @@ function make({ name }, key) {
     const image = /** @type {HTMLImageElement} */ (frame.firstElementChild);
     if (answer?.answer.picture) editZones(name, task?.zones ?? {}, image, answer.answer.picture);
   });
-  return el('figure', { class: 'camera' }, frame, el('figcaption', {}, edit, el('strong', {}, name), el('span'), el('ul')));
+  const caption = el('figcaption', {}, edit, el('strong', {}, name), el('span'), el('ul'), el('p', { class: 'advice' }));
+  return el('figure', { class: 'camera' }, frame, caption);
+}
+
+/** @param {string} name @returns {Element} */
+function makePaused(name) {
+  const text = el('p', { class: 'trouble' }, `paused\nTo resume it: tideline watch ${name} --site DIR --unset pause`);
+  return el('figure', { class: 'camera' }, el('div', { class: 'picture' }, text), el('figcaption', {}, el('strong', {}, name)));
 }
 
 /**
@@ -179,11 +187,17 @@ function isOfSensor(answer) {
 /** @param {Site} site */
 export function showAnswers(site) {
   tiles = tilesOf(site);
+  /** A paused camera has only its name. @type {[string, Tile | string][]} */
   const shown = [...tiles].filter(([, tile]) => !isOfSensor(tile.answer));
+  for (const name of site.paused ?? []) shown.push([name, name]);
   shown.sort(([a], [b]) => a.localeCompare(b, [], { numeric: true }));
   byId('no-answers').hidden = shown.length > 0;
   byId('answers-section').hidden = shown.length === 0 && Boolean(site.sensors);
-  keep(byId('answers'), shown, make, (figure, { task, answer }) => {
+  keep(byId('answers'), shown, (tile, key) => (typeof tile === 'string' ? makePaused(tile) : make(tile, key)), (figure, tile) => {
+    if (typeof tile === 'string') return;
+    const { task, answer } = tile;
+    const advice = task.camera ? adviceFor(site, task) : undefined;
+    say(/** @type {Element} */ (figure.querySelector('.advice')), advice ? `${advice.cause} ${advice.remedy}` : '');
     const waiting = answer ? '' : 'waiting for a frame';
     const trouble = task.state === 'running' ? waiting : `${stateName(task)}\n${plain(task.why ?? '')}`;
     say(/** @type {Element} */ (figure.querySelector('.trouble')), trouble);

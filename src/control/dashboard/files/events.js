@@ -1,5 +1,5 @@
 // What needs attention now, and what has happened.
-import { byId, clock, el, keep, many, moment, plain, say, some } from './dom.js';
+import { byId, clock, el, keep, many, moment, plain, say, some, stay } from './dom.js';
 import { alertText, sensorName } from './sensors.js';
 import { certificates, isInTime, runs, stateName } from './state.js';
 
@@ -73,19 +73,24 @@ export function showNotes(site) {
   /** @type {Map<string, string[]>} */
   const reasons = new Map();
   const late = [];
+  let [requests, missed] = [0, 0];
   for (const [name, task] of Object.entries(site.tasks)) {
     if (task.state !== 'running' && !task.starting) {
       const why = `${stateName(task)}: ${plain(task.why ?? '')}`;
       reasons.set(why, [...(reasons.get(why) ?? []), name]);
     } else if (runs(task) && !isInTime(task)) {
       late.push(name);
+      requests += task.recent[0];
+      missed += task.recent[1] + task.recent[2];
     }
   }
   for (const [why, names] of [...reasons].slice(0, 5))
     notes.push([why, { text: `${some(names)} ${names.length === 1 ? 'is' : 'are'} ${why}`, kind: 'bad' }]);
   if (reasons.size > 5) notes.push(['more', { text: `${reasons.size - 5} more problems: see the task list.`, kind: 'bad' }]);
-  if (late.length > 0)
-    notes.push(['late', { text: `${some(late)} missed more than 1 % of their requests in the last 5 minutes.`, kind: 'late' }]);
+  if (late.length > 0) {
+    const share = `${Math.round((100 * missed) / requests)} % of ${late.length === 1 ? 'its' : 'their'} requests`;
+    notes.push(['late', { text: `${some(late)} missed ${share} in the last 5 minutes.`, kind: 'late' }]);
+  }
   notes.sort(([, a], [, b]) => Number(b.kind === 'bad') - Number(a.kind === 'bad'));
   document.title = `${site.site}${notes.length > 0 ? ` (${notes.length})` : ''} - Tideline`;
   const starting = Object.keys(site.tasks).filter((name) => site.tasks[name].starting);
@@ -101,6 +106,9 @@ export function showNotes(site) {
     const text = `All tasks are running and on time.${site.sensors ? ' No sensor is in alert or silent.' : ''}`;
     notes.push(['good', { text, kind: 'good' }]);
   }
+  for (const [name, { upload_left_ms: left }] of Object.entries(site.nodes).filter(([, node]) => node.upload_left_ms).slice(0, 5))
+    notes.push([`upload ${name}`, { text: `Uploading a model to ${name}: about ${stay(left ?? 0)} left.`, kind: 'late' }]);
+  if (site.paused) notes.push(['paused', { text: `Paused: ${some(site.paused)}.`, kind: 'late' }]);
   keep(
     byId('notes'),
     notes,

@@ -177,10 +177,11 @@ export function showMap(site, press) {
     (path, { line, end }) => {
       const bend = (end.x2 - end.x1) / 2;
       const isFull = line.used > 0.9;
+      const isIdle = line.tasks === 0 && line.used === 0;
       set(path, {
         d: `M${end.x1} ${end.y1}C${end.x1 + bend} ${end.y1} ${end.x2 - bend} ${end.y2} ${end.x2} ${end.y2}`,
-        class: line.tasks === 0 ? 'idle' : isFull ? 'full' : 'busy',
-        'stroke-width': line.tasks === 0 ? 1 : (1.5 + 5 * Math.min(1, line.used)).toFixed(1),
+        class: isIdle ? 'idle' : isFull ? 'full' : 'busy',
+        'stroke-width': isIdle ? 1 : (1.5 + 5 * Math.min(1, line.used)).toFixed(1),
       });
     },
   );
@@ -191,7 +192,7 @@ export function showMap(site, press) {
     hasRoom
       ? lines
           .map((line, i) => /** @type {[string, any]} */ ([line.name, { line, end: ends[i] }]))
-          .filter(([, { line }]) => line.tasks > 0)
+          .filter(([, { line }]) => line.tasks > 0 || line.used > 0)
       : [],
     () => el('span'),
     (label, { line, end }) => {

@@ -4,7 +4,7 @@
  * @typedef {{expiry_ms: number, expires_soon: boolean}} Certificate
  * @typedef {{since_ms: number, tasks: string[]}} Silence
  * @typedef {{tier: 'device' | 'edge' | 'cloud', used: number, cores?: number, reserved?: number, segments?: number,
- *   silent?: Silence, certificate?: Certificate}} SiteNode
+ *   silent?: Silence, certificate?: Certificate, upload_left_ms?: number}} SiteNode
  * @typedef {{from: string, to: string, mbit_s: number, rtt_ms: number, used: number, reserved?: number}} SiteLink
  * @typedef {[requests: number, missed: number, median_ms: number, p99_ms: number]} Part
  * @typedef {object} SiteTask
@@ -34,6 +34,8 @@
  * @property {number} [bound_ms]
  * @property {number} [predicted_ms]
  * @property {[requests: number, late: number, dropped: number, failed: number]} recent of the last five minutes
+ * @property {[median: number, p99: number]} [latency_ms] of the same time
+ * @property {Record<string, [count: number, compute_ms: number, transfer_ms: number]>} [runs] the same, by the farthest node
  * @property {Record<string, Part>} past by number
  * @property {Record<string, Gate>} [gates] by which requests may leave early
  * @typedef {[seen: number, answered: number, checked: number, wrong: number, bytes_saved: number, saved_ms: number]} Gate
@@ -78,6 +80,7 @@
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
+ * @property {string[]} [paused] cameras, which are not among the tasks
  * @property {boolean} [editable] zones can be saved, and alarms accepted
  * @property {Record<string, SiteNode>} nodes
  * @property {Record<string, SiteLink>} links

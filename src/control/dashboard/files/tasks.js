@@ -130,6 +130,19 @@ function earlyOf(tasks) {
   });
 }
 
+/** @param {Named[]} tasks @returns {string[] | undefined} "57 % of runs on server, 43 % on gateway", unless all followed the plan */
+function placesOf(tasks) {
+  if (tasks.every(({ task }) => task.tiles || Object.keys(task.runs ?? {}).every((node) => node === task.nodes?.at(-1))))
+    return undefined;
+  /** @type {Map<string, number>} */
+  const counts = new Map();
+  for (const { task } of tasks)
+    for (const [node, [count]] of Object.entries(task.runs ?? {})) counts.set(node, (counts.get(node) ?? 0) + count);
+  const total = [...counts.values()].reduce((sum, count) => sum + count);
+  const shares = [...counts].sort(([, a], [, b]) => b - a);
+  return [some(shares.map(([node, count], i) => `${digits((100 * count) / total)} % ${i === 0 ? 'of runs ' : ''}on ${node}`))];
+}
+
 /** @param {Row} row @returns {string} */
 function whereOf({ tasks }) {
   const running = tasks.filter(({ task }) => runs(task));
@@ -152,7 +165,7 @@ function whereOf({ tasks }) {
     const count = running.filter(({ task }) => task.variant === name).length;
     return count === running.length ? `variant ${name}` : `${count} on variant ${name}`;
   });
-  return [...trouble, ...(running.length > 0 ? [`on ${nodes}`, cuts, ...variants, ...earlyOf(running)] : [])]
+  return [...trouble, ...(running.length > 0 ? [...(placesOf(running) ?? [`on ${nodes}`, cuts]), ...variants, ...earlyOf(running)] : [])]
     .concat(accountOf(tasks.map(({ task }) => task)))
     .join('; ');
 }
@@ -238,18 +251,13 @@ function guaranteeOf({ tasks }) {
   return `${text(total((task) => task.achieved_rate_hz))} on time,\n${guaranteed}`;
 }
 
-/** The newest part in which something was answered. @param {SiteTask} task @returns {import('./state.js').Part | undefined} */
-function newestOf(task) {
-  return Object.values(task.past).findLast((part) => part[2] > 0);
-}
-
 /** @param {Row} row @returns {string} "17 ms, 99 % in 24 ms, of 200 ms" */
 function latencyOf({ tasks }) {
   const deadline = oneOrMany(tasks.map(({ task }) => duration(task.deadline_ms)));
-  const parts = tasks.map(({ task }) => newestOf(task)).filter((part) => part !== undefined);
+  const parts = tasks.map(({ task }) => task.latency_ms).filter((part) => part !== undefined);
   if (parts.length === 0) return `deadline ${deadline}`;
-  const median = Math.max(...parts.map((part) => part[2]));
-  return `${duration(median)}, p99 ${duration(Math.max(...parts.map((part) => part[3])))}; deadline ${deadline}`;
+  const median = Math.max(...parts.map((part) => part[0]));
+  return `${duration(median)}, p99 ${duration(Math.max(...parts.map((part) => part[1])))}; deadline ${deadline}`;
 }
 
 /** @param {Row} row @returns {Element} */
@@ -285,7 +293,7 @@ function update(element, row, part_s) {
   const reasons = [...new Set(tasks.flatMap(({ task }) => (task.state !== 'running' && task.why ? [plain(task.why)] : [])))];
   say(part('.why'), some(reasons.slice(0, 1)) + (reasons.length > 1 ? `; and ${many(reasons.length - 1, 'more reason')}` : ''));
   const notes = [...new Set(tasks.flatMap(({ task }) => task.notes ?? []))];
-  say(part('.notes'), notes.map((note) => `Note: ${plain(note)}`).join('; '));
+  say(part('.notes'), notes.map((note) => `Note: ${plain(note)}`).join('\n'));
   say(part('.rate span'), rateOf(row, part_s));
   say(part('.rate small'), guaranteeOf(row));
   say(part('.latency small'), latencyOf(row));
