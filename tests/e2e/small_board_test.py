@@ -1,8 +1,12 @@
-"""`watch` on a small board: the size of the default detector, paused cameras and refused logins."""
+"""`watch` on a small board: the size of the default detector, edits, paused cameras and refused logins."""
 import json
+import os
 import shlex
+import shutil
+import signal
 import unittest
 
+import onnx
 import yaml
 from harness import BINARY, free_port, own_loopback_address, write_json
 from PIL import Image
@@ -116,6 +120,85 @@ class PausedCameras(Commands):
         write_json(self.folder / "fleet.yaml", {"version": 1, "models": [{"name": "m", "file": "yolov8n.onnx"}], "tasks": [
             {"name": "t", "model": "m", "rate": "1/s", "deadline": "1s", "frames": {"command": "true"}, "paused": True}]})
         self.assertIn("can be paused", self.tideline("config validate fleet.yaml", exit_code=3).output)
+
+
+class Edits(Commands):
+    def create(self, *options):
+        self.door = self.new_camera("http", "--log", "photo.jpg").start()
+        self.watch = self.start(BINARY, "watch", "yolov8n.onnx", f"door={self.door.address}/mjpeg", "--site", "home", "--rate", "2",
+                                "--events", "home/events.jsonl", "--deadline", "30s", *options, *OFF)
+        self.wait_for_results()
+
+    def wait_for_results(self):
+        count = len(self.events("home/events.jsonl"))
+        self.wait_until(self.watch, lambda: len(self.events("home/events.jsonl")) > count + 2)
+
+    def test_untouched_cameras_and_sinks_notice_nothing(self):
+        broker, seen = self.new_broker().start(), self.folder / "seen"
+        seen.touch()
+        self.start("sh", "-c", 'exec mosquitto_sub "$@" -t "#" -F %t > seen', "sh", *broker.client)
+        self.create("--changes", "--home-assistant", broker.address, "--events", "{command: 'echo >> starts; cat > /dev/null'}")
+        self.wait_until(self.watch, lambda: "/picture\n" in seen.read_text())
+
+        def observed():
+            self.wait_for_results()
+            topics = [topic for topic in seen.read_text().split() if "yard" not in topic and "account" not in topic]
+            return topics, self.door.lines.count("/mjpeg"), (self.folder / "starts").read_text()
+
+        before = observed()
+        self.tideline(f"watch yard={self.camera()}/mjpeg --site home")
+        self.wait_until(self.watch, lambda: "yard/picture" in seen.read_text())
+        self.tideline("watch --site home --events other.jsonl --events", json.dumps({"mqtt": broker.address, "classes": ["car"]}))
+        self.tideline("fleet remove home yard")
+        self.assertEqual(observed(), before)
+        self.wait_until(self.watch, lambda: self.call("mosquitto_sub", *broker.client, "-C", 1, "-t",
+                                                      "tideline/sites/+/yard/status").stdout == "offline\n")
+
+    def test_an_unchecked_edit_never_reaches_the_folder(self):
+        self.create()
+        fleet = self.folder / "home/fleet.yaml"
+        before = fleet.read_text()
+        self.watch.send_signal(signal.SIGSTOP)
+        edit = self.start(BINARY, "watch", "--site", "home", "--events", "missing/events.jsonl")
+        self.logged(edit, "(waiting for the running site)")
+        self.assertEqual(fleet.read_text(), before)
+        self.watch.kill()
+        self.finish(edit, 5)
+        self.assertIn("stays as it was", self.tideline("watch --site home --events missing/events.jsonl", exit_code=3).stderr)
+        self.assertEqual((fleet.read_text(), list(self.folder.glob("home/.edit*"))), (before, []))
+
+    def test_root_hands_over_only_the_named_folder(self):
+        if os.geteuid() != 0:
+            print("NOT TESTED: becoming a site's owner needs root")
+            self.skipTest("not root")
+        self.folder.chmod(0o755)
+        (self.folder / "home").mkdir()
+        os.chown(self.folder / "home", 64001, 64001)
+        self.temporary.chmod(0o1777)
+        self.create()
+        net = self.folder / "admin/net"
+        net.mkdir(parents=True)
+        net.parent.chmod(0o700)
+        onnx.save(onnx.load(str(self.folder / "yolov8n.onnx")), str(net / "model.onnx"), save_as_external_data=True,
+                  location="weights", size_threshold=100)
+        (net.parent / "private").write_text("token\n")
+        (net / "link").symlink_to("../private")
+        (net / "up").symlink_to("..")
+        for labels in "../private", "link", "up/private":
+            (net / "model.yaml").write_text(f"output: {{labels: {labels}}}\n")
+            self.assertIn("root does not copy it", self.tideline("watch admin/net --site home", exit_code=6).stderr)
+        (net / "model.yaml").unlink()
+        (self.folder / "home/planted").symlink_to(net)
+        self.assertIn("controls a part of its path", self.tideline("watch home/planted --site home", exit_code=6).stderr)
+        (self.folder / "home/planted").unlink()
+
+        hook = json.dumps({"post": self.door.address, "token_file": "admin/private", "classes": ["car"]})
+        self.tideline("watch admin/net --site home --events", hook)
+        self.tideline("watch admin/net --site home --events", hook, exit_code=7)
+        shutil.rmtree(net.parent)
+        self.tideline("watch --site home --changes")
+        self.assertTrue((self.folder / "home/models/net/weights").exists())
+        self.assertEqual({path.lstat().st_uid for path in (self.folder / "home").rglob("*")}, {64001})
 
 
 class RefusedLogins(Commands):

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <future>
+#include <list>
 #include <map>
 #include <utility>
 
@@ -85,7 +86,8 @@ std::string socket_of(const UpArguments& arguments) {
 
 // `running`: the cluster of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
 Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const Cluster* running,
-                                           site::Host& host, const CancelToken& stop) {
+                                           site::Host& host, const CancelToken& stop,
+                                           fleet::Profiling profiling = fleet::Profiling::kToStart) {
   TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(fleet::Fleet parsed, host.load_fleet(stop));
@@ -97,7 +99,7 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   const fleet::FleetPlanOptions plan = plan_options(parsed, arguments.plan, stop);
   TIDELINE_TRY(fleet::CoordinatorSetup setup,
                load_coordinator_setup(caller_of(context), std::move(parsed), plan, arguments.plan.profile_seconds,
-                                      folder.empty() ? "." : folder));
+                                      folder.empty() ? "." : folder, profiling));
   setup.file_sha256 = sha256(text).hex();
   setup.readmit = arguments.of_recovery;
   setup.state_file = state;
@@ -108,6 +110,17 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   setup.is_site = host.folder().has_value();
   setup.variables = host.secrets();
   return setup;
+}
+
+// Returns notes for the edit's author.
+Result<std::vector<std::string>> commit_staged_edit(const Context& context, const UpArguments& arguments, site::Host& host,
+                                                    const fleet::FleetView& running, const fleet::ControlRequest& request) {
+  const std::string folder = std::filesystem::path(site::edited_file(arguments.file)).parent_path();
+  TIDELINE_TRY(const auto edit, site::FolderEdit::join(folder, request.stage));
+  watch::EditCheck check{*running.site, request.tasks, arguments.plan.profile_seconds};
+  for (const fleet::TaskView& task : running.tasks) check.before.tasks.push_back(task.task);
+  return watch::check_and_commit({.control = {.cancel = context.interrupted}, .credentials = context.credentials}, host, *edit,
+                                 check);
 }
 
 // Returns the number of lost events.
@@ -130,8 +143,8 @@ std::uint64_t print_final_counters(const Context& context, const fleet::FleetVie
   return lost;
 }
 
-// A reload after which the coordinator has to start again. Its caller gets the reply first.
-struct RestartingReload {
+// A reload after which the coordinator may have to start again. Its caller gets the reply first.
+struct PendingReload {
   std::future<std::string> reloaded;
   std::promise<std::string> reply = {};
 
@@ -146,7 +159,7 @@ struct RestartingReload {
 
 // Sets `restarts` if it has ended for a change that a reload cannot apply.
 Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner, bool& restarts) {
-  TIDELINE_CHECK_OK(apply_stored_options(host, arguments.page));
+  TIDELINE_CHECK_OK(apply_stored_options(host.folder().value_or(""), host.settings(), arguments.page));
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
   // Images are allocated and freed on hundreds of threads.
@@ -171,22 +184,28 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
                         [&](const fleet::Fleet& site) { return plan_options(site, arguments.plan, context.interrupted); });
   auto reloader = std::make_unique<fleet::Reloader>(
       arguments.file, *coordinator,
-      [&](const CancelToken& stop, const Cluster& running) {
+      [&](const CancelToken& stop, const fleet::ControlRequest& request,
+          std::vector<std::string>& notes) -> Result<fleet::CoordinatorSetup> {
         const Context reloading{.quiet = context.quiet, .interrupted = stop, .credentials = context.credentials};
-        return load_setup(reloading, arguments, &running, host, context.interrupted);
+        const auto running = coordinator->view();
+        if (!request.stage.empty()) {
+          TIDELINE_TRY(notes, commit_staged_edit(reloading, arguments, host, *running, request));
+        }
+        return load_setup(reloading, arguments, &running->site->cluster, host, context.interrupted,
+                          request.stage.empty() ? fleet::Profiling::kToStart : fleet::Profiling::kToEdit);
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
-  const auto zones =
-      open_zone_editor(page.get(), arguments.page, arguments.file, [&] { return reloader->reload(arguments.file); });
-  std::optional<RestartingReload> restart;
-  const auto reload_file = [&](const std::string& file) {
-    if (restart || arguments.is_temporary || !host.needs_restart()) return reloader->reload(file);
-    restart = RestartingReload{reloader->reload(file)};
-    return restart->reply.get_future();
+  const auto zones = open_zone_editor(page.get(), arguments.page, arguments.file, [&](const std::string& stage) {
+    return reloader->reload({.file = arguments.file, .stage = stage});
+  });
+  std::list<PendingReload> reloads;
+  const auto reload_file = [&](const fleet::ControlRequest& request) {
+    if (arguments.is_temporary || !host.folder()) return reloader->reload(request);
+    return reloads.emplace_back(PendingReload{reloader->reload(request)}).reply.get_future();
   };
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
-    return request && request->command == fleet::ControlCommand::kReload ? reload_file(request->file) : coordinator->answer(line);
+    return request && request->command == fleet::ControlCommand::kReload ? reload_file(*request) : coordinator->answer(line);
   };
   // Commands are answered from here on. Tasks may need much longer, for example to upload a model.
   report_ready();
@@ -200,10 +219,10 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     follower.update();
     listener->serve(kServePeriod, answer);
     if (zones) zones->poll();
-    if (take_hang_up()) (void)reload_file(arguments.file);
-    if (const std::optional<bool> is_accepted = restart ? restart->pass_on() : std::nullopt) {
-      restart.reset();
-      restarts = *is_accepted;
+    if (take_hang_up()) (void)reload_file({.file = arguments.file});
+    if (const std::optional<bool> is_accepted = reloads.empty() ? std::nullopt : reloads.front().pass_on()) {
+      reloads.pop_front();
+      restarts = *is_accepted && host.needs_restart();
     }
     if (restarts) {
       log(LogLevel::kInfo, "the site starts again, for new options of its dashboard or its node");
@@ -219,7 +238,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     }
     report_news(host.supervise(context.interrupted), page.get());
     if (reception.take_change()) {
-      (void)reloader->reload(arguments.file);
+      (void)reloader->reload({.file = arguments.file});
       const auto view = coordinator->view();
       const std::string offer = view && view->site ? watch::full_size_offer(*host.folder(), *view->site) : "";
       if (!offer.empty()) report_news({offer}, page.get());

@@ -1,7 +1,5 @@
 #include "site_change.h"
 
-#include <filesystem>
-#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,9 +7,11 @@
 
 #include "control/coordinator/control.h"
 #include "control/watch/site_editor.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/local_socket.h"
+#include "fleet_print.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
 
@@ -20,25 +20,37 @@ namespace {
 
 // A reload may have to profile a model.
 constexpr std::chrono::minutes kEditReloadTimeout{10};
-constexpr std::chrono::seconds kUndoReloadTimeout{30};
-constexpr std::chrono::seconds kInterruptedUndoTimeout{2};
 constexpr std::chrono::seconds kSilentWaitMax{3};
 
-// Has the coordinator return to the restored folder, and says what state that leaves. `is_refused`: it has not applied the edit.
-Error reload_undone_edit(const Context& context, const std::string& socket, const std::string& request, Error cause,
-                         bool is_refused) {
-  const bool is_interrupted = context.interrupted.cancelled();
-  // Also after a refusal, because the coordinator has read the new secrets.
-  const auto line = ask_local(socket, request, limits::kControlAnswerBytesMax,
-                              deadline_in(is_interrupted ? kInterruptedUndoTimeout : kUndoReloadTimeout),
-                              is_interrupted ? CancelToken::none() : context.interrupted);
-  if (!is_refused && cause.code == ErrorCode::kCancelled) cause.message = "interrupted";
-  const bool is_restored = line ? fleet::parse_answer(*line).has_value() : line.error().code == ErrorCode::kDisconnected;
-  if (is_refused || is_restored) return with_context(cause, "the site stays as it was");
-  cause.message +=
-      "; the files are restored, but the running site has not confirmed that. It may apply the change before it "
-      "reads them again; `tideline fleet reload` waits for that";
-  return cause;
+// Both return notes.
+Result<std::vector<std::string>> commit_to_stopped_site(Context context, site::FolderEdit& edit, const watch::EditCheck& check) {
+  TIDELINE_TRY(const auto host, open_host(context, site::path_in(edit.folder(), site::kFleetFile)));
+  const WaitNote note(context, "checking the change, which profiles any new model");
+  return watch::check_and_commit({.control = {.cancel = context.interrupted}, .credentials = context.credentials}, *host, edit,
+                                 check);
+}
+
+Result<std::vector<std::string>> commit_to_running_site(const Context& context, const site::FolderEdit& edit,
+                                                        const watch::EditCheck& check, const std::string& socket) {
+  const WaitNote note(context, "waiting for the running site, which checks the change and profiles any new model");
+  const std::string request = fleet::write_control({.command = fleet::ControlCommand::kReload,
+                                                    .file = site::edited_file(site::path_in(edit.folder(), site::kFleetFile)),
+                                                    .stage = edit.stage(),
+                                                    .tasks = check.tasks});
+  const auto line =
+      ask_local(socket, request, limits::kControlAnswerBytesMax, deadline_in(kEditReloadTimeout), context.interrupted);
+  if (!line && line.error().code == ErrorCode::kDisconnected) return Error{ErrorCode::kDisconnected, "it has stopped"};
+  const auto reply = line ? fleet::parse_answer(*line) : line;
+  if (!reply && reply.error().reason == ErrorReason::kUnknownReload)
+    return Error{ErrorCode::kUnsupported, "it still runs an earlier release: restart it, and repeat the command"};
+  if (!reply) return reply.error();
+  const nlohmann::json changes = nlohmann::json::parse(*reply);
+  std::vector<std::string> notes = changes.value("notes", std::vector<std::string>());
+  for (const nlohmann::json& task : changes.value("not_running", nlohmann::json::array()))
+    notes.push_back(task.value("starting", false) ? fmt::format("task {} is starting", task.value("name", ""))
+                                                  : fmt::format("task {} ({}): {}", task.value("name", ""),
+                                                                task.value("state", ""), task.value("why", "")));
+  return notes;
 }
 
 }  // namespace
@@ -53,42 +65,31 @@ Result<std::unique_ptr<site::FolderEdit>> begin_site_edit(const Context& context
   return site::FolderEdit::begin(folder, context.interrupted);
 }
 
-Status commit_site_edit(const Context& context, site::FolderEdit& edit, const std::string& socket) {
-  std::error_code unknown;
-  const std::string request =
-      fleet::write_control({.command = fleet::ControlCommand::kReload,
-                            .file = std::filesystem::absolute(site::path_in(edit.folder(), site::kFleetFile), unknown).string()});
-  std::optional<WaitNote> note(
-      std::in_place, context,
-      "waiting for the running site to reload; it first profiles any new model or machine. Ctrl-C undoes the change");
-  const auto line =
-      ask_local(socket, request, limits::kControlAnswerBytesMax, deadline_in(kEditReloadTimeout), context.interrupted);
-  note.reset();
-  if (!line && line.error().code == ErrorCode::kDisconnected) {
-    edit.commit();
-    return {};
+Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, const watch::EditCheck& check,
+                              const std::string& socket) {
+  const bool is_running = site::has_coordinator(socket), had_changes = edit.has_changes();
+  const auto notes =
+      is_running ? commit_to_running_site(context, edit, check, socket) : commit_to_stopped_site(context, edit, check);
+  const bool is_committed = (had_changes && !edit.has_changes()) || !edit.withdraw();
+  if (notes) {
+    for (const std::string& note : *notes) print_note(context, printable(note, 600));
+    return is_running;
   }
-  const auto reply = line ? fleet::parse_answer(*line) : line;
-  if (!reply) {
-    edit.undo();
-    return reload_undone_edit(context, socket, request, reply.error(), line.has_value());
-  }
-  edit.commit();
-  const nlohmann::json changes = nlohmann::json::parse(*reply);
-  for (const nlohmann::json& task : changes.value("not_running", nlohmann::json::array()))
-    print_note(
-        context,
-        printable(fmt::format("task {} ({}): {}", task.value("name", ""), task.value("state", ""), task.value("why", "")), 600));
-  return {};
+  Error cause = notes.error();
+  if (context.interrupted.cancelled()) cause.message = "interrupted";
+  if (!is_committed) return with_context(cause, "the site stays as it was");
+  TIDELINE_CHECK_OK(site::FolderEdit::recover(edit.folder()));
+  return with_context(cause, "the change is checked and saved, but the site has not confirmed that it runs it");
 }
 
 Result<bool> remove_site_task(const Context& context, const std::string& folder, const std::string& task,
                               const std::string& socket) {
   TIDELINE_CHECK_OK(enter_site(context, folder));
   TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
-  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   TIDELINE_TRY(const bool is_removed, watch::remove_task(*edit, stored, task));
-  if (is_removed) TIDELINE_CHECK_OK(commit_site_edit(context, *edit, socket));
+  if (is_removed)
+    TIDELINE_CHECK_OK(commit_site_edit(context, *edit, {stored.fleet, {}, FleetPlanArguments().profile_seconds}, socket));
   return is_removed;
 }
 

@@ -1,4 +1,4 @@
-// The second half of each change of a site: the reload that accepts or refuses its edited files.
+// The second half of each change of a site: the check that commits or refuses its staged files.
 #pragma once
 
 #include <memory>
@@ -6,6 +6,7 @@
 
 #include "command.h"
 #include "control/site/folder_edit.h"
+#include "control/watch/edit_check.h"
 #include "core/platform/thread_pool.h"
 
 namespace tideline::app {
@@ -22,10 +23,10 @@ class WaitNote {
 // Waits for other edits of the folder, and says so.
 Result<std::unique_ptr<site::FolderEdit>> begin_site_edit(const Context& context, const std::string& folder);
 
-// Has the coordinator at `socket` reload the folder, and commits the edit unless that is refused. Without a coordinator there is
-// only the commit. After an error the folder is as it was, and the message says whether the running site is too. Tasks that do
-// not run are named in notes.
-Status commit_site_edit(const Context& context, site::FolderEdit& edit, const std::string& socket);
+// Has the coordinator at `socket` check, commit and load the edit. Without one, this process checks and commits it. Returns
+// whether a running site has taken it. An error says which state the site is in. Tasks that do not run are named in notes.
+Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, const watch::EditCheck& check,
+                              const std::string& socket);
 
 // Removes the task from the fleet file of a site. False, without a change, if it has no entry of its own there.
 Result<bool> remove_site_task(const Context& context, const std::string& folder, const std::string& task,

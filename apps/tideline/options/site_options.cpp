@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/site/folder_edit.h"
 #include "control/site/owner.h"
 #include "core/base/text.h"
 #include "options/model_options.h"
@@ -60,11 +61,12 @@ void add_fleet_argument(CLI::App& command, std::string& file) {
 Status enter_site(const Context& context, const std::string& folder) {
   TIDELINE_TRY(const bool has_changed, site::become_owner(folder));
   if (has_changed) print_note(context, fmt::format("running as the owner of {}, and not as root", printable(folder, 400)));
-  return {};
+  return site::FolderEdit::recover(folder);
 }
 
 Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::string& fleet_file) {
   if (const auto folder = site::folder_of(fleet_file)) TIDELINE_CHECK_OK(enter_site(context, *folder));
+  TIDELINE_CHECK_OK(site::FolderEdit::recover(std::filesystem::path(site::edited_file(fleet_file)).parent_path()));
   TIDELINE_TRY(auto host, site::Host::open(fleet_file, context.credentials));
   context.credentials = host->credentials();
   return host;
@@ -85,15 +87,14 @@ site::Texts options_to_store(PageArguments page) {
   return options;
 }
 
-Status apply_stored_options(const site::Host& host, PageArguments& page) {
-  const std::string folder = host.folder().value_or("");
+Status apply_stored_options(const std::string& folder, const site::Settings& settings, PageArguments& page) {
   const bool has_given_bytes = page.history_bytes.has_value();
-  for (const auto& [flag, value] : host.settings().dashboard)
+  for (const auto& [flag, value] : settings.dashboard)
     if (!apply_stored_option(flag, value, folder, page))
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("{}: `{}: {}` is no valid option of the dashboard",
                                printable(site::path_in(folder, site::kSettingsFile), 400), printable(flag), printable(value))};
-  page.records_all_visits = host.settings().records_all_visits;
+  page.records_all_visits = settings.records_all_visits;
   if (page.history_days == 0 && !has_given_bytes) page.history_bytes.reset();
   return {};
 }

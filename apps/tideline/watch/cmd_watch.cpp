@@ -18,6 +18,7 @@
 #include "control/watch/detector_size.h"
 #include "control/watch/ending.h"
 #include "control/watch/fleet_text.h"
+#include "control/watch/handed_files.h"
 #include "control/watch/model_choice.h"
 #include "control/watch/site_editor.h"
 #include "control/watch/site_store.h"
@@ -26,6 +27,7 @@
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/sink_options.h"
 #include "core/platform/command_folder.h"
+#include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "fleet/fleet_up.h"
@@ -70,6 +72,7 @@ struct WatchArguments {
   std::string device;
   PageArguments page;
   FleetPlanArguments plan;
+  watch::HandedFiles handed;
 
   const std::string& lasting_folder() const { return site.empty() ? save : site; }
 };
@@ -151,11 +154,10 @@ Status count_kept_blocks(const Context& context, const ModelArguments& model, Ta
   return {};
 }
 
-// The pace depends on the nodes' speeds, so this waits for those that have never been measured.
-Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string& folder, bool is_temporary,
-                                              double profile_seconds) {
+// The pace of a new site depends on the nodes' speeds, so this waits for those that have never been measured.
+Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string& folder, double profile_seconds) {
   TIDELINE_TRY(const auto host, open_host(context, site::path_in(folder, site::kFleetFile)));
-  if (is_temporary) host->ignore_running_node();
+  host->ignore_running_node();
   const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
   TIDELINE_TRY(const fleet::Fleet parsed, host->load_fleet(context.interrupted));
   Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));
@@ -173,7 +175,7 @@ Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string
 // The profile stays beside the cluster file, where the coordinator finds it.
 Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
                                  const std::string& draft) {
-  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, true, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, arguments.plan.profile_seconds));
   const double rate_hz = site.fixed_rate_hz > 0 ? site.fixed_rate_hz : arguments.max_rate_hz;
   TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, rate_hz, site.fixed_deadline));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
@@ -197,7 +199,7 @@ Status fit_default_detector(const Context& context, const WatchArguments& argume
                             const std::string& draft) {
   const auto measure = [&](const watch::Site& resized) -> Result<Millis> {
     TIDELINE_CHECK_OK(watch::write_draft(draft, resized));
-    TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, true, arguments.plan.profile_seconds));
+    TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, draft, arguments.plan.profile_seconds));
     return watch::quickest_run(loaded.fleet, loaded.profiles);
   };
   const watch::DetectorFit fit{absolute_path_of(site::path_in(draft, "detector")), wanted_detector_size(arguments), measure};
@@ -213,18 +215,14 @@ bool has_lost_its_only_reader(const fleet::FleetView& view) {
   return ::poll(&output, 1, 0) > 0;
 }
 
-// `edit` may be null. It lasts only if the fleet starts with it: a refused one would stop every later start.
-Status run_until_ended(Context& context, const OwnedFleet& fleet, site::FolderEdit* edit) {
-  // Other edits need not wait for the start.
-  if (edit != nullptr && !edit->has_changes()) edit->commit();
+// `committed` may be null. It keeps other edits waiting until the fleet has started and can check them.
+Status run_until_ended(Context& context, const OwnedFleet& fleet, std::unique_ptr<site::FolderEdit> committed) {
   watch::Ending ending(!fleet.is_temporary, std::chrono::steady_clock::now());
-  Status ended = run_owned_fleet(context, fleet, [&](const fleet::FleetView& view) -> Result<bool> {
-    if (edit != nullptr) std::exchange(edit, nullptr)->commit();
+  return run_owned_fleet(context, fleet, [&](const fleet::FleetView& view) -> Result<bool> {
+    committed.reset();
     TIDELINE_TRY(const bool has_ended, ending.has_ended(view, std::chrono::steady_clock::now()));
     return has_ended || (fleet.page.address == "off" && has_lost_its_only_reader(view));
   });
-  if (edit != nullptr && (ended || ended.error().code == ErrorCode::kCancelled)) edit->commit();
-  return ended;
 }
 
 void print_run_note(const Context& context, const OwnedFleet& fleet) {
@@ -272,6 +270,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
                watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant, stored_secrets));
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
   watch::store_secrets(site.secrets);
+  site.handed_files = arguments.handed.copies;
   site.reports_changes = arguments.reports_changes;
   site.config = absolute_path_of(arguments.config);
   site.task = arguments.task;
@@ -375,7 +374,7 @@ Result<std::string> lasting_history(const Context& context, const WatchArguments
 // For what a new folder gets in the same way as an existing one. The edit is still to be committed.
 Result<std::unique_ptr<site::FolderEdit>> amend_site(const Context& context, const std::string& folder, watch::Site change) {
   TIDELINE_TRY(auto edit, begin_site_edit(context, folder));
-  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(change)));
   TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
   return edit;
@@ -383,8 +382,7 @@ Result<std::unique_ptr<site::FolderEdit>> amend_site(const Context& context, con
 
 Status report_changes(const Context& context, const std::string& folder) {
   TIDELINE_TRY(const auto edit, amend_site(context, folder, {.reports_changes = true}));
-  edit->commit();
-  return {};
+  return edit->commit();
 }
 
 Status save_site(const Context& context, const WatchArguments& arguments, const watch::Site& site, const std::string& draft) {
@@ -405,17 +403,35 @@ Status save_site(const Context& context, const WatchArguments& arguments, const 
   return {};
 }
 
-// Lengthens the deadline of these tasks, or refuses them, by the profiles of the site's machines.
-Status fit_to_machines(const Context& context, const WatchArguments& arguments, site::FolderEdit& edit,
-                       const std::vector<std::string>& tasks) {
-  if (tasks.empty()) return {};
-  const WaitNote note(context, "waiting for the profiles of the models on the site's machines");
-  TIDELINE_TRY(const fleet::LoadedFleet loaded,
-               load_when_measured(context, edit.folder(), false, arguments.plan.profile_seconds));
-  return print_site_notes(context, watch::fit_tasks(edit, loaded.fleet, loaded.profiles, tasks));
+// The stored options of the dashboard have to work, or the site would not start again. `options`: those of this run.
+Status try_dashboard(const Context& context, const site::FolderEdit& edit, PageArguments options) {
+  TIDELINE_TRY(const site::Settings stored, site::read_settings(edit.folder()));
+  TIDELINE_TRY(const watch::StoredSite staged, watch::StoredSite::open(edit));
+  if (staged.settings.dashboard == stored.dashboard) return {};
+  const bool is_running = site::is_running(edit.folder());
+  if (is_running) options = {};
+  TIDELINE_CHECK_OK(apply_stored_options(edit.folder(), staged.settings, options));
+  const auto before = parse_address(watch::value_of(stored.dashboard, "dashboard"));
+  // The site has that port itself.
+  if (auto address = parse_address(options.address);
+      is_running && address && address->port == (before ? before->port : page::kDefaultPort)) {
+    address->port = 0;
+    options.address = to_string(*address);
+  }
+  TIDELINE_TRY(const http::Security security, http::open_security(options.http));
+  const Context silent{.quiet = true, .interrupted = context.interrupted};
+  TIDELINE_CHECK_OK(open_page(silent, options, site::path_in(edit.folder(), site::kFleetFile), staged.fleet, security));
+  return {};
 }
 
-Status run_site(Context& context, const WatchArguments& arguments, site::FolderEdit& edit) {
+// Returns whether a running site has taken it.
+Result<bool> commit_change(const Context& context, const WatchArguments& arguments, site::FolderEdit& edit,
+                           const fleet::Fleet& before, const std::vector<std::string>& tasks) {
+  return commit_site_edit(context, edit, {before, tasks, arguments.plan.profile_seconds},
+                          site::path_in(edit.folder(), site::kFleetFile) + ".sock");
+}
+
+Status run_site(Context& context, const WatchArguments& arguments, std::unique_ptr<site::FolderEdit> committed) {
   OwnedFleet owned{.file = site::path_in(arguments.site, site::kFleetFile),
                    .page = arguments.page,
                    .plan = arguments.plan,
@@ -428,14 +444,16 @@ Status run_site(Context& context, const WatchArguments& arguments, site::FolderE
   if (!own_credentials && fleet.cluster.nodes.size() == 1 && site::own_node_in(fleet.cluster, settings) != nullptr)
     TIDELINE_CHECK_OK(site::create_trust(arguments.site, settings.own_node));
   print_run_note(context, owned);
-  Status ended = run_until_ended(context, owned, &edit);
-  if (ended || ended.error().code != ErrorCode::kInfeasible || edit.has_changes()) return ended;
+  Status ended = run_until_ended(context, owned, std::move(committed));
+  if (ended || ended.error().code != ErrorCode::kInfeasible) return ended;
   // No task can run, as after a move to a slower machine.
   context.credentials = own_credentials;
   std::vector<std::string> tasks;
   for (const fleet::FleetTask& task : fleet.tasks) tasks.push_back(task.name);
-  if (!fit_to_machines(context, arguments, edit, tasks) || !edit.has_changes()) return ended;
-  return run_until_ended(context, owned, &edit);
+  TIDELINE_TRY(auto edit, begin_site_edit(context, arguments.site));
+  const std::string before = file_stamp(owned.file);
+  if (!commit_change(context, arguments, *edit, fleet, tasks) || file_stamp(owned.file) == before) return ended;
+  return run_until_ended(context, owned, std::move(edit));
 }
 
 // Measures a new site in a temporary folder, and runs it there unless it is for --site.
@@ -463,24 +481,25 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
   const bool is_slower = site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz;
   print_note(context, pace_text(site.pace) + (is_slower ? ": this machine sustains no more" : ""));
   if (is_slower && site.pace.is_elastic) site.pace.rate_hz = arguments.max_rate_hz;
-  std::unique_ptr<site::FolderEdit> options;
   if (!lasting.empty()) {
     TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
     site::Texts dashboard = options_to_store(arguments.page);
     // With --save, the dashboard's address and login concern this run only.
     if (arguments.site.empty()) std::erase_if(dashboard, [](const auto& option) { return !option.first.starts_with("history"); });
-    TIDELINE_TRY(options, amend_site(context, lasting, {.dashboard = dashboard}));
+    TIDELINE_TRY(const auto options, amend_site(context, lasting, {.dashboard = dashboard}));
+    TIDELINE_CHECK_OK(try_dashboard(context, *options, arguments.page));
+    TIDELINE_CHECK_OK(options->commit());
   }
   if (!arguments.site.empty()) {
     temporary.reset();
-    return run_site(context, arguments, *options);
+    return run_site(context, arguments, nullptr);
   }
   TIDELINE_CHECK_OK(watch::write_draft(draft, site));
   if (site.reports_changes) TIDELINE_CHECK_OK(report_changes(context, draft));
   OwnedFleet owned{.file = site::path_in(draft, site::kFleetFile), .page = arguments.page, .plan = arguments.plan};
   TIDELINE_TRY(owned.history_file, lasting_history(context, arguments, site));
   print_run_note(context, owned);
-  return run_until_ended(context, owned, options.get());
+  return run_until_ended(context, owned, nullptr);
 }
 
 // Finds the model that the command line means. For a new one it supplies the sample and a missing model.yaml.
@@ -502,29 +521,11 @@ Status complete_change(const Context& context, const WatchArguments& arguments, 
   return complete_draft(context, arguments, site, draft.path());
 }
 
-// A running site starts its dashboard again with the stored options, so they have to work.
-Status try_dashboard(const Context& context, const watch::StoredSite& stored) {
-  Context silent{.quiet = true, .interrupted = context.interrupted, .credentials = context.credentials};
-  TIDELINE_TRY(const auto host, open_host(silent, site::path_in(stored.folder, site::kFleetFile)));
-  if (host->settings().dashboard == stored.settings.dashboard) return {};
-  PageArguments options;
-  TIDELINE_CHECK_OK(apply_stored_options(*host, options));
-  const auto before = parse_address(watch::value_of(stored.settings.dashboard, "dashboard"));
-  // The site has that port itself.
-  if (auto address = parse_address(options.address); address && address->port == (before ? before->port : page::kDefaultPort)) {
-    address->port = 0;
-    options.address = to_string(*address);
-  }
-  TIDELINE_TRY(const http::Security security, http::open_security(options.http));
-  TIDELINE_CHECK_OK(open_page(silent, options, host->fleet_file(), stored.fleet, security));
-  return {};
-}
-
 // Applies the command line to the existing site of --site, and runs that unless it runs already.
 Status change_site(Context& context, WatchArguments arguments) {
   const std::string& folder = arguments.site;
-  TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
-  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  TIDELINE_TRY(auto edit, begin_site_edit(context, folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   if (std::error_code ignored; stored.task(arguments.model) != nullptr && !std::filesystem::exists(arguments.model, ignored))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
   std::vector<std::string> named_tasks;
@@ -549,21 +550,22 @@ Status change_site(Context& context, WatchArguments arguments) {
   if (const watch::DetectorSize size = wanted_detector_size(arguments); size.width > 0)
     TIDELINE_CHECK_OK(watch::resize_site_detector(*edit, size, {.cancel = context.interrupted}, edited));
   if (!arguments.model.empty() || !arguments.config.empty()) {
-    TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(folder));
+    TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(*edit));
     TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, changed.fleet)));
   }
-  TIDELINE_CHECK_OK(fit_to_machines(context, arguments, *edit, edited.tasks));
-  if (!site::is_running(folder)) {
-    TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
-    return run_site(context, arguments, *edit);
-  }
-  if (!edit->has_changes())
+  bool is_taken = false;
+  if (edit->has_changes()) {
+    TIDELINE_CHECK_OK(try_dashboard(context, *edit, arguments.page));
+    TIDELINE_TRY(is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
+  } else if (site::is_running(folder)) {
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
                              suggested_word(folder))};
-  TIDELINE_CHECK_OK(try_dashboard(context, stored));
-  TIDELINE_CHECK_OK(commit_site_edit(context, *edit, site::path_in(folder, site::kFleetFile) + ".sock"));
+  } else {
+    edit.reset();
+  }
   TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
+  if (!is_taken) return run_site(context, arguments, std::move(edit));
   print_note(context, "the running site has taken the change");
   return {};
 }
@@ -576,18 +578,43 @@ Status change_accepted_periods(const Context& context, const WatchArguments& arg
   if (!folder.empty()) TIDELINE_CHECK_OK(enter_site(context, folder));
   if (folder.empty() || !site::is_site(folder)) CLI::refuse("--accept", "it needs the --site of an existing site");
   TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
-  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(folder));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   const std::string unset = arguments.unset.empty() ? "" : arguments.unset.front();
   TIDELINE_TRY(const accepted::Notes notes,
                unset.empty()
                    ? accepted::accept_period(*edit, stored.fleet, arguments.accept)
                    : accepted::withdraw_periods(*edit, stored.fleet, unset == "accept" ? "" : unset.substr(unset.find('=') + 1)));
-  TIDELINE_CHECK_OK(commit_site_edit(context, *edit, site::path_in(folder, site::kFleetFile) + ".sock"));
+  TIDELINE_CHECK_OK(commit_change(context, arguments, *edit, stored.fleet, {}));
   return print_site_notes(context, notes);
 }
 
+// Root first hands over the files that the site is going to copy.
+Status enter_site_with_files(const Context& context, WatchArguments& arguments) {
+  std::vector<std::string*> named{&arguments.config, &arguments.task.then.model, &arguments.task.then.config,
+                                  &arguments.task.choice.question.limits.leakage_file};
+  std::vector<std::string> paths, sources = arguments.sources;
+  if (watch::names_model(arguments.model, sources.empty()))
+    named.push_back(&arguments.model);
+  else
+    sources.push_back(arguments.model);
+  for (const std::string* path : named) paths.push_back(*path);
+  // Only a map names password files. Errors are reported when the owner parses these words again.
+  std::erase_if(sources, [](const std::string& word) { return !watch::split_name(word).second.starts_with('{'); });
+  if (const auto parsed = watch::site_of(sources, arguments.task.events)) {
+    for (const answers::AnswerSink& sink : parsed->sinks)
+      paths.insert(paths.end(), {sink.password_file, sink.token_file, sink.ca_file, sink.certificate_file, sink.key_file});
+    for (const watch::Source& source : parsed->sources)
+      for (const auto& [key, path] : source.paths)
+        if (key != "file") paths.push_back(path);
+  }
+  TIDELINE_TRY(arguments.handed, watch::hand_files_to_owner(arguments.site, std::move(paths)));
+  for (std::string* path : named)
+    if (arguments.handed.copies.contains(*path)) *path = arguments.handed.copies.at(*path);
+  return enter_site(context, arguments.site);
+}
+
 Status run_watch(Context& context, WatchArguments arguments) {
-  if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
+  if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site_with_files(context, arguments));
   if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
   if (wanted_detector_size(arguments).width > 0 && !has_resizable_detector(arguments))

@@ -49,6 +49,14 @@ Result<ControlRequest> parse_control(std::string_view line) {
   if (request.command == ControlCommand::kReload) {
     TIDELINE_TRY(request.file, map.text("file"));
     if (request.file.empty() || request.file.find('\0') != std::string::npos) return map.error("file", "expected a path");
+    TIDELINE_TRY(request.stage, map.text_or("stage", ""));
+  }
+  if (!request.stage.empty()) {
+    TIDELINE_TRY(const nlohmann::json* tasks, map.array("tasks"));
+    for (const nlohmann::json& name : *tasks) {
+      if (!name.is_string()) return map.error("tasks", "expected names");
+      request.tasks.push_back(name);
+    }
   }
   TIDELINE_CHECK_OK(map.finish());
   return request;
@@ -63,6 +71,7 @@ std::string write_control(const ControlRequest& request) {
   }
   if (request.command == ControlCommand::kRemove) json["name"] = request.name;
   if (request.command == ControlCommand::kReload) json["file"] = request.file;
+  if (!request.stage.empty()) json.update({{"stage", request.stage}, {"tasks", request.tasks}});
   return json.dump(-1, ' ', true, nlohmann::ordered_json::error_handler_t::replace);
 }
 

@@ -5,6 +5,7 @@
 //    "moves": 2, "evictions": 0}
 //   {"command": "remove", "name": "door"}      {"command": "status"}      {"command": "down"}
 //   {"command": "reload", "file": "/srv/site/fleet.yaml"}
+//   {"command": "reload", "file": "/srv/site/fleet.yaml", "stage": ".edit-staged-Xw3r9a", "tasks": ["door"]}
 //
 // The answer is {"ok": true, "result": ..} or {"ok": false, "code": N, "message": ".."} with the codes of core/base/result.h.
 // Pure functions; thread-safe.
@@ -14,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/result.h"
 
@@ -26,8 +28,10 @@ struct ControlRequest {
   std::string task;                         // of submit: the task's keys, as fleet.yaml has them, as JSON
   std::optional<std::uint32_t> moves = {};  // nothing: as many as the policy needs
   std::uint32_t evictions = 0;
-  std::string name;       // of remove
-  std::string file = {};  // of reload: the fleet file that the caller means
+  std::string name;                     // of remove
+  std::string file = {};                // of reload: the fleet file that the caller means
+  std::string stage = {};               // of reload: an edit to check and commit first (control/site/folder_edit.h)
+  std::vector<std::string> tasks = {};  // that this edit adds or changes
   bool operator==(const ControlRequest&) const = default;
 };
 

@@ -17,6 +17,7 @@ TEST(Control, EveryRequestComesBackAsItWasWritten) {
        {ControlRequest{.command = ControlCommand::kStatus}, ControlRequest{.command = ControlCommand::kDown},
         ControlRequest{.command = ControlCommand::kRemove, .name = "door-1"},
         ControlRequest{.command = ControlCommand::kReload, .file = "/srv/site/fleet.yaml"},
+        ControlRequest{.command = ControlCommand::kReload, .file = "fleet.yaml", .stage = ".edit-staged-a", .tasks = {"door"}},
         ControlRequest{
             .command = ControlCommand::kSubmit, .task = R"({"name":"door","rate":"5/s"})", .moves = 2, .evictions = 1}}) {
     const std::string line = write_control(request);

@@ -88,6 +88,7 @@ struct CoordinatorSetup {
   std::function<Result<CoordinatorSetup>(const CancelToken& cancel)> load_again = nullptr;
   std::shared_ptr<const Fleet> revises = nullptr;  // If it is set, a reload fails unless this is still FleetView::site.
   std::shared_ptr<LinkMeter> meter = nullptr;      // A cluster with a monthly budget needs it.
+  bool is_checked_edit = false;                    // Its reload replies soon, even if tasks are still starting.
 };
 
 }  // namespace tideline::fleet

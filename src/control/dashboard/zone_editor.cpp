@@ -7,12 +7,13 @@
 #include <unistd.h>
 
 #include "control/coordinator/control.h"
+#include "control/site/folder.h"
+#include "control/site/folder_edit.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/endpoints/zone.h"
 #include "core/platform/files.h"
-#include "core/platform/private_file.h"
 #include "core/yaml_edit/yaml_edit.h"
 
 namespace tideline::page {
@@ -119,38 +120,34 @@ std::future<Status> ZoneEditor::submit(std::string request) {
 void ZoneEditor::poll() {
   const std::lock_guard lock(mutex_);
   if (!edit_) return;
-  const Status begun = edit_->reloaded.valid() ? Status() : begin(*edit_);
-  if (begun && edit_->reloaded.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
-  edit_->done.set_value(begun ? finish(*edit_) : begun);
+  Status outcome = edit_->reloaded.valid() ? Status() : begin(*edit_);
+  if (outcome) {
+    if (!edit_->reloaded.valid() || edit_->reloaded.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
+    if (const auto reply = fleet::parse_answer(edit_->reloaded.get()); !reply)
+      outcome = Error{ErrorCode::kInvalidArgument,
+                      reply.error().message + (edit_->staged->withdraw() ? "" : "; the zone is saved, but not in effect")};
+  }
+  edit_->staged.reset();
+  edit_->done.set_value(outcome);
   edit_.reset();
 }
 
 Status ZoneEditor::begin(Edit& edit) const {
-  TIDELINE_TRY(edit.before, read_file(file_, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(edit.after, with_zone_edit(edit.before, file_, edit.request));
-  TIDELINE_CHECK_OK(replace(edit.before, edit.after));
-  edit.reloaded = reload_();
-  return {};
-}
-
-Status ZoneEditor::finish(Edit& edit) const {
-  const auto reply = fleet::parse_answer(edit.reloaded.get());
-  if (reply) return {};
-  const Status restored = replace(edit.after, edit.before);
-  return Error{ErrorCode::kInvalidArgument,
-               reply.error().message + (restored ? "" : "; the edit remains in the file: " + restored.error().message)};
-}
-
-Status ZoneEditor::replace(const std::string& expected, const std::string& text) const {
-  TIDELINE_TRY(const std::string present, read_file(file_, limits::kYamlFileBytesMax));
-  if (present != expected) return Error{ErrorCode::kCancelled, file_ + " was changed at the same time"};
+  const std::filesystem::path target = site::edited_file(file_);
+  // This thread also answers the command that has the lock, so it tries again in the next poll().
+  const CancelToken at_once;
+  at_once.cancel();
+  auto opened = site::FolderEdit::begin(target.parent_path(), at_once);
+  if (!opened) return opened.error().code == ErrorCode::kCancelled ? Status() : opened.error();
+  edit.staged = std::move(*opened);
+  TIDELINE_TRY(std::string text, read_file(file_, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(text, with_zone_edit(text, file_, edit.request));
   std::error_code error;
-  const std::filesystem::path target = std::filesystem::canonical(file_, error);
   const std::filesystem::perms mode = std::filesystem::status(target, error).permissions();
   if (error || ::access(target.c_str(), W_OK) != 0) return Error{ErrorCode::kInvalidArgument, file_ + " is read-only"};
-  // It may hold passwords, so it is private until it has its own mode again.
-  TIDELINE_CHECK_OK(write_private_file(target.string(), text));
-  std::filesystem::permissions(target, mode, error);
+  TIDELINE_CHECK_OK(edit.staged->write(target.filename(), text));
+  std::filesystem::permissions(edit.staged->staged(target), mode, error);
+  edit.reloaded = reload_(edit.staged->stage());
   return {};
 }
 

@@ -1,15 +1,20 @@
-// ZoneEditor: saves a zone that was drawn on the dashboard in the fleet file, and reloads the fleet. Requests come from any
-// thread. The file is written only in poll(), so that the command's loop remains its only writer in this process.
+// ZoneEditor: stages a zone that was drawn on the dashboard as an edit of the fleet file, which the coordinator checks and
+// commits like any other. Requests come from any thread.
 #pragma once
 
 #include <functional>
 #include <future>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "core/base/result.h"
+
+namespace tideline::site {
+class FolderEdit;
+}
 
 namespace tideline::page {
 
@@ -19,14 +24,14 @@ Result<std::string> with_zone_edit(const std::string& text, const std::string& f
 
 class ZoneEditor {
  public:
-  // Starts a reload; the future holds the reply of control.h.
-  using Reload = std::function<std::future<std::string>()>;
+  // Starts a reload with that edit; the future holds the reply of control.h.
+  using Reload = std::function<std::future<std::string>(const std::string& stage)>;
   ZoneEditor(std::string file, Reload reload) : file_(std::move(file)), reload_(std::move(reload)) {}
   ~ZoneEditor();
   ZoneEditor(const ZoneEditor&) = delete;
   ZoneEditor& operator=(const ZoneEditor&) = delete;
 
-  // Ready once the zone is in effect. A rejected reload restores the file. kCancelled while another edit is in progress.
+  // Ready once the zone is in effect. It waits for the edits of commands. kCancelled while another zone is being saved.
   std::future<Status> submit(std::string request);
   // Advances the edit in progress. Does not wait for the reload.
   void poll();
@@ -35,12 +40,10 @@ class ZoneEditor {
   struct Edit {
     std::string request;
     std::promise<Status> done;
-    std::string before = {}, after = {};  // the file
+    std::shared_ptr<site::FolderEdit> staged = nullptr;
     std::future<std::string> reloaded = {};
   };
   Status begin(Edit& edit) const;
-  Status finish(Edit& edit) const;
-  Status replace(const std::string& expected, const std::string& text) const;
 
   const std::string file_;
   const Reload reload_;

@@ -185,11 +185,11 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
 }
 
 Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet fleet, const FleetPlanOptions& plan,
-                                                double profile_seconds, const std::string& weights_folder) {
+                                                double profile_seconds, const std::string& weights_folder, Profiling profiling) {
   // It comes first, because profiling uploads the models.
   TIDELINE_TRY(std::shared_ptr<LinkMeter> meter, LinkMeter::start(fleet.cluster));
   configure_spare_models(caller, fleet);
-  TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, fleet, Profiling::kToStart, profile_seconds));
+  TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, fleet, profiling, profile_seconds));
   const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
   // A coordinator needs weights only while it pushes segments. The folder for temporary files may be in memory itself.
   for (LoadedModel& model : loaded->models)

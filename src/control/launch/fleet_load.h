@@ -32,7 +32,8 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
 // The same for a coordinator: its fleet, models, profiles and plan options. The weights are moved to a nameless file in
 // `weights_folder`.
 Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet fleet, const FleetPlanOptions& plan,
-                                                double profile_seconds, const std::string& weights_folder);
+                                                double profile_seconds, const std::string& weights_folder,
+                                                Profiling profiling = Profiling::kToStart);
 // With full profiles, and with what `fleet up` has measured of the cameras, which is set in the fleet's tasks.
 Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet, double profile_seconds);
 

@@ -105,6 +105,14 @@ std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t m
   return times;
 }
 
+// Nodes without an address are not asked.
+Cluster without_optional_servers(Fleet fleet, std::size_t model, const std::vector<std::size_t>& nodes) {
+  Cluster cluster = fleet.cluster;
+  for (const std::size_t node : nodes)
+    if (cluster.nodes[node].tier == Tier::kCloud && avoid(fleet, model, node)) cluster.nodes[node].host.clear();
+  return cluster;
+}
+
 }  // namespace
 
 Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& fleet, Profiling profiling, double seconds) {
@@ -112,18 +120,18 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
   const auto transport = make_node_transport(caller.credentials);
   // A node that a model has to do without for now is still asked for its variants.
   const Fleet asked = fleet;
+  const bool is_start = profiling == Profiling::kToStart || profiling == Profiling::kToEdit;
   AddedProfiles added;
   added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
     const FleetModel& model = fleet.models[m];
     const ProfileNeeds missing = missing_of(asked, m);
-    const SiteProfileOptions options{
-        .folder = folder,
-        .time = Millis{seconds * 1e3},
-        .codecs = {missing.codecs.begin(), missing.codecs.end()},
-        .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax && !model.is_private,
-        .policy = sample_policy_of(fleet, m)};
-    const bool may_measure_later = profiling == Profiling::kToStart && !model.is_private;
+    const SiteProfileOptions options{.folder = folder,
+                                     .time = Millis{seconds * 1e3},
+                                     .codecs = {missing.codecs.begin(), missing.codecs.end()},
+                                     .may_be_short = is_start && seconds > kWaitedSecondsMax && !model.is_private,
+                                     .policy = sample_policy_of(fleet, m)};
+    const bool may_measure_later = is_start && !model.is_private;
     if (missing.needed.empty()) {
       if (may_measure_later) added.pending.push_back({.model = m, .options = options});
       continue;
@@ -135,21 +143,26 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     std::vector<std::size_t> nodes(missing.needed.begin(), missing.needed.end());
     nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
     SiteProfileOptions first = options;
-    if (profiling == Profiling::kToStart) first.upload_time_max = upload_times_max(asked, m, weight_bytes_of(loaded));
+    if (is_start) first.upload_time_max = upload_times_max(asked, m, weight_bytes_of(loaded));
     PendingProfiles pending{.model = m, .options = options};
     // Every task can run without a fitted variant, so neither a start nor a reload waits for its measurement.
     if (may_measure_later && model.is_fitted) {
       pending.options.upload_time_max = first.upload_time_max;
       for (const std::size_t node : nodes) first.upload_time_max[node] = Millis(0);
     }
+    const Cluster reached = profiling == Profiling::kToEdit ? without_optional_servers(asked, m, nodes) : fleet.cluster;
     TIDELINE_TRY(
         std::vector<SiteProfile> found,
         profiling == Profiling::kLocal || model.is_private
             ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
-            : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, first, announced(caller, model.name)));
+            : site_profiles(reached, nodes, arguments_of(model), loaded, *transport, first, announced(caller, model.name)));
     scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
+      if (reached.nodes[nodes[i]].host != fleet.cluster.nodes[nodes[i]].host) {
+        found[i].is_deferred = found[i].error.has_value();
+        found[i].note.clear();
+      }
       if (found[i].error) pending.missing_nodes.push_back(nodes[i]);
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
@@ -157,7 +170,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       } else if (model.is_fitted) {
         caller.note(fmt::format("planning without {} until node '{}' has profiled it", model.name, name));
       } else {
-        TIDELINE_CHECK_OK(go_on_without(caller, fleet, nodes[i], found[i], profiling == Profiling::kToStart, pending));
+        TIDELINE_CHECK_OK(go_on_without(caller, fleet, nodes[i], found[i], is_start, pending));
       }
     }
     note_profiles(caller, found, folder, model.name, options.may_be_short);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -71,13 +72,13 @@ Error with_position(Error error, const std::string& file) {
 Reloader::Reloader(std::string file, Coordinator& coordinator, Load load, std::function<void(const std::string& line)> report)
     : file_(std::move(file)), coordinator_(coordinator), load_(std::move(load)), report_(std::move(report)) {}
 
-std::future<std::string> Reloader::reload(const std::string& file) {
+std::future<std::string> Reloader::reload(const ControlRequest& request) {
   const auto reply = std::make_shared<std::promise<std::string>>();
   std::future<std::string> future = reply->get_future();
   const Error shortage{ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"};
-  const bool is_posted = pool_.post([this, file, reply, shortage] {
+  const bool is_posted = pool_.post([this, request, reply, shortage] {
     Result<std::string> result = shortage;
-    guarded("reloading the fleet", [&] { result = run(file); });
+    guarded("reloading the fleet", [&] { result = run(request); });
     reply->set_value(write_answer(result));
     if (!result && result.error().code != ErrorCode::kCancelled)
       report_(fmt::format("reload rejected, the fleet runs on unchanged: {}", result.error().message));
@@ -86,18 +87,24 @@ std::future<std::string> Reloader::reload(const std::string& file) {
   return future;
 }
 
-Result<std::string> Reloader::run(const std::string& file) {
+Result<std::string> Reloader::run(const ControlRequest& request) {
+  const std::string& file = request.file;
   if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
   // If its own file is missing, loading says so.
   std::error_code error;
   if (std::filesystem::exists(file_, error) && !std::filesystem::equivalent(file, file_, error))
     return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] this coordinator runs {}, not {}: edit and reload that file",
                                                           printable(file_, 400), printable(file, 400))};
-  auto setup = load_(stop_, coordinator_.view()->site->cluster);
-  if (!setup) return with_position(setup.error(), file_);
+  std::vector<std::string> notes;
+  auto setup = load_(stop_, request, notes);
+  if (!setup) return request.stage.empty() ? with_position(setup.error(), file_) : setup.error();
+  setup->is_checked_edit = !request.stage.empty();
   auto changes = coordinator_.reload(std::move(*setup), stop_);
   if (!changes) return with_position(changes.error(), file_);
-  return changes;
+  if (notes.empty()) return changes;
+  nlohmann::json reply = nlohmann::json::parse(*changes);
+  reply["notes"] = notes;
+  return reply.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
 }
 
 }  // namespace tideline::fleet

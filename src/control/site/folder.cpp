@@ -74,9 +74,16 @@ std::optional<std::string> folder_of(const std::string& fleet_file) {
   return path.filename() == kFleetFile && is_site(folder) ? std::optional(folder) : std::nullopt;
 }
 
-bool is_running(const std::string& folder) {
-  const auto reply =
-      ask_local(path_in(folder, kFleetFile) + ".sock", "{}", limits::kControlLineBytesMax, deadline_in(std::chrono::seconds(1)));
+std::string edited_file(const std::string& fleet_file) {
+  std::error_code ignored;
+  const fs::path whole = fs::absolute(fleet_file, ignored);
+  return folder_of(fleet_file) ? whole : fs::weakly_canonical(whole, ignored);
+}
+
+bool is_running(const std::string& folder) { return has_coordinator(path_in(folder, kFleetFile) + ".sock"); }
+
+bool has_coordinator(const std::string& socket) {
+  const auto reply = ask_local(socket, "{}", limits::kControlLineBytesMax, deadline_in(std::chrono::seconds(1)));
   return reply || reply.error().code == ErrorCode::kDeadlineExceeded;
 }
 

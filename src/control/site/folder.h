@@ -51,8 +51,12 @@ inline bool is_site(const std::string& folder) { return has(folder, kSettingsFil
 std::string fleet_file_of(const std::string& path);
 // The site whose kFleetFile this is.
 std::optional<std::string> folder_of(const std::string& fleet_file);
+// The absolute path of the file that an edit of this fleet replaces. Outside a site, that is the target of a link.
+std::string edited_file(const std::string& fleet_file);
 // Whether a coordinator listens at the site's default control socket.
 bool is_running(const std::string& folder);
+// The same for any socket.
+bool has_coordinator(const std::string& socket);
 
 Result<Settings> read_settings(const std::string& folder);
 std::string settings_yaml(const Settings& settings);

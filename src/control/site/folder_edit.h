@@ -1,16 +1,16 @@
-// FolderEdit: changes of a site folder's files that are undone unless they are committed. Each file is replaced atomically, and
-// only one edit of a folder is open at a time. Not thread-safe.
+// FolderEdit: changes of a folder's files, which are staged in a hidden folder and take effect together or not at all
+// (docs/internals/layers/control.md). Only one edit of a folder is open at a time. Not thread-safe.
 //
 //   TIDELINE_TRY(const auto edit, FolderEdit::begin("home"));
 //   TIDELINE_CHECK_OK(edit->write("fleet.yaml", text));
-//   TIDELINE_CHECK_OK(reload());
-//   edit->commit();
+//   TIDELINE_CHECK_OK(check(edit->staged("home/fleet.yaml")));
+//   TIDELINE_CHECK_OK(edit->commit());
 #pragma once
 
-#include <map>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
-#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
@@ -25,6 +25,10 @@ class FolderEdit {
  public:
   // Waits for other edits of the folder. kOverloaded if they do not end within half an hour; kCancelled.
   static Result<std::unique_ptr<FolderEdit>> begin(const std::string& folder, const CancelToken& cancel = CancelToken::none());
+  // The open edit with that stage(), for a coordinator that checks and commits it. Its author still has to withdraw it.
+  static Result<std::unique_ptr<FolderEdit>> join(const std::string& folder, const std::string& stage);
+  // Completes a commit whose process has died. Call it before the folder is read.
+  static Status recover(const std::string& folder);
   ~FolderEdit();
   FolderEdit(const FolderEdit&) = delete;
   FolderEdit& operator=(const FolderEdit&) = delete;
@@ -33,23 +37,36 @@ class FolderEdit {
   Status write(const std::string& name, const std::string& content);
   // The same without holding the original in memory.
   Status copy(const std::string& name, const std::string& original);
+  // Stages the file even if it is unchanged, for a reader that follows no links.
+  Status include(const std::string& name);
   Status remove(const std::string& name);
 
   const std::string& folder() const { return folder_; }
-  bool has_changes() const { return !had_file_.empty(); }
-  // Both end the edit.
-  void commit();
-  void undo();
+  const std::string& stage() const { return stage_; }
+  bool has_changes() const { return !stage_.empty(); }
+  // A folder to read from, with the changes so far and links to all other files.
+  std::string view() const;
+  // Of a path in the folder or in view(); nothing for any other.
+  std::optional<std::string> name_of(const std::string& path) const;
+  // Where that path is read with the changes so far.
+  std::string staged(const std::string& path) const;
+  // With the folder in place of view().
+  Error with_final_paths(Error error) const;
+
+  // kCancelled if the edit was withdrawn, and kOverloaded if someone else has changed one of its files.
+  Status commit();
+  // Discards the changes. False if a coordinator has committed them first.
+  bool withdraw();
 
  private:
   explicit FolderEdit(std::string folder);
-  // Keeps the file's first version, and creates its folders.
-  Status prepare(const std::string& name);
+  // Makes room for the file in view(), and returns its path there.
+  Result<std::string> prepare(const std::string& name);
+  Status put(const std::string& name, const std::function<Status(const std::string& path)>& write_to);
 
   const std::string folder_;
-  std::unique_ptr<authority::FolderLock> lock_;
-  std::map<std::string, bool> had_file_;  // by the path of each changed file
-  std::vector<std::string> new_folders_;  // parents first
+  std::unique_ptr<authority::FolderLock> lock_;  // null after join()
+  std::string stage_;                            // its name; empty until the first change
 };
 
 }  // namespace tideline::site

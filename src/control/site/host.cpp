@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "control/local/local_cluster.h"
+#include "control/site/folder_edit.h"
 #include "core/base/address.h"
 #include "core/base/backoff.h"
 #include "core/base/log.h"
@@ -17,6 +18,7 @@
 #include "net/authority/renewer.h"
 #include "net/health/survey.h"
 #include "net/transport/transport.h"
+#include "planning/fleet/fleet_loader.h"
 
 namespace tideline::site {
 namespace {
@@ -81,8 +83,14 @@ Result<std::unique_ptr<Host>> Host::open(const std::string& fleet_file, std::sha
   return host;
 }
 
-Status Host::read_variables() {
+Status Host::read_variables(const FolderEdit* edit) {
   if (!folder_) return {};
+  if (edit != nullptr) {
+    TIDELINE_TRY(Texts added, read_secrets(edit->view()));
+    std::erase_if(added, [&](const auto& secret) { return secrets_.contains(secret.first); });
+    store_variables(added);
+    return {};
+  }
   TIDELINE_TRY(secrets_, read_secrets(*folder_));
   store_variables(secrets_);
   return {};
@@ -108,10 +116,14 @@ Status Host::start(Node node, const CancelToken& cancel) {
 
 const Node* Host::own_node() const { return child_ ? &child_->process->cluster().nodes.front() : nullptr; }
 
-Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel) {
-  TIDELINE_CHECK_OK(read_variables());
+Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel, const FolderEdit* edit) {
+  TIDELINE_CHECK_OK(read_variables(edit));
+  const auto staged = [&](const std::string& path) {
+    if (edit == nullptr || (!folder_ && path != fleet_file_)) return path;
+    return edit->staged(path == fleet_file_ ? edited_file(path) : path);
+  };
   // A site outlasts the removal of its last source.
-  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(fleet_file_, folder_.has_value()));
+  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_staged_fleet(fleet_file_, folder_.has_value(), staged));
   if (fleet.is_local && credentials_) return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
   const Node* const wanted = fleet.is_local ? &fleet.cluster.nodes.front() : own_node_in(fleet.cluster, settings_);
   if (!std::exchange(has_loaded_, true) && wanted != nullptr) {

@@ -22,6 +22,8 @@ class Credentials;
 
 namespace tideline::site {
 
+class FolderEdit;
+
 // The node of the cluster that a site's coordinator starts; null if the user has given it an address, or starts all nodes.
 const Node* own_node_in(const Cluster& cluster, const Settings& settings);
 
@@ -40,8 +42,8 @@ class Host {
   // load_fleet().
   void keep_node_in_folder() { keeps_node_in_folder_ = true; }
   // The fleet, with the real address of the own node. The first call starts that; later ones may come from another thread. Each
-  // call reads the site's secrets again.
-  Result<fleet::Fleet> load_fleet(const CancelToken& cancel);
+  // call reads the site's secrets again. With `edit` it is the staged fleet, and the secrets in use keep their values.
+  Result<fleet::Fleet> load_fleet(const CancelToken& cancel, const FolderEdit* edit = nullptr);
   // Starts the own node again if it has exited, with a back-off. Call it regularly, on the thread of the first load_fleet().
   // Returns lines for the log.
   std::vector<std::string> supervise(const CancelToken& cancel);
@@ -60,7 +62,7 @@ class Host {
  private:
   struct Child;
   Host();
-  Status read_variables();
+  Status read_variables(const FolderEdit* edit = nullptr);
   Status start(Node node, const CancelToken& cancel);
 
   std::string fleet_file_;

@@ -49,6 +49,13 @@ answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answ
 
 }  // namespace
 
+Status check_sinks(const Fleet& fleet, const Fleet& before) {
+  TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
+  const std::vector<answers::AnswerSink> all = sinks_of(fleet);
+  // No spool is opened, so any path serves as their prefix.
+  return answers::Outlet::check(all, fleet.cluster_file, outlet_options(fleet, all, {}), sinks_of(before));
+}
+
 Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks) {
   TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
   EventPublisher::SinksByTask by_task;

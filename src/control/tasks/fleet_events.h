@@ -20,6 +20,8 @@ Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const
                                                        std::shared_ptr<EventWatcher> watcher = nullptr,
                                                        answers::OutletOptions options = {});
 
+// The error that opening its sinks would give. Those of `before` may be in use.
+Status check_sinks(const Fleet& fleet, const Fleet& before);
 // Gives an open publisher the sinks of an edited fleet. `tasks`: the fleet's and the submitted ones.
 Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks);
 // Of the task's source at the node of that name.

@@ -35,6 +35,18 @@ bool reads_whole_video(const FleetTask& task) {
   return task.frames.every_frame && task.frames.kind == FrameOrigin::Kind::kAddress && camera::is_video_file(task.frames.text);
 }
 
+Status check_model_takes_frames(const FleetTask& task, const LoadedModel& loaded) {
+  Status fits = task.then ? cascade::check_first_model(loaded, task.then->crops) : Status();
+  if (fits && task.frames.kind == FrameOrigin::Kind::kCrops) fits = cascade::check_second_model(loaded);
+  const std::string context = fmt::format("[fleet] task '{}'", task.name);
+  if (!fits) return with_context(fits.error(), context);
+  if (task.frames.kind != FrameOrigin::Kind::kAddress || takes_sound(loaded.chain) || picture_tensor(loaded.chain)) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("{}: a camera sends images, and its model takes arrays: give the model a `config` with an input "
+                           "section (docs/formats/model.md)",
+                           context)};
+}
+
 void TaskFeeds::set_tasks(const std::vector<FleetTask>& tasks) {
   const std::map<Key, Demand> before = std::exchange(demands_, {});
   for (const FleetTask& task : tasks)
@@ -74,13 +86,8 @@ void TaskFeeds::keep_only(const std::set<std::string>& tasks) {
 
 Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, const ModelInputs& inputs) {
   const auto context = [&] { return fmt::format("[fleet] task '{}'", task.name); };
-  if (task.then)
-    if (const Status fits = cascade::check_first_model(*inputs.loaded, task.then->crops); !fits)
-      return with_context(fits.error(), context());
-  if (task.frames.kind == FrameOrigin::Kind::kCrops) {
-    if (const Status fits = cascade::check_second_model(*inputs.loaded); !fits) return with_context(fits.error(), context());
-    return std::shared_ptr<FrameFeed>(crop_feed(task.name));
-  }
+  TIDELINE_CHECK_OK(check_model_takes_frames(task, *inputs.loaded));
+  if (task.frames.kind == FrameOrigin::Kind::kCrops) return std::shared_ptr<FrameFeed>(crop_feed(task.name));
   if (task.frames.kind == FrameOrigin::Kind::kModel) {
     if (inputs.frames) inputs.frames->set_gap_max(camera::frame_gap_max(camera::kDefaultTimeout, task.rate_hz));
     return std::shared_ptr<FrameFeed>(inputs.frames);
@@ -104,11 +111,6 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     if (!feed) return with_context(std::move(feed).error(), context());
     return std::shared_ptr<FrameFeed>(std::move(*feed));
   }
-  if (task.frames.kind == FrameOrigin::Kind::kAddress && !picture_tensor(inputs.loaded->chain))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("{}: a camera sends images, and its model takes arrays: give the model a `config` with an input "
-                             "section (docs/formats/model.md)",
-                             context())};
   const ModelSignature signature = signature_of(*inputs.loaded);
   const auto wanted = [scale = frame_scale(*inputs.loaded), publisher = inputs.publisher, crops = task.then.has_value(),
                        sinks = task.answers, name = task.name, has_zones = !task.zones.empty(),

@@ -176,25 +176,23 @@ Result<std::string> fit_detector(Site& site, const DetectorFit& fit, const Contr
 }
 
 Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const Control& control, EditedSite& edited) {
-  std::error_code ignored;
-  TIDELINE_TRY(const StoredSite stored, StoredSite::open(std::filesystem::absolute(edit.folder(), ignored).string()));
+  TIDELINE_TRY(const StoredSite stored, StoredSite::open(edit));
   const fleet::FleetModel* const model = default_detector_in(stored.fleet, stored.settings);
   const Error absent{ErrorCode::kInvalidArgument,
                      "--detector-size needs a site with its own copy of the default detector and its model.yaml"};
   if (model == nullptr) return absent;
-  std::string model_name = model->file, config_name = model->config;
-  for (std::string* name : {&model_name, &config_name})
-    if (!name->starts_with('/') || !Import{stored.folder}.make_relative(*name)) return absent;
+  const auto model_name = edit.name_of(model->file), config_name = edit.name_of(model->config);
+  if (!model_name || !config_name) return absent;
   TIDELINE_TRY(const std::string sample, read_file(model->input, limits::kImageFileBytesMax));
   TIDELINE_TRY(const DetectorSize frame, frame_size_of(sample));
   const DetectorSize size = wanted.height > 0 ? wanted : size_for_frame(frame, wanted.width);
   TIDELINE_TRY(const std::string config, read_file(model->config, limits::kYamlFileBytesMax));
   TIDELINE_TRY(const DetectorFiles files, resized_files(model->file, config, size));
   if (files.config == config && fingerprint(files.model) == file_fingerprint(model->file)) return {};
-  TIDELINE_CHECK_OK(edit.write(model_name, files.model));
-  TIDELINE_CHECK_OK(edit.write(config_name, files.config));
-  if (const Status runs = try_detector({.model = model->file, .config = model->config, .input = model->input}, control); !runs)
-    return failed_trial(runs.error(), size);
+  TIDELINE_CHECK_OK(edit.write(*model_name, files.model));
+  TIDELINE_CHECK_OK(edit.write(*config_name, files.config));
+  const ModelArguments staged{.model = edit.staged(model->file), .config = edit.staged(model->config), .input = model->input};
+  if (const Status runs = try_detector(staged, control); !runs) return failed_trial(edit.with_final_paths(runs.error()), size);
   edited.notes.push_back(size_note(size, ""));
   for (const fleet::FleetTask& task : stored.fleet.tasks)
     if (&stored.fleet.models[task.model] == model) edited.tasks.push_back(task.name);

@@ -61,6 +61,7 @@ struct Site {
   std::string second_name = {};     // as `model_name`
   bool has_home_assistant = false;  // as the last of `sinks`
   bool reports_changes = false;
+  site::Texts handed_files = {};  // as in HandedFiles
   // Only for a site that exists:
   std::optional<double> rate_hz = {};  // the user's
   bool pauses = false;

@@ -19,6 +19,7 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/yaml_edit/yaml_edit.h"
+#include "models/model/data_files.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/second_task.h"
 #include "runtime/sinks/destination.h"
@@ -141,6 +142,7 @@ class SiteEditor {
           put_model(site_.model_entry, site_.model_name, site_.model, site_.config, site_.has_images ? kSampleFile : ""));
     if (!then.model.empty()) TIDELINE_CHECK_OK(put_model(site_.second_entry, site_.second_name, then.model, then.config, ""));
     TIDELINE_CHECK_OK(update_files(imported_));
+    TIDELINE_CHECK_OK(stage_weights());
     return retire_companions();
   }
 
@@ -171,6 +173,21 @@ class SiteEditor {
           imported_.notes.push_back("updated " + printable(path, 400) +
                                     (keeps_previous ? "; your edited version now ends in .previous" : ""));
       }
+    return {};
+  }
+
+  // External data is not read through links, so a model and its weights are staged together.
+  Status stage_weights() {
+    for (const auto& [model, original] : imported_.copies) {
+      if (written_.empty() || (model != site_.model && !model.ends_with(".onnx"))) continue;
+      const auto weights = data_file_names(original);
+      // A private model is no ONNX file.
+      if (!weights) continue;
+      for (const std::string& data : *weights) {
+        TIDELINE_CHECK_OK(edit_.include(model));
+        TIDELINE_CHECK_OK(edit_.include((fs::path(model).parent_path() / data).lexically_normal()));
+      }
+    }
     return {};
   }
 
@@ -376,7 +393,7 @@ class SiteEditor {
 
   Status put_motion_filter(const fleet::FleetModel& model) {
     std::error_code ignored;
-    std::string config = fs::absolute(model.config, ignored).string();
+    std::string config = edit_.name_of(model.config).value_or(fs::absolute(model.config, ignored).string());
     // The user's own file stays as it is.
     if (!imported_.make_relative(config)) {
       if (!settings_.reports_changes) return {};
@@ -390,7 +407,7 @@ class SiteEditor {
     if (!site_.reports_changes && settings_.reports_changes == stored_.settings.reports_changes && !written_.contains(config))
       return {};
     const std::string path = path_in(stored_.folder, config);
-    TIDELINE_TRY(std::string text, read_file(path, limits::kYamlFileBytesMax));
+    TIDELINE_TRY(std::string text, read_file(edit_.staged(path), limits::kYamlFileBytesMax));
     TIDELINE_TRY(text, with_motion_filter(text, path, settings_.reports_changes));
     return edit_.write(config, text);
   }
@@ -449,13 +466,14 @@ class SiteEditor {
     const std::string file = path_in(stored_.folder, site::kFleetFile);
     TIDELINE_CHECK_OK(remove_unused_models());
     TIDELINE_CHECK_OK(edit_.write(site::kFleetFile, text_.text()));
+    const auto staged = [&](const std::string& path) { return edit_.staged(path); };
     // Its sinks need not fit its tasks yet.
-    TIDELINE_TRY(const fleet::Fleet partial, fleet::load_partial_fleet(file));
+    TIDELINE_TRY(const fleet::Fleet partial, fleet::load_partial_fleet(file, staged));
     TIDELINE_CHECK_OK(follow_changes(partial));
     TIDELINE_TRY(const std::string text, put_secrets());
     TIDELINE_CHECK_OK(edit_.write(site::kFleetFile, text));
     if (settings_ != stored_.settings) TIDELINE_CHECK_OK(edit_.write(site::kSettingsFile, site::settings_yaml(settings_)));
-    TIDELINE_CHECK_OK(fleet::load_fleet(file, true));
+    TIDELINE_CHECK_OK(fleet::load_staged_fleet(file, true, staged));
 
     EditedSite edited{.notes = imported_.notes};
     std::map<std::string, Keys> before;
@@ -493,7 +511,8 @@ class SiteEditor {
 }  // namespace
 
 Result<EditedSite> edit_site(site::FolderEdit& edit, const StoredSite& stored, Site site) {
-  return SiteEditor(edit, stored, std::move(site)).apply();
+  auto edited = SiteEditor(edit, stored, std::move(site)).apply();
+  return edited ? edited : edit.with_final_paths(edited.error());
 }
 
 Result<bool> remove_task(site::FolderEdit& edit, const StoredSite& stored, const std::string& name) {
@@ -506,8 +525,8 @@ Result<std::vector<std::string>> fit_tasks(site::FolderEdit& edit, const fleet::
   const auto first = std::ranges::find_first_of(fleet.tasks, tasks, {}, &fleet::FleetTask::name);
   if (first == fleet.tasks.end()) return notes;
   const std::string file = path_in(edit.folder(), site::kFleetFile);
-  TIDELINE_TRY(site::Settings settings, site::read_settings(edit.folder()));
-  TIDELINE_TRY(std::string original, read_file(file, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(site::Settings settings, site::read_settings(edit.view()));
+  TIDELINE_TRY(std::string original, read_file(edit.staged(file), limits::kYamlFileBytesMax));
   FleetText text(std::move(original), file);
   const auto is_chosen = [chosen = Millis(1e3 * settings.deadline_s), &settings](const fleet::FleetTask& task) {
     return !settings.is_deadline_fixed && task.deadline == chosen;

@@ -1,6 +1,6 @@
 // The editor of site folders: every command that changes a site's tasks, models, sinks or options goes through it. It changes
-// only the keys that it is given, so the user's own edits and comments stay. The caller then has the site load the files, and
-// commits the FolderEdit. Stateless.
+// only the keys that it is given, so the user's own edits and comments stay. The staged edit then has to pass
+// edit_check.h. Stateless.
 #pragma once
 
 #include <string>
@@ -26,7 +26,7 @@ Result<EditedSite> edit_site(site::FolderEdit& edit, const StoredSite& stored, S
 Result<bool> remove_task(site::FolderEdit& edit, const StoredSite& stored, const std::string& name);
 
 // Makes these tasks fit the machines. It lengthens the deadlines that `watch` has chosen, and lowers the rates that a coordinator
-// cannot lower. kInfeasible says why that is not enough. `fleet`: the folder's, as it is now. Returns notes.
+// cannot lower. kInfeasible says why that is not enough. `fleet`: the staged one. Returns notes.
 Result<std::vector<std::string>> fit_tasks(site::FolderEdit& edit, const fleet::Fleet& fleet,
                                            const fleet::FleetProfiles& profiles, const std::vector<std::string>& tasks);
 

@@ -73,10 +73,9 @@ class SiteEdits : public testing::Test {
 
   Status change(const std::function<Status(site::FolderEdit&, const StoredSite&)>& body) const {
     TIDELINE_TRY(const auto edit, site::FolderEdit::begin(path("home")));
-    TIDELINE_TRY(const StoredSite stored, StoredSite::open(path("home")));
+    TIDELINE_TRY(const StoredSite stored, StoredSite::open(*edit));
     TIDELINE_CHECK_OK(body(*edit, stored));
-    edit->commit();
-    return {};
+    return edit->commit();
   }
 
   Status run(const Command& command) const {
@@ -193,6 +192,48 @@ TEST_F(SiteEdits, DependentOptionsChangeAloneAndLeaveWithWhatTheyNeed) {
   EXPECT_EQ(fleet().tasks.at(1).rate_hz, 10);
   ASSERT_EQ(watch({.unset = {"then-classes"}}), "");
   EXPECT_TRUE(fleet().tasks.at(0).then->crops.classes.empty());
+}
+
+TEST_F(SiteEdits, AStagedEditIsEitherCommittedOrWithdrawn) {
+  ASSERT_EQ(watch({"net", {kDoor}}), "");
+  const Files before = snapshot();
+  for (const bool is_withdrawn_first : {true, false}) {
+    const auto edit = site::FolderEdit::begin(path("home")).value();
+    ASSERT_TRUE(edit->write("models/net.yaml", "new") && edit->write("a/b/c", "new") && edit->remove("secrets.env"));
+    EXPECT_NE(read("models/net.yaml"), "new");
+    EXPECT_EQ(read_file(edit->staged(path("main/../home/models/net.yaml")), 9).value(), "new");
+    EXPECT_TRUE(site::has(edit->view(), "models/net.onnx"));
+    EXPECT_EQ(edit->staged(path("home/../f.yaml")), path("home/../f.yaml"));
+    const auto coordinator = site::FolderEdit::join(path("home"), edit->stage()).value();
+    if (is_withdrawn_first) {
+      EXPECT_TRUE(edit->withdraw());
+      EXPECT_FALSE(coordinator->write("fleet.yaml", "late") || coordinator->commit());
+      EXPECT_EQ(snapshot(), before);
+    } else {
+      EXPECT_TRUE(coordinator->commit());
+      EXPECT_FALSE(edit->withdraw());
+    }
+  }
+  EXPECT_EQ(read("models/net.yaml") + read("a/b/c"), "newnew");
+  EXPECT_EQ(snapshot().size(), before.size() + 2);
+}
+
+TEST_F(SiteEdits, AnEditByHandIsNotOverwritten) {
+  ASSERT_EQ(watch({"net", {kDoor}}), "");
+  const auto edit = site::FolderEdit::begin(path("home")).value();
+  ASSERT_TRUE(edit->write("fleet.yaml", "staged"));
+  write("home/fleet.yaml", "mine");
+  EXPECT_THAT(edit->commit().error().message, HasSubstr("changed during the edit"));
+  EXPECT_EQ(read("fleet.yaml"), "mine");
+}
+
+TEST_F(SiteEdits, AnInterruptedCommitOfVersion1IsCompleted) {
+  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
+  ASSERT_NE(source, nullptr) << "run by ctest";
+  std::filesystem::copy(std::string(source) + "/tests/stored/site-edit-1", path("home"),
+                        std::filesystem::copy_options::recursive);
+  ASSERT_TRUE(site::FolderEdit::begin(path("home")));
+  EXPECT_EQ(snapshot(), (Files{{path("home/moved.txt"), "new\n"}, {path("home/waiting.txt"), "new\n"}}));
 }
 
 TEST_F(SiteEdits, AWaitForAnotherEditCanBeInterrupted) {

@@ -24,20 +24,6 @@ namespace fs = std::filesystem;
 
 constexpr std::size_t kCopyBytes = 1 << 20;
 
-// The values in a model.yaml that may name files.
-void find_file_names(const YamlNode& node, std::set<std::string>& names) {
-  if (const auto list = node.list())
-    for (const YamlNode& item : *list) find_file_names(item, names);
-  const auto map = node.map();
-  if (!map) return;
-  for (const auto& [key, value] : map->entries()) {
-    const auto text = value.text();
-    if (!text) find_file_names(value, names);
-    if (text && (key == "labels" || key == "exit_curve" || key == "model" || key == "filter" || key == "config"))
-      names.insert(*text);
-  }
-}
-
 // Only where `from` is a whole value, not a part of a longer path. Returns whether there was one.
 bool replace_scalar(std::string& yaml, const std::string& from, const std::string& to) {
   bool is_found = false;
@@ -55,6 +41,19 @@ bool replace_scalar(std::string& yaml, const std::string& from, const std::strin
 }
 
 }  // namespace
+
+void find_file_names(const YamlNode& node, std::set<std::string>& names) {
+  if (const auto list = node.list())
+    for (const YamlNode& item : *list) find_file_names(item, names);
+  const auto map = node.map();
+  if (!map) return;
+  for (const auto& [key, value] : map->entries()) {
+    const auto text = value.text();
+    if (!text) find_file_names(value, names);
+    if (text && (key == "labels" || key == "exit_curve" || key == "model" || key == "filter" || key == "config"))
+      names.insert(*text);
+  }
+}
 
 std::string file_fingerprint(const std::string& path) {
   Sha256Stream hash;
@@ -169,6 +168,8 @@ Status Import::take(Site& site, const std::string& into, const std::string& seco
     for (std::string* path : {&sink.password_file, &sink.token_file, &sink.ca_file, &sink.certificate_file, &sink.key_file})
       copy_secret(*path);
   }
+  for (auto& [name, original] : copies)
+    if (site.handed_files.contains(original)) original = site.handed_files.at(original);
   return {};
 }
 

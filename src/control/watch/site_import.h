@@ -2,15 +2,20 @@
 #pragma once
 
 #include <filesystem>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "control/watch/site.h"
+#include "core/base/yaml.h"
 
 namespace tideline::watch {
 
 // As fingerprint(), of a file's content.
 std::string file_fingerprint(const std::string& path);
+
+// Adds the values of a model.yaml that may name files.
+void find_file_names(const YamlNode& node, std::set<std::string>& names);
 
 struct Import {
   std::string folder;

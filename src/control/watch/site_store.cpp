@@ -64,16 +64,14 @@ Status write_new_files(const std::string& folder, const Files& files, const site
       if (site::has(folder, name)) return already_exists(path_in(folder, name));
       TIDELINE_CHECK_OK(group == &copies ? edit->copy(name, value) : edit->write(name, value));
     }
-  edit->commit();
-  return {};
+  return edit->commit();
 }
 
 Status write_draft(const std::string& folder, const Site& site) {
   TIDELINE_TRY(const auto edit, begin_folder(folder));
   for (const auto& [name, content] : with_site_files(site.files, site, settings_of(site)))
     TIDELINE_CHECK_OK(edit->write(name, content));
-  edit->commit();
-  return {};
+  return edit->commit();
 }
 
 Result<std::vector<std::string>> create_site(const std::string& folder, Site site) {

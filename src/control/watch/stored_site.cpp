@@ -39,13 +39,14 @@ InputKind input_kind(const fleet::FleetModel& model) {
 
 std::string origin_key(const std::string& model_entry) { return model_entry == "model" ? model_entry : "model " + model_entry; }
 
-Result<StoredSite> StoredSite::open(const std::string& folder) {
+Result<StoredSite> StoredSite::open(const site::FolderEdit& edit) {
+  const std::string& folder = edit.folder();
   StoredSite stored{.folder = folder};
   const std::string file = site::path_in(folder, site::kFleetFile);
-  TIDELINE_TRY(stored.settings, site::read_settings(folder));
-  TIDELINE_TRY(stored.secrets, site::read_secrets(folder));
-  TIDELINE_TRY(stored.text, read_file(file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(stored.fleet, fleet::load_partial_fleet(file));
+  TIDELINE_TRY(stored.settings, site::read_settings(edit.view()));
+  TIDELINE_TRY(stored.secrets, site::read_secrets(edit.view()));
+  TIDELINE_TRY(stored.text, read_file(edit.staged(file), limits::kYamlFileBytesMax));
+  TIDELINE_TRY(stored.fleet, fleet::load_partial_fleet(file, [&](const std::string& path) { return edit.staged(path); }));
   if (stored.fleet.models.empty()) return Error{ErrorCode::kInvalidArgument, file + ": expected at least one model"};
   store_variables(stored.secrets);
   return stored;

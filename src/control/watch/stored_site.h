@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "control/site/folder_edit.h"
 #include "control/watch/site.h"
 #include "planning/fleet/fleet.h"
 
@@ -15,8 +16,8 @@ enum class InputKind : std::uint8_t { kImages, kSound, kReadings };
 InputKind input_kind(const fleet::FleetModel& model);
 
 struct StoredSite {
-  // Also makes the site's secrets known to this process.
-  static Result<StoredSite> open(const std::string& folder);
+  // With the changes so far. Also makes the site's secrets known to this process.
+  static Result<StoredSite> open(const site::FolderEdit& edit);
 
   // Null if there is none.
   const fleet::FleetTask* task(const std::string& name) const;

@@ -48,6 +48,7 @@ constexpr auto kReasonPhrases = std::to_array<ReasonPhrase>({
     {ErrorReason::kUnknownOutputSetting, ErrorCode::kInvalidArgument, "[output] ", " read from "},
     // A coordinator before 0.3.0 lists the commands that it knows.
     {ErrorReason::kUnknownReload, {}, "down, found 'reload'"},
+    {ErrorReason::kUnknownReload, {}, "the request: top level: unknown key 'stage'"},
 
     {ErrorReason::kNodeTooOld, {}, kTooOldPhrase},
 });

@@ -87,10 +87,17 @@ std::string beside_fleet(const std::string& path, const std::string& file) {
   return file.empty() ? file : (std::filesystem::path(path).parent_path() / file).string();
 }
 
-Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
-  const auto beside = [&](const std::string& file) { return beside_fleet(path, file); };
+std::string staged_path(const StagedPath& staged, const std::string& path) { return staged ? staged(path) : path; }
+
+void stage_secrets(const StagedPath& staged, answers::AnswerSink& sink) {
+  for (std::string* file : {&sink.password_file, &sink.token_file, &sink.ca_file, &sink.certificate_file, &sink.key_file})
+    *file = staged_path(staged, *file);
+}
+
+Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path, const StagedPath& staged = nullptr) {
+  const auto beside = [&](const std::string& file) { return staged_path(staged, beside_fleet(path, file)); };
   fleet.folder = std::filesystem::path(path).parent_path().string();
-  fleet.cluster_file = fleet.is_local ? path : beside(fleet.cluster_file);
+  fleet.cluster_file = fleet.is_local ? path : beside_fleet(path, fleet.cluster_file);
   if (!fleet.history.empty() && fleet.history != kOwnArrivals) {
     auto past = load_history(beside(fleet.history), fleet.cluster);
     if (!past) return with_context(past.error(), path + ": history");
@@ -110,7 +117,10 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
     const auto [entry, is_new] = resolved.try_emplace(&list.items());
     if (is_new) {
       std::vector<answers::AnswerSink> sinks = list.items();
-      for (answers::AnswerSink& sink : sinks) answers::resolve_paths(sink, fleet.folder);
+      for (answers::AnswerSink& sink : sinks) {
+        answers::resolve_paths(sink, fleet.folder);
+        stage_secrets(staged, sink);
+      }
       entry->second = {list, Sinks(std::move(sinks))};
     }
     list = entry->second.second;
@@ -120,24 +130,27 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
     resolve(task.answers);
     task.leakage_file = beside(task.leakage_file);
     if (task.frames.kind == FrameOrigin::Kind::kReadings) series::resolve_paths(task.frames.readings, fleet.folder);
+    stage_secrets(staged, task.frames.readings.broker);
     if (task.frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(task.frames.text))
-      task.frames.text = beside(task.frames.text);
+      task.frames.text = beside_fleet(path, task.frames.text);
   }
   if (const Status fits = settle_tasks(fleet, fleet.tasks, true); !fits) return with_context(fits.error(), path);
   return fleet;
 }
 
-Result<Fleet> load_fleet_file(const std::string& path, bool may_be_empty) {
-  TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
-  const auto cluster_of = [&](const std::string& file) { return load_cluster(beside_fleet(path, file)); };
+Result<Fleet> load_fleet_file(const std::string& path, bool may_be_empty, const StagedPath& staged) {
+  TIDELINE_TRY(const std::string text, read_file(staged_path(staged, path), limits::kYamlFileBytesMax));
+  const auto cluster_of = [&](const std::string& file) { return load_cluster(staged_path(staged, beside_fleet(path, file))); };
   TIDELINE_TRY(Fleet fleet, parse_fleet(text, path, cluster_of, may_be_empty));
-  return resolve_fleet(std::move(fleet), path);
+  return resolve_fleet(std::move(fleet), path, staged);
 }
 
 }  // namespace
 
-Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) {
-  TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty));
+Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) { return load_staged_fleet(path, may_be_empty, nullptr); }
+
+Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged) {
+  TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty, staged));
   if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
   const std::set<std::string> paused(fleet.paused.begin(), fleet.paused.end());
   std::erase_if(fleet.tasks, [&](const FleetTask& task) {
@@ -182,7 +195,9 @@ Status check_sink_classes(const Fleet& fleet) {
   return errors.status();
 }
 
-Result<Fleet> load_partial_fleet(const std::string& path) { return load_fleet_file(path, true); }
+Result<Fleet> load_partial_fleet(const std::string& path, const StagedPath& staged) {
+  return load_fleet_file(path, true, staged);
+}
 
 Status check_fleet_text(std::string_view yaml, const std::string& path, const Cluster& cluster) {
   TIDELINE_TRY(Fleet parsed, parse_fleet(yaml, "generated fleet", [&](const std::string&) { return cluster; }));

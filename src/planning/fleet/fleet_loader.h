@@ -1,6 +1,7 @@
 // load_fleet() for fleet files that Tideline generates, and a check beyond it.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,9 +11,15 @@
 
 namespace tideline::fleet {
 
+// Where a file is read while an edit of it is staged. Null: in its place.
+using StagedPath = std::function<std::string(const std::string& path)>;
+
+// load_fleet() as it will be after the edit. The paths of its files are the staged ones, except for outputs and `cluster_file`.
+Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged);
+
 // For a file whose tasks are added and removed one by one, as the operator's are. It may have no tasks, and the fleet's sinks
 // need not fit any of them yet: see check_fleet_zones(). Paused tasks stay among the others.
-Result<Fleet> load_partial_fleet(const std::string& path);
+Result<Fleet> load_partial_fleet(const std::string& path, const StagedPath& staged = nullptr);
 
 // The fleet in which that model uses the NAME.yaml beside it. Nothing if it has a config, a task or an array as its sample, or if
 // there is no such file.

@@ -121,12 +121,11 @@ const fleet::FleetModel* model_of(const fleet::Fleet& fleet, const std::string& 
 // Returns a note.
 Result<std::string> fit_again(site::FolderEdit& edit, const fleet::Fleet& fleet, const fleet::FleetModel& model,
                               const Refit& refit) {
-  std::error_code ignored;
-  const std::string name = fs::relative(model.file, edit.folder(), ignored).string();
-  if (name.empty() || name.starts_with("../"))
+  const std::string name = edit.name_of(model.file).value_or("");
+  if (name.empty())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the model {} is outside the site: `tideline watch MODEL --site DIR` copies it", model.name)};
-  TIDELINE_TRY(std::vector<Period> all, accepted_periods(edit.folder()));
+  TIDELINE_TRY(std::vector<Period> all, accepted_periods(edit.view()));
   std::vector<KeptBatch> periods;
   for (Period& period : all)
     if (model_of(fleet, period.task) == &model && period.fields == refit.input.field_names)

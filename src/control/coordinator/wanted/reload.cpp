@@ -18,6 +18,8 @@ namespace {
 constexpr std::chrono::seconds kReloadDeployTime{60};
 // The same for deployments that depend on a link to a server, which may take any time.
 constexpr std::chrono::seconds kReloadServerTime{4};
+// The same for all deployments of a checked edit. On a small board their warm-up runs alone take seconds.
+constexpr std::chrono::seconds kCheckedEditTime{1};
 
 // Replaces the edit's models with the running ones that are equal.
 Status share_models(const FleetParts& parts, FleetEdit& edit) {
@@ -195,15 +197,19 @@ nlohmann::json stopped_tasks(const WantedFleet& wanted) {
   nlohmann::json stopped = nlohmann::json::array();
   for (const auto& task : wanted.tasks())
     if (!task->is_removed && task->state() != TaskState::kRunning)
-      stopped.push_back({{"name", task->name()}, {"state", to_string(task->state())}, {"why", task->run.life.cause.message}});
+      stopped.push_back({{"name", task->name()},
+                         {"state", to_string(task->state())},
+                         {"why", task->run.life.cause.message},
+                         {"starting", task->is_starting()}});
   for (const UnfitTask& task : wanted.unfit_tasks())
-    stopped.push_back({{"name", task.stored.name}, {"state", to_string(TaskState::kDown)}, {"why", task.why}});
+    stopped.push_back(
+        {{"name", task.stored.name}, {"state", to_string(TaskState::kDown)}, {"why", task.why}, {"starting", false}});
   return stopped;
 }
 
 class ReloadRequest final : public FleetRequest {
  public:
-  explicit ReloadRequest(FleetEdit edit) : edit_(std::move(edit)) {}
+  explicit ReloadRequest(FleetEdit edit) : is_checked_(edit.setup.is_checked_edit), edit_(std::move(edit)) {}
 
   Reply poll(FleetParts& parts) override {
     if (std::optional<FleetEdit> edit = std::exchange(edit_, std::nullopt)) {
@@ -220,13 +226,15 @@ class ReloadRequest final : public FleetRequest {
       return task->assigned.place && (!task->run.runner || task->run.attempt) &&
              parts.clock.now() - applied_at_ < (parts.deployer.waits_for_server(*task) ? kReloadServerTime : kReloadDeployTime);
     };
-    const bool waits = !setup.leadership && !setup.is_stepped;
+    const bool waits =
+        !setup.leadership && !setup.is_stepped && !(is_checked_ && parts.clock.now() - applied_at_ >= kCheckedEditTime);
     if (waits && std::ranges::any_of(parts.wanted.tasks(), is_deploying)) return std::nullopt;
     changes_["not_running"] = stopped_tasks(parts.wanted);
     return changes_.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
   }
 
  private:
+  const bool is_checked_;
   std::optional<FleetEdit> edit_;  // until it is applied
   nlohmann::json changes_;
   SteadyTime applied_at_{};
