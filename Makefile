@@ -16,12 +16,13 @@
 #   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
 #   make no-unity  compiles each source alone, which finds a missing include
 #   make test-previous  clusters that mix this program with the previous release's
+#   make test-board  the README's camera commands on an emulated small board; needs YOLOX_NANO and BOARD_SCENE
 #   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files and options
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test-all CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
-.PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
+.PHONY: build demo test test-board test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
 .PHONY: test-all test-rest no-unity test-previous check-release docs figures downloads test-downloads test-archive check-tag
 .DEFAULT_GOAL := build
 
@@ -30,7 +31,7 @@ CTEST_ARGS ?=
 FUZZ_SECONDS ?= 60
 SOAK_ROUNDS ?= 300
 SOAK_HOURS ?= 2000
-RELEASE_CHECKS ?= lint test-previous test-full dev tsan fuzz no-unity
+RELEASE_CHECKS ?= lint test-previous test-full dev tsan fuzz no-unity test-board
 JOBS ?= $(shell nproc)
 # A sixth of the tests' time is waiting, for nodes that are killed and links that are slow: one more than there are processors.
 TEST_JOBS ?= $(shell expr $(JOBS) + 1)
@@ -177,6 +178,12 @@ test-previous: build
 	@previous=$$(JOBS=$(JOBS) tools/released-program) && TIDELINE_PREVIOUS=$$previous/tideline \
 	  TIDELINE_BINARY=$(CURDIR)/build/release/bin/tideline TIDELINE_SOURCE_DIR=$(CURDIR) \
 	  TIDELINE_THIRD_PARTY=$(CURDIR)/build/third_party /usr/bin/python3 -B -u tests/releases/previous_release_test.py
+
+test-board: build
+	@tools/setup cases
+	@TIDELINE_BINARY=$(CURDIR)/build/release/bin/tideline build/cases-venv/bin/python -B bench/site/board.py \
+	  --model "$${YOLOX_NANO:?name its ONNX file}" --scene "$${BOARD_SCENE:?name a video; see docs/performance.md}" \
+	  --trace "$${BOARD_TRACE:-fading}"
 
 check-release:
 	@MAKE="$(MAKE)" tools/check-release $(RELEASE_CHECKS)

@@ -8,14 +8,19 @@ The stand-in takes 640 x 640 pixels and has 36 MB, and the gateway is emulated t
     age      age of results on the gateway alone, at the full size (1 minute)
     visitor  from a visitor's appearance to the event, with the size that `watch` chooses (2 minutes)
     shape    processor time and agreement without the padding (1 minute)
+    edits    the README's three commands, and then edits while a model is uploaded and while the server is off (3 minutes)
+
+The exit code is 1 if a part misses a goal. `make test-board` runs all parts before a release.
 """
 import argparse
 import hashlib
+import itertools
 import json
 import os
 import shlex
 import statistics
 import sys
+import threading
 import time
 from pathlib import Path
 from typing import Any
@@ -26,8 +31,11 @@ from harness import BINARY, ROOT, Service, Workspace, write_json
 from harness.relay import Relay, Shape, enter_network_namespace
 from judge import cropped_model
 from onnx import helper, numpy_helper
+from traces import TRACE_STEP_S, rates_of
 
 SIDE, MODEL_BYTES, MODEL_MS = 640, 36_000_000, 1500
+UPLINK_BIT_S = 250e3
+Verdict = tuple[bool, str]  # whether the goals are met, and the figures
 HUB = f"""import pathlib, sys, time
 sys.path.append({str(ROOT / "tests/hub")!r})
 from mock_hub import MockHub
@@ -38,11 +46,11 @@ print("hub at", hub.url, flush=True)
 time.sleep(3600)"""
 
 
-def stand_in(model: Path, folder: Path) -> bytes:
+def stand_in(model: Path, folder: Path, seed: int = 1, side: int = SIDE) -> bytes:
     """The added weights are part of the result, so they have to reach a server. The engine folds them into a zero."""
-    network = onnx.load(cropped_model(model, SIDE, folder))
+    network = onnx.load(cropped_model(model, side, folder))
     graph, output = network.graph, network.graph.output[0].name
-    ballast = np.random.default_rng(1).random((MODEL_BYTES - network.ByteSize()) // 4, np.float32)
+    ballast = np.random.default_rng(seed).random((MODEL_BYTES - network.ByteSize()) // 4, np.float32)
     ballast[0] = 0
     graph.initializer.append(numpy_helper.from_array(ballast, "ballast"))
     next(node for node in graph.node if output in node.output).output[0] = "rows"
@@ -92,25 +100,52 @@ class Board(Workspace):
             {"name": "gateway", "tier": "edge", "address": node.address, "slowdown": self.slowdown}]})
         return self.watch(f"door={camera}", "--cluster", "board.yaml", "--changes", *words)
 
+    def watch_with_own_node(self, *words: object) -> None:
+        """The site is created at this machine's speed, and then gets the board's, with a deadline as `watch` would choose it."""
+        self.watch(*words, "--deadline", "3s").stop()
+        settings = self.folder / "home/tideline-site.yaml"
+        settings.write_text(settings.read_text().replace("fixed_deadline: true\n", ""))
+        cluster = self.folder / "home/cluster.yaml"
+        cluster.write_text(cluster.read_text().replace("tier: edge", f"tier: edge, slowdown: {self.slowdown}"))
+        self.watch()
+
+    def join_server(self, relay: Relay) -> float:
+        """Returns when the server was started. It reaches its hub without the uplink."""
+        invited = self.tideline("fleet invite home -o json --listen", relay.host.removesuffix("2") + "1").json()
+        (self.folder / "token").write_text(invited["token"])
+        variables = self.variables | {"HF_ENDPOINT": self.start_hub(*relay.inside)}
+        began = time.monotonic()
+        self.new_service("server", [*relay.inside, BINARY, *shlex.split(invited["command"])[1:-1], "token"], env=variables).start()
+        self.wait_for("the join", lambda: any("added node" in line for line in self.lines), 300)
+        return began
+
+    def replay_uplink(self, relay: Relay) -> threading.Event:
+        """Setting the result cuts the link."""
+        rates, is_cut = rates_of(self.options.trace, 60), threading.Event()
+        scale = UPLINK_BIT_S / statistics.mean(rates)
+
+        def replay() -> None:
+            for rate in itertools.cycle(rates):
+                # The relay sends a packet at the rate of its arrival, so a rate near zero would outlast its step.
+                relay.shape = Shape(up=max(rate * scale, UPLINK_BIT_S / 10), down=2e6)
+                if is_cut.wait(TRACE_STEP_S):
+                    break
+            relay.shape = Shape(up=0, down=0)
+
+        threading.Thread(target=replay).start()
+        self.callback(is_cut.set)
+        return is_cut
+
     def events(self, name: str = "events.jsonl") -> list[Any]:
         path = self.folder / name
         return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
 
-def hub(board: Board) -> str:
+def hub(board: Board) -> Verdict:
     relay = board.enter_context(Relay())
-    relay.shape = Shape(up=250e3, down=2e6)
-    board.watch(f"door={board.moving_camera()}", "--deadline", "7s").stop()
-    cluster = board.folder / "home/cluster.yaml"
-    cluster.write_text(cluster.read_text().replace("tier: edge", f"tier: edge, slowdown: {board.slowdown}"))
-    board.watch()
-    invited = board.tideline("fleet invite home -o json --listen", relay.host.removesuffix("2") + "1").json()
-    (board.folder / "token").write_text(invited["token"])
-    # The server reaches its hub without the uplink.
-    variables = board.variables | {"HF_ENDPOINT": board.start_hub(*relay.inside)}
-    began = time.monotonic()
-    board.new_service("server", [*relay.inside, BINARY, *shlex.split(invited["command"])[1:-1], "token"], env=variables).start()
-    board.wait_for("the join", lambda: any("added node" in line for line in board.lines), 300)
+    relay.shape = Shape(up=UPLINK_BIT_S, down=2e6)
+    board.watch_with_own_node(f"door={board.moving_camera()}")
+    began = board.join_server(relay)
     joined, join_bytes = time.monotonic(), sum(relay.sent_bytes)
 
     def has_server_result() -> bool:
@@ -118,20 +153,61 @@ def hub(board: Board) -> str:
         return any(link["used_mbit_s"] > 0 for link in board.tideline("fleet status home -o json").json()["links"])
 
     board.wait_for("a result of the server", has_server_result, 300)
-    return (f"first server result after {time.monotonic() - began:.0f} s and {sum(relay.sent_bytes) / 1e6:.2f} MB in both "
-            f"directions (goal: 60 s, 1 MB); the join took {joined - began:.0f} s and {join_bytes / 1e6:.2f} MB of that")
+    seconds, megabytes = time.monotonic() - began, sum(relay.sent_bytes) / 1e6
+    return seconds <= 60 and megabytes <= 1, (
+        f"first server result after {seconds:.0f} s and {megabytes:.2f} MB in both directions (goal: 60 s, 1 MB); "
+        f"the join took {joined - began:.0f} s and {join_bytes / 1e6:.2f} MB of that")
 
 
-def age(board: Board) -> str:
+def edits(board: Board) -> Verdict:
+    relay, broker, seen = board.enter_context(Relay()), board.new_broker().start(), board.folder / "seen"
+    is_cut = board.replay_uplink(relay)
+    board.new_service("subscriber", ["sh", "-c", 'exec mosquitto_sub "$@" -t "#" -F %t > seen', "sh", *broker.client]).start()
+    door, yard = (board.new_camera("http", "--fps", 5, name).start().address + "/mjpeg" for name in ("visitor1.jpg", "empty1.jpg"))
+    board.watch_with_own_node(f"door={door}", "--changes", "--home-assistant", broker.address)
+    board.join_server(relay)
+    seconds: dict[str, float] = {}
+
+    def edit(name: str, command: str) -> None:
+        began = time.monotonic()
+        board.tideline(command)
+        seconds[name] = time.monotonic() - began
+
+    def door_messages() -> int:
+        time.sleep(10)
+        return sum("door" in topic and not topic.endswith("/account") for topic in seen.read_text().split())
+
+    edit("--max-loss", "watch --site home --max-loss 3%")
+    before = door_messages()
+    # The hub has none of these weights.
+    for seed in 2, 3:
+        (board.folder / f"own{seed}.onnx").write_bytes(stand_in(board.options.model, board.folder, seed, 256))
+    board.tideline(f"watch own2.onnx yard={yard} --site home")
+    board.wait_for("the upload", lambda: "uploading to" in board.tideline("fleet status home -o json").stdout, 300)
+    for state in "uploading", "off":
+        edit(f"{state}: add a camera", f"watch shed={yard} --site home")
+        edit(f"{state}: add a sink", f"watch --site home --events {state}.jsonl")
+        edit(f"{state}: remove a camera", "fleet remove home shed")
+        is_cut.set()
+    longest = max(seconds.values())
+    edit("off: a new model, with its profile on the gateway", "watch own3.onnx yard --site home")
+    messages = door_messages() - before
+    return longest <= 5 and messages == 0 < before, (
+        f"an edit without a new model returns within {longest:.1f} s (goal: 5 s), with {messages} messages about the untouched "
+        "camera (goal: none); " + ", ".join(f"{name} {value:.1f} s" for name, value in seconds.items()))
+
+
+def age(board: Board) -> Verdict:
     board.watch_alone(board.moving_camera(), "--detector-size", f"{SIDE}x{SIDE}")
     began, count = time.monotonic(), len(board.events())
     time.sleep(40)
     ages = [event["latency_ms"] for event in board.events()[count:] if not event.get("repeated")]
     run_ms = 1e3 * (time.monotonic() - began) / len(ages)
-    return f"median age {statistics.median(ages) / run_ms:.2f} runs of {run_ms:.0f} ms, over {len(ages)} results (goal: 1.3)"
+    runs = statistics.median(ages) / run_ms
+    return runs <= 1.3, f"median age {runs:.2f} runs of {run_ms:.0f} ms, over {len(ages)} results (goal: 1.3)"
 
 
-def visitor(board: Board) -> str:
+def visitor(board: Board) -> Verdict:
     def show(name: str) -> None:
         (board.folder / "next").write_bytes(b"HTTP/1.0 200 OK\r\nContent-Type: image/jpeg\r\n\r\n" + (board.folder / name).read_bytes())
         (board.folder / "next").replace(board.folder / "now")
@@ -154,7 +230,8 @@ def visitor(board: Board) -> str:
         delays.append(time_until("visitor", 2 * number + 1))
         time_until("empty", 2 * number + 2)
     choice = next(line for line in site.lines if "detector's input" in line)
-    return f"a visitor is reported after {statistics.median(delays):.1f} s, at most {max(delays):.1f} s (goal: 2 s); {choice}"
+    median = statistics.median(delays)
+    return median <= 2, f"a visitor is reported after {median:.1f} s, at most {max(delays):.1f} s (goal: 2 s); {choice}"
 
 
 def is_same_object(a: dict[str, Any], b: dict[str, Any]) -> bool:
@@ -163,7 +240,7 @@ def is_same_object(a: dict[str, Any], b: dict[str, Any]) -> bool:
     return bool(a["label"] == b["label"] and shared >= 0.5 * (areas - shared))
 
 
-def shape(board: Board) -> str:
+def shape(board: Board) -> Verdict:
     board.ffmpeg("-i", board.options.scene, "-vf", "fps=1,crop=iw:'min(ih,iw*9/16)'", "-frames:v", 120, "-q:v", 2, "clip.avi")
     board.ffmpeg("-i", "clip.avi", "-frames:v", 1, "first.avi")
     boxes, models = [], []
@@ -183,26 +260,32 @@ def shape(board: Board) -> str:
     ratio = statistics.median(run_ms(models[1]) / run_ms(models[0]) for _ in range(3))
     found = [any(is_same_object(box, other) for other in others)
              for pair in zip(*boxes, strict=True) for own, others in (pair, pair[::-1]) for box in own]
-    return (f"{ratio:.2f} of the time (goal: 0.65); {100 * statistics.mean(found):.1f} % of the {len(found)} boxes "
-            "of both sizes have a match in the other (goal: 97 %)")
+    return ratio <= 0.65 and statistics.mean(found) >= 0.97, (
+        f"{ratio:.2f} of the time (goal: 0.65); {100 * statistics.mean(found):.1f} % of the {len(found)} boxes "
+        "of both sizes have a match in the other (goal: 97 %)")
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (hub, age, visitor, shape)}
+    parts = {part.__name__: part for part in (hub, age, visitor, shape, edits)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", metavar="PART")
     parser.add_argument("--model", type=Path, required=True, help="a YOLOX with its NAME.yaml beside it")
     parser.add_argument("--scene", type=os.path.abspath, required=True, help="a video")
     parser.add_argument("--empty", type=float, default=0, help="where it shows nobody for two seconds")
     parser.add_argument("--visitor", type=float, default=7, help="where one person moves for two seconds")
+    parser.add_argument("--trace", default="fading", help="of the uplink in `edits`, such as a recording (traces.py)")
     parser.add_argument("--log", action="store_true", help="print the output of all processes")
     options = parser.parse_args()
     if unknown := set(options.parts) - set(parts):
         parser.error(f"unknown part: {unknown.pop()}")
     enter_network_namespace()
+    has_missed = False
     for name in options.parts or parts:
         with Board(options) as board:
-            print(f"- {name}: {parts[name](board)}", *(board.lines if options.log else ()), sep="\n", flush=True)
+            is_met, figures = parts[name](board)
+            print(f"- {name}: {'' if is_met else 'MISSED: '}{figures}", *(board.lines if options.log else ()), sep="\n", flush=True)
+            has_missed = has_missed or not is_met
+    sys.exit(has_missed)
 
 
 if __name__ == "__main__":
