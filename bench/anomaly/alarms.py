@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Counts the messages that a sink with `changes` gets on public recordings. Exit code 1: a goal is missed.
+"""Counts the messages that a default notification, or a sink with `changes`, gets on public recordings. Exit code 1: a goal is missed.
 
     bench/anomaly/alarms.py FOLDER [--no-accept]
 
-recordings.py describes FOLDER. A message is false if its alarm starts in normal time; sets without labels are all normal. The
-baseline is a plain latch on the same scores, which ends after a window of scores up to 0.8.
+recordings.py describes FOLDER. A message is false if it announces an alarm in normal time; sets without labels are all normal.
+Starts are those of the alarms' state, before grouping. The baseline is a plain latch on the same scores, which ends after a window
+of scores up to 0.8.
 
 For accepted periods the labels stand in for the owner, who accepts each false alarm a day after its start, unless it has reached a
 fault. `train` then gets the recording and the periods as separate sensors, which is the fit of `watch --accept`.
@@ -34,6 +35,7 @@ class Outcome:
     in_alarm: dict[int, frozenset[str]] = field(default_factory=dict)  # the fields
     # Starts that a site does not send, because it keeps an alarm that still alerts under a new model.
     continued: set[int] = field(default_factory=set)
+    messages: list[tuple[int, bool]] = field(default_factory=list)  # and whether it announces a start
 
 
 def write(path: Path, *parts: list[Row]) -> None:
@@ -58,15 +60,16 @@ def run(work: Workspace, rows: list[Row], first: int = 0) -> Outcome:
     """Of the rows from `first` on."""
     write(work.folder / "later.csv", rows[max(0, first - WINDOW + 1):])
     work.tideline("run model/model.onnx --events all.jsonl --events", "{file: alarms.jsonl, changes: true}",
+                  "--events", "{file: starts.jsonl, changes: true, cooldown: 1ms}",
                   "--input", "{file: later.csv, sensor: none, clock: unix}")
     row_at = {time: index for index, (time, _) in enumerate(rows)}
     results = take_events(work.folder / "all.jsonl")
     outcome = Outcome({row_at[unix_time(event["time"])]: event["answer"]["values"]["anomaly"] for event in results})
     messages = [(row_at[unix_time(event["time"])], event) for event in take_events(work.folder / "alarms.jsonl")]
+    outcome.starts = [row_at[unix_time(event["time"])] for event in take_events(work.folder / "starts.jsonl")]
     fields: frozenset[str] = frozenset()
     for (row, event), end in zip(messages, [row for row, _ in messages[1:]] + [len(rows)]):
-        if any(alarm["type"] == "start" for alarm in event["alarms"]):
-            outcome.starts.append(row)
+        outcome.messages.append((row, any(alarm["type"] == "start" for alarm in event["alarms"])))
         for alarm in event["alarms"]:
             name = {f"{alarm['kind']} {alarm.get('field')}"}
             fields = fields - name if alarm["type"] == "end" else fields | name
@@ -80,6 +83,7 @@ def plain_latch(scores: dict[int, float]) -> Outcome:
     for row, score in scores.items():
         if score > 1 and not left:
             outcome.starts.append(row)
+            outcome.messages.append((row, True))
         left = WINDOW if score > (0.8 if left else 1) else max(0, left - 1)
         if left:
             outcome.in_alarm[row] = frozenset(["any"])
@@ -110,7 +114,8 @@ def with_accepting(work: Workspace, machine: Machine, replay: Replay, outcome: O
             outcome = Outcome({row: score for row, score in outcome.scores.items() if row < due} | later.scores,
                               [row for row in outcome.starts if row < due] + [row for row in later.starts if row >= due],
                               {row: fields for row, fields in outcome.in_alarm.items() if row < due} | later.in_alarm,
-                              {row for row in outcome.continued if row < due} | ({due} if continues else set()))
+                              {row for row in outcome.continued if row < due} | ({due} if continues else set()),
+                              [each for each in outcome.messages if each[0] < due] + [each for each in later.messages if each[0] >= due])
             if period := next_period(replay, outcome, start):
                 break
     return outcome
@@ -118,11 +123,12 @@ def with_accepting(work: Workspace, machine: Machine, replay: Replay, outcome: O
 
 def count(replay: Replay, outcome: Outcome) -> Counter[str]:
     normal = replay.normal_rows()
-    sent = [row for row in outcome.starts if row not in outcome.continued]
-    starts = [sum(row in fault for row in sent) for fault in replay.faults]
-    onsets = {name: row for row, fields in sorted(outcome.in_alarm.items(), reverse=True) for name in fields}
-    return Counter(false=len(normal.intersection(sent)), true=sum(starts), announced=sum(map(bool, starts)),
-                   first=sum(row in fault for row in set(onsets.values()) for fault in replay.faults),
+    sent = [row for row, has_start in outcome.messages if has_start and row not in outcome.continued]
+    ends = [row for row, has_start in outcome.messages if not has_start]
+    starts = [row for row in outcome.starts if row not in outcome.continued]
+    by_fault = [sum(row in fault for row in sent) for fault in replay.faults]
+    return Counter(false=sum(row in normal for row in sent), true=sum(by_fault), announced=sum(map(bool, by_fault)), ends=len(ends),
+                   false_starts=len(normal.intersection(starts)), starts=sum(row in fault for row in starts for fault in replay.faults),
                    found=sum(any(outcome.scores.get(row, 0) > 1 for row in fault) for fault in replay.faults),
                    normal=len(normal), in_alarm=len(normal.intersection(outcome.in_alarm)))
 
@@ -131,14 +137,14 @@ def print_rows(wanted: str, totals: dict[tuple[str, str], Counter[str]]) -> None
     for (name, rule), each in totals.items():
         if name == wanted:
             print(f"| {name} | {rule} | {each['false']} | {100 * each['in_alarm'] / each['normal']:.1f} % | {each['found']} "
-                  f"| {each['announced']} | {each['true']} | {each['first']} |", flush=True)
+                  f"| {each['announced']} | {each['true']} | {each['ends']} | {each['false_starts']} | {each['starts']} |", flush=True)
 
 
 def measure(folder: Path, accepts: bool) -> dict[tuple[str, str], Counter[str]]:
     """By set and rule. Prints a row for each."""
     totals: dict[tuple[str, str], Counter[str]] = {}
-    print("| set | rule | false alarms | normal time in alarm | faults found | with a new alarm | alarms in faults "
-          "| of these, a field's first |\n" + "|---" * 8 + "|")
+    print("| set | rule | false messages | normal time in alarm | faults found | with a new alarm | messages in faults "
+          "| messages with only ends | false starts | starts in faults |\n" + "|---" * 10 + "|")
     for read in SETS:
         name = read.__name__
         for machine in read(folder / name):

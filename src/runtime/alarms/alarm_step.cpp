@@ -13,6 +13,7 @@
 #include "core/platform/files.h"
 #include "core/platform/wall_time.h"
 #include "runtime/alarms/alarm_file.h"
+#include "runtime/sinks/incident.h"
 
 namespace tideline::alarms {
 namespace {
@@ -144,6 +145,16 @@ Status AlarmStep::start() {
 }
 
 void AlarmStep::stop() {
+  // Without a file no later run sends the updates that filters still hold.
+  if (const SteadyTime now = std::chrono::steady_clock::now(); file_.empty() && !stopped_.cancelled())
+    for (const std::shared_ptr<Task>& task : running_tasks(now)) {
+      const std::lock_guard lock(task->mutex);
+      for (auto& [key, source] : task->sources) {
+        if (!source.last.is_of_readings || (source.unchecked.empty() && source.latch.standing().empty())) continue;
+        source.last.silence_timeout = answers::kSourceHasEnded;
+        send_notice(source, task->rules.is_recording ? source.last_arrival : now);
+      }
+    }
   stopped_.cancel();
   if (thread_.joinable()) thread_.join();
   save(std::chrono::steady_clock::now());

@@ -17,6 +17,7 @@
 #include "runtime/alarms/reading_archive.h"
 #include "runtime/sinks/event_fixture.h"
 #include "runtime/sinks/filter_state.h"
+#include "runtime/sinks/incident.h"
 #include "runtime/sinks/liveness.h"
 #include "runtime/sinks/post_content.h"
 
@@ -142,7 +143,7 @@ TEST_F(Alarms, AWorseFaultHidesNoOtherField) {
   report(50, 30, 6);
   EXPECT_EQ(last()["answer"]["reasons"]["anomaly"]["field"], "heat");
   report(1000, 30);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "115 end value heat"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "120 end value heat"));
 }
 
 TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
@@ -228,10 +229,10 @@ TEST_F(Alarms, EveryFaultIsInAlarmAtOnceWhateverOtherFieldsDo) {
 }
 
 TEST_F(Alarms, EveryStandingAlarmIsSentAlsoAfterARestartAndWithoutFurtherResults) {
-  const std::array<std::pair<const char*, int>, 4> delays{{{"changes: true", 0},
-                                                           {"changes: true, cooldown: 1h", 60},
-                                                           {"cooldown: 2h", 120},
-                                                           {"format: chat, hours: 03:00-23:00", 240}}};
+  const std::array<std::pair<const char*, int>, 4> delays{{{"changes: true, cooldown: 1ms", 1},
+                                                           {"changes: true, cooldown: 1h", 120},
+                                                           {"cooldown: 1h", 120},
+                                                           {"format: chat, cooldown: 1ms, hours: 03:00-23:00", 241}}};
   for (unsigned seed = 0; seed < 8; ++seed) {
     const auto& [keys, delay] = delays.at(seed % delays.size());
     RandomFaults faults(seed);
@@ -245,6 +246,89 @@ TEST_F(Alarms, EveryStandingAlarmIsSentAlsoAfterARestartAndWithoutFurtherResults
     }
   }
   EXPECT_GT(sent_.size(), 50U);
+}
+
+TEST_F(Alarms, AFaultThatSpreadsIsGroupedAcrossRestartsButAnExtremeOneAndSilenceDoNotWait) {
+  std::vector<FieldScore> scores;
+  for (const char* field : {"a", "b", "c", "d", "e", "f", "g", "h"}) scores.push_back({0.3, {field, "level", 2, -1, 1}});
+  scores.back().reason.value = 20;
+  for (; minute_ < 100; wait(1)) {
+    if (minute_ % 40 == 0) start("format: chat");
+    if (minute_ < 6) scores[static_cast<std::size_t>(minute_)].score = 2;
+    scores[6].score = minute_ == 10 ? 2 : 0.3;
+    see(scores, scores.size());
+  }
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: normal again after: g is 2; normal is -1 to 1 (at 00:10)");
+  scores.back().score = 20;
+  see(scores, scores.size());
+  wait(10);
+  EXPECT_THAT(messages(),
+              ElementsAre("0 start value a", "1 start value b", "2 start value c", "3 start value d", "8 start value e",
+                          "8 start value f", "68 start value g", "68 end value g", "100 start value h", "106 start silent -"));
+}
+
+TEST_F(Alarms, ARunWithoutStoredStateSendsWhatIsHeldWhenItStops) {
+  start("changes: true");
+  step_.emplace(publish_, "", now());
+  step_->set_rules("pumps", {.is_recording = true}, now());
+  for (const char* field : {"a", "b", "c", "d", "e"}) see({{2, {field, "level"}}}, 1);
+  EXPECT_EQ(messages().size(), 4U);
+  step_->stop();
+  EXPECT_THAT(messages(), ElementsAre("0 start value e"));
+}
+
+// What a person who reads every message believes.
+class Recipient {
+ public:
+  void read(const std::vector<answers::AlarmReport>& reports) {
+    for (const auto& [type, alarm] : reports) {
+      unnamed_since_.erase(alarm.field);
+      if (type == answers::AlarmReport::Type::kEnd)
+        EXPECT_EQ(believed_.erase(alarm.field), 1U);
+      else
+        believed_.insert(alarm.field);
+    }
+  }
+  void check(const std::vector<answers::Alarm>& standing, std::int64_t now_ms) {
+    const std::int64_t bound_ms = answers::kUpdateIntervals.back().count();
+    for (const answers::Alarm& alarm : standing) {
+      last_stood_[alarm.field] = now_ms;
+      if (!believed_.contains(alarm.field)) unnamed_since_.try_emplace(alarm.field, now_ms);
+    }
+    for (const auto& [field, since] : unnamed_since_) EXPECT_LT(now_ms - since, bound_ms) << field;
+    for (const std::string& field : believed_) EXPECT_LE(now_ms - last_stood_[field], 2 * bound_ms) << field;
+    EXPECT_EQ(standing.empty(), believed_.empty() && unnamed_since_.empty());
+  }
+
+ private:
+  std::set<std::string> believed_;
+  answers::TimesByName unnamed_since_, last_stood_;
+};
+
+TEST_F(Alarms, UpdatesNameEveryFieldAndConvergeToTheTrueState) {
+  for (unsigned seed = 0; seed < 30; ++seed) {
+    std::mt19937 random(seed);
+    std::map<std::string, answers::Counts> stored;
+    Recipient recipient;
+    Event notice = event_of(OutputArrays());
+    notice.is_notice = notice.is_of_readings = true;
+    for (int step = 0; step < 1200; ++step, notice.taken_ms += 300'000) {
+      if (step == 0 || random() % 50 == 0)
+        filter_.emplace(answers::AnswerFilter(), true)
+            .remember_in({[&](const std::string& key) { return stored[key]; },
+                          [&](const std::string& key, const answers::Counts& counts) { stored[key] = counts; }});
+      if (step < 900 && random() % (1 + seed) == 0) {
+        const std::string field = std::to_string(random() % (2 + seed % 7));
+        std::erase_if(notice.alarms, [&](const answers::Alarm& alarm) { return alarm.field == field; });
+        const AlertReason reason{field, "level", std::array{1.5, 2.0, -5.0, 50.0}.at(random() % 4), -1, 1};
+        if (random() % 2 == 0)
+          notice.alarms.push_back({.value = "anomaly", .field = field, .start_ms = notice.taken_ms, .reason = reason});
+      }
+      if (const std::optional<Event> message = filter_->pass(notice)) recipient.read(message->reports);
+      recipient.check(notice.alarms, notice.taken_ms);
+      ASSERT_FALSE(HasFailure()) << "seed " << seed << ", step " << step;
+    }
+  }
 }
 
 TEST_F(Alarms, ABrokenRelationHidesNoMildFaultOfItsFieldNorTheReverse) {
@@ -275,7 +359,7 @@ TEST_F(Alarms, ACyclingLoadRepeatsNoSymptom) {
 
 TEST_F(Alarms, AFaultThatWorsensWithinABatchOfOneTimeIsSent) {
   start("changes: true");
-  for (const double score : {1.2, 9.0, 90.0}) see({{score, {"flow", "level", score}}}, 1);
+  for (const double score : {1.2, 9.0, 90.0}) see({{score, {"flow", "level", score, -1, 1}}}, 1);
   EXPECT_EQ(messages().size(), 3U);
 }
 

@@ -3,29 +3,15 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
+#include "runtime/sinks/alarm_key.h"
 
 namespace tideline::answers {
 namespace {
 
-// It is stored. The name of a value has no space.
-std::string alarm_key(const Alarm& alarm) {
-  return fmt::format("{} {} {}", kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind)), alarm.value, alarm.field);
-}
-
 Alarm ended_alarm(std::string_view key, std::int64_t start_ms, bool is_checked) {
-  const auto take_word = [&] {
-    const std::string_view word = key.substr(0, key.find(' '));
-    key.remove_prefix(std::min(key.size(), word.size() + 1));
-    return word;
-  };
-  Alarm alarm{.start_ms = start_ms};
-  if (const auto* const kind = std::ranges::find(kAlarmKindNames, take_word()); kind != kAlarmKindNames.end())
-    alarm.kind = static_cast<Alarm::Kind>(kind - kAlarmKindNames.begin());
-  alarm.value = take_word();
-  alarm.field = key;
+  Alarm alarm = alarm_of_key(key, start_ms);
   if (alarm.kind == Alarm::Kind::kValue)
-    alarm.text = (key.empty() ? alarm.value : alarm.field) + " is normal again";
+    alarm.text = (alarm.field.empty() ? alarm.value : alarm.field) + " is normal again";
   else if (alarm.kind == Alarm::Kind::kDeadField)
     alarm.text = alarm.field + " has a value again";
   else
@@ -71,7 +57,8 @@ Event with_reports(Event event, std::vector<AlarmReport> reports) {
     apply_alarms(event.alarms, latched.named);
     for (const auto& [type, alarm] : reports)
       for (NamedValue& value : latched.named)
-        if (type == AlarmReport::Type::kStart && value.name == alarm.value) value.reason = alarm.reason;
+        if (type == AlarmReport::Type::kStart && value.name == alarm.value && value.is_alert.value_or(false))
+          value.reason = alarm.reason;
     if (std::ranges::any_of(event.alarms, [](const Alarm& alarm) { return alarm.kind != Alarm::Kind::kValue; }))
       latched.named.push_back({.name = "not_checked", .value = 1, .is_alert = true});
     event.result = std::make_shared<const ModelResult>(std::move(latched));

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "runtime/sinks/incident.h"
+
 namespace tideline::answers {
 namespace {
 
@@ -131,11 +133,17 @@ std::vector<AlarmReport> EventFilter::due_reports(const Event& event) {
       if (std::ranges::count(event.alarms, name, &Alarm::value) == 0) reports.told["value " + name] = event.taken_ms;
     memory_->store(stream, {});
   }
-  if (event.alarms.empty() && reports.told.empty() && reports.sent.empty()) return {};
+  // The cooldown of the sensor as a whole.
+  TimesByName& incident = cooldowns_[stream + "\nincident"];
+  if (is_new) incident = load_times(stream, "incident");
+  if (event.alarms.empty() && reports.told.empty() && reports.sent.empty() && incident.empty()) return {};
   std::vector<Alarm> wanted = event.alarms;
   std::erase_if(wanted, [&](const Alarm& alarm) { return !wants_alarm(event, alarm); });
   const AlarmReports before = reports;
-  std::vector<AlarmReport> due = reports.take_due(wanted, written_, event.taken_ms);
+  const TimesByName incident_before = incident;
+  const bool may_hold = event.is_of_readings && event.silence_timeout != kSourceHasEnded;
+  std::vector<AlarmReport> due = take_update(reports, incident, std::move(wanted), written_, event.taken_ms, may_hold);
+  if (incident != incident_before) store_times(stream, "incident", incident);
   if (reports == before) return due;
   store_times(stream, "alarms", reports.told);
   store_times(stream, "alarm cooldowns", reports.sent);

@@ -1,5 +1,7 @@
 #include "runtime/sinks/post_content.h"
 
+#include <algorithm>
+#include <array>
 #include <ctime>
 #include <map>
 
@@ -83,28 +85,49 @@ std::string start_words(const std::string& start_utc, const std::string& now_utc
   return clock_words(start) + (days < 1 ? "" : fmt::format(", {} day{} ago", days, days == 1 ? "" : "s"));
 }
 
+// In the order of a sentence. kPast: the same update has its start and its end.
+enum class AlarmPhase : std::uint8_t { kStanding, kEnded, kPast };
+
+// Nothing for the end of a past alarm, whose start says both.
+std::optional<AlarmPhase> phase_of(const nlohmann::json& alarm, const nlohmann::json& alarms) {
+  const bool is_past = alarm.contains("id") && std::count_if(alarms.begin(), alarms.end(), [&](const nlohmann::json& each) {
+                                                 return word_of(member_of(each, "id")) == word_of(member_of(alarm, "id"));
+                                               }) > 1;
+  if (word_of(member_of(alarm, "type")) != "end") return is_past ? AlarmPhase::kPast : AlarmPhase::kStanding;
+  return is_past ? std::nullopt : std::optional(AlarmPhase::kEnded);
+}
+
 // An alarm that is sent late, or again, says when it started.
+std::string alarm_clause(const nlohmann::json& alarm, AlarmPhase phase, const std::string& time) {
+  const std::string text = printable(word_of(member_of(alarm, "text")), kFindingsBytesMax);
+  const std::string start = word_of(member_of(alarm, "start"));
+  // A result that a node stored during an outage is older than the silence which it ends.
+  if (phase == AlarmPhase::kEnded) return text + (seconds_of(time) < seconds_of(start) ? "" : time_words(time));
+  if (phase == AlarmPhase::kPast) return fmt::format("normal again after: {} (at {})", text, start_words(start, time));
+  return fmt::format("{}{} (since {})", word_of(member_of(alarm, "type")) == "reminder" ? "still in alarm: " : "", text,
+                     start_words(start, time));
+}
+
 std::string alarm_words(const nlohmann::json& alarms, const std::string& time) {
   constexpr std::size_t kAlarmsNamedMax = 2;
-  std::vector<std::string> words, other_fields;
-  // The newest first, which is also the worst of those that started together.
-  for (const bool are_ends : {false, true})
+  constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"), std::pair(AlarmPhase::kEnded, "Also ended"),
+                                 std::pair(AlarmPhase::kPast, "Started and ended")};
+  std::vector<std::string> words;
+  std::size_t others = 0;
+  for (const auto& [phase, heading] : kHeadings) {
+    std::vector<std::string> fields;
+    // The newest first, which is also the worst of those that started together.
     for (auto each = alarms.rbegin(); each != alarms.rend(); ++each) {
-      const nlohmann::json& alarm = *each;
-      const std::string type = word_of(member_of(alarm, "type")), start = word_of(member_of(alarm, "start"));
-      if ((type == "end") != are_ends) continue;
-      if (!are_ends && words.size() >= kAlarmsNamedMax && alarm.contains("field"))
-        other_fields.push_back(word_of(member_of(alarm, "field")));
-      const std::string text = printable(word_of(member_of(alarm, "text")), kFindingsBytesMax);
-      // A result that a node stored during an outage is older than the silence which it ends.
-      words.push_back(are_ends ? text + (seconds_of(time) < seconds_of(start) ? "" : time_words(time))
-                               : fmt::format("{}{} (since {})", type == "reminder" ? "still in alarm: " : "", text,
-                                             start_words(start, time)));
+      if (phase_of(*each, alarms) != phase) continue;
+      if (words.size() < kAlarmsNamedMax)
+        words.push_back(alarm_clause(*each, phase, time));
+      else if (each->contains("field"))
+        fields.push_back(word_of(member_of(*each, "field")));
+      else
+        ++others;
     }
-  const std::size_t named = std::min(words.size(), kAlarmsNamedMax), others = words.size() - named - other_fields.size();
-  words.resize(named);
-  if (!other_fields.empty())
-    words.push_back(printable(fmt::format("Also in alarm: {}", fmt::join(other_fields, ", ")), kFindingsBytesMax));
+    if (!fields.empty()) words.push_back(printable(fmt::format("{}: {}", heading, fmt::join(fields, ", ")), kFindingsBytesMax));
+  }
   if (others > 0) words.push_back(fmt::format("{} more", others));
   return fmt::format("{}", fmt::join(words, ". "));
 }
