@@ -22,6 +22,9 @@ constexpr double kSuccessorPeriods = 2;
 // A link makes up for a short fade with the frames that have waited. An engine never catches up.
 constexpr Millis kLinkBacklogMax{1000};
 
+// A sparse task has no more frames than this in one deadline, or no more than this rate.
+constexpr double kSparseFrames = 3, kSparseHz = 1;
+
 // In runs. Unlike a link, an engine spends on a probe what other tasks could use.
 constexpr double kEngineProbeRest = 4;
 
@@ -120,9 +123,29 @@ class Dispatcher::Selection {
     return &route == &task_.routes.front() && std::ranges::all_of(task_.routes, &RouteState::is_standby);
   }
 
-  Millis predict(const RouteState& route) const { return route.predict(now_, has_token_); }
+  // Its few results say little about a link, and include the waits for both engines that admission has allowed for.
+  bool is_sparse() const {
+    const Contract& contract = task_.contract;
+    return contract.deadline && contract.period <= Millis(0) &&
+           contract.guaranteed_hz <= std::max(kSparseHz, 1e3 * kSparseFrames / contract.deadline->count());
+  }
+
+  // Whether the next frame takes this route whatever its lane predicts. On a standby it could starve behind reserved runs.
+  bool is_binding(const RouteState& route) const {
+    return has_token_ && !route.is_standby() && route.link != nullptr && is_sparse() && route.least <= *task_.contract.deadline &&
+           route.link->meets_deadlines(now_);
+  }
+
+  bool only_hedges(const Frame& frame, const RouteState& route) const {
+    return !frame.has_started && !is_primary(frame, route) && std::ranges::any_of(task_.routes, [&](const RouteState& other) {
+      return is_primary(frame, other) && is_binding(other);
+    });
+  }
+
+  Millis predict(const RouteState& route) const { return is_binding(route) ? route.least : route.predict(now_, has_token_); }
 
   bool can_be_on_time(const Frame& frame, const RouteState& route) const {
+    if (is_binding(route)) return now_ + route.least <= frame.due;
     return !task_.contract.deadline || now_ + route.needs(now_, *task_.contract.deadline, has_token_) <= frame.due;
   }
 
@@ -151,6 +174,7 @@ class Dispatcher::Selection {
   }
 
   bool has_room(const RouteState& route, bool is_guaranteed) const {
+    if (is_guaranteed && is_binding(route)) return route.has_engine_room(now_, false);
     return route.has_room(now_, !is_guaranteed || route.is_standby());
   }
 
@@ -168,7 +192,7 @@ class Dispatcher::Selection {
       if (!frame.is_waiting()) continue;
       if (must_start(frame) && is_primary(frame, route)) return candidate(id, frame, route);
       if (!is_free) break;
-      if (frame.submission.is_ordered || has_tried(frame, route)) continue;
+      if (frame.submission.is_ordered || has_tried(frame, route) || only_hedges(frame, route)) continue;
       const bool is_probe = task_.may_drop() && id == task_.newest && route.wants_probe(now_, *task_.contract.deadline);
       if (task_.may_drop() && !can_be_on_time(frame, route) && !is_probe) continue;
       if (is_probe && !route.terms.is_last_resort) return candidate(id, frame, route);
@@ -200,7 +224,7 @@ class Dispatcher::Selection {
 
   bool may_hedge_on(const Frame& frame, const RouteState& route) const {
     const auto shares_lane = [&](const RouteState& tried) { return has_tried(frame, tried) && !is_alternative(route, tried); };
-    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) && has_room(route, frame.is_starved);
+    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) && has_room(route, frame.is_guaranteed);
   }
 
   std::optional<Candidate> hedge() const {
@@ -224,7 +248,7 @@ class Dispatcher::Selection {
     RouteState* quickest = nullptr;
     Millis latency = Millis::max();
     for (RouteState& route : task_.routes) {
-      if (has_tried(frame, route)) continue;
+      if (has_tried(frame, route) || only_hedges(frame, route)) continue;
       if (const Millis predicted = predict(route); predicted < latency)
         std::tie(quickest, latency) = std::pair(&route, predicted);
     }
@@ -487,20 +511,6 @@ bool Dispatcher::note_full_links(Millis now, Task& task) {
   return std::ranges::count(task.routes, now, &RouteState::full_at) > 0;
 }
 
-// A full engine may never have time for a preempted run, so its frame returns to the task's reservation there.
-void Dispatcher::note_starved_frames(Millis now, const EngineLane& engine) {
-  for (const auto& [id, attempt] : attempts_) {
-    if (attempt.engine != &engine || !engine.was_preempted(id) || !tasks_.contains(attempt.task)) continue;
-    Task& task = tasks_.at(attempt.task);
-    const auto found = task.frames.find(attempt.frame);
-    if (found == task.frames.end()) continue;
-    Frame& frame = found->second;
-    const auto is_reserved = [&](const RouteState& route) { return route.engine == &engine && !route.is_standby(); };
-    if (!frame.is_guaranteed || frame.overdue_at == Millis::max() || std::ranges::none_of(task.routes, is_reserved)) continue;
-    if (!std::exchange(frame.is_starved, true)) frame.overdue_at = now;
-  }
-}
-
 void Dispatcher::start(Millis now, const Candidate& chosen) {
   Task& task = tasks_.at(chosen.task);
   Frame& frame = task.frames.at(chosen.frame);
@@ -524,7 +534,6 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .quantiser = lowered_quantiser(now, task, frame, route)});
   if (route.link != nullptr) route.link->begin(now, id, route.link_work(chosen.is_guaranteed));
   if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
-  if (route.engine != nullptr) note_starved_frames(now, *route.engine);
   route.limit.take(now);
   if (route.link == nullptr && now + route.typical > frame.due) route.probe_at = now + kEngineProbeRest * route.typical;
   if (!std::exchange(frame.has_started, true)) {

@@ -105,7 +105,6 @@ class Dispatcher {
     Millis overdue_at = Millis::max();  // of its latest attempt
     bool has_started = false;
     bool is_guaranteed = false;  // when it first started
-    bool is_starved = false;     // It is guaranteed, but its run on a standby was preempted.
     bool is_waiting() const { return attempts.empty(); }
   };
   struct Task {
@@ -144,7 +143,6 @@ class Dispatcher {
   // Of a task that cannot keep up, only the newest frame waits.
   void drop_replaced(Millis now, TaskId id, Task& task);
   std::optional<Candidate> choose(Millis now);
-  void note_starved_frames(Millis now, const EngineLane& engine);
   void start(Millis now, const Candidate& chosen);
   // Takes its loss from the task's account. 0: the planned quality.
   static std::uint8_t lowered_quantiser(Millis now, Task& task, const Frame& frame, const RouteState& route);

@@ -284,24 +284,31 @@ TEST_F(Decisions, AGuaranteedFramePreemptsOnlyASpareRunThatItCannotWaitFor) {
   }
 }
 
-TEST_F(Decisions, AFrameWhoseStandbyIsPreemptedReturnsToItsReservation) {
-  contract_.deadline = Millis(6000);
-  const RouteOffer local{kLocal, {.latency = Millis(4000), .engine = "gateway", .engine_time = Millis(4000), .share = 0}};
-  const RouteOffer split{kRemote, {.latency = Millis(2500), .engine = "gateway", .engine_time = Millis(2000), .link = "up"}};
-  routes_ = {local};
-  offer();
-  const FrameId frame = submit(0);
-  EXPECT_EQ(only_action(0).route, kLocal);
-  routes_ = {split, local};
-  offer();
-  EXPECT_THAT(step(50), IsEmpty());
-  const TaskId neighbour = dispatcher_.add_task();
-  dispatcher_.offer(neighbour, contract_, {{kLocal, {.latency = Millis(500), .engine = "gateway", .engine_time = Millis(500)}}});
-  dispatcher_.submit(Millis(100), neighbour, {.arrived = Millis(100)});
-  const std::vector<Action> actions = step(100);
-  ASSERT_THAT(actions, SizeIs(2));
-  const Action& again = actions.back();
-  EXPECT_EQ(std::pair(again.frame, again.route), std::pair(frame, kRemote));
+// Two slow cameras with a deep cut. Their gateway has no idle time that is long enough for the whole model.
+class SparseTasks : public Decisions {
+ protected:
+  void SetUp() override {
+    contract_ = {.guaranteed_hz = 0.15, .deadline = Millis(9000), .may_drop = true};
+    routes_ = {
+        {kRemote,
+         {.latency = Millis(2900), .engine = "gateway", .engine_time = Millis(1800), .link = "up", .link_time = Millis(1000)}},
+        {kLocal, {.latency = Millis(4300), .engine = "gateway", .engine_time = Millis(4300), .share = 0}}};
+    offer();
+    dispatcher_.offer(neighbour_, {.guaranteed_hz = 0.15, .deadline = Millis(9000)}, {routes_.front()});
+    dispatcher_.submit(Millis(0), neighbour_, {});
+    only_action(0);
+  }
+  const TaskId neighbour_ = dispatcher_.add_task();
+};
+
+TEST_F(SparseTasks, KeepToThePlanWhileTheServersQueueIsWithinTheirDeadline) {
+  submit(7000);
+  EXPECT_EQ(only_action(7000).route, kRemote);
+}
+
+TEST_F(SparseTasks, TakeTheStandbyOnceTheLinkHasMissedADeadline) {
+  submit(9100);
+  EXPECT_EQ(only_action(9100).route, kLocal);
 }
 
 TEST(EngineLaneTest, AGuaranteedRunPreemptsOnlyTheLastOfSeveralSpareRuns) {

@@ -10,6 +10,8 @@ namespace {
 constexpr double kAllowanceShareMin = 0.25;
 // Without congestion, a speed below the plan's doubles in this time. Sparse traffic cannot show that the link has recovered.
 constexpr Millis kRecoveryTime{1000};
+// For so many deadlines after an attempt that took longer than one, the link counts as missing them.
+constexpr double kLateMemory = 3;
 constexpr Millis kLinkTimeMin{1e-3};
 // A frame is larger than another from this ratio of their link times on. The videos of similar cameras differ by less.
 constexpr double kLargerRatio = 1.5;
@@ -25,6 +27,8 @@ bool may_pass(const LinkLane::Work& next, const LinkLane::Work& overdue) {
   const bool is_outranked = overdue.is_guaranteed && overdue.priority > next.priority;
   return next.is_guaranteed && !is_outranked && overdue.time > kLargerRatio * next.time;
 }
+
+bool is_late(const LinkLane::Work& work, Millis age) { return work.is_guaranteed && age > work.deadline; }
 
 }  // namespace
 
@@ -46,6 +50,11 @@ Millis LinkLane::target_of(const Work& work) const {
 
 bool LinkLane::is_stalled(Millis now) const {
   return std::ranges::any_of(claims_, [&](const auto& entry) { return now - entry.second.began > entry.second.target; });
+}
+
+bool LinkLane::meets_deadlines(Millis now) const {
+  return now >= late_until_ &&
+         std::ranges::none_of(claims_, [&](const auto& entry) { return is_late(entry.second.work, now - entry.second.began); });
 }
 
 LinkLane::State LinkLane::state_for(Millis now, const Work& work) const {
@@ -92,6 +101,7 @@ bool LinkLane::end(Millis now, AttemptId attempt, bool is_measured) {
   const Claim& claim = ended.mapped();
   load_ = claims_.empty() ? 0 : load_ - claim.load;
   const Millis took = now - claim.began;
+  if (is_late(claim.work, took)) late_until_ = std::max(late_until_, now + kLateMemory * claim.work.deadline);
   if (!is_measured || took <= Millis(0)) return false;
   // Little's law: the work that was in flight, over the time that it took.
   const double sample = claim.lane_load * (claim.target / took);

@@ -22,6 +22,7 @@ class LinkLane {
     bool is_spare = false;  // the node behind the link may starve it, which says nothing about the wait of other work
     bool is_guaranteed = false;
     std::int64_t priority = 0;
+    Millis deadline = Millis::max();  // its task's
   };
 
   // The queue that a user of the lane tolerates. The least one counts.
@@ -31,6 +32,8 @@ class LinkLane {
   bool is_idle() const { return claims_.empty(); }
   // An attempt has exceeded its latency and the allowance.
   bool is_stalled(Millis now) const;
+  // No guaranteed attempt is taking longer than its whole deadline, or has recently done so.
+  bool meets_deadlines(Millis now) const;
   bool has_room(Millis now, const Work& work) const;
   // The latency of an attempt that begins now.
   Millis predict(Millis now, const Work& work) const;
@@ -60,6 +63,7 @@ class LinkLane {
   double load_ = 0;   // the speed at which all claims would meet their targets
   double speed_ = 1;  // relative to the plan
   Millis congested_at_{0};
+  Millis late_until_ = Millis::min();
 };
 
 // The workers of a node. It keeps the node's own queue short, so that the dispatcher's order holds and few runs are preempted.

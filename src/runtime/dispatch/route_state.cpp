@@ -51,6 +51,7 @@ void RecentCount::add(Millis now, double count) {
 
 void RouteState::set_terms(const RouteTerms& next, std::optional<Millis> deadline) {
   terms = next;
+  task_deadline = deadline.value_or(Millis::max());
   limit.set(terms.rate_max_hz, kLimitBurst);
   if (!is_measured) {
     least = typical = terms.latency > Millis(0) ? terms.latency : kUnknownLatency;
@@ -65,7 +66,8 @@ LinkLane::Work RouteState::link_work(bool is_guaranteed) const {
           .latency = least,
           .is_spare = is_standby(),
           .is_guaranteed = is_guaranteed && !is_standby(),
-          .priority = priority};
+          .priority = priority,
+          .deadline = task_deadline};
 }
 
 EngineLane::Work RouteState::engine_work(bool is_spare) const {
@@ -75,9 +77,12 @@ EngineLane::Work RouteState::engine_work(bool is_spare) const {
   return {.time = engine_time, .latency = latency, .continues = link != nullptr, .is_spare = is_spare, .patience = allowance};
 }
 
+bool RouteState::has_engine_room(Millis now, bool is_spare) const {
+  return is_within_limit(now) && (engine == nullptr || engine->has_room(now, engine_work(is_spare)));
+}
+
 bool RouteState::has_room(Millis now, bool is_spare) const {
-  return is_within_limit(now) && (link == nullptr || link->has_room(now, link_work(!is_spare))) &&
-         (engine == nullptr || engine->has_room(now, engine_work(is_spare)));
+  return has_engine_room(now, is_spare) && (link == nullptr || link->has_room(now, link_work(!is_spare)));
 }
 
 Millis RouteState::predict(Millis now, bool is_guaranteed) const {

@@ -42,6 +42,7 @@ struct RouteState {
   LinkLane* link = nullptr;
   std::int64_t priority = 0;  // its task's
   Millis allowance{0};        // for queueing, by the task's deadline
+  Millis task_deadline = Millis::max();
   TokenBucket limit = {};
   double credit = 0;  // frames by which it is behind its planned share
 
@@ -61,6 +62,8 @@ struct RouteState {
   LinkLane::Work link_work(bool is_guaranteed) const;
   EngineLane::Work engine_work(bool is_spare) const;
   bool is_within_limit(Millis now) const { return terms.rate_max_hz <= 0 || limit.has_token(now); }
+  // Whatever its link holds.
+  bool has_engine_room(Millis now, bool is_spare) const;
   bool has_room(Millis now, bool is_spare) const;
   // The latency of an attempt that begins now.
   Millis predict(Millis now, bool is_guaranteed) const;
