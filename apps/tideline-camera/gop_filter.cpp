@@ -10,6 +10,13 @@ namespace {
 
 // A key frame is overdue after this many of the last key frame intervals.
 constexpr double kOverdue = 1.25;
+// Shares of the interval between wanted frames: by how much a gap may be shorter, and the error of a camera's clock.
+constexpr double kGapShortfallMax = 0.1, kClockError = 0.02;
+
+// Admission assumes evenly spaced frames. Key frames every 5 s would give one frame in 6.7 s as gaps of 5, 5 and 10 s.
+bool keys_keep_pace(double interval, double key_interval) {
+  return std::fmod((1 + kClockError) * interval, key_interval) <= (kGapShortfallMax + kClockError) * interval;
+}
 
 }  // namespace
 
@@ -22,8 +29,9 @@ GopFilter::Use GopFilter::judge(const AVPacket& packet, double seconds, const Pa
   if (is_behind) await_key();
   if (needs_key_) return Use::kSkip;
   if (kept_.empty()) return Use::kDecode;
-  const bool is_overdue = std::abs(seconds - *last_key_) > kOverdue * key_interval_ && !pace.is_early(seconds);
-  if (is_overdue || kept_.size() >= limits::kVideoPieceFramesMax || kept_bytes_ > limits::kVideoGroupBytesMax)
+  const bool is_overdue = std::abs(seconds - *last_key_) > kOverdue * key_interval_;
+  const bool is_needed = !pace.is_early(seconds) && (is_overdue || !keys_keep_pace(pace.interval(), key_interval_));
+  if (is_needed || kept_.size() >= limits::kVideoPieceFramesMax || kept_bytes_ > limits::kVideoGroupBytesMax)
     return Use::kCatchUp;
   keep(packet);
   return Use::kSkip;

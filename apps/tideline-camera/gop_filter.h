@@ -2,7 +2,7 @@
 // one is skipped, all up to the next key frame are. Not thread-safe.
 //
 // Where key frames come often enough for the rate, only they are decoded. Their distance is only known from the past, so the
-// packets between them are kept, and decoded after all when a key frame is overdue.
+// packets between them are kept, and decoded after all when a key frame is overdue, or would space the frames unevenly.
 #pragma once
 
 #include <chrono>

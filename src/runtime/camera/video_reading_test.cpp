@@ -172,6 +172,23 @@ TEST_F(VideoReading, FilesWithoutTimestampsGoByTheirFrameRate) {
   for (const auto& camera : cameras) EXPECT_NEAR(static_cast<double>(frames_of(*camera)), 8, 1);
 }
 
+TEST_F(VideoReading, KeyFramesThatDoNotFitTheRateDoNotChangeWhichFramesAreTaken) {
+  // Without loss, so that both files have the same pictures.
+  for (const std::string distance : {"15", "1000"}) {
+    ffmpeg({"-f", "lavfi", "-i", "testsrc=s=64x48:r=50:d=2", "-pix_fmt", "yuv420p", "-qp", "0", "-bf", "0", "-g", distance,
+            "-sc_threshold", "0", file(distance + ".mp4")});
+  }
+  const auto last_frame = [&](const std::string& name) {
+    const auto camera = open({.address = file(name), .rate_hz = 2.4});
+    std::string last;
+    while (const auto frame = camera->wait(soon(), {})) last = frame->bytes;
+    return last;
+  };
+  const std::string expected = last_frame("1000.mp4");
+  EXPECT_FALSE(expected.empty());
+  EXPECT_TRUE(last_frame("15.mp4") == expected);
+}
+
 TEST_F(VideoReading, TheRateHoldsWhenAKeyFrameIsOverdue) {
   ffmpeg({"-f", "lavfi", "-i", "testsrc=s=64x48:r=50:d=2", "-pix_fmt", "yuv420p", "-bf", "0", "-g", "1000", "-sc_threshold", "0",
           "-forced-idr", "1", "-force_key_frames", "0,0.2,0.3", file("uneven.mp4")});
