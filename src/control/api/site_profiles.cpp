@@ -84,6 +84,7 @@ class Asking {
         cancel_(cancel),
         client_(transport, cluster),
         is_direct_(nodes.size(), 0),
+        is_silent_(nodes.size(), 0),
         kinds_(nodes.size()),
         found_(nodes.size()),
         percent_(nodes.size(), 0) {
@@ -155,6 +156,7 @@ class Asking {
         found = std::move(*done);
       else
         found.error = std::move(done).error();
+      found.is_silent = is_silent_[i] != 0;
       if (!found.error && found.note.empty()) compare_settings(i);
     } catch (const std::exception& error) {
       found.error = Error{ErrorCode::kOverloaded, fmt::format("[profiles] {}", error.what())};
@@ -191,6 +193,7 @@ class Asking {
     // At its own address, or by the nodes before it where that cannot be reached from here.
     is_direct_[i] = client_.peer(nodes_[i], {deadline_in(timeout), cancel_}) ? 1 : 0;
     const auto it = begin(i, {}, timeout);
+    is_silent_[i] = !it && is_offline(it.error()) ? 1 : 0;
     if (!it) return last_known(i, cache, it.error());
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
     return find_or_measure(i, host, cache);
@@ -433,7 +436,8 @@ class Asking {
   LazyFiles given_;
   LazyFiles synthetic_;
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`
-  std::vector<char> is_direct_;                  // each written by one thread; so are those of kinds_ and found_
+  std::vector<char> is_direct_;                  // each written by one thread; so are those of the next three
+  std::vector<char> is_silent_;
   std::vector<std::string> kinds_;
   std::vector<SiteProfile> found_;
   std::mutex mutex_;

@@ -42,6 +42,7 @@ struct SiteProfile {
   std::string note;            // for people; empty: nothing is odd
   std::optional<Error> error;  // why there is no file
   bool is_deferred = false;    // with an error: upload_time_max has passed
+  bool is_silent = false;      // the node was asked, and did not respond
 };
 
 // The folder of a cluster file's profiles.

@@ -121,6 +121,8 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
   // A node that a model has to do without for now is still asked for its variants.
   const Fleet asked = fleet;
   const bool is_start = profiling == Profiling::kToStart || profiling == Profiling::kToEdit;
+  // Without the addresses of optional servers that have not responded, so that further models do not wait for them.
+  Cluster responding = fleet.cluster;
   AddedProfiles added;
   added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
@@ -150,7 +152,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       pending.options.upload_time_max = first.upload_time_max;
       for (const std::size_t node : nodes) first.upload_time_max[node] = Millis(0);
     }
-    const Cluster reached = profiling == Profiling::kToEdit ? without_optional_servers(asked, m, nodes) : fleet.cluster;
+    const Cluster reached = profiling == Profiling::kToEdit ? without_optional_servers(asked, m, nodes) : responding;
     TIDELINE_TRY(
         std::vector<SiteProfile> found,
         profiling == Profiling::kLocal || model.is_private
@@ -159,10 +161,12 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
-      if (reached.nodes[nodes[i]].host != fleet.cluster.nodes[nodes[i]].host) {
+      if (reached.nodes[nodes[i]].host != responding.nodes[nodes[i]].host) {
         found[i].is_deferred = found[i].error.has_value();
         found[i].note.clear();
       }
+      if (profiling == Profiling::kToStart && found[i].is_silent && first.upload_time_max.contains(nodes[i]))
+        responding.nodes[nodes[i]].host.clear();
       if (found[i].error) pending.missing_nodes.push_back(nodes[i]);
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
