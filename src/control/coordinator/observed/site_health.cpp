@@ -80,8 +80,15 @@ void SiteHealth::note_silent_nodes() {
   for (const std::size_t node : seen_.dead) {
     if (silent_.contains(node)) continue;
     SilentNode silent{.name = wanted_.node_name(node), .since = wanted_.setup().clock->now(), .tasks = {}};
-    for (const auto& task : wanted_.tasks())
-      if (task->assigned.place && std::ranges::count(task->assigned.place->nodes, node) > 0) silent.tasks.push_back(task->name());
+    // A task may have left already, because its link fell silent first.
+    const auto is_on_node = [&](const TaskRoute& route) { return route.gateway == node || route.server == node; };
+    for (const auto& task : wanted_.tasks()) {
+      const TaskAssignment& assigned = task->assigned;
+      const bool has_left = !task->is_removed && task->state() != TaskState::kRefused && assigned.home &&
+                            std::ranges::any_of(*assigned.home, is_on_node);
+      if (has_left || (assigned.place && std::ranges::count(assigned.place->nodes, node) > 0))
+        silent.tasks.push_back(task->name());
+    }
     silent_[node] = std::move(silent);
   }
 }
