@@ -115,6 +115,10 @@ std::optional<std::size_t> failed_among(const Error& error, std::span<const std:
   return last_named(error.message, nodes, error.message.find(kTooOldPhrase));
 }
 
+bool is_share_refused(const Error& error) {
+  return error.code == ErrorCode::kOverloaded && error.message.find("[node] cannot reserve ") != std::string::npos;
+}
+
 bool is_store_full(const Error& error) {
   const auto has = [&](std::string_view phrase) { return error.message.find(phrase) != std::string::npos; };
   return error.code == ErrorCode::kOverloaded && has("[store] ") && !has("concurrent uploads");

@@ -17,6 +17,9 @@ std::optional<std::size_t> failed_among(const Error& error, std::span<const std:
 // A node's disk, or the caller's quota there, has no room for a segment.
 bool is_store_full(const Error& error);
 
+// Other sessions have reserved too much of a node's engine or link.
+bool is_share_refused(const Error& error);
+
 // A node lacks shares, memory or connections, which the end of another plan may free.
 inline bool lacks_capacity(const Error& error) { return error.code == ErrorCode::kOverloaded && !is_store_full(error); }
 

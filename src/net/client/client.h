@@ -82,7 +82,8 @@ class ClusterClient {
   // May be empty.
   using Progress = std::function<void(const std::string& node, Bytes done, Bytes total)>;
   // The plan before stays until its last request has ended, and is then forgotten by the nodes. Where both do not fit into a
-  // node's memory, the old one goes first; it is put back if the new one does not fit alone either.
+  // node's memory, the old one goes first; it is put back if the new one does not fit alone either. If a share was
+  // refused, the old plan then keeps no larger shares than the new one has asked for.
   // By `exits` requests may leave early: an answer then says by which, and has that one's outputs. kUnsupported when a node on
   // the way home from one of them, or from one of `caches`, is too old.
   // `sent`: of an answer that a node keeps so many tensors, the first ones, come home all the same, and fetch() brings the
@@ -90,6 +91,9 @@ class ClusterClient {
   Result<DeployReport> deploy(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                               const Progress& progress, const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},
                               const std::vector<GatedCache>& caches = {}, std::uint16_t sent = 0);
+  // For a client that gets no further requests: frees its shares now, and not after those in flight. Takes about a second at
+  // most.
+  void release_shares();
   // A plan beside that of deploy(), for requests that ask for it; until the next deploy(). Returns 1, 2 and so on. Segments that
   // plans have in common are pushed and loaded once. kOverloaded when a node takes no more; kUnsupported when it is too old for
   // what is staying there. REQUIRES: without output steps where something stays.

@@ -7,6 +7,7 @@
 #include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "net/client/reach.h"
 #include "net/client/stage_cache.h"
@@ -14,6 +15,20 @@
 
 namespace tideline {
 namespace {
+
+// A silent link must not hold up the change of plan. The shares behind it end with their requests.
+constexpr std::chrono::seconds kReleaseTimeout{1};
+
+// What becomes of `share` when its session needs only `needed`. A running stage cannot give a share up, so it keeps the smallest.
+wire::Share replaced_by(wire::Share share, const wire::Share& needed) {
+  if (share.compute_ppm > 0) share.compute_ppm = std::max<std::uint32_t>(1, needed.compute_ppm);
+  if (share.link_bytes_per_s > 0) {
+    share.link_bytes_per_s = std::max<std::uint64_t>(1, needed.link_bytes_per_s);
+    if (needed.link_bytes_per_s > 0) share.link_total_bytes_per_s = needed.link_total_bytes_per_s;
+  }
+  if (needed.burst_ms > 0 && share != wire::Share{}) share.burst_ms = needed.burst_ms;
+  return share;
+}
 
 bool has_share(const wire::ProgramStage& stage) { return stage.share != wire::Share{}; }
 
@@ -277,15 +292,59 @@ class ClusterClient::Turn {
     return {};
   }
 
+  // Frees the shares that `next` has not taken over, although requests are still running under this plan.
+  void release_shares(const Deployed& next) {
+    const SteadyTime deadline = deadline_in(kReleaseTimeout);
+    for (Deployed::Part part : plan_->parts) {
+      const wire::Share needed = share_beside(part, next);
+      const auto is_left_over = [&](const wire::ProgramStage& stage) {
+        return (stage.share.compute_ppm > 0 && needed.compute_ppm == 0) ||
+               (stage.share.link_bytes_per_s > 0 && needed.link_bytes_per_s == 0);
+      };
+      if (std::ranges::none_of(part.stages, is_left_over)) continue;
+      for (wire::ProgramStage& stage : part.stages) stage.share = replaced_by(stage.share, needed);
+      const Deployed carrier = carrier_of({std::move(part)});
+      if (!client_.install(carrier, deadline)) return;
+      client_.uninstall(carrier);
+    }
+  }
+  // From its next installation on, the plan reserves no more than `next` would. So two sessions that exchange capacity never wait
+  // for each other.
+  void limit_shares(const Deployed& next) {
+    for (Deployed::Part& part : plan_->parts)
+      for (wire::ProgramStage& stage : part.stages) {
+        const wire::Share limit = replaced_by(stage.share, share_beside(part, next));
+        stage.share.compute_ppm = std::min(stage.share.compute_ppm, limit.compute_ppm);
+        stage.share.link_bytes_per_s = std::min(stage.share.link_bytes_per_s, limit.link_bytes_per_s);
+      }
+  }
+
  private:
+  // What `plan` reserves on the node of `part`.
+  static wire::Share share_beside(const Deployed::Part& part, const Deployed& plan) {
+    wire::Share most;
+    for (const Deployed::Part& other : plan.parts) {
+      if (other.way.destination() != part.way.destination()) continue;
+      for (const wire::ProgramStage& stage : other.stages)
+        most = {.compute_ppm = std::max(most.compute_ppm, stage.share.compute_ppm),
+                .burst_ms = std::max(most.burst_ms, stage.share.burst_ms),
+                .link_bytes_per_s = std::max(most.link_bytes_per_s, stage.share.link_bytes_per_s),
+                .link_total_bytes_per_s = std::max(most.link_total_bytes_per_s, stage.share.link_total_bytes_per_s)};
+    }
+    return most;
+  }
   // All stages of a session have the share that was installed last. Copies without video carry it, in an epoch before all plans.
-  Status announce_shares(const Deployed& plan, const Patience& patience) {
+  static Deployed carrier_of(std::vector<Deployed::Part> parts) {
     Deployed carrier;
-    carrier.parts = plan.parts;
+    carrier.parts = std::move(parts);
     for (Deployed::Part& part : carrier.parts)
       for (wire::ProgramStage& stage : part.stages)
         for (Codec* codec : {&stage.codec_in, &stage.codec_out})
           if (is_scaled_video(*codec)) *codec = {};
+    return carrier;
+  }
+  Status announce_shares(const Deployed& plan, const Patience& patience) {
+    const Deployed carrier = carrier_of(plan.parts);
     Status installed = client_.install(carrier, patience);
     client_.uninstall(carrier);
     return installed;
@@ -305,6 +364,17 @@ Status ClusterClient::put_back(const Ticket& ticket) {
   TIDELINE_CHECK_OK(install(*ticket.plan_, patience));
   turn.has_changed();
   return {};
+}
+
+void ClusterClient::release_shares() {
+  MutexLock lock(mutex_);
+  const std::shared_ptr<Deployed> plan = deployed_;
+  if (!plan || plan->running == 0) return;
+  lock.unlock();
+  Turn turn(*this, plan);
+  if (!turn.take(deadline_in(kReleaseTimeout), std::nullopt)) return;
+  turn.release_shares({});
+  turn.limit_shares({});
 }
 
 void ClusterClient::uninstall(const Deployed& deployed) {
@@ -440,6 +510,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     installed = install(*next, patience);
     if (!installed) {
       uninstall(*next);
+      if (is_share_refused(installed.error())) turn->limit_shares(*next);
       Status restored = install(*before, kNoDeadline);
       if (!restored && restored.error().code == ErrorCode::kOverloaded) {
         // Another session has taken its shares meanwhile. Its requests can run without them until the next attempt.
@@ -470,6 +541,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
       idle = before->running == 0;
     }
   }
+  if (turn && !idle) turn->release_shares(*next);
   turn.reset();
   if (idle) uninstall(*before);
   return {};

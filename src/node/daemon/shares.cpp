@@ -39,6 +39,9 @@ Nanos burst_of(const wire::Share& share) { return std::chrono::milliseconds(shar
 
 void RateShare::change(double per_second, Nanos burst) {
   const std::lock_guard lock(mutex_);
+  // What was given is repaid at the new rate. A debt from a moment with the smallest share would otherwise last for minutes.
+  if (per_second > per_second_ && paid_until_ > used_at_)
+    paid_until_ = used_at_ + std::chrono::duration_cast<Nanos>((paid_until_ - used_at_) * (per_second_ / per_second));
   per_second_ = per_second;
   burst_ = burst;
 }
@@ -56,12 +59,14 @@ bool RateShare::take(SteadyTime now, double amount, const Precedence& precedence
   if (paid_until_ > now + burst_) return false;
   if (const Precedence first = precedence_.lock(); first && first != precedence) return false;
   precedence_.reset();
+  used_at_ = now;
   paid_until_ = std::max(paid_until_, now) + seconds_of(amount / per_second_);
   return true;
 }
 
 void RateShare::add_rest(SteadyTime now, double amount) {
   const std::lock_guard lock(mutex_);
+  used_at_ = now;
   const Nanos worth = std::min(kRestLongest, seconds_of(amount / per_second_));
   paid_until_ = std::max(paid_until_, std::min(std::max(paid_until_, now) + worth, now + burst_ + kRestRemembered * worth));
 }

@@ -54,6 +54,7 @@ class RateShare {
   double per_second_;
   Nanos burst_;
   SteadyTime paid_until_{};  // what was given so far, at the rate
+  SteadyTime used_at_{};
   std::weak_ptr<const void> precedence_;
 };
 

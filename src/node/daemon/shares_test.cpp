@@ -231,6 +231,13 @@ TEST(Shares, ALinkIsNeverIdleAndNobodyIsHeldBackByAFlood) {
   EXPECT_NEAR(flood_bytes, 7e6 / 1.1, 0.3e6);
 }
 
+TEST(Shares, ADebtIsRepaidAtTheNewRate) {
+  RateShare share(1, 0ms);
+  ASSERT_TRUE(share.take(kStart, 8));
+  share.change(8, 0ms);
+  EXPECT_EQ(share.due(), kStart + 1s);
+}
+
 class SharedNodesTest : public NodesTest {};
 
 TEST_F(SharedNodesTest, APlanHasItsSharesUntilItsCallerGoes) {
@@ -258,6 +265,20 @@ TEST_F(SharedNodesTest, APlanHasItsSharesUntilItsCallerGoes) {
   }
   first.reset();
   EXPECT_TRUE(soon([&] { return deploy_with(second, most).has_value(); }));
+}
+
+TEST_F(SharedNodesTest, TwoSessionsExchangeTheirSharesOfFullNodes) {
+  const auto deploy_with = [&](ClusterClient& client, std::uint32_t gateway_ppm) {
+    const NodeShares shares{{"gateway", {.compute_ppm = gateway_ppm}}, {"server", {.compute_ppm = 1'000'000 - gateway_ppm}}};
+    return client.deploy(*model_, chain_, plan(), CancelToken(), {}, shares);
+  };
+  ClusterClient first(*transport_, cluster_), second(*transport_, cluster_);
+  ASSERT_TRUE(deploy_with(first, 800'000));
+  ASSERT_TRUE(deploy_with(second, 200'000));
+  EXPECT_FALSE(deploy_with(first, 200'000));
+  EXPECT_TRUE(first.run(views(), {.timeout = 60s}));
+  EXPECT_TRUE(deploy_with(second, 800'000));
+  EXPECT_TRUE(deploy_with(first, 200'000));
 }
 
 // The gateway's engine, whose next run can be made to last until it is interrupted.
@@ -307,6 +328,30 @@ TEST_F(InterruptedNodesTest, ARunBeyondItsShareGivesWayAndIsRunAgain) {
   EXPECT_EQ(runs_ - before, 3);
   const auto right = expected->outputs[0].data.span(), seen = answer->outputs[0].data.span();
   EXPECT_TRUE(std::equal(right.begin(), right.end(), seen.begin(), seen.end()));
+}
+
+TEST_F(InterruptedNodesTest, ARequestInFlightDoesNotHoldTheSharesOfAReplacedPlan) {
+  const NodeShares most{{"gateway", {.compute_ppm = 700'000, .burst_ms = 1000}}};
+  const auto deploy_with = [&](ClusterClient& client, const NodeShares& shares) {
+    return client.deploy(*model_, chain_, all_on("gateway"), CancelToken(), {}, shares).has_value();
+  };
+  for (const bool keeps_session : {true, false}) {
+    ClusterClient replaced(*transport_, cluster_), next(*transport_, cluster_);
+    ASSERT_TRUE(soon([&] { return deploy_with(replaced, most); }));
+    is_running_ = false;
+    lasts_ = true;
+    const CancelToken given_up;
+    auto slow = std::async(std::launch::async, [&] { return replaced.run(views(), {.timeout = 60s, .cancel = given_up}); });
+    ASSERT_TRUE(soon([&] { return is_running_.load(); }));
+    EXPECT_FALSE(deploy_with(next, most));
+    if (keeps_session)
+      EXPECT_TRUE(deploy_with(replaced, {}));
+    else
+      replaced.release_shares();
+    EXPECT_TRUE(soon([&] { return deploy_with(next, most); }));
+    EXPECT_EQ(slow.wait_for(0s), std::future_status::timeout);
+    given_up.cancel();
+  }
 }
 
 TEST_F(InterruptedNodesTest, WhoGivesUpBeyondItsShareIsNotRunAgain) {

@@ -418,6 +418,7 @@ Status CameraStream::change(const Begun& next, Start start) {
     if (!done && now_ != previous && previous_works) (void)hand_over(previous);
   }
   const std::lock_guard lock(mutex_);
+  was_refused_ = !done && (was_refused_ || is_share_refused(done.error()));
   // What goes on as before has no trouble.
   if (!done && !plans_.first) trouble_ = done.error();
   return done;
@@ -441,7 +442,6 @@ bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& 
 }
 
 Status CameraStream::hand_over(const Begun& next) {
-  const std::weak_ptr<const void> previous = plans_.first ? plans_.first->session() : std::weak_ptr<const void>();
   const auto unreserved = std::make_shared<StreamStore::Stream>(StreamStore::Stream{next->request, next->inputs, next->owner});
   unreserved->request.parts = without_shares(next->request.parts);
   if (Status changed = try_change(unreserved, Start::kFirstPlan); !changed) {
@@ -452,17 +452,12 @@ Status CameraStream::hand_over(const Begun& next) {
     const std::lock_guard lock(mutex_);
     std::swap(released, plans_);
   }
-  Status done = Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
   Backoff backoff(kRoomDelay, kRoomDelayMax);
-  for (int tries = 1; tries <= kRoomTries; ++tries) {
-    // The nodes notice the end of a session a moment later, so this is read before the wait.
-    const bool may_fit = previous.expired() || tries == kRoomTries;
-    if (stop_.wait_for(backoff.next())) break;
-    if (!may_fit) continue;
-    done = try_change(next, Start::kFirstPlan);
-    if (done || done.error().code != ErrorCode::kOverloaded) break;
+  for (int tries = 0;; ++tries) {
+    Status done = try_change(next, Start::kFirstPlan);
+    if (done || done.error().code != ErrorCode::kOverloaded || tries == kRoomTries) return done;
+    if (stop_.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
   }
-  return done;
 }
 
 Status CameraStream::try_change(const Begun& next, Start start) {
@@ -478,7 +473,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
-    if (has_usable_plans() && !lacks_segment() && is_same) return {};
+    if (has_usable_plans() && !lacks_segment() && is_same && !was_refused_) return {};
     // A file that is read in full has no rate of its own, and would begin again.
     const bool keeps_rate = interval_us == interval_us_ || (camera_ && camera_->is_lossless());
     if (request.camera == now_->request.camera && keeps_rate && request.every_frame == now_->request.every_frame &&
@@ -533,6 +528,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   trouble_.reset();
   plans_missing_ = 0;
   lock.unlock();
+  if (plans.first && plans.first != plans_.first) plans.first->release_shares();
   return task.takes_crops() ? take_crops() : Status();
 }
 

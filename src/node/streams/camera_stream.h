@@ -101,7 +101,7 @@ class CameraStream {
   Status try_change(const Begun& next, Start start);
   // Whether the present plan may hold the shares that the requested one was refused.
   bool lacks_room(const Status& changed, const StreamStore::Stream& next) const;
-  // Make before break for that case: `next` runs without shares until the present plan has ended.
+  // Make before break for that case: `next` runs without shares until the present plan has released its own.
   Status hand_over(const Begun& next);
   Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next, StreamProgram program) const;
   // Has the crops of the first task sent here.
@@ -142,6 +142,7 @@ class CameraStream {
   std::optional<Error> outage_;                   // why windows wait
   std::uint64_t key_frame_ = 0;                   // the number of the last request whose video began with a key frame
   int plans_missing_ = 0;                         // requests in a row whose stages were not there
+  bool was_refused_ = false;                      // a later plan, which may have lowered the shares of `now_`
   std::shared_ptr<Pipeline> pipeline_;
   std::shared_ptr<Pipeline> crop_pipeline_;  // of a second task, whose `pipeline_` only retries the installation
   // Of the pipeline's source:

@@ -178,6 +178,8 @@ Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& lo
   return model;
 }
 
+void ModelExecutor::release_shares() { client_->release_shares(); }
+
 std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
   auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
   if (!options_.loss_check) return executor;

@@ -65,6 +65,8 @@ class ModelExecutor final : public Executor {
 
   // Later requests take this route. Those in flight end on the previous one. Only a PlanRoute may follow another.
   Result<DeployReport> deploy(const ModelRoute& route, const Control& control);
+  // For a route that has been replaced, as in ClusterClient.
+  void release_shares();
   const RouteReporters& reporters() const { return reporters_; }
 
   // REQUIRES: a plan is deployed, for warm_up() too.

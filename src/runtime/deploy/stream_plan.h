@@ -37,8 +37,8 @@ class StreamPlan {
   std::uint64_t revision() const;
   // Keeps the session, as its pending requests do.
   std::shared_ptr<Executor> executor() const;
-  // Expires when the session has ended, and with it the shares.
-  std::weak_ptr<const void> session() const { return client_; }
+  // For a plan that has been replaced by one in another session.
+  void release_shares() { client_->release_shares(); }
   // Why install() failed, if it did the last time.
   std::optional<Error> error() const;
 

@@ -137,7 +137,8 @@ TaskHost::Routes TaskHost::match(const std::vector<ModelRoute>& routes) const {
 Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster,
                                       const Control& control) {
   const bool is_same = !installed.is_lost && has_same_plan(installed.route, route);
-  if (is_same && std::get<PlanRoute>(installed.route).shares == std::get<PlanRoute>(route).shares) return DeployReport();
+  if (is_same && installed.has_its_shares && std::get<PlanRoute>(installed.route).shares == std::get<PlanRoute>(route).shares)
+    return DeployReport();
   if (!installed.model) {
     TIDELINE_TRY(installed.model, ModelExecutor::make(loaded_, cluster, transport_, options_.model, route));
     // Their state outlives the routes.
@@ -147,9 +148,11 @@ Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& ro
   const bool stays_warm = installed.is_warm && !installed.is_lost;
   // Until it has succeeded, the nodes may have either plan.
   installed.is_lost = installed.is_lost || !is_same;
+  installed.has_its_shares = false;
   TIDELINE_TRY(const DeployReport report, installed.model->deploy(route, control));
   installed.route = route;
   installed.is_lost = false;
+  installed.has_its_shares = true;
   if (is_same) return report;
   installed.is_warm = stays_warm;
   installed.offered.id = ++last_id_;
@@ -254,12 +257,14 @@ void TaskHost::adopt(Routes next) {
     offered.push_back(one.offered);
   }
   std::vector<CancelToken> draining;
+  std::vector<std::shared_ptr<ModelExecutor>> replaced;
   {
     const MutexLock lock(mutex_);
     for (const Installed& one : routes_) {
       if (std::ranges::count(next, one.model, &Installed::model) > 0) continue;
       add_counts(earlier_gates_, one.model->tally()->counts());
       draining.push_back(one.offered.abort);
+      if (!one.offered.abort.cancelled()) replaced.push_back(one.model);
     }
     if (!next.empty()) {
       source_gates_ = next.front().model->is_gated() ? next.front().model->source_gates() : nullptr;
@@ -270,6 +275,7 @@ void TaskHost::adopt(Routes next) {
   }
   if (!draining.empty()) abort_draining_ = std::move(draining);
   if (dispatcher_) dispatcher_->offer(contract_, std::move(offered));
+  for (const auto& model : replaced) model->release_shares();
 }
 
 std::shared_ptr<GateTally> TaskHost::tally_of(std::uint32_t plan) const {

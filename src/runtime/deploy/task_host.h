@@ -81,6 +81,7 @@ class TaskHost {
     dispatch::Route offered = {};
     bool is_lost = true;  // it has to be deployed, whatever `route` says
     bool is_warm = false;
+    bool has_its_shares = false;  // A refused deployment may have lowered them.
   };
   using Routes = std::vector<Installed>;
 

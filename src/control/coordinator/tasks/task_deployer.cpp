@@ -22,8 +22,6 @@ namespace {
 constexpr std::size_t kDeploymentsAtOnce = 8;
 // Each runner that ends may wait for a node that hangs.
 constexpr std::size_t kEndingsAtOnce = 16;
-// Two tasks that wait for each other's shares are stopped only after this.
-constexpr std::chrono::seconds kDrainTimeMax{10};
 
 Error out_of_resources() { return {ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"}; }
 
@@ -363,17 +361,15 @@ std::optional<TaskDeployer::Failure> TaskDeployer::take_failure(ManagedTask& tas
   // A plan without the node would end the only route that works.
   if (has_results && !has_local_routes) std::erase_if(suspects, [&](std::size_t node) { return may_hold(run, node); });
   const lifecycle::Action action =
-      handle(task, lifecycle::DeployFailed{
-                       .error = error,
-                       .is_local = attempt.place.is_local,
-                       .was_cancelled = attempt.cancel.cancelled(),
-                       .has_results = has_results,
-                       .others_may_release = std::ranges::any_of(wanted_.tasks(), may_release),
-                       .can_avoid = !suspects.empty(),
-                       .can_fall_back = has_local_routes && !suspects.empty() && !run.runs_locally(),
-                       .blocks_others = before.has_failed_for(lifecycle::kRetryTime, now()) &&
-                                        std::ranges::any_of(wanted_.tasks(), is_blocked),
-                       .drain_time = std::min<Nanos>(std::chrono::duration_cast<Nanos>(task.task.deadline), kDrainTimeMax)});
+      handle(task, lifecycle::DeployFailed{.error = error,
+                                           .is_local = attempt.place.is_local,
+                                           .was_cancelled = attempt.cancel.cancelled(),
+                                           .has_results = has_results,
+                                           .others_may_release = std::ranges::any_of(wanted_.tasks(), may_release),
+                                           .can_avoid = !suspects.empty(),
+                                           .can_fall_back = has_local_routes && !suspects.empty() && !run.runs_locally(),
+                                           .blocks_others = before.has_failed_for(lifecycle::kRetryTime, now()) &&
+                                                            std::ranges::any_of(wanted_.tasks(), is_blocked)});
   log_failure(task, before, error, attempt.place.is_local);
   if (action == lifecycle::Action::kNone) return std::nullopt;
   return Failure{&task, error, attempt.place, std::move(suspects)};

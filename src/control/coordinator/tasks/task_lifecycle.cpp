@@ -75,9 +75,7 @@ Transition on(State state, const DeployFailed& event, SteadyTime now) {
   if (!state.is_deploying()) return {std::move(state)};
   const bool has_runner = state.has_runner();
   const bool lacks_shares = lacks_capacity(event.error);
-  // Without a route on its gateway, the task gains nothing by giving up before the earlier plans have drained.
-  const bool awaits_drain = lacks_shares && has_runner && !event.can_fall_back;
-  const bool has_time_left = !state.has_failed_for(kRetryTime + (awaits_drain ? event.drain_time : Nanos(0)), now);
+  const bool has_time_left = !state.has_failed_for(kRetryTime, now);
   const SteadyTime first_failure = state.failing_since.value_or(now);
   const auto retry = [&](Nanos delay, SteadyTime failing_since, std::string_view rule, Action action = Action::kNone) {
     state.phase = has_runner ? Phase::kOutdated : Phase::kWaiting;

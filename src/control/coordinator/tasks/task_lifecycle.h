@@ -89,7 +89,6 @@ struct DeployFailed {
   bool can_avoid = false;           // The task can be planned without the node that has failed.
   bool can_fall_back = false;       // It has routes on its gateways alone, and does not run them yet.
   bool blocks_others = false;       // Another task lacks capacity on a node of its previous plan.
-  Nanos drain_time{0};              // Requests in flight can hold the shares of an earlier plan for so long.
 };
 // The source of the task's frames could not be opened.
 struct InputFailed {
