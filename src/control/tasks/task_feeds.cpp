@@ -13,6 +13,7 @@
 #include "runtime/pipeline/camera_feed.h"
 #include "runtime/pipeline/live_input.h"
 #include "runtime/pipeline/recording_feed.h"
+#include "runtime/pipeline/retrying_feed.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
@@ -129,8 +130,9 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                                                                 .hwaccel = task.frames.hwaccel,
                                                                 .demand = wanted()}));
     if (!video) return with_context(std::move(video).error(), context());
-    return std::shared_ptr<FrameFeed>(std::make_shared<RecordingFeed>(std::make_shared<CameraFeed>(
-        std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image)));
+    auto recording = std::make_shared<RecordingFeed>(std::make_shared<CameraFeed>(
+        std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image));
+    return std::shared_ptr<FrameFeed>(std::make_shared<RetryingFeed>(std::move(recording)));
   }
   const Key key{task.frames.kind, connection_key(task.frames)};
   const Demand& demand = add_demand(task);

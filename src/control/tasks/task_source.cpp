@@ -420,7 +420,8 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
     // The count of lost windows outlives a restart, and `last_failure` does not.
     if (done.ticket && sink.retried)
       loss_log_.log(LogLevel::kWarning,
-                    fmt::format("task '{}' has lost a window: {}", task_.name, done.response.error().message));
+                    fmt::format("task '{}' has lost a {}: {}", task_.name, reads_whole_video(task_) ? "frame" : "window",
+                                done.response.error().message));
     if (!done.request.cancel.cancelled() || done.response.error().code != ErrorCode::kCancelled)
       sink.failed(done.response.error());
     // Unlike a camera's frame, a window that was in flight when its task stopped is not replaced by the next one.

@@ -166,7 +166,6 @@ std::vector<SourcePlan> local_ways(const SiteFacts& facts, const PlannedSite& pl
 
 bool can_lower_rate(const Fleet& site, const FleetTask& task) {
   if (task.frames.kind == FrameOrigin::Kind::kReadings && task.drop == "none") return false;
-  if (reads_whole_video(task)) return false;
   // A node sends every window.
   if (task.frames.is_on_node() && (task.frames.has_readings() || task.window_hz > 0)) return false;
   return !task.frames.is_submitted() && !site.models[task.model].is_live && task.devices.empty() &&

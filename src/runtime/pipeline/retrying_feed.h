@@ -1,0 +1,43 @@
+// RetryingFeed: keeps each frame of a recording until its request has an outcome. When one is retried or abandoned, the feed
+// waits for the others in flight and then continues from that frame, so results stay complete and in order. Thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "core/base/mutex.h"
+#include "runtime/pipeline/frame_feed.h"
+
+namespace tideline {
+
+// REQUIRES: a shared pointer owns it.
+class RetryingFeed final : public FrameFeed, public std::enable_shared_from_this<RetryingFeed> {
+ public:
+  explicit RetryingFeed(std::shared_ptr<FrameFeed> recording) : recording_(std::move(recording)) {}
+
+  std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
+  // It has ended when all frames have an outcome.
+  FrameCounts counts() const override;
+  bool counts_every_frame() const override { return recording_->counts_every_frame(); }
+
+ private:
+  class Ticket;
+  FedFrame issue(std::uint64_t number) TIDELINE_REQUIRES(mutex_);
+  // Ends the frame's flight. Returns whether its outcome is final.
+  bool settle(std::uint64_t number, bool has_outcome);
+
+  const std::shared_ptr<FrameFeed> recording_;
+  mutable Mutex mutex_;
+  std::map<std::uint64_t, FedFrame> kept_ TIDELINE_GUARDED_BY(mutex_);
+  std::set<std::uint64_t> returned_ TIDELINE_GUARDED_BY(mutex_);  // The other kept frames are in flight.
+  std::uint64_t last_number_ TIDELINE_GUARDED_BY(mutex_) = 0;
+  std::size_t readers_ TIDELINE_GUARDED_BY(mutex_) = 0;  // Each may hold a frame that is not kept yet.
+  std::optional<SteadyTime> retry_at_ TIDELINE_GUARDED_BY(mutex_);
+};
+
+}  // namespace tideline
