@@ -92,6 +92,7 @@ struct TaskRun {
   // The routes to servers that it has run, and that its place still has. Those servers have its segments.
   std::vector<TaskRunner::SourcePlan> proven;
   std::map<std::size_t, NodeRefusal> refusals;  // by node
+  std::optional<NodeRefusal> server_check;      // of a planned server that gives no results
   Error failure = {};                           // of the last deployment, unless that has succeeded
   bool is_on_hold = false;                      // The director has asked not to deploy the task yet.
 

@@ -411,7 +411,7 @@ TEST(SickServer, OneThatStaysSickIsNamedAndDisturbsNoRoute) {
   const Fixtures fixtures;
   for (const NodeState& server :
        {NodeState{.refusal = ErrorCode::kDisconnected}, NodeState{.refusal = ErrorCode::kPermissionDenied},
-        NodeState{.is_store_full = true}, NodeState{.foreign_share = 1}}) {
+        NodeState{.is_store_full = true}, NodeState{.foreign_share = 1}, NodeState{.fails_requests = true}}) {
     Simulation site(fixtures, two_cameras());
     site.world.nodes[kCloud] = server;
     site.restart();

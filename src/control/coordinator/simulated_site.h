@@ -29,6 +29,7 @@ struct NodeState {
   bool is_store_full = false;
   double foreign_share = 0;  // that another site has reserved
   double speed = 1;          // 0: it is frozen
+  bool fails_requests = false;
 };
 
 // Everything that can go wrong.
@@ -206,6 +207,8 @@ class Site {
     transfers_.remove_if([&](Transfer& transfer) {
       Status outcome = check(transfer.plan, transfer.reserved, nullptr);
       if (outcome && !server_has_model()) return false;
+      if (outcome && transfer.reserved && world_.nodes[kCloud].fails_requests)
+        outcome = Error{ErrorCode::kInternal, "node cloud: the engine has failed"};
       transfer.outcome.set_value(std::move(outcome));
       return true;
     });
@@ -321,6 +324,8 @@ class Site {
     }
     if (!work.stages.empty()) return enqueue(std::move(work));
     Host& host = *work.host;
+    if (world_.nodes[stage.lane.to].fails_requests)
+      return host.dispatcher().end(now_, work.action.attempt, {dispatch::Ending::Kind::kFailure});
     host.dispatcher().end(now_, work.action.attempt, {});
     const auto arrival = host.arrivals_.extract(work.action.frame);
     if (!arrival) {

@@ -53,6 +53,11 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   heard_ = clock_.now();
   Millis on_nodes{0};
   for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
+  const auto has_server = [&](const auto& stages) { return std::ranges::count(stages, server_, &StageReport::node) > 0; };
+  if (has_server(answer.stages) || has_server(answer.overtaken))
+    missed_server_.reset();
+  else if (on_nodes > Millis(0) && answer.ending == 0 && answer.caches.empty())
+    note_missed_server();
   // It may have run under the previous plan. A frame that has waited since then still counts, once it cannot have.
   const Millis age = clock_.now() - since_;
   if (expected_.empty() || answer.stages.empty() || age < std::min(latency, std::max(answer.latency, on_nodes) + deadline))
@@ -71,6 +76,17 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   if (has_reached_end) return measure(answer.stages, &answer.origin.variant);
   ++from_standby_;
   if (!on_standby_since_) on_standby_since_ = heard_;
+}
+
+void TaskTraffic::note_missed_server() {
+  const SteadyTime now = clock_.now();
+  if (!server_.empty()) missed_server_ = {missed_server_ ? missed_server_->first : now, now};
+}
+
+Millis TaskTraffic::time_without(const std::string& server) {
+  const std::scoped_lock lock(mutex_);
+  if (std::exchange(server_, server) != server) missed_server_.reset();
+  return missed_server_ ? Millis(missed_server_->second - missed_server_->first) : Millis(0);
 }
 
 std::optional<Millis> TaskTraffic::time_on_standby() const {
@@ -121,6 +137,7 @@ void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::str
 
 void TaskTraffic::timed_out() {
   const std::lock_guard lock(mutex_);
+  note_missed_server();
   if (!expected_.empty()) count(std::nullopt);
 }
 

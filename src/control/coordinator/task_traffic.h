@@ -47,6 +47,9 @@ class TaskTraffic {
   bool may_be_late_by(const SiteResource& resource) const;
   // For how long all results have come from a standby. Nothing: the last one has not.
   std::optional<Millis> time_on_standby() const;
+  // For how long requests have ended without a result of that server, across deployments. The count starts again when the name
+  // changes; an empty one stops it.
+  Millis time_without(const std::string& server);
   // Since the last result, the last new plan or resume().
   Millis silence() const;
   // The task has not been expected to have results until now.
@@ -65,6 +68,7 @@ class TaskTraffic {
   };
 
   // These require mutex_. Measurements belong to the request that was counted last.
+  void note_missed_server();
   void count(std::optional<Millis> overdue);
   void measure(const std::vector<StageReport>& stages, const std::string* variant = nullptr);
   void measure_uplink(std::uint32_t index, const Link& link, const StageReport& sender, const StageReport& receiver);
@@ -78,6 +82,8 @@ class TaskTraffic {
   SteadyTime since_{};
   SteadyTime heard_ = clock_.now();
   std::optional<SteadyTime> on_standby_since_;
+  std::string server_;
+  std::optional<std::pair<SteadyTime, SteadyTime>> missed_server_;  // the first and the last time in a row
   std::deque<Request> recent_;
   std::vector<adapt::Sample> samples_;
   std::map<SiteResource, Millis> carried_;

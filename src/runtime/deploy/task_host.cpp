@@ -16,6 +16,9 @@ namespace {
 
 // Before the first request. Later there is one, since requests wait behind it.
 constexpr int kWarmUps = 2;
+// A task with a second route waits for a warm-up only this long, or this multiple of the route's latency.
+constexpr Millis kWarmUpWaitMin{1000};
+constexpr double kWarmUpLatencies = 3;
 
 const Plan* plan_in(const ModelRoute& route) {
   const auto* const planned = std::get_if<PlanRoute>(&route);
@@ -195,7 +198,8 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   }
   const bool skips_warm_up = report && std::exchange(has_given_way_, false);
   for (std::size_t i = 0; report && !skips_warm_up && i < needed; ++i) {
-    const Status warmed = warm_up(next[i], control.cancel);
+    const Millis wait = std::max(kWarmUpWaitMin, kWarmUpLatencies * terms.routes[i].latency);
+    const Status warmed = warm_up(next[i], routes.size() > 1 ? std::chrono::ceil<Nanos>(wait) : Nanos::max(), control.cancel);
     // The dispatcher gives a slow route only what it can carry, and the others the rest.
     if (!warmed && (routes.size() == 1 || warmed.error().code != ErrorCode::kDeadlineExceeded)) report = warmed.error();
   }
@@ -235,7 +239,7 @@ void TaskHost::keep_after_failure(const Routes& next, const Result<DeployReport>
   adopt(std::move(kept));
 }
 
-Status TaskHost::warm_up(Installed& installed, const CancelToken& cancel) const {
+Status TaskHost::warm_up(Installed& installed, Nanos timeout_max, const CancelToken& cancel) const {
   const Plan* const plan = plan_in(installed.route);
   // A destination could not tell the sample's result from that of a frame.
   if (!options_.warm_up || installed.is_warm || (plan != nullptr && plan->result_to.is_node())) return {};
@@ -244,6 +248,7 @@ Status TaskHost::warm_up(Installed& installed, const CancelToken& cancel) const 
   if (std::ranges::any_of(this->installed(), competes)) return {};
   InferRequest request = *options_.warm_up;
   request.cancel = cancel;
+  request.timeout = std::min<Nanos>(request.timeout, timeout_max);
   for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) TIDELINE_CHECK_OK(installed.model->warm_up(request));
   return {};
 }

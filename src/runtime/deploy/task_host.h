@@ -91,7 +91,7 @@ class TaskHost {
   // Of the first `count`. Goes on after a route that lacks room, so that the others upload their segments and return shares.
   Result<DeployReport> deploy_first(std::size_t count, Routes& next, const std::vector<ModelRoute>& routes,
                                     const Cluster& cluster, const Control& control);
-  Status warm_up(Installed& installed, const CancelToken& cancel) const;
+  Status warm_up(Installed& installed, Nanos timeout_max, const CancelToken& cancel) const;
   // Requests take these routes from now on. The gate counts of the others are kept.
   void adopt(Routes next);
   // The present routes stay, with what `next` has changed of them.

@@ -293,7 +293,9 @@ TaskDeployer::Results TaskDeployer::take_results() {
   Results results;
   for (const auto& task : wanted_.tasks()) {
     if (refusals_.follow(*task)) results.has_available_node = true;
-    if (const std::optional<Error> error = uploads_.take_outcome(*task); error && task->assigned.place)
+    std::optional<Error> error = uploads_.take_outcome(*task);
+    if (!error) error = refusals_.check_server(*task);
+    if (error && task->assigned.place)
       results.failures.push_back(
           {task.get(), *error, *task->assigned.place, refusals_.suspects(*task, *task->assigned.place, *error)});
     if (!task->run.attempt || task->run.attempt->result.wait_for(Nanos(0)) != std::future_status::ready) continue;

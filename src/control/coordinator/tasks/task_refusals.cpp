@@ -14,6 +14,8 @@ constexpr int kUploadRest = 20;
 constexpr std::chrono::hours kUploadRestMax{6};
 // The longest delay for a task that cannot run meanwhile.
 constexpr std::chrono::seconds kStoppedRetryMax{10};
+// Longer than the silence after which probes report an outage.
+constexpr Millis kServerCheckDelay{8000};
 
 bool is_planned_on(const TaskRunner::SourcePlan& way, std::size_t node) {
   return way.terms.share > 0 && (way.path.gateway == node || way.path.server == node);
@@ -110,6 +112,41 @@ bool TaskRefusals::follow(ManagedTask& task) {
   return has_available_node;
 }
 
+std::optional<std::size_t> TaskRefusals::sole_server(const ManagedTask& task) const {
+  const TaskRun& run = task.run;
+  const TaskPlacement& routes = task.assigned.plan.routes;
+  if (!wanted_.setup().execution.fails_over || !task.assigned.place || routes.empty() || !task.task.devices.empty())
+    return std::nullopt;
+  if (!run.runner || run.runs_locally() || run.awaits_upload() || !task.has_second_route()) return std::nullopt;
+  const std::size_t server = routes.front().server;
+  const auto leads_there = [&](const TaskRoute& route) {
+    return route.server == server && route.gateway != server && !speed_.data_budget().holds(route.gateway, server);
+  };
+  return std::ranges::all_of(routes, leads_there) ? std::optional(server) : std::nullopt;
+}
+
+std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
+  std::optional<NodeRefusal>& check = task.run.server_check;
+  const std::optional<std::size_t> server = sole_server(task);
+  if (task.io.traffic->time_without(server ? wanted_.node_name(*server) : "") < kServerCheckDelay) {
+    if (check) cancel_rehearsal(*check);
+    check.reset();
+    return std::nullopt;
+  }
+  if (!check) check.emplace();
+  if (!check->rehearsal.valid() && now() >= check->retry_at) {
+    Place place = *task.assigned.place;
+    // The running plan holds them.
+    for (TaskRunner::SourcePlan& way : place.ways) way.shares.clear();
+    check->rehearsal = uploads_.send(task.task, place, TaskUploads::Work::kRehearse, check->cancel);
+  }
+  if (!check->rehearsal.valid() || check->rehearsal.wait_for(Nanos(0)) != std::future_status::ready) return std::nullopt;
+  const Status outcome = check->rehearsal.get();
+  schedule(*check);
+  if (outcome || !(is_offline(outcome.error()) || failed_node(outcome.error(), wanted_.cluster()) == server)) return std::nullopt;
+  return outcome.error();
+}
+
 void TaskRefusals::cancel_rehearsal(NodeRefusal& refusal) {
   if (std::exchange(refusal.rehearsal, {}).valid()) uploads_.cancel(std::exchange(refusal.cancel, CancelToken()));
 }
@@ -124,6 +161,7 @@ void TaskRefusals::note_success(ManagedTask& task, const Place& place) {
 void TaskRefusals::clear(ManagedTask& task) {
   for (auto& [node, refusal] : task.run.refusals) cancel_rehearsal(refusal);
   task.run.refusals.clear();
+  if (task.run.server_check) cancel_rehearsal(*task.run.server_check);
 }
 
 }  // namespace tideline::fleet

@@ -23,11 +23,16 @@ class TaskRefusals {
   void add(ManagedTask& task, const Place& place, std::size_t node, const Error& cause);
   // Starts the rehearsals that are due, and takes their outcomes. Returns whether a node has become available.
   bool follow(ManagedTask& task);
+  // A server may accept a plan and then fail its requests. After a while without its results the plan is rehearsed there.
+  // Returns the failure of that rehearsal.
+  std::optional<Error> check_server(ManagedTask& task);
   // The task runs there, so the back-off of its nodes ends.
   static void note_success(ManagedTask& task, const Place& place);
   void clear(ManagedTask& task);
 
  private:
+  // The server that should give all results of the task now.
+  std::optional<std::size_t> sole_server(const ManagedTask& task) const;
   void take_rehearsal(const ManagedTask& task, std::size_t node, NodeRefusal& refusal) const;
   void schedule(NodeRefusal& refusal) const;
   void cancel_rehearsal(NodeRefusal& refusal);

@@ -7,6 +7,7 @@
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/refusals.h"
+#include "core/tensor/lists.h"
 #include "models/load/variants.h"
 #include "models/load/weight_bytes.h"
 #include "net/client/uploads.h"
@@ -21,6 +22,8 @@ namespace {
 constexpr std::chrono::milliseconds kUploadCheckTime{400};
 // The wait for a link that should be fast, or while the runner from before an edit gives results.
 constexpr std::chrono::seconds kUploadPatience{2};
+// Beyond the deadline. The request of a rehearsal meets cold engines, and has no share of the gateway.
+constexpr std::chrono::seconds kRehearsalGrace{10};
 
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const FittedVariants& fitted, const Place& place,
                      TaskUploads::Work work, Transport& transport, const CancelToken& cancel) {
@@ -42,6 +45,8 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const Fit
       TIDELINE_CHECK_OK(client.push(runs->model, runs->chain, way.plan, cancel, {}, gates.exits, gates.caches));
     } else {
       TIDELINE_CHECK_OK(client.deploy(runs->model, runs->chain, way.plan, cancel, {}, way.shares, gates.exits, gates.caches));
+      const Nanos timeout = std::chrono::duration_cast<Nanos>(task.deadline) + kRehearsalGrace;
+      TIDELINE_CHECK_OK(client.run(views_of(runs->sample), {.timeout = timeout, .cancel = cancel}));
     }
   }
   return {};
