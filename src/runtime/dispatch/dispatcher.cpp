@@ -132,8 +132,8 @@ class Dispatcher::Selection {
 
   // Whether the next frame takes this route whatever its lane predicts. On a standby it could starve behind reserved runs.
   bool is_binding(const RouteState& route) const {
-    return has_token_ && !route.is_standby() && route.link != nullptr && is_sparse() && route.least <= *task_.contract.deadline &&
-           route.link->meets_deadlines(now_);
+    return has_token_ && task_.contract.may_duplicate && !route.is_standby() && route.link != nullptr && is_sparse() &&
+           route.least <= *task_.contract.deadline && route.link->meets_deadlines(now_);
   }
 
   bool only_hedges(const Frame& frame, const RouteState& route) const {
