@@ -2,6 +2,7 @@
 // read it. The comments also name the few fields that another part writes. Only the coordinator's thread uses it.
 #pragma once
 
+#include <atomic>
 #include <future>
 #include <map>
 #include <memory>
@@ -110,6 +111,8 @@ struct TaskEndpoints {
   bool is_paused = false;                // Those nodes have been told to stop reading.
   std::shared_ptr<TaskTally> tally;
   std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
+  // By which its results count as late. An edit may lengthen it while they arrive.
+  std::shared_ptr<std::atomic<Millis>> deadline = std::make_shared<std::atomic<Millis>>();
 
   std::optional<FrameCounts> frame_counts() const {
     if (cameras) return cameras->counts();

@@ -173,6 +173,9 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->request.quantiser = action.quantiser;
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
     const Contract& contract = owner_.contract_;
+    // The deadline may have grown since the task's stream began.
+    if (owner_.options_.renews_timeout && contract.deadline)
+      attempt->request.timeout = std::max<Nanos>(attempt->request.timeout, std::chrono::ceil<Nanos>(*contract.deadline));
     const bool exceeds_guarantee = !action.is_guaranteed && contract.may_drop && contract.guaranteed_hz > 0;
     attempt->prepare(action.is_standby || exceeds_guarantee, contract.priority);
     if (action.is_hedge) ++owner_.traffic_.hedges;

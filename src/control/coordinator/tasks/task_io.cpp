@@ -230,11 +230,12 @@ RequestSink TaskIo::sink_of(const ManagedTask& task) const {
   const std::shared_ptr<TaskTally> tally = task.io.tally;
   const std::shared_ptr<TaskTraffic> traffic = task.io.traffic;
   RequestSink sink;
-  sink.answered = [own = task.task, tally, traffic, use = use_, times = health_.result_times(),
+  *task.io.deadline = task.task.deadline;
+  sink.answered = [own = task.task, deadline = task.io.deadline, tally, traffic, use = use_, times = health_.result_times(),
                    model = wanted_.model_of(task.task),
                    observer = options.on_result](Millis latency, const RunAnswer& answer, bool is_right) {
-    tally->answered(latency, own.deadline, is_right);
-    traffic->answered(latency, own.deadline, answer);
+    tally->answered(latency, deadline->load(), is_right);
+    traffic->answered(latency, deadline->load(), answer);
     times->note(answer.stages);
     times->note(answer.overtaken);
     count_use(*use, answer);

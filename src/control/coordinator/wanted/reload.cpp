@@ -87,6 +87,7 @@ void continue_task(ManagedTask& task, ListedTask next) {
   next.task.camera = task.task.camera;
   if (task.task.lossy != next.task.lossy) FleetPlanner::plan_afresh(task);
   task.task = std::move(next.task);
+  *task.io.deadline = task.task.deadline;
   task.spec = std::move(next.spec);
 }
 

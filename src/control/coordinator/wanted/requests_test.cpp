@@ -69,6 +69,20 @@ TEST_F(RequestTest, AReloadRestartsOnlyTheTasksThatItChanges) {
   EXPECT_TRUE(host("shed")->route.empty());
 }
 
+TEST_F(RequestTest, ACameraContinuesWithALongerDeadline) {
+  const auto door = [](int seconds) {
+    return fmt::format("  - {{name: door, model: net, source: gw1, rate: 1/s, deadline: {}s, frames: 'rtsp://127.0.0.1/door'}}\n",
+                       seconds);
+  };
+  start(door(40));
+  const TaskRunner* const runner = task("door").run.runner.get();
+  EXPECT_TRUE(reload(setup_for(door(50))).value()["restarted"].empty());
+  run(1s);
+  EXPECT_EQ(task("door").run.runner.get(), runner);
+  EXPECT_EQ(task("door").io.deadline->load(), 50s);
+  EXPECT_EQ(task("door").run.deployed.ways.at(0).contract.deadline, Millis(50s));
+}
+
 TEST_F(RequestTest, ARevisionOfAnEarlierFleetIsRefused) {
   start(camera("door"));
   CoordinatorSetup revision = setup_for(camera("door"));
