@@ -147,6 +147,8 @@ Result<std::unique_ptr<FolderEdit>> FolderEdit::begin(const std::string& folder,
   TIDELINE_CHECK_OK(recover(folder));
   std::unique_ptr<FolderEdit> edit(new FolderEdit(folder));
   edit->lock_ = std::make_unique<authority::FolderLock>(std::move(lock));
+  for (fs::directory_iterator each(folder, error), end; !error && each != end; each.increment(error))
+    if (each->path().extension() == ".yaml") edit->first_stamps_[each->path().filename()] = file_stamp(each->path());
   return edit;
 }
 
@@ -222,8 +224,9 @@ Result<std::string> FolderEdit::prepare(const std::string& name) {
     copy /= part;
   }
   const fs::path stage = path_in(folder_, stage_);
+  const auto first = first_stamps_.extract(name);
   if (!has(stage / kStagedStamps, name))
-    TIDELINE_CHECK_OK(write_in_stage(stage, path_in(kStagedStamps, name), file_stamp(target)));
+    TIDELINE_CHECK_OK(write_in_stage(stage, path_in(kStagedStamps, name), first ? first.mapped() : file_stamp(target)));
   fs::remove(stage / kStagedRemovals / name, ignored);
   fs::remove(copy, ignored);
   return copy.string();

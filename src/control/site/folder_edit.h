@@ -8,6 +8,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -65,8 +66,9 @@ class FolderEdit {
   Status put(const std::string& name, const std::function<Status(const std::string& path)>& write_to);
 
   const std::string folder_;
-  std::unique_ptr<authority::FolderLock> lock_;  // null after join()
-  std::string stage_;                            // its name; empty until the first change
+  std::unique_ptr<authority::FolderLock> lock_;      // null after join()
+  std::map<std::string, std::string> first_stamps_;  // of the YAML files, which an edit reads long before it writes them
+  std::string stage_;                                // its name; empty until the first change
 };
 
 }  // namespace tideline::site

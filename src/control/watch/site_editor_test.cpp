@@ -221,8 +221,8 @@ TEST_F(SiteEdits, AStagedEditIsEitherCommittedOrWithdrawn) {
 TEST_F(SiteEdits, AnEditByHandIsNotOverwritten) {
   ASSERT_EQ(watch({"net", {kDoor}}), "");
   const auto edit = site::FolderEdit::begin(path("home")).value();
-  ASSERT_TRUE(edit->write("fleet.yaml", "staged"));
   write("home/fleet.yaml", "mine");
+  ASSERT_TRUE(edit->write("fleet.yaml", "staged"));
   EXPECT_THAT(edit->commit().error().message, HasSubstr("changed during the edit"));
   EXPECT_EQ(read("fleet.yaml"), "mine");
 }
