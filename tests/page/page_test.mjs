@@ -379,7 +379,8 @@ async function adviseSlowCameras(page) {
     recent: [100, 0, 87, 0], past: { 1: [50, 44, 1600, 1900] }, runs: { gw: [13, 1500, 0] } };
   for (const [server, change, expected] of [
     [undefined, {}, /^A run takes 1.5 s on gw.*Add a server/],
-    [undefined, { deadline_ms: 2000 }, /--deadline/],
+    [undefined, { deadline_ms: 2000 }, /Add a server/],
+    [undefined, { deadline_ms: 2000, rate_hz: 0.5 }, /--deadline/],
     [undefined, { runs: { gw: [13, 50, 0] } }, /--rate/],
     [{ silent: {} }, {}, /server is unreachable/],
     [{ upload_left_ms: 300_000 }, {}, /Wait about 5 min/],

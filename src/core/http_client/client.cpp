@@ -257,7 +257,14 @@ std::string Client::detail() const { return transfer_->detail.front() != '\0' ? 
 int Client::system_error() const { return static_cast<int>(transfer_->get(CURLINFO_OS_ERRNO)); }
 bool Client::was_sent() const { return transfer_->get(CURLINFO_REQUEST_SIZE) > 0; }
 int Client::status() const { return static_cast<int>(transfer_->get(CURLINFO_RESPONSE_CODE)); }
-bool Client::was_redirected() const { return transfer_->get(CURLINFO_REDIRECT_COUNT) > 0; }
+
+// libcurl also counts a request that it repeats with a login.
+bool Client::was_redirected() const {
+  curl_header* found = nullptr;
+  for (int request = 0; request < transfer_->get(CURLINFO_REDIRECT_COUNT); ++request)
+    if (curl_easy_header(transfer_->easy.get(), "Location", 0, CURLH_HEADER, request, &found) == CURLHE_OK) return true;
+  return false;
+}
 
 std::string Client::header(const char* name) const {
   curl_header* found = nullptr;

@@ -40,12 +40,12 @@ export function adviceFor(site, task) {
   if (transfer > compute && transfer > Math.min(period, task.deadline_ms) / 2)
     return { cause: `A frame takes ${duration(transfer)} to reach ${node}.`, remedy: 'Send fewer bytes (--max-loss).' };
   const run = `A run takes ${duration(compute)} on ${node}`;
-  if (compute + transfer > task.deadline_ms / 2)
-    return { cause: `${run}, of a deadline of ${duration(task.deadline_ms)}.`, remedy: 'Allow more time (--deadline).' };
   if (compute > 0.8 * period * cores) {
     const remedy = Object.keys(site.nodes).length > 1 ? 'Use a smaller model.' : 'Add a server (tideline fleet invite).';
     return { cause: `${run}, too long for ${rate(task.rate_hz)}.`, remedy };
   }
+  if (compute + transfer > task.deadline_ms / 2)
+    return { cause: `${run}, of a deadline of ${duration(task.deadline_ms)}.`, remedy: 'Allow more time (--deadline).' };
   if (isLowered || used > 0.8 * cores)
     return { cause: `${node} lacks the capacity for all its tasks.`, remedy: 'Lower their rate (--rate).' };
   return { cause: `Frames wait, although a run takes only ${duration(compute)}.`, remedy: `Look for other load on ${node}.` };
