@@ -248,10 +248,10 @@ TEST_F(Alarms, EveryStandingAlarmIsSentAlsoAfterARestartAndWithoutFurtherResults
   EXPECT_GT(sent_.size(), 50U);
 }
 
-TEST_F(Alarms, AFaultThatSpreadsIsGroupedAcrossRestartsButAnExtremeOneAndSilenceDoNotWait) {
+TEST_F(Alarms, AFaultThatSpreadsIsGroupedAcrossRestartsButAGrossOneAndSilenceDoNotWait) {
   std::vector<FieldScore> scores;
   for (const char* field : {"a", "b", "c", "d", "e", "f", "g", "h"}) scores.push_back({0.3, {field, "level", 2, -1, 1}});
-  scores.back().reason.value = 20;
+  scores.back().reason.value = 4;
   for (; minute_ < 100; wait(1)) {
     if (minute_ % 40 == 0) start("format: chat");
     if (minute_ < 6) scores[static_cast<std::size_t>(minute_)].score = 2;
@@ -265,6 +265,14 @@ TEST_F(Alarms, AFaultThatSpreadsIsGroupedAcrossRestartsButAnExtremeOneAndSilence
   EXPECT_THAT(messages(),
               ElementsAre("0 start value a", "1 start value b", "2 start value c", "3 start value d", "8 start value e",
                           "8 start value f", "68 start value g", "68 end value g", "100 start value h", "106 start silent -"));
+}
+
+TEST_F(Alarms, AGrossFaultPassesTheCooldownOfAMildOneOnce) {
+  start("cooldown: 12h");
+  for (const double value : {1.5, -5.0, -5.0})
+    for (int minute = 0; minute < 200; ++minute, wait(1))
+      see({{minute < 5 ? std::abs(value) : 0.1, {"flow", "level", value, -1, 1}}}, 1);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "200 start value flow"));
 }
 
 TEST_F(Alarms, ARunWithoutStoredStateSendsWhatIsHeldWhenItStops) {

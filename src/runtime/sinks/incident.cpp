@@ -10,24 +10,22 @@
 namespace tideline::answers {
 namespace {
 
-// Distances from the middle of the normal range, in half its width. A field that returns is news from the first on, and a
-// symptom does not wait from the second on.
-constexpr double kGrossDistance = 3, kExtremeDistance = 10;
+// From the middle of the normal range, in half its width.
+constexpr double kGrossDistance = 3;
 // So many fields of an incident are named at once, or a fault that keeps growing would delay a second one.
 constexpr std::ptrdiff_t kPromptFields = 4;
 
-bool is_beyond(const AlertReason& reason, double distance) {
-  return std::abs(2 * reason.value - reason.low - reason.high) > distance * (reason.high - reason.low);
-}
-
 bool is_gross(const Alarm& alarm) {
-  return alarm.reason && (alarm.reason->check == "stuck" || is_beyond(*alarm.reason, kGrossDistance));
+  if (!alarm.reason) return false;
+  const AlertReason& reason = *alarm.reason;
+  return reason.check == "stuck" ||
+         std::abs(2 * reason.value - reason.low - reason.high) > kGrossDistance * (reason.high - reason.low);
 }
 
-// Empty if it is not extreme. One failed field breaks the relations of many healthy ones.
-std::string extreme_symptom(const Alarm& alarm) {
-  if (!alarm.reason || alarm.reason->check.ends_with("relation") || !is_beyond(*alarm.reason, kExtremeDistance)) return "";
-  if (alarm.reason->check == "variation") return "variation";
+// Empty if it is not gross. One failed field breaks the relations of many healthy ones.
+std::string gross_symptom(const Alarm& alarm) {
+  if (!alarm.reason || alarm.reason->check.ends_with("relation") || !is_gross(alarm)) return "";
+  if (alarm.reason->check == "variation" || alarm.reason->check == "stuck") return alarm.reason->check;
   return alarm.reason->value > alarm.reason->high ? "high" : "low";
 }
 
@@ -59,7 +57,12 @@ class IncidentUpdate {
     reports_.told.merge(recently_ended);
 
     if (!due.empty()) state_["updated"] = now_ms_;
-    if (std::ranges::count(due, AlarmReport::Type::kStart, &AlarmReport::type) > 0) {
+    for (const AlarmReport& report : due)
+      if (filter_.cooldown_ms > 0 && !gross_symptom(report.alarm).empty()) reports_.sent[gross_key(report.alarm)] = now_ms_;
+    const auto starts_value = [](const AlarmReport& report) {
+      return report.type == AlarmReport::Type::kStart && report.alarm.kind == Alarm::Kind::kValue;
+    };
+    if (std::ranges::any_of(due, starts_value)) {
       state_["named"] = now_ms_;
       if (is_start_due) state_["step"] = step_ + 1;
     }
@@ -80,6 +83,14 @@ class IncidentUpdate {
     return now_ms_ - since->second >= interval_ms_;
   }
 
+  bool is_cooling_down(const std::string& key) const {
+    const auto sent = reports_.sent.find(key);
+    return sent != reports_.sent.end() && std::abs(now_ms_ - sent->second) < filter_.cooldown_ms;
+  }
+
+  // A gross start waits only for the cooldown of its own symptom.
+  static std::string gross_key(const Alarm& alarm) { return fmt::format("gross {} {}", gross_symptom(alarm), alarm_key(alarm)); }
+
   // A field that returns before its end was sent gets the start that the sink knows. Any other new alarm is held.
   void see_standing(Alarm& alarm) {
     const std::string key = alarm_key(alarm);
@@ -93,8 +104,11 @@ class IncidentUpdate {
       if (returned != state_.end() && returned->second == alarm.start_ms) alarm.start_ms = told->second;
       if (alarm.start_ms == told->second) return;
     }
-    if (const auto sent = reports_.sent.find(key); sent != reports_.sent.end())
-      if (std::abs(now_ms_ - sent->second) < filter_.cooldown_ms) return;
+    if (!gross_symptom(alarm).empty() && !is_cooling_down(gross_key(alarm))) {
+      is_urgent_ = true;
+      reports_.sent.erase(key);
+    }
+    if (is_cooling_down(key)) return;
     const auto earlier = entries(held_prefix);
     state_.erase(earlier.begin(), earlier.end());
     state_[held_prefix + alarm.text] = alarm.start_ms;
@@ -102,8 +116,6 @@ class IncidentUpdate {
       is_urgent_ = true;
     else if (std::ranges::distance(entries("field ")) < kPromptFields)
       is_urgent_ |= state_.try_emplace("field " + key, 1).second;
-    if (const std::string symptom = extreme_symptom(alarm); !symptom.empty())
-      is_urgent_ |= state_.try_emplace(fmt::format("extreme {} {}", symptom, key), 1).second;
   }
 
   // Returns the reported alarms that ended less than an interval ago, and may yet return.
