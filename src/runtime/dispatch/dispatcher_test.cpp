@@ -306,9 +306,16 @@ TEST_F(SparseTasks, KeepToThePlanWhileTheServersQueueIsWithinTheirDeadline) {
   EXPECT_EQ(only_action(7000).route, kRemote);
 }
 
-TEST_F(SparseTasks, TakeTheStandbyOnceTheLinkHasMissedADeadline) {
-  submit(9100);
-  EXPECT_EQ(only_action(9100).route, kLocal);
+TEST_F(SparseTasks, TakeTheStandbyOnlyWhenTheLinkKeepsMissingDeadlines) {
+  for (const double now : {10'000, 20'000, 30'000}) {
+    const FrameId frame = submit(now);
+    const Action first = only_action(now);
+    EXPECT_EQ(first.route, kRemote);
+    dispatcher_.end(Millis(now + 9500), first.attempt, {Ending::Kind::kTimeout});
+    dispatcher_.withdraw(task_, frame);
+  }
+  submit(40'000);
+  EXPECT_EQ(only_action(40'000).route, kLocal);
 }
 
 TEST(EngineLaneTest, AGuaranteedRunPreemptsOnlyTheLastOfSeveralSpareRuns) {

@@ -10,8 +10,8 @@ namespace {
 constexpr double kAllowanceShareMin = 0.25;
 // Without congestion, a speed below the plan's doubles in this time. Sparse traffic cannot show that the link has recovered.
 constexpr Millis kRecoveryTime{1000};
-// For so many deadlines after an attempt that took longer than one, the link counts as missing them.
-constexpr double kLateMemory = 3;
+// A change of plan makes fewer attempts late than the first. The second bounds the results that a recovered link needs.
+constexpr int kLateLead = 4, kLateLeadMax = 8;
 constexpr Millis kLinkTimeMin{1e-3};
 // A frame is larger than another from this ratio of their link times on. The videos of similar cameras differ by less.
 constexpr double kLargerRatio = 1.5;
@@ -53,8 +53,8 @@ bool LinkLane::is_stalled(Millis now) const {
 }
 
 bool LinkLane::meets_deadlines(Millis now) const {
-  return now >= late_until_ &&
-         std::ranges::none_of(claims_, [&](const auto& entry) { return is_late(entry.second.work, now - entry.second.began); });
+  const auto is_overdue = [&](const auto& entry) { return is_late(entry.second.work, now - entry.second.began); };
+  return late_lead_ + std::ranges::count_if(claims_, is_overdue) < kLateLead;
 }
 
 LinkLane::State LinkLane::state_for(Millis now, const Work& work) const {
@@ -101,7 +101,8 @@ bool LinkLane::end(Millis now, AttemptId attempt, bool is_measured) {
   const Claim& claim = ended.mapped();
   load_ = claims_.empty() ? 0 : load_ - claim.load;
   const Millis took = now - claim.began;
-  if (is_late(claim.work, took)) late_until_ = std::max(late_until_, now + kLateMemory * claim.work.deadline);
+  if (is_measured && claim.work.is_guaranteed)
+    late_lead_ = std::clamp(late_lead_ + (is_late(claim.work, took) ? 1 : -1), 0, kLateLeadMax);
   if (!is_measured || took <= Millis(0)) return false;
   // Little's law: the work that was in flight, over the time that it took.
   const double sample = claim.lane_load * (claim.target / took);

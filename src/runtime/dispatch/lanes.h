@@ -32,7 +32,7 @@ class LinkLane {
   bool is_idle() const { return claims_.empty(); }
   // An attempt has exceeded its latency and the allowance.
   bool is_stalled(Millis now) const;
-  // No guaranteed attempt is taking longer than its whole deadline, or has recently done so.
+  // False once guaranteed attempts keep taking longer than their whole deadline.
   bool meets_deadlines(Millis now) const;
   bool has_room(Millis now, const Work& work) const;
   // The latency of an attempt that begins now.
@@ -63,7 +63,7 @@ class LinkLane {
   double load_ = 0;   // the speed at which all claims would meet their targets
   double speed_ = 1;  // relative to the plan
   Millis congested_at_{0};
-  Millis late_until_ = Millis::min();
+  int late_lead_ = 0;  // of late guaranteed attempts over those on time
 };
 
 // The workers of a node. It keeps the node's own queue short, so that the dispatcher's order holds and few runs are preempted.
