@@ -91,9 +91,9 @@ class ClusterClient {
   Result<DeployReport> deploy(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                               const Progress& progress, const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},
                               const std::vector<GatedCache>& caches = {}, std::uint16_t sent = 0);
-  // For a client that gets no further requests: frees its shares now, and not after those in flight. Takes about a second at
-  // most.
-  void release_shares();
+  // For a client that has been replaced: frees its shares now, and not after its last request. Takes about a second at most.
+  // `may_get_requests`: frames may still be waiting for it. Otherwise an idle client does nothing, since it is about to end.
+  void release_shares(bool may_get_requests = false);
   // A plan beside that of deploy(), for requests that ask for it; until the next deploy(). Returns 1, 2 and so on. Segments that
   // plans have in common are pushed and loaded once. kOverloaded when a node takes no more; kUnsupported when it is too old for
   // what is staying there. REQUIRES: without output steps where something stays.
@@ -231,6 +231,8 @@ class ClusterClient {
   Status put_back(const Ticket& ticket);
   // Forgets the plans up to and with that one on its nodes; what a node answers does not matter.
   void uninstall(const Deployed& deployed);
+  // Forgets the idle retired plans before the first busy one, which uninstall() would take along.
+  void uninstall_retired();
   // Counts one request less, and forgets a retired plan after its last.
   void finished(const std::shared_ptr<Deployed>& deployed);
 
@@ -244,7 +246,8 @@ class ClusterClient {
   Mutex mutex_;
   std::shared_ptr<Deployed> deployed_ TIDELINE_GUARDED_BY(mutex_);
   std::vector<std::shared_ptr<Deployed>> beside_ TIDELINE_GUARDED_BY(mutex_);
-  Condition connected_;  // or a plan's turn is over
+  std::vector<std::shared_ptr<Deployed>> retired_ TIDELINE_GUARDED_BY(mutex_);  // still installed; the oldest first
+  Condition connected_;                                                         // or a plan's turn is over
   // By node, null until used; `connecting` while one thread connects and the others wait for it, each until its own deadline.
   struct Slot {
     std::shared_ptr<Peer> peer;

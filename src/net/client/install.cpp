@@ -318,6 +318,12 @@ class ClusterClient::Turn {
         stage.share.link_bytes_per_s = std::min(stage.share.link_bytes_per_s, limit.link_bytes_per_s);
       }
   }
+  Status announce_shares(const Deployed& plan, const Patience& patience) {
+    const Deployed carrier = carrier_of(plan.parts);
+    Status installed = client_.install(carrier, patience);
+    client_.uninstall(carrier);
+    return installed;
+  }
 
  private:
   // What `plan` reserves on the node of `part`.
@@ -343,12 +349,6 @@ class ClusterClient::Turn {
           if (is_scaled_video(*codec)) *codec = {};
     return carrier;
   }
-  Status announce_shares(const Deployed& plan, const Patience& patience) {
-    const Deployed carrier = carrier_of(plan.parts);
-    Status installed = client_.install(carrier, patience);
-    client_.uninstall(carrier);
-    return installed;
-  }
 
   ClusterClient& client_;
   const std::shared_ptr<Deployed> plan_;
@@ -366,10 +366,10 @@ Status ClusterClient::put_back(const Ticket& ticket) {
   return {};
 }
 
-void ClusterClient::release_shares() {
+void ClusterClient::release_shares(bool may_get_requests) {
   MutexLock lock(mutex_);
   const std::shared_ptr<Deployed> plan = deployed_;
-  if (!plan || plan->running == 0) return;
+  if (!plan || (plan->running == 0 && !may_get_requests)) return;
   lock.unlock();
   Turn turn(*this, plan);
   if (!turn.take(deadline_in(kReleaseTimeout), std::nullopt)) return;
@@ -396,7 +396,18 @@ void ClusterClient::finished(const std::shared_ptr<Deployed>& deployed) {
     const MutexLock lock(mutex_);
     if (--deployed->running > 0 || !deployed->retired) return;
   }
-  uninstall(*deployed);
+  uninstall_retired();
+}
+
+void ClusterClient::uninstall_retired() {
+  while (true) {
+    MutexLock lock(mutex_);
+    if (retired_.empty() || retired_.front()->running > 0) return;
+    const std::shared_ptr<Deployed> idle = std::move(retired_.front());
+    retired_.erase(retired_.begin());
+    lock.unlock();
+    uninstall(*idle);
+  }
 }
 
 Result<DeployReport> ClusterClient::deploy(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
@@ -502,6 +513,15 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
   if (before && std::ranges::any_of(before->parts, has_shares)) TIDELINE_CHECK_OK(take_turn());
   if (turn && turn->can_change_shares(*next)) return turn->change_shares(*next, patience);
   Status installed = install(*next, patience);
+  if (!installed && is_share_refused(installed.error()) && before) {
+    // Uninstalling its stages would take the running plan along, so the next attempt replaces them.
+    --epochs_;
+    if (turn) {
+      turn->limit_shares(*next);
+      (void)turn->announce_shares(*before, deadline_in(limits::kConnectTimeout));
+    }
+    return installed;
+  }
   if (!installed && installed.error().code == ErrorCode::kOverloaded && before) {
     // Both plans at once are too much for some node. No request may put the old one back while the new one takes its place.
     TIDELINE_CHECK_OK(take_turn());
@@ -510,7 +530,6 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     installed = install(*next, patience);
     if (!installed) {
       uninstall(*next);
-      if (is_share_refused(installed.error())) turn->limit_shares(*next);
       Status restored = install(*before, kNoDeadline);
       if (!restored && restored.error().code == ErrorCode::kOverloaded) {
         // Another session has taken its shares meanwhile. Its requests can run without them until the next attempt.
@@ -534,16 +553,17 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
   bool idle = false;
   {
     const MutexLock lock(mutex_);
+    if (before) retired_.push_back(before);
     deployed_ = next;
     beside_.clear();
     if (before) {
       before->retired = true;
-      idle = before->running == 0;
+      idle = before->running == 0 && retired_.size() == 1;
     }
   }
   if (turn && !idle) turn->release_shares(*next);
   turn.reset();
-  if (idle) uninstall(*before);
+  if (idle) uninstall_retired();
   return {};
 }
 

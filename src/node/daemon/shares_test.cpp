@@ -290,6 +290,10 @@ class InterruptedNodesTest : public NodesTest {
       hooked_ = std::make_unique<HookedEngine>(*engine_);
       hooked_->before_run = [this](const RunOptions& options) -> Status {
         ++runs_;
+        if (pauses_.exchange(false)) {
+          is_running_ = true;
+          (void)resumed_.wait_for(60s);
+        }
         if (!lasts_.exchange(false)) return {};
         is_running_ = true;
         was_interrupted_ = options.cancel != nullptr && options.cancel->wait_for(20s);
@@ -302,7 +306,8 @@ class InterruptedNodesTest : public NodesTest {
 
   std::unique_ptr<HookedEngine> hooked_;
   std::atomic<int> runs_{0};
-  std::atomic<bool> lasts_{false}, is_running_{false}, was_interrupted_{false};
+  const CancelToken resumed_;
+  std::atomic<bool> pauses_{false}, lasts_{false}, is_running_{false}, was_interrupted_{false};
 };
 
 TEST_F(InterruptedNodesTest, ARunBeyondItsShareGivesWayAndIsRunAgain) {
@@ -352,6 +357,25 @@ TEST_F(InterruptedNodesTest, ARequestInFlightDoesNotHoldTheSharesOfAReplacedPlan
     EXPECT_EQ(slow.wait_for(0s), std::future_status::timeout);
     given_up.cancel();
   }
+}
+
+TEST_F(InterruptedNodesTest, LaterAndRefusedPlansLeaveThatOfARequestInFlightInstalled) {
+  ClusterClient client(*transport_, cluster_), other(*transport_, cluster_);
+  const auto deploy_with = [&](ClusterClient& caller, std::uint32_t ppm) {
+    return caller.deploy(*model_, chain_, plan(), CancelToken(), {}, {{"gateway", {.compute_ppm = ppm, .burst_ms = 1000}}});
+  };
+  ASSERT_TRUE(deploy_with(other, 500'000));
+  ASSERT_TRUE(deploy_with(client, 100'000));
+  pauses_ = true;
+  auto slow = std::async(std::launch::async, [&] { return client.run(views(), {.timeout = 60s}); });
+  ASSERT_TRUE(soon([&] { return is_running_.load(); }));
+  EXPECT_TRUE(deploy_with(client, 200'000));
+  EXPECT_TRUE(deploy_with(client, 300'000));
+  EXPECT_FALSE(deploy_with(client, 900'000));
+  const int before = runs_;
+  resumed_.cancel();
+  EXPECT_TRUE(slow.get());
+  EXPECT_EQ(runs_, before) << "the request has started again";
 }
 
 TEST_F(InterruptedNodesTest, WhoGivesUpBeyondItsShareIsNotRunAgain) {

@@ -528,7 +528,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   trouble_.reset();
   plans_missing_ = 0;
   lock.unlock();
-  if (plans.first && plans.first != plans_.first) plans.first->release_shares();
+  if (plans.first && plans.first != plans_.first) plans.first->release_shares(plans.routes != plans_.routes);
   return task.takes_crops() ? take_crops() : Status();
 }
 

@@ -38,7 +38,7 @@ class StreamPlan {
   // Keeps the session, as its pending requests do.
   std::shared_ptr<Executor> executor() const;
   // For a plan that has been replaced by one in another session.
-  void release_shares() { client_->release_shares(); }
+  void release_shares(bool may_get_requests) { client_->release_shares(may_get_requests); }
   // Why install() failed, if it did the last time.
   std::optional<Error> error() const;
 
