@@ -78,7 +78,8 @@ struct Dispatcher::Candidate {
 // Which of its frames one task would start now, and on which route.
 class Dispatcher::Selection {
  public:
-  Selection(Millis now, TaskId id, Task& task) : now_(now), id_(id), task_(task), has_token_(task.guarantee.has_token(now)) {}
+  Selection(Millis now, TaskId id, Task& task, const std::map<AttemptId, Attempt>& attempts)
+      : now_(now), id_(id), task_(task), attempts_(attempts), has_token_(task.guarantee.has_token(now)) {}
 
   std::optional<Candidate> best() const {
     std::optional<Candidate> found = task_.waiting > 0 ? first_attempt() : std::nullopt;
@@ -224,7 +225,10 @@ class Dispatcher::Selection {
 
   bool may_hedge_on(const Frame& frame, const RouteState& route) const {
     const auto shares_lane = [&](const RouteState& tried) { return has_tried(frame, tried) && !is_alternative(route, tried); };
-    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) && has_room(route, frame.is_guaranteed);
+    // Its route may have been replaced by another cut, whose copy would only wait behind it.
+    const auto is_on_link = [&](AttemptId attempt) { return route.link != nullptr && attempts_.at(attempt).link == route.link; };
+    return now_ >= frame.overdue_at && std::ranges::none_of(task_.routes, shares_lane) &&
+           std::ranges::none_of(frame.attempts, is_on_link) && has_room(route, frame.is_guaranteed);
   }
 
   std::optional<Candidate> hedge() const {
@@ -262,6 +266,7 @@ class Dispatcher::Selection {
   const Millis now_;
   const TaskId id_;
   Task& task_;
+  const std::map<AttemptId, Attempt>& attempts_;
   const bool has_token_;
 };
 
@@ -479,7 +484,7 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   std::vector<Candidate> candidates;
   for (const TaskId id : active_) {
     Task& task = tasks_.at(id);
-    std::optional<Candidate> next = Selection(now, id, task).best();
+    std::optional<Candidate> next = Selection(now, id, task, attempts_).best();
     if (!next) continue;
     // Admission has promised deadlines under this order.
     next->is_by_deadline = next->is_guaranteed && !next->route->is_standby() && !has_shortfall(now, task);
@@ -520,7 +525,7 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
     explain(now, task, chosen.frame,
             fmt::format("{} on {} route {} as attempt {}", chosen.is_hedge ? "hedge" : "start",
                         route.link != nullptr ? "link" : "local", route.id, id));
-  frame.overdue_at = Selection(now, chosen.task, task).overdue_at(frame, route);
+  frame.overdue_at = Selection(now, chosen.task, task, attempts_).overdue_at(frame, route);
   const bool is_alone = route.link != nullptr ? route.link->is_idle() : route.engine == nullptr || !route.engine->is_occupied();
   attempts_[id] = {chosen.task, chosen.frame, route.id, now, frame.due, route.engine, route.link, is_alone};
   actions_.push_back({.kind = Action::Kind::kStart,

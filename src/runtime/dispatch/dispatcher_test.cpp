@@ -306,6 +306,14 @@ TEST_F(SparseTasks, KeepToThePlanWhileTheServersQueueIsWithinTheirDeadline) {
   EXPECT_EQ(only_action(7000).route, kRemote);
 }
 
+TEST_F(SparseTasks, AreNotRepeatedOnTheSameServerAfterAChangeOfCut) {
+  submit(3000);
+  only_action(3000);
+  routes_.front().id = kLocal + 1;
+  offer();
+  EXPECT_THAT(step(8000), IsEmpty());
+}
+
 TEST_F(SparseTasks, TakeTheStandbyOnlyWhenTheLinkKeepsMissingDeadlines) {
   for (const double now : {10'000, 20'000, 30'000}) {
     const FrameId frame = submit(now);
