@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "runtime/sinks/incident.h"
+
 namespace tideline::alarms {
 namespace {
 
@@ -55,7 +57,10 @@ bool record_symptom(LatchedAlarm& latched, const AlertReason& reason, bool is_gr
   const auto [name, distance] = symptom_of(reason);
   const auto known = latched.symptoms.find(name);
   if (known != latched.symptoms.end()) {
-    if (!(is_gross && distance > kWorseningFactor * known->second.distance)) return false;
+    // Sinks may still hold the milder start.
+    const double gross = answers::kGrossDistance * (reason.high - reason.low) / 2;
+    const bool has_turned_gross = !is_relation(reason) && distance > gross && known->second.distance <= gross;
+    if (!has_turned_gross && !(is_gross && distance > kWorseningFactor * known->second.distance)) return false;
   } else {
     const bool has_own = latched.symptoms.size() > latched.symptoms.count("relation");
     if (has_own && !is_gross && !is_relation(reason)) return false;

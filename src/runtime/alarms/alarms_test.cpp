@@ -170,7 +170,9 @@ TEST_F(Alarms, NeitherAMildStartNorAnOldSpikeHidesAGrossFault) {
   report(1, 120);
   report(397, 1.1);
   report(50, 25);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "2 start value flow", "400 start value flow"));
+  // A flow of 0 is gross by its distance, and so is announced when the spike has expired.
+  EXPECT_THAT(messages(),
+              ElementsAre("0 start value flow", "2 start value flow", "259 start value flow", "400 start value flow"));
 }
 
 // Steps and pulses of any size, direction and check, in three fields and their relations.
@@ -273,6 +275,15 @@ TEST_F(Alarms, AGrossFaultPassesTheCooldownOfAMildOneOnce) {
     for (int minute = 0; minute < 200; ++minute, wait(1))
       see({{minute < 5 ? std::abs(value) : 0.1, {"flow", "level", value, -1, 1}}}, 1);
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "200 start value flow"));
+}
+
+TEST_F(Alarms, AFaultThatTurnsGrossOverSeveralReadingsIsSent) {
+  start("cooldown: 12h");
+  for (const double value : {-2.5, -4.5, -6.6, -6.6}) {
+    see({{-value, {"flow", "level", value, -1, 1}}}, 1);
+    wait(1);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "1 start value flow"));
 }
 
 TEST_F(Alarms, ARunWithoutStoredStateSendsWhatIsHeldWhenItStops) {

@@ -10,8 +10,6 @@
 namespace tideline::answers {
 namespace {
 
-// From the middle of the normal range, in half its width.
-constexpr double kGrossDistance = 3;
 // So many fields of an incident are named at once, or a fault that keeps growing would delay a second one.
 constexpr std::ptrdiff_t kPromptFields = 4;
 

@@ -9,6 +9,9 @@
 
 namespace tideline::answers {
 
+// A start beyond this distance from the middle of the normal range, in half its width, does not wait.
+inline constexpr double kGrossDistance = 3;
+
 // After an incident's first message, its second, and so on. The last one repeats.
 inline constexpr std::array<std::chrono::milliseconds, 4> kUpdateIntervals{std::chrono::minutes(0), std::chrono::minutes(5),
                                                                            std::chrono::hours(1), std::chrono::hours(12)};
