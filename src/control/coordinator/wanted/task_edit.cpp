@@ -51,10 +51,10 @@ bool can_continue(const WantedFleet& wanted, const FleetProfiles& profiles, cons
   FleetTask same = numbered_like(task.task, next);
   same.answers = next.answers;
   same.priority = next.priority;
-  // A new camera may lengthen the deadlines of a site. A camera that runs only its newest frame needs no more requests in flight.
+  // A new camera may lengthen the deadlines of a site. The others then keep their limit of requests in flight.
   const std::uint32_t in_flight_max = in_flight_max_of(before, profiles);
   if (next.frames.kind == FrameOrigin::Kind::kAddress && next.deadline > same.deadline &&
-      (task.assigned.rate_share < 1 || in_flight_of(same, in_flight_max) == in_flight_of(next, in_flight_max)))
+      (wanted.setup().is_site || in_flight_of(same, in_flight_max) == in_flight_of(next, in_flight_max)))
     same.deadline = next.deadline;
   // A new fit also concerns only the planner, but the checks of a runner belong to the folder.
   if (same.lossy.folder == next.lossy.folder) same.lossy = next.lossy;
