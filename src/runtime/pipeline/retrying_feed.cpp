@@ -43,7 +43,7 @@ bool RetryingFeed::settle(std::uint64_t number, bool has_outcome) {
     return true;
   }
   returned_.insert(number);
-  if (!retry_at_) retry_at_ = deadline_in(kRecordingRetryDelay);
+  if (!retry_at_) retry_at_ = std::chrono::steady_clock::now() + kRecordingRetryDelay;
   return false;
 }
 

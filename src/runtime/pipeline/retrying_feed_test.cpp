@@ -26,7 +26,8 @@ TEST(RetryingFeed, ContinuesFromAFrameThatWasRetriedOrAbandoned) {
   std::set<std::int64_t> retried{2}, abandoned{6};
   std::vector<std::int64_t> results;
   for (int round = 0; round < 1000 && !feed->counts().ended; ++round) {
-    auto frame = in_flight.size() < 3 ? feed->wait(deadline_in(std::chrono::milliseconds(10)), {}) : std::nullopt;
+    auto frame =
+        in_flight.size() < 3 ? feed->wait(std::chrono::steady_clock::now() + std::chrono::milliseconds(10), {}) : std::nullopt;
     if (frame) in_flight.push_back(std::move(*frame));
     if (frame || in_flight.empty()) continue;
     const FedFrame& oldest = in_flight.front();
