@@ -192,8 +192,10 @@ class FleetReload(unittest.TestCase):
         self.assertEqual(metrics['fleet_node_certificate_expiry_timestamp_seconds{node="server"}'], expiries["server"])
         self.site.run("trust", "revoke", "authority", "gateway")
         shutil.copy(self.folder / "authority/revoked.pem", self.folder / "coordinator/trust")
-        wait_for("the status does not name the cause", lambda: "has been revoked" in self.site.run("fleet", "status", "fleet.yaml"))
-        self.assertIn("has been revoked", self.site.status()["silent"][0]["denial"])
+        # A task's failure may name the cause before a probe does.
+        wait_for("the status does not name the node and the cause",
+                 lambda: any("has been revoked" in node.get("denial", "") for node in self.site.status()["silent"]))
+        self.assertIn("has been revoked", self.site.run("fleet", "status", "fleet.yaml"))
 
     def test_nodes_and_links_change(self):
         self.start(HALL, YARD)
