@@ -152,10 +152,10 @@ void NodeWatch::note_status(Watched& watched, const wire::NodeStatus& status) {
 }
 
 void NodeWatch::keep_contact(Watched& watched, const WatchedWay& way) const {
-  const Patience patience(deadline_in(kAskTimeout), stop_);
-  const auto peer = watched.client->peer(way.node, patience);
+  const Patience timeout(deadline_in(kAskTimeout), stop_);
+  const auto peer = watched.client->peer(way.node, timeout);
   // Without a poll the next probe tries again. Coordinator::failure() reports a refused term.
-  if (!peer || (term_ && !term_->renew(cluster_.nodes[way.node].name, **peer, patience))) return watched.poll.reset();
+  if (!peer || (term_ && !term_->renew(cluster_.nodes[way.node].name, **peer, timeout))) return watched.poll.reset();
   if (watched.poll || is_stepped_ || !(*peer)->knows(wire::kCapSharedControl)) return;
   if (auto poll = StatusPoll::start(*peer, deadline_in(kAskTimeout))) watched.poll = std::move(*poll);
 }

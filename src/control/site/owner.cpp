@@ -22,7 +22,7 @@ Error owner_failure(const std::string& folder, uid_t user, std::string_view what
           fmt::format("{} belongs to the user {}, {}: {}", printable(folder, 400), user, what, std::strerror(errno))};
 }
 
-// Takes the owner's groups, drops a TMPDIR that is root's alone, and returns that user; 0 if there is nobody to become.
+// Takes the owner's groups, drops a TMPDIR that is root's alone, and returns that user; 0 if the user need not change.
 Result<uid_t> take_owners_identity(const std::string& folder, int (*set_user)(uid_t)) {
   struct stat status {};
   if (::geteuid() != 0 || ::stat(folder.c_str(), &status) != 0 || status.st_uid == 0) return uid_t{0};

@@ -15,7 +15,7 @@ namespace tideline::site {
 // It changes the environment, so no other thread may read that meanwhile.
 Result<bool> become_owner(const std::string& folder);
 // Runs `body` with that user's rights, and then is root again, in that user's groups. Returns the user; 0, without running
-// it, if there is nobody to become.
+// it, if the user need not change.
 Result<uid_t> with_owners_rights(const std::string& folder, const std::function<void()>& body);
 
 }  // namespace tideline::site
