@@ -11,12 +11,12 @@
 #   make test-downloads  tests them, and the real default detector;  make test-archive  only the archive, on this system
 #   make check-tag TAG=v1.2.3  fails unless the tag names the version
 #   make soak    SOAK_ROUNDS (300) rounds of the chaos test, then SOAK_HOURS (2000) simulated hours of a fleet; SEED repeats a run
-#   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
+#   make bench   runs the benchmarks and prints a report; bench/record writes docs/performance.md
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
 #   make no-unity  compiles each source alone, which finds a missing include
 #   make test-previous  clusters that mix this program with the previous release's
-#   make test-board  the README's camera commands on an emulated small board; needs YOLOX_NANO and BOARD_SCENE
+#   make test-board  the commands of a camera site on an emulated small board; needs YOLOX_NANO and BOARD_SCENE
 #   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files and options
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
@@ -103,7 +103,7 @@ test-full: test-all
 
 docs:
 	@tools/setup docs
-	@/usr/bin/python3 -B -m mkdocs build
+	@tools/manual/build
 	@echo "Open build/docs/index.html in a browser."
 
 figures: build

@@ -124,7 +124,7 @@ def stage_tideline(build: Build, root: Path) -> None:
     write(chart, re.sub(r'(?m)^(  #.*\n)*  commit: ".*"$', f'  commit: "{build.commit}"', chart.read_text()))
     for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", *SCHEMAS):
         write(manual / page, (ROOT / page).read_bytes())
-    output("/usr/bin/python3", "-B", "-m", "mkdocs", "build", "--site-dir", manual / "html", cwd=ROOT)
+    output(ROOT / "tools/manual/build", "--site-dir", manual / "html", cwd=ROOT)
     if missing := licences.collect(manual / "third-party", Path(build.cache["TIDELINE_ENGINE_LICENCES"])):
         sys.exit(f"deb: no licence was found for {', '.join(missing)}; run tools/setup")
 

@@ -56,9 +56,8 @@ class Setup(unittest.TestCase):
     def test_lint_installs_no_server_or_browser(self):
         self.assertEqual(self.packages("lint") & {"mosquitto", "chromium"}, set())
 
-    def test_the_manual_needs_only_mkdocs(self):
-        self.assertEqual(self.run_setup("docs")[1], {"mkdocs"})
-        self.assertIn("mkdocs", self.packages("test-all") & self.packages("package"))
+    def test_the_manual_needs_no_compiler(self):
+        self.assertEqual(self.run_setup("docs")[1], {"python3", "python3-venv", "nodejs"})
 
     def test_an_old_distribution_is_refused_with_its_versions(self):
         old = {**DEBIAN_12, "cmake": "3.22.1-1", "g++": "4:11.2.0-1"}

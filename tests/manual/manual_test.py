@@ -1,5 +1,6 @@
 """The HTML manual builds without a warning, is complete and self-contained, and can be searched from the file system."""
 import html
+import json
 import os
 import pathlib
 import re
@@ -7,7 +8,6 @@ import shutil
 import subprocess
 import tempfile
 import unittest
-import urllib.parse
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NEW_PAGE = """# A `new` page: quokkas
@@ -28,7 +28,9 @@ NEW_PAGE = """# A `new` page: quokkas
 
 
 def mkdocs(folder):
-    return subprocess.run(["/usr/bin/python3", "-B", "-m", "mkdocs", "build"], cwd=folder, capture_output=True, text=True)
+    (folder / "build").mkdir()
+    (folder / "build/third_party").symlink_to(ROOT / "build/third_party")
+    return subprocess.run([folder / "tools/manual/build"], capture_output=True, text=True)
 
 
 def addresses(text):
@@ -54,13 +56,12 @@ class Manual(unittest.TestCase):
         cls.manual = cls.checkout / "build/docs"
         cls.pages = {str(path): path.read_text() for path in cls.manual.rglob("*.html")}
 
-    def navigation(self, page):
-        path = self.manual / page
-        (listed,) = re.findall(r'<nav id="pages".*?</nav>', self.pages[str(path)], re.S)
-        return {os.path.relpath(path.parent / address, self.manual) for address in addresses(listed)}
+    def pages_under(self, tab):
+        active = re.compile(rf'md-tabs__item--active">\s*<a [^>]*>\s*{tab}\s')
+        return {os.path.relpath(page, self.manual) for page, text in self.pages.items() if active.search(text)}
 
     def test_each_page_is_in_the_navigation_of_one_audience(self):
-        users, contributors = self.navigation("index.html"), self.navigation("CONTRIBUTING.html")
+        users, contributors = self.pages_under("Users"), self.pages_under("Contributors")
         sources = [*self.checkout.glob("*.md"), *self.checkout.glob("docs/**/*.md")]
         names = {str(path.relative_to(self.checkout).with_suffix(".html")).replace("README", "index") for path in sources}
         self.assertEqual(users | contributors, names)
@@ -83,7 +84,6 @@ class Manual(unittest.TestCase):
     def test_nothing_is_loaded_from_another_host(self):
         for page, text in self.pages.items():
             self.assertEqual(re.findall(r'<(?!a )\w+[^<>]* (?:href|src)="(?:\w+:)?//[^"]*', text), [], page)
-        self.assertNotRegex((self.manual / "manual.css").read_text(), r"url\(|@import")
 
     def test_markdown_is_read_as_on_github(self):
         text = re.sub(r"\s+", " ", self.pages[str(self.manual / "docs/internals/new.html")])
@@ -95,20 +95,15 @@ class Manual(unittest.TestCase):
 
     def test_a_flag_in_inline_code_is_kept_on_one_line(self):
         self.assertIn('<code><span class="flag">--quokka</span></code>', self.pages[str(self.manual / "docs/internals/new.html")])
-        self.assertIn(".flag { white-space: nowrap; }", (self.manual / "manual.css").read_text())
+        self.assertIn(".flag { white-space: nowrap; }", (self.manual / "assets/manual.css").read_text())
 
-    def search(self, query):
-        """Returns the addresses of the results, as a browser shows them."""
-        address = f"{(self.manual / 'search.html').as_uri()}?{urllib.parse.urlencode({'q': query})}"
-        offline = ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND"]
-        page = subprocess.run([os.environ.get("TIDELINE_CHROMIUM", "chromium"), "--headless", "--no-sandbox", *offline,
-                               f"--user-data-dir={self.checkout}/browser", "--dump-dom", address],
-                              check=True, capture_output=True, text=True).stdout
-        return addresses(re.search(r'<ol id="results">.*</ol>', page, re.S)[0])
-
-    def test_search_needs_all_words_and_prefers_pages_for_users(self):
-        self.assertEqual(self.search("--Quokka on|off step"),
-                         ["docs/new-folder/new.html#a-new-page-quokkas", "docs/internals/new.html#a-new-page-quokkas"])
+    def test_search_finds_a_flag_offline_and_prefers_pages_for_users(self):
+        browser = shutil.which(os.environ.get("TIDELINE_CHROMIUM", "chromium"))
+        seen = json.loads(subprocess.check_output(
+            ["node", ROOT / "tests/manual/search.mjs", browser, (self.manual / "index.html").as_uri(), "--quokka"]))
+        self.assertEqual([os.path.relpath(path, self.manual) for path in seen["results"]],
+                         ["docs/new-folder/new.html", "docs/internals/new.html"])
+        self.assertEqual([address for address in seen["requests"] if not address.startswith("file:")], [])
 
     def test_a_broken_link_fails_the_build(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

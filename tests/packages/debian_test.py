@@ -28,7 +28,7 @@ class Checks(PackageTest):
         self.assertEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1"])
         for name in ("third-party/onnxruntime/ThirdPartyNotices.txt", "third-party/fonts-dejavu-core/copyright", "tideline.1.gz",
                      "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera", "doc/tideline/SECURITY.md",
-                     "doc/tideline/LICENSE", "doc/tideline/html/index.html", "doc/tideline/html/search_index.js",
+                     "doc/tideline/LICENSE", "doc/tideline/html/index.html", "doc/tideline/html/search/search_index.js",
                      "share/tideline/demo/demo.py", "share/tideline/demo/models/ch_PP-OCRv4_rec_infer.onnx"):
             self.assertIn(name, files)
         self.assertNotIn("torch", run("dpkg-deb", "--field", package, "Depends").stdout)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import Files
+from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[2]
 INDEXES = {"Users": "docs/README.md", "Contributors": "docs/internals/README.md"}
@@ -48,3 +49,10 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
             pages["Contributors" if name.startswith(FOR_CONTRIBUTORS) else "Users"].append(name)
     config["nav"] = [{audience: entries(index, pages[audience])} for audience, index in INDEXES.items()]
     return files
+
+
+def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
+    """The search prefers the pages for users."""
+    if page.file.src_uri.startswith((*FOR_CONTRIBUTORS, "CHANGELOG.md")):
+        page.meta.setdefault("search", {"boost": 0.3})
+    return markdown

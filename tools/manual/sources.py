@@ -38,12 +38,11 @@ def listing(path: Path) -> str:
     else:
         files = sorted(file for file in path.iterdir() if file.suffix in LISTED_IN_FOLDERS)
         body = "\n".join(f"## {file.name}\n\n{block(file)}" for file in files)
-    return f"is_listing: true\n\n# {path.relative_to(ROOT)}\n\n{body}"
+    return f"---\nis_listing: true\nsearch: {{exclude: true}}\n---\n# {path.relative_to(ROOT)}\n\n{body}"
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    selected = [file for file in files if Path(file.abs_src_path).is_relative_to(config.theme.dirs[0])
-                and file.src_uri != "tsconfig.json"]
+    selected = [file for file in files if Path(file.abs_src_path).is_relative_to(config.theme.dirs[0])]
     waiting = sorted({*ROOT.glob("*.md"), *(path for path in (ROOT / "docs").rglob("*") if path.is_file())})
     seen = set(waiting)
     for path in waiting:
