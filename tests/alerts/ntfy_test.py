@@ -27,7 +27,7 @@ class Ntfy(Case):
         self.reader = reader = self.enterContext(Reader(self.use_folder()))
         reader.install()
         reader.environment["PATH"] += f":{reader_files.THIRD_PARTY / 'ntfy/bin'}"
-        for name in ("yolov8n.onnx", "clip.mp4"):
+        for name in ("yolox_nano.onnx", "clip.mp4"):
             reader_files.WRITERS[name](reader.folder / name)
         self.url = reader.localise(f"http://{SERVER}")
 
@@ -48,7 +48,7 @@ class Ntfy(Case):
 
     def post_photo(self, topic):
         sink = json.dumps({"post": f"{self.url}/{topic}", "format": "ntfy", "picture": True})
-        return self.reader.run(f"tideline run yolov8n.onnx --input photo.jpg -n 1 --events '{sink}'")
+        return self.reader.run(f"tideline run yolox_nano.onnx --input photo.jpg -n 1 --events '{sink}'")
 
     def write_large_photo(self):
         pixels = numpy.random.default_rng(1).integers(0, 256, (1536, 1920, 3), numpy.uint8)
@@ -65,7 +65,7 @@ class Ntfy(Case):
         (sink,) = yaml.safe_load(self.reader.localise(night))["events"]
         for hour, count in ((12, 1), (23, 2)):
             self.set_local_hour(hour)
-            self.reader.run(f"tideline watch yolov8n.onnx clip.mp4 --drop none --events '{json.dumps(sink)}'")
+            self.reader.run(f"tideline watch yolox_nano.onnx clip.mp4 --drop none --events '{json.dumps(sink)}'")
             self.assertEqual(len(self.messages("door")), count, hour)
         message = self.messages("door")[-1]
         self.assertRegex(message["message"], r"^clip: person appeared at (23|00):\d\d$")
@@ -82,7 +82,7 @@ class Ntfy(Case):
         self.write_large_photo()
         command = self.post_photo("door")
         (message,) = self.messages("door")
-        self.assertRegex(message["message"], r"^yolov8n: .*person at \d\d:\d\d$")
+        self.assertRegex(message["message"], r"^yolox_nano: .*person at \d\d:\d\d$")
         self.assertNotIn("attachment", message)
         self.assertIn("accepted the event without it", command.stderr.read_text())
 

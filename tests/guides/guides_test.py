@@ -2,10 +2,12 @@
 """The README and the tutorials work as written, and each page shows what its commands print.
 
 reader.py states what is substituted. With --record, the commands plan with measured times and their output is written into the
-pages, which are then checked. Record on an idle machine. Further arguments select tests.
+pages, which are then checked. Record on an idle machine, with the files of docs/testing.md in the variables of REAL_FILES.
+Further arguments select tests, and the regular expression in PAGES selects pages of Openings.
 """
 import contextlib
 import json
+import os
 import pathlib
 import re
 import sys
@@ -26,6 +28,7 @@ SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
 TRAINING = "docs/guides/training.md"
 TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS}
+REAL_FILES = ("YOLOX_NANO", "ROOM_SCENE", "SITE_SCENE")
 is_recording = False
 
 
@@ -40,6 +43,7 @@ class Guides(unittest.TestCase):
     def setUp(self):
         self.reader = self.enterContext(new_reader())
         self.folder = self.reader.folder
+        self.reader.bring("yolox_nano.onnx")
 
     def command(self, pattern):
         """The last one that matches."""
@@ -48,20 +52,18 @@ class Guides(unittest.TestCase):
         return found[-1]
 
     def assert_person(self, boxes, corners=("x1", "y1", "x2", "y2")):
-        self.assertEqual([(box["label"], tuple(round(box[key]) for key in corners)) for box in boxes],
-                         [("person", reader_files.PERSON)])
+        self.assertEqual([box["label"] for box in boxes], ["person"])
+        if not is_recording:
+            self.assertEqual(tuple(round(boxes[0][key]) for key in corners), reader_files.PERSON)
 
     def assert_photo(self, path):
         with Image.open(path) as image:
             self.assertEqual(image.size, reader_files.PHOTO_SIZE)
 
     def test_readme(self):
-        self.reader.enter_checkout()
-        reader_files.write_detector(self.folder / "yolov8n.onnx")
+        self.reader.install()
         self.reader.follow("README.md")
-        self.command("^tideline local run .*--verify")
-        self.assert_photo(self.folder / "photo.found.jpg")
-        self.assertIn("person", (self.folder / "run.html").read_text())
+        self.assert_person(json.loads(self.command("^curl").stdout.read_text())["result"]["boxes"])
 
     def test_remote_server_files_parse(self):
         """The model is read after both files, so its absence is the first error. tests/nat runs such a site."""
@@ -142,18 +144,18 @@ class Guides(unittest.TestCase):
 class Openings(unittest.TestCase):
     def test_other_pages_show_what_their_commands_print(self):
         """Each page is followed in a new checkout, with the files that its commands name."""
-        for path in sorted([ROOT / "README.md", *ROOT.glob("docs/**/*.md")]):
+        for path in sorted(ROOT.glob("docs/**/*.md")):
             page = str(path.relative_to(ROOT))
             found = transcripts.blocks(path.read_text())
             commands = [line for block in found if block.options is not None for line, _ in block.commands()]
             lacks_program = page == TRAINING and not (PROGRAMS / "tideline-train").exists()
-            if commands and page not in TUTORIALS and not lacks_program:
+            if commands and page not in TUTORIALS and not lacks_program and re.search(os.environ.get("PAGES", ""), page):
                 with self.subTest(page), new_reader() as reader:
                     reader.enter_checkout()
                     reader.install()
                     words = " ".join(commands).split()
-                    for name in {word.rpartition("=")[2] for word in words} & reader_files.WRITERS.keys():
-                        reader_files.WRITERS[name](reader.folder / name)
+                    for name in {word.rpartition("=")[2] for word in words} & reader_files.WRITERS.keys() - {"photo.jpg"}:
+                        reader.bring(name)
                     reader.follow(page, only_recorded=True)
 
     def test_blocks_wait_for_their_background_commands(self):
@@ -215,6 +217,8 @@ class Transcripts(unittest.TestCase):
 if __name__ == "__main__":
     if "--record" in sys.argv:
         sys.argv.remove("--record")
+        if not all(os.path.isfile(os.environ.get(name, "")) for name in REAL_FILES):
+            sys.exit(f"--record needs files in {', '.join(REAL_FILES)}; see CONTRIBUTING.md")
         is_recording = True
         if not unittest.main(exit=False).result.wasSuccessful():
             sys.exit(1)

@@ -8,8 +8,8 @@ illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
-- `yolo export`, photo.jpg and the like are the reader's own models and inputs: reader_files.py provides them.
-- The model hub is a mock, with a stand-in for the default detector.
+- yolox_nano.onnx, photo.jpg and the like are the reader's own models and inputs: reader_files.py provides them.
+- The model hub is a mock, with yolox_nano.onnx as the default detector.
 - `make` is skipped, because this test is part of `make test`. build/release/bin leads to the programs under test.
 """
 import contextlib
@@ -82,7 +82,10 @@ class Reader(contextlib.ExitStack):
         self.camera = self.broker = self.coordinator = None
         # No other process uses this network at the same time, unless their ids differ by a multiple of 32,512.
         self.network = f"127.{1 + os.getpid() // 256 % 127}.{os.getpid() % 256}."
-        reader_files.write_photo(self.folder / "photo.jpg")
+        self.bring("photo.jpg")
+
+    def bring(self, name):
+        (reader_files.REAL_WRITERS if self.is_recording else reader_files.WRITERS)[name](self.folder / name)
 
     def enter_checkout(self):
         shutil.copytree(ROOT / "examples", self.folder / "examples")
@@ -102,7 +105,8 @@ class Reader(contextlib.ExitStack):
 
     def start_hub(self):
         self.environment = {name: value for name, value in self.environment.items() if not name.startswith("HF_")}
-        self.environment |= reader_files.publish_default_detector(self.enter_context(MockHub()))
+        detector = (self.folder / "yolox_nano.onnx").read_bytes()
+        self.environment |= reader_files.publish_default_detector(self.enter_context(MockHub()), content=detector)
         self.environment["XDG_CACHE_HOME"] = str(self.logs / "cache")
 
     def start_broker(self, address):
@@ -150,9 +154,6 @@ class Reader(contextlib.ExitStack):
 
     def type(self, line, following="", with_stderr=False):
         if line.startswith("make "):
-            return None
-        if line.startswith("yolo export "):
-            reader_files.write_detector(self.folder / re.search(r"model=(\w+)\.pt", line).expand(r"\1.onnx"))
             return None
         if line.startswith("export "):
             variables = self.run(f"{line}\nenv -0").stdout.read_text()

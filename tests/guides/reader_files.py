@@ -1,6 +1,11 @@
-"""Stand-ins for what the reader of a guide brings: a YOLOv8 export, a photo of a person, and other inputs."""
+"""Stand-ins for what the reader of a guide brings: a detector, a photo of a person, and other inputs.
+
+Pages are recorded with REAL_WRITERS instead.
+"""
 import datetime
 import hashlib
+import os
+import shutil
 import subprocess
 
 import numpy
@@ -49,11 +54,8 @@ def write_detector(path, size=SIZE):
     path.write_bytes(model.SerializeToString())
 
 
-def publish_default_detector(hub, cells=-1):
-    """Puts a stand-in with the layout of YOLOX-s on a mock hub, and returns the variables that select it. Red is a person.
-
-    With 400 `cells` it runs only at its own size.
-    """
+def yolox(cells=-1):
+    """Returns a model with the layout of YOLOX. Red is a person. With 400 `cells`, it runs only at its own size."""
     weights = numpy.zeros((85, 3, 1, 1), numpy.float32)
     weights[4, :, 0, 0] = 0, -0.95 / 255, 0.95 / 255  # blue, green, red
     bias = numpy.zeros(85, numpy.float32)
@@ -66,7 +68,12 @@ def publish_default_detector(hub, cells=-1):
             rows = Transpose<perm = [0, 2, 1]>(columns)  zeros = Sub(rows, rows)  finer = Tile(zeros, repeats)
             output = Concat<axis = 1>(finer, rows) }""".replace("CELLS", str(cells)))
     model.graph.initializer.extend([numpy_helper.from_array(weights, "weights"), numpy_helper.from_array(bias, "bias")])
-    content = model.SerializeToString()
+    return model.SerializeToString()
+
+
+def publish_default_detector(hub, cells=-1, content=None):
+    """Puts that model, or else a stand-in, on a mock hub. Returns the variables that select it."""
+    content = content or yolox(cells)
     hub.commits["78c368f74ce73ee28fc7a1be418a598c71b58b52"] = {"object_detection_yolox_2022nov.onnx": content}
     return {"HF_ENDPOINT": hub.url, "TIDELINE_DETECTOR_SHA256": hashlib.sha256(content).hexdigest()}
 
@@ -76,13 +83,6 @@ def printed(lines, size):
     ImageDraw.Draw(image).multiline_text((size[0] / 2, size[1] / 2), "\n".join(lines), "black",
                                          ImageFont.truetype("DejaVuSans.ttf", 32), anchor="mm", spacing=28)
     return image
-
-
-def write_lines(folder):
-    """Every second line of text is upside down."""
-    folder.mkdir()
-    for number in range(40):
-        printed([f"LOT {1000 + 211 * number}"], (192, 48)).rotate(180 * (number % 2)).save(folder / f"{number:02}.png")
 
 
 def write_labels(folder):
@@ -132,18 +132,28 @@ def ffmpeg(path, *arguments):
 # How to make each file that a guide's first command expects.
 WRITERS = {
     "yolov8n.onnx": write_detector,
+    "yolox_nano.onnx": lambda path: path.write_bytes(yolox()),
+    "photo.jpg": write_photo,
+    "room.mp4": write_yard,
+    "vtest.avi": write_yard,
     "clip.mp4": lambda path: ffmpeg(path, "-loop", "1", "-r", "5", "-i", "photo.jpg", "-t", "2", "-pix_fmt", "yuv420p"),
     "hello.wav": lambda path: ffmpeg(path, "-f", "lavfi", "-i", "flite=text='Is anybody at home':voice=slt", "-af", "adelay=500"),
-    "pagoda.jpg": lambda path: path.symlink_to(THIRD_PARTY / "photos/china.jpg"),
     "label.png": lambda path: printed(["LISBON", "FRAGILE"], (256, 160)).save(path),
     "sign.png": lambda path: printed(["LISBON"], (256, 96)).save(path),
     "yard.mp4": write_yard,
     "pump.csv": lambda path: write_pump(path, 0, 7 * 1440),
     "today.csv": lambda path: write_pump(path, 7 * 1440, 480, worn_for=120),
-    "lines/": write_lines,
     "labels/": write_labels,
     "views/": write_views,
     "det.onnx": lambda path: path.symlink_to(PP_OCR / "ch_PP-OCRv4_det_infer.onnx"),
     "rec.onnx": link_recogniser,
     "cls.onnx": lambda path: path.symlink_to(PP_OCR / "ch_ppocr_mobile_v2.0_cls_infer.onnx"),
+}
+REAL_WRITERS = WRITERS | {
+    "yolox_nano.onnx": lambda path: shutil.copyfile(os.environ["YOLOX_NANO"], path),
+    "vtest.avi": lambda path: shutil.copyfile(os.environ["SITE_SCENE"], path),
+    "photo.jpg": lambda path: ffmpeg(path, "-ss", "8.2", "-i", os.path.abspath(os.environ["ROOM_SCENE"]), "-frames:v", "1",
+                                     "-vf", "crop=ih*5/4:ih,scale=640:512", "-q:v", "3"),
+    "room.mp4": lambda path: ffmpeg(path, "-t", "40", "-i", os.path.abspath(os.environ["ROOM_SCENE"]), "-r", "5", "-an",
+                                    "-preset", "veryfast", "-crf", "18"),
 }

@@ -22,6 +22,7 @@ WAIT = re.compile(r"until .*; do sleep 1; done$|curl .*--retry \d+ --retry-connr
 NOISE = re.compile("|".join([
     # Log lines, and notes that depend on a cache, on background work, or on the right to make network namespaces.
     r"\d{4}-\d\d-\d\dT", r"note: Downloading", r"note: planning with a short profile", r"links: ",
+    r"profiling +\d+ of the profiles ",
     # What `run` says when other work on the machine has distorted its times.
     r".* times (faster|slower) than in ", r"measured \S+ times ", r"with the measured times", r"Save that plan",
 ]))
@@ -35,8 +36,9 @@ DEPEND_ON_TIMES = re.compile("|".join([
     r"Split", r"Do not split", r"Not the best plan", r"what would change the plan",
     r".* would win with ", r".*: no change of one link",
     r"the search wa cut short", r"(In # tile|Divided by neuron) on ",
-    # The stages of a run, the placements of a fleet's tasks, and the rate of `watch`.
+    # The stages of a run, the placements of a fleet's tasks, and the rate and input size of `watch`.
     r"\w+ compute ", r"\w+ -> \w+ #$", r"\w+ queue #", r"\w+( # task\))? running ", r"note: # per source",
+    r"note: the detector' input ",
 ]))
 
 
@@ -99,6 +101,8 @@ def shape(line):
     """Returns the keys of a line of JSON, or the words of any other line."""
     if line.startswith('{"'):
         return keys_of(json.loads(line))
+    # Whether rounding differs depends on the processor.
+    line = re.sub(r"^(identical|equal) to the unsplit model.*", "verified", line)
     line = re.sub(r"^[*=] |\S*/tideline-watch-\S+| \(unoptimised\)", "", line)
     line = re.sub(rf"\S*\d\S*( {UNIT}(?![a-z])\S*)?|(?<!\S)-(?!\S)", "#", line)
     # Without its last s, a plural equals the singular.
