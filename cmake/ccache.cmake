@@ -10,6 +10,10 @@ if(CCACHE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND PROJECT_SOURCE_DIR MATC
 endif()
 # Neither cached object files nor distributed programs may contain the checkout's path.
 add_compile_options("-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
+# The precompiled header names a file of the build folder. Without that name, the wheel reuses the objects of the packages.
+if(TIDELINE_OPTIMISE STREQUAL "all")
+  add_compile_options("-fmacro-prefix-map=${PROJECT_BINARY_DIR}/=")
+endif()
 if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${tideline_ccache_environment} "${CCACHE}")
 endif()
