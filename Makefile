@@ -8,6 +8,7 @@
 #   make figures  the figures of docs/papers; FIGURES="profile live" records its measured times, on an idle machine
 #   make package  Debian packages, relocatable archives and OCI images in build/packages, for ARCHITECTURES (this one and arm64)
 #   make downloads  a release's files: those of `package`, the wheel and SHA256SUMS, in an emptied build/packages
+#   make sources  adds the sources of the libraries that they bundle, which whoever distributes them needs
 #   make test-downloads  tests them, and the real default detector;  make test-archive  only the archive, on this system
 #   make check-tag TAG=v1.2.3  fails unless the tag names the version
 #   make soak    SOAK_ROUNDS (300) rounds of the chaos test, then SOAK_HOURS (2000) simulated hours of a fleet; SEED repeats a run
@@ -23,6 +24,7 @@
 # Without training (and its libtorch): make test-all CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
 .PHONY: build demo test test-board test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
+.PHONY: sources
 .PHONY: test-all test-rest no-unity test-previous check-release docs figures downloads test-downloads test-archive check-tag
 .DEFAULT_GOAL := build
 
@@ -32,7 +34,7 @@ FUZZ_SECONDS ?= 60
 SOAK_ROUNDS ?= 300
 SOAK_HOURS ?= 2000
 RELEASE_CHECKS ?= lint test-previous test-full dev tsan fuzz no-unity test-board
-JOBS ?= $(shell nproc)
+JOBS ?= $(shell nproc 2>/dev/null || echo 1)
 # A sixth of the tests' time is waiting, for nodes that are killed and links that are slow: one more than there are processors.
 TEST_JOBS ?= $(shell expr $(JOBS) + 1)
 NATIVE = $(shell dpkg --print-architecture)
@@ -126,13 +128,20 @@ package-cross:
 	$(call compile,arm64,$(PACKAGE_OPTIONS))
 	@packaging/deb.py build/arm64 build/packages
 
+CHECKSUMS = cd build/packages && sha256sum tideline* | tee SHA256SUMS
 downloads:
+	$(if $(filter $(NATIVE),$(ARCHITECTURES)),,$(error the wheel needs $(NATIVE) in ARCHITECTURES; `make package` builds without it))
 	@rm -rf build/packages
 	@$(MAKE) --no-print-directory package
 	@/usr/bin/python3 -m venv build/wheel-tools
 	@build/wheel-tools/bin/pip wheel -q --disable-pip-version-check --no-deps --config-settings build-dir=build/wheel \
 	  --wheel-dir build/packages .
-	@cd build/packages && sha256sum tideline* | tee SHA256SUMS
+	@packaging/portable_wheel.py build/packages/*.whl build/packages/tideline_*_$(NATIVE).deb build/unpacked-$(NATIVE)
+	@$(CHECKSUMS)
+
+sources:
+	@packaging/sources.py build/packages build/sources
+	@$(CHECKSUMS)
 
 # The tests compare the packages with the programs of `make build`.
 test-downloads: build
@@ -140,9 +149,10 @@ test-downloads: build
 	@tools/setup portrait
 	@TIDELINE_REQUIRE_DETECTOR=1 TIDELINE_BINARY=build/package/bin/tideline /usr/bin/python3 -B tests/hub/default_detector_test.py
 	@WHEEL_SOURCE=$$(echo build/packages/*.whl) tests/packages/run
+	@tests/packages/run downloads
 
 test-archive:
-	@/usr/bin/python3 -B tests/packages/archive_test.py ThisSystem
+	@$(or $(PYTHON),/usr/bin/python3) -B tests/packages/archive_test.py ThisSystem
 
 check-tag:
 	@[ "$$TAG" = "v$$(cat VERSION)" ] || { echo "check-tag: the tag is '$$TAG', but VERSION needs v$$(cat VERSION)" >&2; exit 1; }
@@ -205,4 +215,4 @@ tidy:
 
 clean:
 	rm -rf build/release build/package build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
-	rm -rf build/no-unity build/released build/check-release build/docs build/guests build/wheel-tools
+	rm -rf build/no-unity build/released build/check-release build/docs build/guests build/wheel-tools build/sources

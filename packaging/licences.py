@@ -4,6 +4,7 @@
 Always included: the engine, and the libraries that are compiled into the programs. Texts come from Debian's copyright files.
 """
 import argparse
+import email
 import re
 import shutil
 import subprocess
@@ -43,6 +44,13 @@ def copy(files: Iterable[Path], folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     for file in files:
         shutil.copyfile(file, folder / file.name)
+
+
+def source_of(control: str) -> str:
+    """The name and version of a package's source package. The field Source states only what differs from the binary package."""
+    fields = email.message_from_string(control)
+    name, _, version = fields.get("Source", fields["Package"]).partition(" ")
+    return f"{name} {version.strip('()') or fields['Version']}"
 
 
 def add_debian(folder: Path, file: str, notice: Path, source: str) -> str:

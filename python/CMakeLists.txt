@@ -2,7 +2,8 @@
 find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module)
 find_package(nanobind CONFIG REQUIRED)
 
-nanobind_add_module(_native NB_SUPPRESS_WARNINGS PROTECT_STACK
+# With nanobind's backend as a separate package, the module needs only the stable ABI, so one wheel fits later Pythons too.
+nanobind_add_module(_native BACKEND_MODULE nanobind_backend NB_SUPPRESS_WARNINGS PROTECT_STACK
   native/module.cpp native/request_stream.cpp)
 target_link_libraries(_native PRIVATE tideline_flags tideline_api tideline_choose tideline_hub tideline_load tideline_model
                                       tideline_version fmt::fmt nlohmann_json::nlohmann_json)
@@ -18,7 +19,7 @@ endif()
 
 file(GLOB nanobind_distribution "${nanobind_DIR}/../../nanobind-*.dist-info")
 install(TARGETS _native LIBRARY DESTINATION . COMPONENT python)
-# Of the shared libraries only the engine comes along; the others are the system's.
+# Of the shared libraries only the engine comes along; packaging/portable_wheel.py adds the others for a release.
 install(CODE "
   file(INSTALL \"${ORT_LIBRARY}\" DESTINATION \"\${CMAKE_INSTALL_PREFIX}/lib\" FOLLOW_SYMLINK_CHAIN)
   execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/packaging/licences.py\"

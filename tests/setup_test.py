@@ -1,5 +1,6 @@
 """What tools/setup installs and refuses, on a system whose package tools are mocks that record their calls."""
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -12,18 +13,21 @@ TORCH = {"libtorch-dev", "libopenblas0-pthread"}
 
 @unittest.skipUnless(shutil.which("dpkg"), "needs dpkg to compare versions")
 class Setup(unittest.TestCase):
-    def run_setup(self, target, architecture="amd64", versions=DEBIAN_12, user=0):
+    def run_setup(self, target, architecture="amd64", versions=DEBIAN_12, user=0, kernel="Linux", has_dpkg=True):
         """Returns the messages and the packages given to `apt-get install`, whose failure ends the script."""
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         tools = folder / "tools"
         tools.mkdir()
         shutil.copy(ROOT / "tools/setup", tools)
-        for program in ("bash", "dirname", "mkdir", "awk", "tee", "tail", "uname"):
+        for program in ("bash", "dirname", "mkdir", "awk", "tee", "tail"):
             (tools / program).symlink_to(shutil.which(program))
         policy = "".join(f"{name}:\n  Installed: (none)\n  Candidate: {version}\n" for name, version in versions.items())
         mocks = {"id": f"echo {user}", "dpkg-query": "exit 1", "apt-cache": f"echo '{policy}'", "compiler": "echo c++",
                  "dpkg": f'[ "$1" = --print-architecture ] && echo {architecture} || {shutil.which("dpkg")} "$@"',
                  "apt-get": '[ "$1" = update ] || { echo "$@" >installed; exit 1; }'}
+        if not has_dpkg:
+            mocks.clear()
+        mocks["uname"] = f'[ "$1" = -s ] && echo {kernel} || echo x86_64'
         for name, script in mocks.items():
             (tools / name).write_text(f"#!/bin/sh\n{script}\n")
             (tools / name).chmod(0o755)
@@ -63,6 +67,21 @@ class Setup(unittest.TestCase):
         old = {**DEBIAN_12, "cmake": "3.22.1-1", "g++": "4:11.2.0-1"}
         for user in (0, 1000):
             self.assert_refused("  cmake 3.22.1-1 (needs 3.25)\n  g++ 11.2.0-1 (needs 12)\nUse", "", versions=old, user=user)
+
+    def test_other_systems_get_the_container_commands_of_the_install_page(self):
+        commands = re.findall(r"^docker .*$", (ROOT / "docs/start/install.md").read_text(), re.M)
+        for system in ({"kernel": "Darwin", "has_dpkg": False}, {"kernel": "Darwin"}, {"has_dpkg": False},
+                       {"versions": {"cmake": "3.22.1-1"}}):
+            messages, installed = self.run_setup("", **system)
+            self.assertIn("Dockerfile", messages)
+            self.assertEqual(re.findall(r"docker .*", messages), commands)
+            self.assertNotIn("libonnx-dev", messages)
+            self.assertEqual("TIDELINE_PACKAGES" in messages, "kernel" not in system)
+            self.assertEqual(installed, set())
+
+    def test_the_dockerfile_installs_the_packages_of_the_demo_and_the_tests(self):
+        (target,) = re.findall(r"&& \S*tools/setup (\S+)", (ROOT / "Dockerfile").read_text())
+        self.assertEqual(self.packages(target), self.packages("") | self.packages("test"))
 
     def test_a_32_bit_system_is_refused(self):
         self.assert_refused("this system is armhf", "demo", architecture="armhf")

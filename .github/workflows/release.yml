@@ -26,6 +26,7 @@ jobs:
         env:
           TAG: ${{ github.ref_name }}
       - run: make downloads
+      - run: make sources
       - run: make test-downloads
       - uses: actions/upload-artifact@v4.6.2
         with:
@@ -38,8 +39,20 @@ jobs:
     needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    strategy:
+      matrix:
+        # The tests need Python 3.11 or later.
+        include:
+          - {release: "22.04", python: python3.11}
+          - {release: "24.04", python: python3}
+    container:
+      image: ubuntu:${{ matrix.release }}
+      options: --init
+    env:
+      DEBIAN_FRONTEND: noninteractive
+      PYTHON: ${{ matrix.python }}
     steps:
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg
+      - run: apt-get update && apt-get install -y --no-install-recommends make git ca-certificates ffmpeg "$PYTHON"
       - uses: actions/checkout@v4.2.2
         with:
           persist-credentials: false

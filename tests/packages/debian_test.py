@@ -1,4 +1,4 @@
-"""The Debian packages pass Debian's checks, and their services run, upgrade and purge on a bare system.
+"""The Debian packages pass Debian's checks, and their services and the archive's run and upgrade on a bare system.
 
 Method: a root from debootstrap, entered with bubblewrap. No systemd runs there: each unit's command is started as the unit's
 user, with its environment file, on a root that is read-only except for its state folder.
@@ -46,16 +46,19 @@ class Checks(PackageTest):
         self.assertTrue(all(any((licences / project).iterdir()) for project in index.values()))
 
 
-class BareSystem(PackageTest):
+class BareRoot(PackageTest):
+    system = ()
+
     def setUp(self):
         super().setUp()
-        self.bare = bare_debian()
+        self.bare = bare_debian(*self.system)
         self.root = self.folder / "root"
+        self.units = self.root / "lib/systemd/system"
         run("cp", "--archive", self.bare / "root", self.root)
 
     def enter(self, *options, bind="--bind"):
         return ["bwrap", bind, self.root, "/", "--dev", "/dev", "--proc", "/proc", "--ro-bind", "/sys", "/sys", "--unshare-pid",
-                "--die-with-parent", "--clearenv", "--setenv", "PATH", PATH, *options]
+                "--die-with-parent", "--clearenv", "--setenv", "PATH", f"/usr/local/bin:{PATH}", *options]
 
     def inside(self, script):
         return run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive"), "sh", "-ec", script, timeout=1800).stdout
@@ -74,7 +77,7 @@ class BareSystem(PackageTest):
             "-o", "Dpkg::Options::=--force-unsafe-io", "--no-install-recommends", "install", f"/tmp/{package.name}", *needed)
 
     def command_of(self, service, key):
-        unit = assignments(self.root / f"lib/systemd/system/{service}.service")
+        unit = assignments(self.units / f"{service}.service")
         variables = {name: " ".join(shlex.split(value))
                      for name, value in assignments(self.root / unit["EnvironmentFile"].lstrip("-/")).items()}
         state = f"/var/lib/{unit['StateDirectory']}"
@@ -127,8 +130,9 @@ class BareSystem(PackageTest):
         """With the host's systemd, which must find the program."""
         copies = [self.folder / f"{service}.service" for service in (NODE, FLEET)]
         for copy in copies:
-            unit = (self.root / "lib/systemd/system" / copy.name).read_text()
-            copy.write_text(unit.replace("=/usr/bin/", f"={self.root}/usr/bin/"))
+            unit = (self.units / copy.name).read_text()
+            program = re.search(r"^ExecStart=(\S+)", unit, re.M)[1]
+            copy.write_text(unit.replace(f"={program}", f"={self.root}{self.inside(f'realpath {program}').strip()}"))
         run("systemd-analyze", "verify", "--recursive-errors=no", "--man=no", *copies)
         for copy in copies:
             run("systemd-analyze", "security", "--offline=true", "--threshold=25", copy)
@@ -138,6 +142,56 @@ class BareSystem(PackageTest):
         for group in assignments(copies[1])["SupplementaryGroups"].split():
             self.inside(f"getent group {group}")
 
+
+class ArchiveServices(BareRoot):
+    """The commands are those of the install page. systemctl is a mock that records its calls."""
+    system = ("trixie", "libexpat1")
+    script = "share/tideline/systemd/install"
+
+    def follow_the_page(self):
+        blocks = re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs/start/install.md").read_text(), re.M | re.S)
+        (commands,) = (block for block in blocks if self.script in block)
+        self.inside(commands.replace("sudo ", "").replace("amd64", native_architecture()))
+
+    def check_refusals(self):
+        install = f"/opt/tideline/{self.script}"
+        obstacles = {"/usr/local/bin/tideline": "is not a link", f"/lib/systemd/system/{NODE}.service": "remove that package",
+                     f"/etc/systemd/system/{FLEET}.service": "would override"}
+        for before, command, after, message in (
+                (":", f"runuser -u nobody {install}", ":", "needs root"),
+                (":", f"{install} --purge", ":", "expected no argument"),
+                (":", f"{install} --remove", ":", "not installed"),
+                ("mv /opt/tideline /home", f"/home/tideline/{self.script}", "mv /home/tideline /opt", "cannot read /home"),
+                ("chmod 700 /opt", install, "chmod 755 /opt", "other users cannot run"),
+                *((f"touch {path}", install, f"rm {path}", message) for path, message in obstacles.items())):
+            self.assertIn(message, self.inside(f"{before}; if {command} 2>&1; then exit 1; fi; {after}"))
+            self.assertEqual(self.inside("find /usr/local -name '*tideline*'"), "")
+
+    def test_install_run_upgrade_and_remove(self):
+        shutil.copy(built(f"tideline_*_{native_architecture()}.tar.gz"), self.root)
+        self.units = self.root / "usr/local/lib/systemd/system"
+        self.follow_the_page()
+        self.check_units()
+        self.inside(f"test -s {assignments(self.units / f'{NODE}.service')['Documentation'].removeprefix('file:')}")
+        self.assertIn("video", self.inside(f"id -nG {NODE}").split())
+        self.assertEqual(self.inside("stat -c %a /etc/default/tideline-* /var/lib/tideline-*").split(), ["600"] * 2 + ["750"] * 2)
+        self.make_site()
+        self.run_services()
+
+        before = self.kept(), self.inside("cat /etc/default/tideline-*")
+        self.inside("""mkdir -p /run/systemd/system
+                       printf '#!/bin/sh\\necho "$@" >>/calls\\n' >/usr/bin/systemctl
+                       chmod +x /usr/bin/systemctl
+                       rm -r /opt/tideline""")
+        self.follow_the_page()
+        self.inside(f"tideline --version; /opt/tideline/{self.script} --remove")
+        self.check_refusals()
+        self.assertEqual((self.kept(), self.inside("cat /etc/default/tideline-*")), before)
+        self.assertEqual((self.root / "calls").read_text().splitlines(),
+                         ["daemon-reload", f"try-restart {NODE} {FLEET}", f"disable --now {NODE} {FLEET}", "daemon-reload"])
+
+
+class BareSystem(BareRoot):
     def test_install_run_upgrade_and_purge(self):
         package = built(f"tideline_*_{native_architecture()}.deb")
         self.install(package)
