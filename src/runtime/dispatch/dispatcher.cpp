@@ -52,6 +52,10 @@ const void* lane_of(const RouteState& route) {
   return route.link != nullptr ? static_cast<const void*>(route.link) : route.engine;
 }
 
+bool is_lowered_local(const Contract& contract, const RouteState& route) {
+  return contract.period > Millis(0) && route.link == nullptr;
+}
+
 }  // namespace
 
 struct Dispatcher::Candidate {
@@ -303,6 +307,8 @@ void Dispatcher::set_routes(TaskId task, const Contract& contract, const std::ve
     route.link = offered.terms.link.empty() ? nullptr : &links_[offered.terms.link];
     if (route.engine != nullptr) route.engine->set_workers(offered.terms.workers);
     if (route.is_standby()) route.credit = 0;
+    // It can run a newer frame after a spare run like its own, whereas preempting that would waste it.
+    if (is_lowered_local(contract, route)) route.allowance = std::max(route.allowance, kOverdueFactor * route.engine_time);
   }
   for (const RouteState& route : known.routes)
     if (route.link != nullptr) route.link->remove_user(task);
@@ -494,10 +500,15 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   const Candidate first = std::ranges::min(candidates, {}, &Candidate::rank);
   const std::string& group = tasks_.at(first.task).contract.group;
   Candidate chosen = first;
-  for (const Candidate& other : candidates)
-    if (!group.empty() && !other.is_optional && other.served < std::min(chosen.served, first.served - kGroupLag) &&
-        tasks_.at(other.task).contract.group == group)
+  // Equal counts are not enough for cameras that share a slow engine: two turns in a row leave the others blind for seconds.
+  const bool takes_turns = is_lowered_local(tasks_.at(first.task).contract, *first.route);
+  for (const Candidate& other : candidates) {
+    if (group.empty() || other.is_optional || tasks_.at(other.task).contract.group != group) continue;
+    if (takes_turns && lane_of(*other.route) == lane_of(*chosen.route)
+            ? tasks_.at(other.task).started_at < tasks_.at(chosen.task).started_at
+            : other.served < std::min(chosen.served, first.served - kGroupLag))
       chosen = other;
+  }
   return chosen;
 }
 

@@ -127,6 +127,34 @@ TEST_F(SlowGateway, RunsTheNewestFrameAndKeepsALoweredGuarantee) {
   EXPECT_EQ(shortfalls_, 0);
 }
 
+TEST(SlowGatewayTurns, EqualCamerasRotateAndPreemptNoRun) {
+  for (const double guaranteed_hz : {0.05, 0.125, 0.2}) {
+    Dispatcher dispatcher;
+    const std::vector cameras{dispatcher.add_task(), dispatcher.add_task(), dispatcher.add_task()};
+    for (const TaskId camera : cameras)
+      dispatcher.offer(
+          camera,
+          {.guaranteed_hz = guaranteed_hz, .deadline = Millis(5000), .may_drop = true, .period = Millis(500), .group = "equal"},
+          {{1, {.latency = Millis(1600), .engine = "gateway", .engine_time = Millis(1600)}}});
+    std::map<int, AttemptId> ends;
+    std::vector<TaskId> turns;
+    for (int now = 0; now < 96'000; now += 100) {
+      if (ends.contains(now)) dispatcher.end(Millis(now), ends[now], {});
+      if (const auto phase = static_cast<std::size_t>(now / 100 % 5); phase < cameras.size())
+        dispatcher.submit(Millis(now), cameras[phase], {.arrived = Millis(now), .is_replaceable = true});
+      for (const Action& action : dispatcher.step(Millis(now))) {
+        if (action.kind != Kind::kStart) continue;
+        ASSERT_EQ(now % 1600, 0) << guaranteed_hz;
+        ends[now + 1600] = action.attempt;
+        turns.push_back(action.task);
+      }
+    }
+    ASSERT_THAT(turns, SizeIs(60));
+    for (const TaskId camera : cameras) EXPECT_EQ(std::ranges::count(turns, camera), 20) << guaranteed_hz;
+    EXPECT_TRUE(std::equal(turns.begin() + 3, turns.end(), turns.begin())) << guaranteed_hz;
+  }
+}
+
 TEST_F(SlowGateway, ReportsAGuaranteeThatItCannotKeep) {
   run(1, 1, true);
   EXPECT_GT(shortfalls_, 0);
