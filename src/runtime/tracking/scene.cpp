@@ -16,6 +16,9 @@ constexpr double kZoneMargin = 0.15;
 // Where frames are this far apart, one sighting in a zone is all that a passer-by gives.
 constexpr std::int64_t kRareFramesMs = 900;
 constexpr double kPassingOverlap = 0.2, kPassingGrowth = 1.15;
+// Where they are this far apart, a passer-by may be in only one frame at all. A clear box then needs no confirmation.
+constexpr std::int64_t kSparseFramesMs = 2'500;
+constexpr double kClearScore = 0.7;
 // A box that touches the image's edge shows a part of its object.
 constexpr double kCutOffQuality = 0.5, kEdgeShare = 0.005;
 constexpr std::size_t kVisitLabelsMax = 8;
@@ -62,7 +65,7 @@ struct Scene::Step {
   const std::vector<Zone>& zones;
   const Detections& result;
   double start_score = 0;
-  bool is_rare = false;
+  std::int64_t gap_ms = 0;  // since the previous frame
   std::optional<bool> may_keep_picture = {};
   std::vector<Event> events = {};
 
@@ -83,11 +86,7 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
     for (const Zone& zone : zones)
       if (distance_of(box, zone, image.size) == 0) box.zones.push_back(zone.name);
 
-  Step step{.frame = frame,
-            .zones = zones,
-            .result = result,
-            .start_score = start_score,
-            .is_rare = time_ms_ - before_ms >= kRareFramesMs};
+  Step step{.frame = frame, .zones = zones, .result = result, .start_score = start_score, .gap_ms = time_ms_ - before_ms};
   const std::size_t zone_count = std::max<std::size_t>(zones.size(), 1);
   close_ended(step);
   for (const Track& track : tracker_.tracks())
@@ -179,10 +178,14 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
   stay.outside_since_ms.reset();
   // A missing track may have taken a false box somewhere else.
   const bool is_continued = !track.was_missing || overlap(track.previous, track.last) > 0;
-  const bool is_passing = step.is_rare && box.prediction.score.value_or(1) >= step.start_score && is_passing_by(track);
+  const double score = box.prediction.score.value_or(1);
+  const bool is_passing = step.gap_ms >= kRareFramesMs && score >= step.start_score && is_passing_by(track);
+  const bool is_confirmed = track.is_confirmed && is_continued && (stay.was_seen || is_passing);
+  const bool is_only_chance = step.gap_ms >= kSparseFramesMs && score >= std::max(kClearScore, step.start_score) &&
+                              (!track.is_confirmed || !is_continued);
   // Followed boxes prolong a visit, but only the model's own begin one.
   const bool is_computed = !step.frame.origin.is_followed;
-  stay.is_certain = stay.is_certain || (is_computed && track.is_confirmed && is_continued && (stay.was_seen || is_passing));
+  stay.is_certain = stay.is_certain || (is_computed && (is_confirmed || is_only_chance));
   stay.was_seen = true;
   stay.label = track.label();
   Visit& visit = stay.visit;

@@ -337,6 +337,19 @@ TEST_F(SceneTest, AFalseDetectionInOneFrameIsNoVisit) {
   EXPECT_THAT(events, IsEmpty());
 }
 
+TEST_F(SceneTest, OneClearBoxIsAVisitWhereFramesAreSecondsApart) {
+  period_ms = 4'500;
+  show({});
+  show({person_at(300, 0.6)});
+  show({}, 2);
+  EXPECT_THAT(visits(), IsEmpty());
+  show({person_at(300)});
+  EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+  show({}, 2);
+  show({person_at(300)}, 3);
+  EXPECT_THAT(visits(), ElementsAre("enter person drive", "leave person drive lost", "enter person drive"));
+}
+
 TEST_F(SceneTest, JitterAtTheBorderIsOneVisit) {
   show({person_at(495)}, 3);
   for (int i = 0; i < 5; ++i) {
