@@ -227,7 +227,7 @@ void check_unused_nodes(const std::string& file, const fleet::Fleet& fleet, Repo
     used.insert(task.devices.begin(), task.devices.end());
   }
   for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
-    if (!used.contains(node))
+    if (!fleet.tasks.empty() && !used.contains(node))
       report.findings.push_back({Severity::kWarning, Check::kLink, fleet.cluster.nodes[node].name,
                                  "no link leads to it, so no task can use it", "add one under `links` in the cluster file"});
   const auto folder = site::folder_of(file);
