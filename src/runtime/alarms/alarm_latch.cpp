@@ -7,8 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "runtime/sinks/incident.h"
-
 namespace tideline::alarms {
 namespace {
 
@@ -18,6 +16,8 @@ constexpr double kCalmShare = 0.8;
 constexpr double kGrossFactor = 3;
 // A symptom that is so many times further from normal than announced is another fault.
 constexpr double kWorseningFactor = 3;
+// The same for a reading, at any score: zero is often only a few times as far from the middle of a range as its limit.
+constexpr double kLevelWorseningFactor = 2;
 // An announced distance expires after so long, or one spike would hide every smaller fault.
 constexpr std::uint64_t kDistanceWindows = 8;
 // A value is rounded to the digits of a float, and the scores of fields are not.
@@ -49,38 +49,27 @@ void renew_symptom(LatchedAlarm& latched, const AlertReason& reason) {
   if (known != latched.symptoms.end() && kWorseningFactor * distance >= known->second.distance) known->second.idle = 0;
 }
 
-// Whether the symptom is to be announced. The first of the field itself and the first of its relation always are.
+// Whether the symptom is to be announced.
 bool record_symptom(LatchedAlarm& latched, const AlertReason& reason, bool is_gross) {
   renew_symptom(latched, reason);
   // A stuck field is still high or low, which its average shows again while it recovers.
   if (reason.check == "stuck") renew_symptom(latched, {reason.field, "level", reason.value, reason.low, reason.high});
   const auto [name, distance] = symptom_of(reason);
   const auto known = latched.symptoms.find(name);
-  if (known != latched.symptoms.end()) {
-    // Sinks may still hold the milder start.
-    const double gross = answers::kGrossDistance * (reason.high - reason.low) / 2;
-    const bool has_turned_gross = !is_relation(reason) && distance > gross && known->second.distance <= gross;
-    if (!has_turned_gross && !(is_gross && distance > kWorseningFactor * known->second.distance)) return false;
-  } else {
+  if (known == latched.symptoms.end()) {
+    // A field that has stopped also varies less, which says less than its level.
     const bool has_own = latched.symptoms.size() > latched.symptoms.count("relation");
-    if (has_own && !is_gross && !is_relation(reason)) return false;
+    if (has_own && name == "variation" && (!is_gross || reason.value < reason.low)) return false;
+  } else if (reason.check == "level") {
+    if (distance <= kLevelWorseningFactor * std::max(known->second.distance, (reason.high - reason.low) / 2)) return false;
+  } else if (!is_gross || distance <= kWorseningFactor * known->second.distance) {
+    return false;
   }
   latched.symptoms[name] = {.distance = distance};
   return true;
 }
 
 }  // namespace
-
-bool is_relation(const std::optional<AlertReason>& reason) { return reason && reason->check.ends_with("relation"); }
-
-// Unlike a score, which follows an average, the distance is complete at a step's first reading.
-std::pair<std::string, double> symptom_of(const AlertReason& reason) {
-  if (reason.check == "stuck") return {reason.check, 0};
-  const double offset = reason.value - (reason.low + reason.high) / 2;
-  if (reason.check == "variation") return {reason.check, std::abs(offset)};
-  if (is_relation(reason)) return {"relation", std::abs(offset)};
-  return {offset > 0 ? "high" : "low", std::abs(offset)};
-}
 
 // One value of one result.
 struct AlarmLatch::Observation {

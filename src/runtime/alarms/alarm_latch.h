@@ -27,10 +27,9 @@ struct Scoring {
   std::string_view model = {};          // its hash
 };
 
-bool is_relation(const std::optional<AlertReason>& reason);
+using answers::is_relation;
+using answers::symptom_of;
 
-// How a field is wrong (high, low, stuck, variation or relation), and how far it is from the middle of its normal range.
-std::pair<std::string, double> symptom_of(const AlertReason& reason);
 // Below every distance, also the 0 of a stuck field.
 inline constexpr double kExpiredDistance = -1;
 

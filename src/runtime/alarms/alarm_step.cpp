@@ -13,7 +13,6 @@
 #include "core/platform/files.h"
 #include "core/platform/wall_time.h"
 #include "runtime/alarms/alarm_file.h"
-#include "runtime/sinks/incident.h"
 
 namespace tideline::alarms {
 namespace {

@@ -17,7 +17,6 @@
 #include "runtime/alarms/reading_archive.h"
 #include "runtime/sinks/event_fixture.h"
 #include "runtime/sinks/filter_state.h"
-#include "runtime/sinks/incident.h"
 #include "runtime/sinks/liveness.h"
 #include "runtime/sinks/post_content.h"
 
@@ -143,7 +142,8 @@ TEST_F(Alarms, AWorseFaultHidesNoOtherField) {
   report(50, 30, 6);
   EXPECT_EQ(last()["answer"]["reasons"]["anomaly"]["field"], "heat");
   report(1000, 30);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "120 end value heat"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value heat", "115 end value heat"));
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: heat is normal again at 01:55. Other alarms remain");
 }
 
 TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
@@ -170,7 +170,7 @@ TEST_F(Alarms, NeitherAMildStartNorAnOldSpikeHidesAGrossFault) {
   report(1, 120);
   report(397, 1.1);
   report(50, 25);
-  // A flow of 0 is gross by its distance, and so is announced when the spike has expired.
+  // A flow of 0 is far outside the range, and so is announced when the spike has expired.
   EXPECT_THAT(messages(),
               ElementsAre("0 start value flow", "2 start value flow", "259 start value flow", "400 start value flow"));
 }
@@ -250,31 +250,46 @@ TEST_F(Alarms, EveryStandingAlarmIsSentAlsoAfterARestartAndWithoutFurtherResults
   EXPECT_GT(sent_.size(), 50U);
 }
 
-TEST_F(Alarms, AFaultThatSpreadsIsGroupedAcrossRestartsButAGrossOneAndSilenceDoNotWait) {
+TEST_F(Alarms, AFloodIsSummarisedAcrossRestartsAndSilenceDoesNotWait) {
   std::vector<FieldScore> scores;
-  for (const char* field : {"a", "b", "c", "d", "e", "f", "g", "h"}) scores.push_back({0.3, {field, "level", 2, -1, 1}});
-  scores.back().reason.value = 4;
+  for (const char* field : {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"})
+    scores.push_back({0.3, {field, "level", 2, -1, 1}});
   for (; minute_ < 100; wait(1)) {
     if (minute_ % 40 == 0) start("format: chat");
-    if (minute_ < 6) scores[static_cast<std::size_t>(minute_)].score = 2;
-    scores[6].score = minute_ == 10 ? 2 : 0.3;
+    if (minute_ < 9) scores[static_cast<std::size_t>(minute_)].score = 2;
+    scores.back().score = minute_ == 10 ? 2 : 0.3;
     see(scores, scores.size());
+    if (minute_ < 8) ASSERT_EQ(messages().size(), 1U);
   }
-  EXPECT_EQ(answers::event_sentence(last_), "pumps north: normal again after: g is 2; normal is -1 to 1 (at 00:10)");
-  scores.back().score = 20;
-  see(scores, scores.size());
+  EXPECT_THAT(answers::event_sentence(last_),
+              HasSubstr("(since 00:08). earlier: j is 2; normal is -1 to 1 (at 00:10, has ended)"));
   wait(10);
-  EXPECT_THAT(messages(),
-              ElementsAre("0 start value a", "1 start value b", "2 start value c", "3 start value d", "8 start value e",
-                          "8 start value f", "68 start value g", "68 end value g", "100 start value h", "106 start silent -"));
+  EXPECT_THAT(messages(), ElementsAre("67 start value j", "67 end value j", "67 start value i", "105 start silent -"));
 }
 
-TEST_F(Alarms, AGrossFaultPassesTheCooldownOfAMildOneOnce) {
-  start("cooldown: 12h");
-  for (const double value : {1.5, -5.0, -5.0})
+TEST_F(Alarms, ACooldownDelaysOnlyARepeatedFaultAndLosesNone) {
+  for (const double flow : {82, 30, 0, 0, 50, 50}) {
+    start("cooldown: 12h");
     for (int minute = 0; minute < 200; ++minute, wait(1))
-      see({{minute < 5 ? std::abs(value) : 0.1, {"flow", "level", value, -1, 1}}}, 1);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "200 start value flow"));
+      see({{minute < 5 ? std::abs(flow - 50) / 18 : 0.1, {"flow", "level", flow, 32, 68}}}, 1);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "200 start value flow", "400 start value flow",
+                                      "1120 start value flow", "1120 end value flow"));
+}
+
+TEST_F(Alarms, AStandingAlarmHidesNoStopOfItsField) {
+  start("changes: true");
+  for (const double flow : {82, 30, 3})
+    for (int minute = 0; minute < 20; ++minute, wait(1)) see({{std::abs(flow - 50) / 18, {"flow", "level", flow, 32, 68}}}, 1);
+  see({{9, {"flow", "variation", 0.01, 1, 3}}}, 1);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "20 start value flow", "40 start value flow"));
+}
+
+TEST_F(Alarms, ANewSetPointIsOneAlarm) {
+  start("changes: true");
+  see({{1.02, {"heat", "mean_level", 62.04, 58, 62}}}, 1);
+  see({{3.1, {"heat", "level", 67.02, 54, 66}}}, 1);
+  EXPECT_THAT(messages(), ElementsAre("0 start value heat"));
 }
 
 TEST_F(Alarms, AFaultThatTurnsGrossOverSeveralReadingsIsSent) {
@@ -283,17 +298,17 @@ TEST_F(Alarms, AFaultThatTurnsGrossOverSeveralReadingsIsSent) {
     see({{-value, {"flow", "level", value, -1, 1}}}, 1);
     wait(1);
   }
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "1 start value flow"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "2 start value flow"));
 }
 
 TEST_F(Alarms, ARunWithoutStoredStateSendsWhatIsHeldWhenItStops) {
   start("changes: true");
   step_.emplace(publish_, "", now());
   step_->set_rules("pumps", {.is_recording = true}, now());
-  for (const char* field : {"a", "b", "c", "d", "e"}) see({{2, {field, "level"}}}, 1);
-  EXPECT_EQ(messages().size(), 4U);
+  for (const char* field : {"a", "b", "c", "d", "e", "f", "g", "h", "i"}) see({{2, {field, "level"}}}, 1);
+  EXPECT_EQ(messages().size(), 8U);
   step_->stop();
-  EXPECT_THAT(messages(), ElementsAre("0 start value e"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value i"));
 }
 
 // What a person who reads every message believes.
@@ -309,13 +324,13 @@ class Recipient {
     }
   }
   void check(const std::vector<answers::Alarm>& standing, std::int64_t now_ms) {
-    const std::int64_t bound_ms = answers::kUpdateIntervals.back().count();
+    const std::int64_t bound_ms = standing.size() < answers::kFloodAlarms ? 0 : answers::kSummaryInterval.count();
     for (const answers::Alarm& alarm : standing) {
       last_stood_[alarm.field] = now_ms;
       if (!believed_.contains(alarm.field)) unnamed_since_.try_emplace(alarm.field, now_ms);
     }
     for (const auto& [field, since] : unnamed_since_) EXPECT_LT(now_ms - since, bound_ms) << field;
-    for (const std::string& field : believed_) EXPECT_LE(now_ms - last_stood_[field], 2 * bound_ms) << field;
+    for (const std::string& field : believed_) EXPECT_LE(now_ms - last_stood_[field], bound_ms) << field;
     EXPECT_EQ(standing.empty(), believed_.empty() && unnamed_since_.empty());
   }
 
@@ -337,7 +352,7 @@ TEST_F(Alarms, UpdatesNameEveryFieldAndConvergeToTheTrueState) {
             .remember_in({[&](const std::string& key) { return stored[key]; },
                           [&](const std::string& key, const answers::Counts& counts) { stored[key] = counts; }});
       if (step < 900 && random() % (1 + seed) == 0) {
-        const std::string field = std::to_string(random() % (2 + seed % 7));
+        const std::string field = std::to_string(random() % (20 - seed % 19));
         std::erase_if(notice.alarms, [&](const answers::Alarm& alarm) { return alarm.field == field; });
         const AlertReason reason{field, "level", std::array{1.5, 2.0, -5.0, 50.0}.at(random() % 4), -1, 1};
         if (random() % 2 == 0)

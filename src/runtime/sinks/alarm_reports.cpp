@@ -1,12 +1,53 @@
 #include "runtime/sinks/alarm_reports.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
-#include "runtime/sinks/alarm_key.h"
+#include <fmt/format.h>
 
 namespace tideline::answers {
 namespace {
+
+constexpr const char* kFloodKey = "flood";
+constexpr int kSeverityMax = 3;
+
+// The name of a value has no space.
+std::string alarm_key(const Alarm& alarm) {
+  return fmt::format("{} {} {}", kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind)), alarm.value, alarm.field);
+}
+
+Alarm alarm_of_key(std::string_view key, std::int64_t start_ms) {
+  const auto take_word = [&] {
+    const std::string_view word = key.substr(0, key.find(' '));
+    key.remove_prefix(std::min(key.size(), word.size() + 1));
+    return word;
+  };
+  Alarm alarm{.start_ms = start_ms};
+  if (const auto* const kind = std::ranges::find(kAlarmKindNames, take_word()); kind != kAlarmKindNames.end())
+    alarm.kind = static_cast<Alarm::Kind>(kind - kAlarmKindNames.begin());
+  alarm.value = take_word();
+  alarm.field = key;
+  return alarm;
+}
+
+// The cooldown of one fault must not delay a different or a worse one of its field. Each severity is twice as far from normal.
+std::string cooldown_key(const Alarm& alarm) {
+  if (!alarm.reason) return "- " + alarm_key(alarm);
+  const AlertReason& reason = *alarm.reason;
+  const auto [symptom, distance] = symptom_of(reason);
+  int severity = 0;
+  while (reason.check == "level" && severity < kSeverityMax && distance > std::ldexp(reason.high - reason.low, severity))
+    ++severity;
+  return fmt::format("{}{} {}", symptom, severity, alarm_key(alarm));
+}
+
+bool is_value(const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; }
+
+const Alarm* find_alarm(const std::vector<Alarm>& standing, const std::string& key) {
+  const auto found = std::ranges::find(standing, key, alarm_key);
+  return found == standing.end() ? nullptr : &*found;
+}
 
 Alarm ended_alarm(std::string_view key, std::int64_t start_ms, bool is_checked) {
   Alarm alarm = alarm_of_key(key, start_ms);
@@ -19,36 +60,109 @@ Alarm ended_alarm(std::string_view key, std::int64_t start_ms, bool is_checked) 
   return alarm;
 }
 
+// One call of take_due().
+struct Update {
+  AlarmReports& state;
+  const std::vector<Alarm>& standing;
+  const AnswerFilter& filter;
+  std::int64_t now_ms;
+  std::vector<AlarmReport> due = {};
+
+  bool has_cooldown() const { return filter.cooldown_ms > 0; }
+
+  void expire_cooldowns() const {
+    const std::int64_t summary_ms = kSummaryInterval.count();
+    std::erase_if(state.sent, [&](const auto& last) {
+      // A clock that is set back must not silence the sink until it has caught up.
+      const std::int64_t age_ms = std::abs(now_ms - last.second);
+      return (has_cooldown() && age_ms >= filter.cooldown_ms) || (last.first == kFloodKey && age_ms >= summary_ms);
+    });
+  }
+
+  void hold_starts(bool is_flooded) const {
+    for (const Alarm& alarm : standing) {
+      const auto told = state.told.find(alarm_key(alarm));
+      if (!is_value(alarm) || (told != state.told.end() && told->second == alarm.start_ms)) continue;
+      if (!is_flooded && !state.sent.contains(cooldown_key(alarm))) continue;
+      const std::string prefix = cooldown_key(alarm) + '\0';
+      std::erase_if(state.held, [&](const auto& entry) { return entry.first.starts_with(prefix); });
+      state.held[prefix + alarm.text] = alarm.start_ms;
+    }
+  }
+
+  void add_ends() {
+    std::erase_if(state.told, [&](const auto& entry) {
+      // A field with a newer alarm is not normal again.
+      if (const Alarm* const present = find_alarm(standing, entry.first)) return present->start_ms != entry.second;
+      if (!has_cooldown())
+        due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second, std::ranges::all_of(standing, is_value))});
+      return true;
+    });
+  }
+
+  // The held alarms that are over. Returns the cooldowns that they begin.
+  TimesByName add_past() {
+    TimesByName begun;
+    std::erase_if(state.held, [&](const auto& entry) {
+      const auto& [name, start_ms] = entry;
+      const std::string cooldown = name.substr(0, name.find('\0')), key = cooldown.substr(cooldown.find(' ') + 1);
+      if (state.sent.contains(cooldown)) return false;
+      const Alarm* const present = find_alarm(standing, key);
+      if (present != nullptr && present->start_ms == start_ms) return true;
+      Alarm past = alarm_of_key(key, start_ms);
+      past.text = name.substr(name.find('\0') + 1);
+      due.push_back({AlarmReport::Type::kStart, std::move(past)});
+      due.push_back({AlarmReport::Type::kEnd, ended_alarm(key, start_ms, true)});
+      if (has_cooldown()) begun[cooldown] = now_ms;
+      // That end must not be the last report of a field that is in alarm.
+      state.told.erase(key);
+      if (present != nullptr) state.sent.erase(cooldown_key(*present));
+      return true;
+    });
+    return begun;
+  }
+
+  void add_standing() {
+    for (const Alarm& alarm : standing) {
+      const std::string cooldown = cooldown_key(alarm);
+      if (state.sent.contains(cooldown)) continue;
+      const bool is_new = state.told.emplace(alarm_key(alarm), alarm.start_ms).second;
+      if (!is_new && (filter.changes || !has_cooldown())) continue;
+      due.push_back({is_new ? AlarmReport::Type::kStart : AlarmReport::Type::kReminder, alarm});
+      state.held.erase(cooldown + '\0' + alarm.text);
+      if (has_cooldown()) state.sent[cooldown] = now_ms;
+    }
+  }
+};
+
 }  // namespace
 
+bool is_relation(const std::optional<AlertReason>& reason) { return reason && reason->check.ends_with("relation"); }
+
+// Unlike a score, which follows an average, the distance is complete at a step's first reading.
+std::pair<std::string, double> symptom_of(const AlertReason& reason) {
+  if (reason.check == "stuck") return {reason.check, 0};
+  const double offset = reason.value - (reason.low + reason.high) / 2;
+  if (reason.check == "variation") return {reason.check, std::abs(offset)};
+  if (is_relation(reason)) return {"relation", std::abs(offset)};
+  return {offset > 0 ? "high" : "low", std::abs(offset)};
+}
+
 std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter,
-                                                std::int64_t now_ms) {
-  const bool has_cooldown = filter.cooldown_ms > 0;
-  // A clock that is set back must not silence the sink until it has caught up.
-  std::erase_if(sent, [&](const auto& last) {
-    return last.second <= now_ms - filter.cooldown_ms || last.second >= now_ms + filter.cooldown_ms;
-  });
-  const bool is_checked = std::ranges::all_of(standing, [](const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; });
-  std::vector<AlarmReport> due;
-  std::erase_if(told, [&](const auto& entry) {
-    if (std::ranges::any_of(
-            standing, [&](const Alarm& alarm) { return alarm.start_ms == entry.second && alarm_key(alarm) == entry.first; }))
-      return false;
-    // A field with a newer alarm is not normal again.
-    const bool is_replaced = std::ranges::any_of(standing, [&](const Alarm& alarm) { return alarm_key(alarm) == entry.first; });
-    if (!has_cooldown && !is_replaced)
-      due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second, is_checked)});
-    return true;
-  });
-  for (const Alarm& alarm : standing) {
-    const std::string key = alarm_key(alarm);
-    if (sent.contains(key)) continue;
-    const bool is_new = told.emplace(key, alarm.start_ms).second;
-    if (!is_new && (filter.changes || !has_cooldown)) continue;
-    due.push_back({is_new ? AlarmReport::Type::kStart : AlarmReport::Type::kReminder, alarm});
-    if (has_cooldown) sent[key] = now_ms;
-  }
-  return due;
+                                                const Event& event) {
+  Update update{*this, standing, filter, event.taken_ms};
+  update.expire_cooldowns();
+  const bool may_summarise = event.is_of_readings && event.silence_timeout != kSourceHasEnded &&
+                             standing.size() >= kFloodAlarms && std::ranges::all_of(standing, is_value);
+  if (!may_summarise) sent.erase(kFloodKey);
+  if (event.is_of_readings) update.hold_starts(sent.contains(kFloodKey));
+  if (sent.contains(kFloodKey)) return {};
+  update.add_ends();
+  TimesByName begun = update.add_past();
+  update.add_standing();
+  sent.merge(begun);
+  if (may_summarise && !update.due.empty()) sent[kFloodKey] = event.taken_ms;
+  return std::move(update.due);
 }
 
 Event with_reports(Event event, std::vector<AlarmReport> reports) {

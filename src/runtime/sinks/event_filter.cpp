@@ -7,8 +7,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "runtime/sinks/incident.h"
-
 namespace tideline::answers {
 namespace {
 
@@ -126,27 +124,25 @@ std::vector<AlarmReport> EventFilter::due_reports(const Event& event) {
   const std::string stream = stream_of(event);
   const auto [entry, is_new] = alarms_.try_emplace(stream);
   AlarmReports& reports = entry->second;
-  if (is_new) reports = {.told = load_times(stream, "alarms"), .sent = load_times(stream, "alarm cooldowns")};
+  if (is_new)
+    reports = {.told = load_times(stream, "alarms"),
+               .sent = load_times(stream, "alarm cooldowns"),
+               .held = load_times(stream, "held alarms")};
   // Up to 1.1.0 alerts were stored as changes. One that has ended during the upgrade still gets its end.
   if (is_new && memory_ && !event.is_notice && std::holds_alternative<OutputArrays>(*event.result)) {
     for (const auto& [name, count] : memory_->load(stream))
       if (std::ranges::count(event.alarms, name, &Alarm::value) == 0) reports.told["value " + name] = event.taken_ms;
     memory_->store(stream, {});
   }
-  // The cooldown of the sensor as a whole.
-  TimesByName& incident = cooldowns_[stream + "\nincident"];
-  if (is_new) incident = load_times(stream, "incident");
-  if (event.alarms.empty() && reports.told.empty() && reports.sent.empty() && incident.empty()) return {};
+  if (event.alarms.empty() && reports == AlarmReports()) return {};
   std::vector<Alarm> wanted = event.alarms;
   std::erase_if(wanted, [&](const Alarm& alarm) { return !wants_alarm(event, alarm); });
   const AlarmReports before = reports;
-  const TimesByName incident_before = incident;
-  const bool may_hold = event.is_of_readings && event.silence_timeout != kSourceHasEnded;
-  std::vector<AlarmReport> due = take_update(reports, incident, std::move(wanted), written_, event.taken_ms, may_hold);
-  if (incident != incident_before) store_times(stream, "incident", incident);
+  std::vector<AlarmReport> due = reports.take_due(wanted, written_, event);
   if (reports == before) return due;
   store_times(stream, "alarms", reports.told);
   store_times(stream, "alarm cooldowns", reports.sent);
+  store_times(stream, "held alarms", reports.held);
   return due;
 }
 

@@ -86,7 +86,7 @@ std::string start_words(const std::string& start_utc, const std::string& now_utc
 }
 
 // In the order of a sentence. kPast: the same update has its start and its end.
-enum class AlarmPhase : std::uint8_t { kStanding, kEnded, kPast };
+enum class AlarmPhase : std::uint8_t { kStanding, kPast, kEnded };
 
 // Nothing for the end of a past alarm, whose start says both.
 std::optional<AlarmPhase> phase_of(const nlohmann::json& alarm, const nlohmann::json& alarms) {
@@ -103,15 +103,15 @@ std::string alarm_clause(const nlohmann::json& alarm, AlarmPhase phase, const st
   const std::string start = word_of(member_of(alarm, "start"));
   // A result that a node stored during an outage is older than the silence which it ends.
   if (phase == AlarmPhase::kEnded) return text + (seconds_of(time) < seconds_of(start) ? "" : time_words(time));
-  if (phase == AlarmPhase::kPast) return fmt::format("normal again after: {} (at {})", text, start_words(start, time));
+  if (phase == AlarmPhase::kPast) return fmt::format("earlier: {} (at {}, has ended)", text, start_words(start, time));
   return fmt::format("{}{} (since {})", word_of(member_of(alarm, "type")) == "reminder" ? "still in alarm: " : "", text,
                      start_words(start, time));
 }
 
-std::string alarm_words(const nlohmann::json& alarms, const std::string& time) {
+std::string alarm_words(const nlohmann::json& alarms, const std::string& time, bool is_in_alarm) {
   constexpr std::size_t kAlarmsNamedMax = 2;
-  constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"), std::pair(AlarmPhase::kEnded, "Also ended"),
-                                 std::pair(AlarmPhase::kPast, "Started and ended")};
+  constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"),
+                                 std::pair(AlarmPhase::kPast, "Started and ended"), std::pair(AlarmPhase::kEnded, "Also ended")};
   std::vector<std::string> words;
   std::size_t others = 0;
   for (const auto& [phase, heading] : kHeadings) {
@@ -129,6 +129,8 @@ std::string alarm_words(const nlohmann::json& alarms, const std::string& time) {
     if (!fields.empty()) words.push_back(printable(fmt::format("{}: {}", heading, fmt::join(fields, ", ")), kFindingsBytesMax));
   }
   if (others > 0) words.push_back(fmt::format("{} more", others));
+  const auto stands = [&](const nlohmann::json& each) { return phase_of(each, alarms) == AlarmPhase::kStanding; };
+  if (is_in_alarm && std::none_of(alarms.begin(), alarms.end(), stands)) words.emplace_back("Other alarms remain");
   return fmt::format("{}", fmt::join(words, ". "));
 }
 
@@ -139,7 +141,8 @@ std::string event_sentence(const Event& event) {
   const std::string sensor = word_of(member_of(line, "sensor"));
   const std::string subject = event.task + (sensor.empty() ? "" : " " + printable(sensor, kFindingsBytesMax));
   const std::string time = word_of(member_of(line, "time"));
-  if (line.contains("alarms")) return subject + ": " + alarm_words(member_of(line, "alarms"), time);
+  if (line.contains("alarms"))
+    return subject + ": " + alarm_words(member_of(line, "alarms"), time, !member_of(member_of(line, "answer"), "alerts").empty());
   const nlohmann::json& visit = member_of(line, "visit");
   const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
   return subject + ": " + printable(findings, kFindingsBytesMax) + time_words(time);

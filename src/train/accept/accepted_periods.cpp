@@ -65,6 +65,18 @@ void for_each_kept_batch(const std::string& site, const Period& of, const std::f
       std::ranges::for_each(kept->batches, visit);
 }
 
+// The owner may not have been notified of the latest alarm yet, and mean the one before it.
+Status check_unambiguous(const std::string& site, std::vector<Period> alarms, const Period& latest, const std::string& word) {
+  constexpr std::int64_t kRecentMs = 86'400'000;
+  std::erase_if(alarms, [&](const Period& each) {
+    std::error_code ignored;
+    return !each.is_named(word) || each.batch.alarm_ms < latest.batch.alarm_ms - kRecentMs ||
+           fs::exists(fs::path(site) / each.file(), ignored);
+  });
+  if (alarms.size() < 2) return {};
+  return not_among(alarms, fmt::format("'{}' matches several recent alarms: name one with its start", printable(word, 400)));
+}
+
 // With the window that raised the alarm, and without a newer alarm and the window that raised that one.
 Result<Period> kept_period(const std::string& site, const std::string& task, const SignalSection& input,
                            const std::string& word) {
@@ -110,6 +122,7 @@ Result<Period> kept_period(const std::string& site, const std::string& task, con
                  fmt::format("this alarm began during the alarm {}, whose fault the model would learn too; "
                              "if that was also normal, accept it first",
                              printable(previous.name(), 400))};
+  TIDELINE_CHECK_OK(check_unambiguous(site, std::move(alarms), period, word));
   return period;
 }
 
