@@ -105,7 +105,8 @@ void VisitHistory::expire() {
   (void)pool_.post([this] { expire(); }, std::chrono::steady_clock::now() + kBetweenExpiries);
   const std::lock_guard lock(store_mutex_);
   std::error_code ignored;
-  if (!store_ && !std::filesystem::exists(settings_.file, ignored)) return;
+  const bool has_limits_to_store = settings_.retention.age || settings_.retention.bytes;
+  if (!store_ && !has_limits_to_store && !std::filesystem::exists(settings_.file, ignored)) return;
   const bool was_open = store_.has_value();
   const auto now_ms = connect();
   if (!now_ms) return report(now_ms.error(), false);

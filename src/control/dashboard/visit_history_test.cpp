@@ -63,6 +63,21 @@ TEST(VisitStore, AStoredRetentionStillOpens) {
   EXPECT_EQ(retention.bytes, 5'000'000U);
 }
 
+TEST(VisitHistory, AFileWithoutStoredLimitsLosesNothingAtAStart) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string file = folder.path() + "/visits";
+  for (const int days : {110, 70, 30})
+    ASSERT_TRUE(VisitStore::open(file).value().put({.id = std::to_string(days)}, "", wall_ms() - days * kDayMs));
+  EXPECT_EQ(VisitHistory({.file = file}).list({}).value().size(), 3U);
+}
+
+TEST(VisitHistory, ALimitIsStoredBeforeTheFirstVisit) {
+  const TempFolder folder = TempFolder::make("tideline-test").value();
+  const std::string file = folder.path() + "/visits";
+  ASSERT_TRUE(VisitHistory({.file = file, .retention = {.age = std::chrono::days(90)}}).list({}));
+  EXPECT_EQ(VisitStore::open(file).value().update_retention({}).value().age, std::chrono::days(90));
+}
+
 TEST(VisitHistory, AStartWithoutLimitsKeepsThoseThatWereLastGiven) {
   const TempFolder folder = TempFolder::make("tideline-test").value();
   const std::string file = folder.path() + "/visits";

@@ -4,6 +4,9 @@
 #include <limits>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "core/base/log.h"
 #include "core/sqlite/database.h"
 
 namespace tideline::page {
@@ -70,6 +73,34 @@ std::size_t delete_visits(SQLite::Database& db, SQLite::Statement& select, std::
   return numbers.size();
 }
 
+// Up to 1.1.0 the limits were not stored. A file that exceeds a default had a higher one, and gets one that covers its visits.
+GivenRetention with_inferred_limits(SQLite::Database& db, GivenRetention given, Bytes bytes) {
+  const auto is_stored = [&](const char* name) {
+    return db.execAndGet(fmt::format("SELECT count(*) FROM retention WHERE name = '{}'", name)).getInt() > 0;
+  };
+  const VisitRetention defaults;
+  const auto oldest = std::chrono::ceil<std::chrono::days>(std::clamp<std::chrono::milliseconds>(
+      std::chrono::milliseconds(
+          db.execAndGet("SELECT max(max(stored_ms), coalesce((SELECT time_ms FROM clock), 0)) - min(stored_ms) FROM visits")
+              .getInt64()),
+      {}, kRetentionAgeMax));
+  if (!given.age && !is_stored("hours") && oldest > defaults.age + std::chrono::days(1)) {
+    // With the downtime that this start may count.
+    const std::chrono::days age = oldest + oldest / (kRetentionPerDowntime - 1) + std::chrono::days(1);
+    given.age = age;
+    log(LogLevel::kWarning, fmt::format("the visit history has {} days of visits and no stored limit: it now keeps {} days; "
+                                        "give --history-days once to change that",
+                                        oldest.count(), age.count()));
+  }
+  if (!given.bytes && !is_stored("bytes") && bytes > defaults.bytes) {
+    given.bytes = bytes + defaults.bytes;
+    log(LogLevel::kWarning, fmt::format("the visit history exceeds the default size and has no stored limit: it now keeps {} MB; "
+                                        "give --history-bytes once to change that",
+                                        *given.bytes / 1'000'000));
+  }
+  return given;
+}
+
 }  // namespace
 
 VisitStore::VisitStore(std::unique_ptr<sqlite::Database> database) : database_(std::move(database)) {}
@@ -97,9 +128,9 @@ Result<VisitRetention> VisitStore::update_retention(const GivenRetention& given)
       replace.bind(2, value);
       replace.exec();
     };
-    if (given.age) write("hours", given.age->count());
-    if (given.bytes)
-      write("bytes", static_cast<std::int64_t>(std::min<Bytes>(*given.bytes, std::numeric_limits<std::int64_t>::max())));
+    const auto [age, bytes] = with_inferred_limits(db, given, static_cast<Bytes>(std::max<std::int64_t>(bytes_, 0)));
+    if (age) write("hours", age->count());
+    if (bytes) write("bytes", static_cast<std::int64_t>(std::min<Bytes>(*bytes, std::numeric_limits<std::int64_t>::max())));
     for (SQLite::Statement select(db, "SELECT name, value FROM retention"); select.executeStep();) {
       const std::string name = select.getColumn(0).getString();
       const std::int64_t value = select.getColumn(1).getInt64();
