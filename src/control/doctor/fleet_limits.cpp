@@ -13,7 +13,7 @@ namespace {
 // These allow for a switch, when a task has two plans installed. docs/reference/exit-codes-and-limits.md has them too.
 constexpr std::size_t kConnectionsPerSource = 4;
 constexpr std::size_t kNodeFilesPerConnection = 4;
-constexpr std::size_t kCoordinatorFilesPerTask = 3, kCoordinatorFilesPerCamera = 3, kCoordinatorFilesPerNode = 5;
+constexpr std::size_t kCoordinatorFilesPerTask = 3, kCoordinatorFilesPerInput = 3, kCoordinatorFilesPerNode = 5;
 
 struct NodeDemand {
   std::size_t streams = 0;
@@ -64,7 +64,9 @@ std::vector<Finding> check_limits(const fleet::Fleet& fleet, const fleet::FleetP
   for (std::size_t i = 0; i < fleet.tasks.size(); ++i) {
     const fleet::FleetTask& task = fleet.tasks[i];
     if (plan != nullptr && !plan->tasks[i].admitted) continue;
-    if (task.frames.kind == fleet::FrameOrigin::Kind::kAddress) files += kCoordinatorFilesPerCamera;
+    if (task.frames.kind != fleet::FrameOrigin::Kind::kModel && task.frames.kind != fleet::FrameOrigin::Kind::kCrops &&
+        !task.frames.is_on_node())
+      files += kCoordinatorFilesPerInput;
     for (std::size_t source = 0; source < task.sources.size(); ++source) {
       if (task.frames.is_on_node())
         ++demands[task.sources[source].node].streams;

@@ -61,7 +61,8 @@ std::optional<std::size_t> last_named(std::string_view message, std::span<const 
   std::optional<std::size_t> found;
   std::size_t latest = 0;
   for (std::size_t node = 0; node < nodes.size(); ++node) {
-    for (const std::string& mention : {"node '" + nodes[node] + "'", "node " + nodes[node] + ":"}) {
+    for (const std::string& mention :
+         {"node '" + nodes[node] + "'", "node " + nodes[node] + ":", "node " + nodes[node] + " refused"}) {
       const std::size_t at = message.rfind(mention, end);
       if (at == std::string::npos || at < latest) continue;
       latest = at;

@@ -96,6 +96,7 @@ TEST(Refusals, TheLastNamedNodeHasFailedAndAFullStoreIsNoLackOfCapacity) {
   const Error full{ErrorCode::kOverloaded, "node gw: node server: [store] cannot add to the segment folder"};
   EXPECT_EQ(failed_among(full, nodes), 1U);
   EXPECT_FALSE(lacks_capacity(full));
+  EXPECT_EQ(failed_among({ErrorCode::kOverloaded, "node gw: node server refused the connection: too many"}, nodes), 1U);
   const Error reserved{ErrorCode::kOverloaded, "node gw: [node] cannot reserve 1 of 2 Mbit/s to 'server'"};
   EXPECT_EQ(failed_among(reserved, nodes), 0U);
   EXPECT_TRUE(lacks_capacity(reserved));
