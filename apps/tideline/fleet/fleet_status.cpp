@@ -200,17 +200,25 @@ void print_groups(const std::vector<Group>& groups) {
   fmt::print("and {} more groups of {} tasks (-o json has all tasks)\n", groups.size() - kGroupsShown, left);
 }
 
+bool is_quiet(const StatusJson& task) {
+  return task["state"] == "running" && task.contains("recent") && task["recent"]["requests"] == 0 && task.value("lost", 0) == 0;
+}
+
 // Older coordinators report neither recent requests nor gateways.
 bool needs_attention(const StatusJson& task) {
   if (task["state"] != "running" || !task.contains("gateways")) return true;
-  return (task.contains("recent") ? task["recent"] : task)["on_time"] != true;
+  return !is_quiet(task) && (task.contains("recent") ? task["recent"] : task)["on_time"] != true;
+}
+
+std::string gateway_group(const StatusJson& task) {
+  if (!task.contains("gateways")) return group_name(task["name"]);
+  const auto gateways = task.value("gateways", std::set<std::string>());
+  return gateways.empty() ? "without a gateway" : fmt::format("at {}", fmt::join(gateways, ", "));
 }
 
 // Gateways beyond the first few share one row for each model.
 void print_by_gateway(const std::vector<const StatusJson*>& tasks) {
-  std::vector<Group> groups = groups_of(tasks, [](const StatusJson& task) {
-    return fmt::format("at {}", fmt::join(task["gateways"].get<std::set<std::string>>(), ", "));
-  });
+  std::vector<Group> groups = groups_of(tasks, gateway_group);
   if (groups.size() <= kGatewayGroupsShown + 1) return print_groups(groups);
   std::vector<const StatusJson*> rest;
   for (std::size_t n = kGatewayGroupsShown; n < groups.size(); ++n)
@@ -229,7 +237,8 @@ void print_task_rows(const StatusJson& tasks) {
     (needs_attention(task) ? faulty : healthy).push_back(&task);
   }
   if (const std::vector<Group> groups = groups_of(all, by_name); groups.size() <= kGroupsShown) return print_groups(groups);
-  print_groups(groups_of(faulty, by_name));
+  const std::vector<Group> faults = groups_of(faulty, by_name);
+  print_groups(faults.size() <= kGroupsShown ? faults : groups_of(faulty, gateway_group));
   print_by_gateway(healthy);
 }
 
@@ -349,6 +358,8 @@ void print_status(const StatusJson& status) {
   else
     fmt::print("running     {}, {} of them on time (at most 1 % of their requests late or dropped)\n",
                tasks_text(count("admitted")), count("on_time"));
+  if (const auto quiet = std::ranges::count_if(status["tasks"], is_quiet); quiet > 0)
+    fmt::print("quiet       {} of the running tasks had no request in that time\n", quiet);
   if (failing > 0) fmt::print("failing     {}: no request succeeds\n", failing);
   if (away > 0) fmt::print("away        {}: sources offline\n", away);
   if (ended > 0) fmt::print("ended       {}\n", ended);

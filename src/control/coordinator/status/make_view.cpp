@@ -144,7 +144,8 @@ void show_deployed_routes(const FleetParts& parts, const ManagedTask& task, Task
       route.cut = cut_name(*profile, way.is_offloaded() ? way.plan.segments.back().first_block
                                                         : static_cast<std::uint32_t>(profile->blocks.size()));
     const auto same = std::ranges::find_if(planned, [&](const RouteView& other) {
-      return other.source == route.source && other.gateway == route.gateway && other.server == route.server;
+      return other.source == route.source && other.gateway == route.gateway && other.server == route.server &&
+             (route.cut.empty() || other.cut == route.cut);
     });
     view.routes.push_back(same != planned.end() ? *same : route);
   }
@@ -158,14 +159,15 @@ void add_transition(const FleetParts& parts, const ManagedTask& task, TaskView& 
     view.notes.push_back("its new plan could not be deployed yet; any results come from the previous one: " +
                          printable(run.failure.message, kLogLineBytesMax));
   else if (run.runs_locally() || run.awaits_upload())
-    view.notes.push_back(fmt::format("it {} until the model has reached {}",
-                                     run.runs_locally() ? "runs on its gateway" : "keeps its previous plan",
+    view.notes.push_back(fmt::format("it {} until {} {}", run.runs_locally() ? "runs on its gateway" : "keeps its previous plan",
+                                     run.awaits_upload() ? "the model has reached" : "its plan is installed on",
                                      fmt::join(view.nodes, ", ")));
   if (run.life.failing_since || run.runs_locally() || run.awaits_upload()) view.bound.reset();
   view.nodes.clear();
   for (const std::size_t node : run.computing_nodes) view.nodes.push_back(parts.wanted.node_name(node));
   if (run.runs_locally()) view.nodes = view.gateways;
   show_deployed_routes(parts, task, view);
+  if (!view.routes.empty() && !view.routes.front().cut.empty()) view.cut = view.routes.front().cut;
 }
 
 std::string end_text(const FleetModel& model, const FleetTask& task, const FrameCounts& frames) {
