@@ -112,6 +112,12 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   return setup;
 }
 
+bool has_silent_server(const fleet::FleetView& view) {
+  return std::ranges::any_of(view.site->cluster.nodes, [&](const Node& node) {
+    return node.tier == Tier::kCloud && std::ranges::count(view.silent, node.name, &fleet::SilentNode::name) > 0;
+  });
+}
+
 // Returns notes for the edit's author.
 Result<std::vector<std::string>> commit_staged_edit(const Context& context, const UpArguments& arguments, site::Host& host,
                                                     const fleet::FleetView& running, const fleet::ControlRequest& request) {
@@ -191,8 +197,9 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
         if (!request.stage.empty()) {
           TIDELINE_TRY(notes, commit_staged_edit(reloading, arguments, host, *running, request));
         }
-        return load_setup(reloading, arguments, &running->site->cluster, host, context.interrupted,
-                          request.stage.empty() ? fleet::Profiling::kToStart : fleet::Profiling::kToEdit);
+        return load_setup(
+            reloading, arguments, &running->site->cluster, host, context.interrupted,
+            request.stage.empty() && !has_silent_server(*running) ? fleet::Profiling::kToStart : fleet::Profiling::kToEdit);
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
   const auto zones = open_zone_editor(page.get(), arguments.page, arguments.file, [&](const std::string& stage) {
