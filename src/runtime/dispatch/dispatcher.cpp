@@ -498,15 +498,23 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   }
   if (candidates.empty()) return std::nullopt;
   const Candidate first = std::ranges::min(candidates, {}, &Candidate::rank);
-  const std::string& group = tasks_.at(first.task).contract.group;
   Candidate chosen = first;
   // Equal counts are not enough for cameras that share a slow engine: two turns in a row leave the others blind for seconds.
-  const bool takes_turns = is_lowered_local(tasks_.at(first.task).contract, *first.route);
+  const auto takes_turns = [&](const Candidate& one) {
+    return is_lowered_local(tasks_.at(one.task).contract, *one.route) && one.route->engine == first.route->engine &&
+           one.priority == first.priority && one.route->engine_time <= kOverdueFactor * first.route->engine_time;
+  };
+  const auto turn = [&](const Candidate& one, bool is_among_equals) {
+    const Task& task = tasks_.at(one.task);
+    const bool is_due = (now - task.started_at + one.route->engine_time).count() * task.contract.guaranteed_hz > 1e3;
+    return std::pair(is_among_equals || !one.is_guaranteed || !is_due, task.started_at);
+  };
   for (const Candidate& other : candidates) {
-    if (group.empty() || other.is_optional || tasks_.at(other.task).contract.group != group) continue;
-    if (takes_turns && lane_of(*other.route) == lane_of(*chosen.route)
-            ? tasks_.at(other.task).started_at < tasks_.at(chosen.task).started_at
-            : other.served < std::min(chosen.served, first.served - kGroupLag))
+    if (other.is_optional) continue;
+    const std::string& group = tasks_.at(other.task).contract.group;
+    const bool is_equal = !group.empty() && group == tasks_.at(chosen.task).contract.group;
+    if (takes_turns(chosen) && takes_turns(other) ? turn(other, is_equal) < turn(chosen, is_equal)
+                                                  : is_equal && other.served < std::min(chosen.served, first.served - kGroupLag))
       chosen = other;
   }
   return chosen;

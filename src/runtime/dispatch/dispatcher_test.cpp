@@ -127,15 +127,17 @@ TEST_F(SlowGateway, RunsTheNewestFrameAndKeepsALoweredGuarantee) {
   EXPECT_EQ(shortfalls_, 0);
 }
 
-TEST(SlowGatewayTurns, EqualCamerasRotateAndPreemptNoRun) {
+TEST(SlowGatewayTurns, CamerasOfAnyRateRotateAndPreemptNoRun) {
   for (const double guaranteed_hz : {0.05, 0.125, 0.2}) {
     Dispatcher dispatcher;
     const std::vector cameras{dispatcher.add_task(), dispatcher.add_task(), dispatcher.add_task()};
     for (const TaskId camera : cameras)
-      dispatcher.offer(
-          camera,
-          {.guaranteed_hz = guaranteed_hz, .deadline = Millis(5000), .may_drop = true, .period = Millis(500), .group = "equal"},
-          {{1, {.latency = Millis(1600), .engine = "gateway", .engine_time = Millis(1600)}}});
+      dispatcher.offer(camera,
+                       {.guaranteed_hz = guaranteed_hz / static_cast<double>(camera),
+                        .deadline = Millis(5000),
+                        .may_drop = true,
+                        .period = Millis(500)},
+                       {{1, {.latency = Millis(1600), .engine = "gateway", .engine_time = Millis(1600)}}});
     std::map<int, AttemptId> ends;
     std::vector<TaskId> turns;
     for (int now = 0; now < 96'000; now += 100) {
