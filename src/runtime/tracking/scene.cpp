@@ -16,9 +16,8 @@ constexpr double kZoneMargin = 0.15;
 // Where frames are this far apart, one sighting in a zone is all that a passer-by gives.
 constexpr std::int64_t kRareFramesMs = 900;
 constexpr double kPassingOverlap = 0.2, kPassingGrowth = 1.15;
-// Where they are this far apart, a passer-by may be in only one frame at all. A clear box then needs no confirmation.
-constexpr std::int64_t kSparseFramesMs = 2'500;
-constexpr double kClearScore = 0.7;
+// After a longer gap a passer-by may be gone, so the next result cannot refute a sighting.
+constexpr std::int64_t kRefutingGapMsMax = 1'300;
 // A box that touches the image's edge shows a part of its object.
 constexpr double kCutOffQuality = 0.5, kEdgeShare = 0.005;
 constexpr std::size_t kVisitLabelsMax = 8;
@@ -88,6 +87,7 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
 
   Step step{.frame = frame, .zones = zones, .result = result, .start_score = start_score, .gap_ms = time_ms_ - before_ms};
   const std::size_t zone_count = std::max<std::size_t>(zones.size(), 1);
+  open_unrefuted(step);
   close_ended(step);
   for (const Track& track : tracker_.tracks())
     for (std::size_t zone = 0; !is_overtaken && track.box && zone < zone_count; ++zone) follow(track, zone, step);
@@ -140,6 +140,18 @@ void Scene::move_stays_to(const Track& track) {
   }
 }
 
+void Scene::open_unrefuted(Step& step) {
+  for (auto& [key, stay] : stays_) {
+    std::string id = std::exchange(stay.unconfirmed_id, {});
+    if (id.empty() || step.gap_ms <= kRefutingGapMsMax || !has_zone(step.zones, key.second)) continue;
+    stay.is_certain = true;
+    stay.visit.id = std::move(id);
+    stay.visit.label = stay.label.name();
+    stay.visit.labels = {stay.label};
+    step.events.push_back(event_of(stay, step.frame));
+  }
+}
+
 void Scene::close_ended(Step& step) {
   for (auto entry = stays_.begin(); entry != stays_.end();) {
     auto& [key, stay] = *entry;
@@ -181,21 +193,24 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
   const double score = box.prediction.score.value_or(1);
   const bool is_passing = step.gap_ms >= kRareFramesMs && score >= step.start_score && is_passing_by(track);
   const bool is_confirmed = track.is_confirmed && is_continued && (stay.was_seen || is_passing);
-  const bool is_only_chance = step.gap_ms >= kSparseFramesMs && score >= std::max(kClearScore, step.start_score) &&
-                              (!track.is_confirmed || !is_continued);
   // Followed boxes prolong a visit, but only the model's own begin one.
   const bool is_computed = !step.frame.origin.is_followed;
-  stay.is_certain = stay.is_certain || (is_computed && (is_confirmed || is_only_chance));
+  stay.is_certain = stay.is_certain || (is_computed && is_confirmed);
   stay.was_seen = true;
   stay.label = track.label();
   Visit& visit = stay.visit;
   visit.end_ms = visit.start_ms + (time_ms_ - stay.first_ms);
   keep_if_best(stay, box, step);
   if (!stay.is_open()) {
-    if (!stay.is_certain || !is_computed || (!step.zones.empty() && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms))
-      return;
+    if (!is_computed || (!step.zones.empty() && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms)) return;
     // A node and the coordinator that fetches its results arrive at the same id.
-    visit.id = fmt::format("{}-{:x}-{:x}", step.frame.id, *track.box, zone);
+    std::string id = fmt::format("{}-{:x}-{:x}", step.frame.id, *track.box, zone);
+    if (!stay.is_certain) {
+      const bool is_jitter = track.is_confirmed && overlap(track.previous, track.last) >= kPassingOverlap;
+      if (score >= step.start_score && !is_jitter) stay.unconfirmed_id = std::move(id);
+      return;
+    }
+    visit.id = std::move(id);
     visit.label = stay.label.name();
   }
   visit.earlier = visit.labels;

@@ -41,10 +41,11 @@ class Scene {
   // An object in a zone; a visit once it has an id.
   struct Stay {
     answers::Visit visit;
-    std::string source;         // of its first frame, so that the enter and the leave have one topic
-    std::int64_t first_ms = 0;  // on the scene's clock
-    bool was_seen = false;      // in an earlier frame
-    bool is_certain = false;    // seen often enough for a visit, which may still wait for the zone's minimum stay
+    std::string source;          // of its first frame, so that the enter and the leave have one topic
+    std::int64_t first_ms = 0;   // on the scene's clock
+    bool was_seen = false;       // in an earlier frame
+    bool is_certain = false;     // seen often enough for a visit, which may still wait for the zone's minimum stay
+    std::string unconfirmed_id;  // of the visit that its only sighting, in the last frame, would begin
     std::optional<std::int64_t> outside_since_ms;
     ScoredClass label;  // the track's
     // The best frame:
@@ -63,6 +64,7 @@ class Scene {
   void follow(const Track& track, std::size_t zone, Step& step);
   void keep_if_best(Stay& stay, const Detection& box, Step& step) const;
   bool has_room_for(const std::string& picture) const;
+  void open_unrefuted(Step& step);
   void close_ended(Step& step);
   static answers::Event event_of(const Stay& stay, const answers::Event& frame);
   static answers::Event leave_of(Stay& stay, std::string_view reason, const answers::Event& frame);

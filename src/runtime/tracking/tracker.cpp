@@ -254,6 +254,9 @@ bool has_ended(const Track& track, std::int64_t now_ms) {
 void Tracker::update(const Frame& frame) {
   const std::int64_t now = frame.time_ms;
   const double seconds = static_cast<double>(std::clamp<std::int64_t>(now - time_ms_, 0, kPredictionMsMax)) / 1e3;
+  // Between sparse frames a hold runs out unnoticed, and the track would take the next visitor.
+  if (!frame.is_followed && now - time_ms_ > kTurnMsMax)
+    std::erase_if(tracks_, [&](const Track& track) { return track.misses >= 2 && has_ended(track, now); });
   for (Track& track : tracks_) {
     track.box.reset();
     track.split_from = 0;

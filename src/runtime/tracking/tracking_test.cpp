@@ -337,16 +337,24 @@ TEST_F(SceneTest, AFalseDetectionInOneFrameIsNoVisit) {
   EXPECT_THAT(events, IsEmpty());
 }
 
-TEST_F(SceneTest, OneClearBoxIsAVisitWhereFramesAreSecondsApart) {
-  period_ms = 4'500;
-  show({});
-  show({person_at(300, 0.6)});
-  show({}, 2);
-  EXPECT_THAT(visits(), IsEmpty());
+TEST_F(SceneTest, OneSightingIsAVisitUnlessAPromptResultRefutesIt) {
+  show({}, 5, true);
+  now_ms += 4'500;
   show({person_at(300)});
-  EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+  show({}, 5);
+  EXPECT_THAT(visits(), IsEmpty());
+  show({person_at(300, 0.6)});
+  period_ms = 4'500;
   show({}, 2);
   show({person_at(300)}, 3);
+  EXPECT_THAT(visits(), ElementsAre("enter person drive", "leave person drive lost", "enter person drive"));
+}
+
+TEST_F(SceneTest, AHoldThatEndsBetweenSparseFramesTakesNoNewVisitor) {
+  period_ms = 2'500;
+  show({person_at(300)}, 2);
+  show({}, 2);
+  show({person_at(300)}, 2);
   EXPECT_THAT(visits(), ElementsAre("enter person drive", "leave person drive lost", "enter person drive"));
 }
 
