@@ -25,6 +25,8 @@ constexpr std::chrono::milliseconds kBusyHoldMax{15'000};
 constexpr std::chrono::seconds kResultGap{1};
 constexpr int kRetriesPerPeriod = 4;
 constexpr std::chrono::seconds kRetryDelayMax{4};
+// After this, all retries have the longest delay. Four a second would take over a gigabyte a month from a metered link.
+constexpr std::chrono::minutes kQuickRetryTime{2};
 
 }  // namespace
 
@@ -135,6 +137,7 @@ bool NodeWatch::may_probe(const Watched& watched, const WatchedWay& way) {
   const SteadyTime now = std::chrono::steady_clock::now();
   if (watched.is_up || way.node == way.source || now - watched.probed_at > kRetryDelayMax || status(way.node, watched.probed_at))
     return true;
+  if (now - watched.up_at > kQuickRetryTime) return false;
   const std::lock_guard lock(mutex_);
   const auto source = watched_.find({way.source, way.source});
   // A way that fails before that node must not take the turn of others.
@@ -196,6 +199,7 @@ void NodeWatch::check(Watched& watched, const WatchedWay& way) {
     // ended, because the last results of a frozen node are always that recent.
     const bool could_not_connect = !watched.is_up && ended - asked >= kAskTimeout;
     const bool has_timed_out = !status && (status.error().code == ErrorCode::kDeadlineExceeded || could_not_connect);
+    if (watched.is_up || watched.up_at == SteadyTime()) watched.up_at = ended;
     // The next probe then waits as long as for any node that is up.
     watched.is_up = status || (has_timed_out && has_result_since(way, ended - kAskTimeout));
     {

@@ -125,6 +125,7 @@ class NodeWatch {
     bool can_hold = true;  // no node on the way is known to be too old for long polls
     bool is_busy = false;
     SteadyTime probed_at;
+    SteadyTime up_at{};  // the last probe that began while it was up, or the first
     Backoff hold{std::chrono::milliseconds(250), std::chrono::seconds(30)};
     std::unique_ptr<ClusterClient> client;
     std::unique_ptr<StatusPoll> poll;  // of a source that is up
