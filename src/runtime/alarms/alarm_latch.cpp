@@ -69,6 +69,23 @@ bool record_symptom(LatchedAlarm& latched, const AlertReason& reason, bool is_gr
   return true;
 }
 
+// High, low or empty. A stuck field has a direction too.
+std::string direction_of(const std::optional<AlertReason>& reason) {
+  if (!reason || is_relation(reason) || reason->check == "variation") return "";
+  return 2 * reason->value > reason->low + reason->high ? "high" : "low";
+}
+
+// The last announcement must not stay the opposite of the truth. Half a window rules out spikes and quick oscillations.
+void forget_if_reversed(LatchedAlarm& latched, const AlertReason& reason, std::uint64_t window) {
+  if (const std::string announced = direction_of(latched.alarm.reason); !announced.empty()) latched.direction = announced;
+  const std::string direction = direction_of(reason);
+  if (direction.empty() || latched.direction.empty()) return;
+  latched.reversed = direction == latched.direction ? 0 : latched.reversed + 1;
+  if (2 * latched.reversed <= window) return;
+  latched.reversed = 0;
+  latched.symptoms.erase(symptom_of(reason).first);
+}
+
 }  // namespace
 
 // One value of one result.
@@ -157,6 +174,7 @@ bool AlarmLatch::raise(const Observation& seen, double score, const std::optiona
     hold = seen.is_score() && raised && results_ - *raised <= most ? std::min(most, std::max(hold, 2 * (results_ - *raised))) : 0;
     raised = results_;
   }
+  if (reason) forget_if_reversed(*found, *reason, seen.window);
   if (!(reason ? record_symptom(*found, *reason, seen.is_gross(score, *reason)) : is_new)) return false;
   found->alarm = {.value = seen.value.name,
                   .field = field,

@@ -45,6 +45,8 @@ struct LatchedAlarm {
   std::string model = {};                        // that last scored it
   std::uint64_t calm = 0;                        // since a score of its field was last raised
   std::int64_t raised_ms = 0;                    // on the clock of its AlarmLatch
+  std::string direction = {};                    // that was last announced: high or low; not stored
+  std::uint64_t reversed = 0;                    // in a row with the other direction
 };
 
 class AlarmLatch {

@@ -153,7 +153,7 @@ TEST_F(Alarms, AMildAlarmHidesNoGrossFaultOfItsField) {
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "100 start value flow"));
 }
 
-TEST_F(Alarms, EachGrossSymptomOfAFieldIsSentOnceAlsoAcrossARestart) {
+TEST_F(Alarms, ANewSymptomIsSentAtOnceAndAReversalOnceItLastsAlsoAcrossARestart) {
   for (int round = 0; round < 4; ++round) {
     start("changes: true");
     report(50, 10);
@@ -161,7 +161,8 @@ TEST_F(Alarms, EachGrossSymptomOfAFieldIsSentOnceAlsoAcrossARestart) {
   }
   flow_check_ = "stuck";
   report(50, 5);
-  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value flow", "200 start value flow"));
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value flow", "116 start value flow", "166 start value flow",
+                                      "200 start value flow"));
 }
 
 TEST_F(Alarms, NeitherAMildStartNorAnOldSpikeHidesAGrossFault) {
@@ -275,6 +276,23 @@ TEST_F(Alarms, ACooldownDelaysOnlyARepeatedFaultAndLosesNone) {
   }
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "200 start value flow", "400 start value flow",
                                       "1120 start value flow", "1120 end value flow"));
+}
+
+TEST_F(Alarms, ACooldownLosesNoSilence) {
+  start("cooldown: 2h");
+  for (const int pause : {10, 40}) {
+    report(10, 0.5);
+    wait(pause);
+  }
+  report(100, 0.5);
+  EXPECT_THAT(messages(), ElementsAre("15 start silent -", "135 start silent -", "135 end silent -"));
+}
+
+TEST_F(Alarms, AWaitingAlarmThatGetsWorseIsNotReportedAsEnded) {
+  start("changes: true, cooldown: 3h");
+  for (const double value : {1.2, 0.0, 1.2, 9.0, 9.0})
+    for (int minute = 0; minute < 50; ++minute, wait(1)) see({{value, {"heat", "level", value, -1, 1}}}, 1);
+  EXPECT_THAT(messages(), ElementsAre("0 start value heat", "150 start value heat"));
 }
 
 TEST_F(Alarms, AStandingAlarmHidesNoStopOfItsField) {

@@ -31,16 +31,21 @@ Alarm alarm_of_key(std::string_view key, std::int64_t start_ms) {
   return alarm;
 }
 
-// The cooldown of one fault must not delay a different or a worse one of its field. Each severity is twice as far from normal.
-std::string cooldown_key(const Alarm& alarm) {
-  if (!alarm.reason) return "- " + alarm_key(alarm);
-  const AlertReason& reason = *alarm.reason;
-  const auto [symptom, distance] = symptom_of(reason);
+// Each is twice as far from normal as the one before.
+int severity_of(const Alarm& alarm) {
+  if (!alarm.reason || alarm.reason->check != "level") return 0;
+  const double distance = symptom_of(*alarm.reason).second, range = alarm.reason->high - alarm.reason->low;
   int severity = 0;
-  while (reason.check == "level" && severity < kSeverityMax && distance > std::ldexp(reason.high - reason.low, severity))
-    ++severity;
-  return fmt::format("{}{} {}", symptom, severity, alarm_key(alarm));
+  while (severity < kSeverityMax && distance > std::ldexp(range, severity)) ++severity;
+  return severity;
 }
+
+// The cooldown of one fault must not delay a different or a worse one of its field.
+std::string cooldown_key(const Alarm& alarm, int severity) {
+  return alarm.reason ? fmt::format("{}{} {}", symptom_of(*alarm.reason).first, severity, alarm_key(alarm))
+                      : "- " + alarm_key(alarm);
+}
+std::string cooldown_key(const Alarm& alarm) { return cooldown_key(alarm, severity_of(alarm)); }
 
 bool is_value(const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; }
 
@@ -82,11 +87,14 @@ struct Update {
   void hold_starts(bool is_flooded) const {
     for (const Alarm& alarm : standing) {
       const auto told = state.told.find(alarm_key(alarm));
-      if (!is_value(alarm) || (told != state.told.end() && told->second == alarm.start_ms)) continue;
-      if (!is_flooded && !state.sent.contains(cooldown_key(alarm))) continue;
-      const std::string prefix = cooldown_key(alarm) + '\0';
-      std::erase_if(state.held, [&](const auto& entry) { return entry.first.starts_with(prefix); });
-      state.held[prefix + alarm.text] = alarm.start_ms;
+      if (told != state.told.end() && told->second == alarm.start_ms) continue;
+      const bool waits = is_flooded || state.sent.contains(cooldown_key(alarm));
+      // It replaces the milder stages of its symptom, and an equal one if both wait.
+      for (int severity = 0; severity < severity_of(alarm) + (waits ? 1 : 0); ++severity) {
+        const std::string prefix = cooldown_key(alarm, severity) + '\0';
+        std::erase_if(state.held, [&](const auto& entry) { return entry.first.starts_with(prefix); });
+      }
+      if (waits) state.held[cooldown_key(alarm) + '\0' + alarm.text] = alarm.start_ms;
     }
   }
 
