@@ -195,7 +195,9 @@ class Site(Pump):
         self.assertIn("began during the alarm", refusal)
         # With the window that raised the flow's alarm, and without the one that raised the heat's.
         self.assertIn("accepted 40 readings", self.tideline("watch --site plant --accept", re.search(r"pumps/north@\S+Z", refusal)[0]).output)
-        self.tideline("watch --site plant --accept pumps/north")
+        several = self.tideline("watch --site plant --accept pumps/north", exit_code=3).stderr
+        self.assertIn("matches several recent alarms", several)
+        self.tideline("watch --site plant --accept", re.findall(r"pumps/north@\S+Z", several)[-1])
 
         # The quota deletes the oldest file first, which has the start of the first alarm.
         first = re.search(r"pumps/north@\S+Z", self.tideline("watch --site plant --accept pumps", exit_code=3).stderr)[0]
