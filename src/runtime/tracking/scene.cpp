@@ -16,8 +16,6 @@ constexpr double kZoneMargin = 0.15;
 // Where frames are this far apart, one sighting in a zone is all that a passer-by gives.
 constexpr std::int64_t kRareFramesMs = 900;
 constexpr double kPassingOverlap = 0.2, kPassingGrowth = 1.15;
-// After a longer gap a passer-by may be gone, so the next result cannot refute a sighting.
-constexpr std::int64_t kRefutingGapMsMax = 1'300;
 // A box that touches the image's edge shows a part of its object.
 constexpr double kCutOffQuality = 0.5, kEdgeShare = 0.005;
 constexpr std::size_t kVisitLabelsMax = 8;
@@ -143,7 +141,7 @@ void Scene::move_stays_to(const Track& track) {
 void Scene::open_unrefuted(Step& step) {
   for (auto& [key, stay] : stays_) {
     std::string id = std::exchange(stay.unconfirmed_id, {});
-    if (id.empty() || step.gap_ms <= kRefutingGapMsMax || !has_zone(step.zones, key.second)) continue;
+    if (id.empty() || step.gap_ms <= kSparseGapMs || !has_zone(step.zones, key.second)) continue;
     stay.is_certain = true;
     stay.visit.id = std::move(id);
     stay.visit.label = stay.label.name();
@@ -207,8 +205,13 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
     std::string id = fmt::format("{}-{:x}-{:x}", step.frame.id, *track.box, zone);
     if (!stay.is_certain) {
       const bool is_jitter = track.is_confirmed && overlap(track.previous, track.last) >= kPassingOverlap;
-      if (score >= step.start_score && !is_jitter) stay.unconfirmed_id = std::move(id);
-      return;
+      if (score < step.start_score || is_jitter) return;
+      // After one long gap the next is probably long too, and the visit would be late.
+      stay.is_certain = step.gap_ms > kSparseGapMs;
+      if (!stay.is_certain) {
+        stay.unconfirmed_id = std::move(id);
+        return;
+      }
     }
     visit.id = std::move(id);
     visit.label = stay.label.name();

@@ -241,6 +241,15 @@ void undo_departures(std::vector<Track>& tracks, std::vector<Candidate>& boxes, 
   }
 }
 
+// Between sparse frames a box may change beyond recognition, as at the image's edge. Only a higher count shows a new object.
+void match_by_label(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, double start_score) {
+  match_pass(tracks, boxes, now_ms, [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
+    const bool is_possible =
+        !track.missing_since_ms && box.score >= start_score && track.label().name() == box.prediction->name();
+    return is_possible ? 1 / (1 + std::hypot(track.last.x - box.rect.x, track.last.y - box.rect.y)) : 0;
+  });
+}
+
 // Time counts from the first frame without the object, so a gap between frames ends no track.
 bool has_ended(const Track& track, std::int64_t now_ms) {
   if (!track.missing_since_ms) return false;
@@ -254,8 +263,9 @@ bool has_ended(const Track& track, std::int64_t now_ms) {
 void Tracker::update(const Frame& frame) {
   const std::int64_t now = frame.time_ms;
   const double seconds = static_cast<double>(std::clamp<std::int64_t>(now - time_ms_, 0, kPredictionMsMax)) / 1e3;
+  const bool is_sparse = now - time_ms_ > kSparseGapMs;
   // Between sparse frames a hold runs out unnoticed, and the track would take the next visitor.
-  if (!frame.is_followed && now - time_ms_ > kTurnMsMax)
+  if (!frame.is_followed && is_sparse)
     std::erase_if(tracks_, [&](const Track& track) { return track.misses >= 2 && has_ended(track, now); });
   for (Track& track : tracks_) {
     track.box.reset();
@@ -306,6 +316,7 @@ void Tracker::update(const Frame& frame) {
     };
     match_pass(tracks_, boxes, now, gain_after_turn, &Track::restart);
   }
+  if (is_sparse) match_by_label(tracks_, boxes, now, frame.start_score);
   undo_departures(tracks_, boxes, now, last_id_);
   match_along_lines(tracks_, boxes, now, frame.start_score);
 

@@ -23,6 +23,8 @@ inline constexpr std::size_t kTrackedBoxesMax = 256;
 inline constexpr std::size_t kTracksMax = 512;
 // How long an object may be missing, or outside its zone, before it has gone. The same as for `changes`.
 inline constexpr std::int64_t kHoldMs = 3'000;
+// After a longer gap between frames a passer-by may be anywhere, or gone.
+inline constexpr std::int64_t kSparseGapMs = 1'300;
 
 struct Track {
   Track(std::uint64_t number, const Rect& first, std::int64_t now_ms)

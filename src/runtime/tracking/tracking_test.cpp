@@ -339,7 +339,6 @@ TEST_F(SceneTest, AFalseDetectionInOneFrameIsNoVisit) {
 
 TEST_F(SceneTest, OneSightingIsAVisitUnlessAPromptResultRefutesIt) {
   show({}, 5, true);
-  now_ms += 4'500;
   show({person_at(300)});
   show({}, 5);
   EXPECT_THAT(visits(), IsEmpty());
@@ -348,6 +347,17 @@ TEST_F(SceneTest, OneSightingIsAVisitUnlessAPromptResultRefutesIt) {
   show({}, 2);
   show({person_at(300)}, 3);
   EXPECT_THAT(visits(), ElementsAre("enter person drive", "leave person drive lost", "enter person drive"));
+}
+
+TEST_F(SceneTest, AVisitorCutOffAtTheEdgeOfSparseFramesEntersAtOnceAndOnlyOnce) {
+  period_ms = 1'500;
+  Detection head = person_at(20);
+  head.y2 = 230;
+  show({});
+  for (const Detection& box : {head, person_at(400), person_at(400), head}) {
+    show({box});
+    EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+  }
 }
 
 TEST_F(SceneTest, AHoldThatEndsBetweenSparseFramesTakesNoNewVisitor) {
