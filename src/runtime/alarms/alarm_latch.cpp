@@ -75,13 +75,15 @@ std::string direction_of(const std::optional<AlertReason>& reason) {
   return 2 * reason->value > reason->low + reason->high ? "high" : "low";
 }
 
-// The last announcement must not stay the opposite of the truth. Half a window rules out spikes and quick oscillations.
+// The last announcement must not stay the opposite of the truth. Each reversal must last twice as long as the one
+// before, so an oscillation falls silent.
 void forget_if_reversed(LatchedAlarm& latched, const AlertReason& reason, std::uint64_t window) {
   if (const std::string announced = direction_of(latched.alarm.reason); !announced.empty()) latched.direction = announced;
   const std::string direction = direction_of(reason);
   if (direction.empty() || latched.direction.empty()) return;
   latched.reversed = direction == latched.direction ? 0 : latched.reversed + 1;
-  if (2 * latched.reversed <= window) return;
+  if (2 * latched.reversed <= window << latched.reversals) return;
+  ++latched.reversals;
   latched.reversed = 0;
   latched.symptoms.erase(symptom_of(reason).first);
 }

@@ -47,6 +47,7 @@ struct LatchedAlarm {
   std::int64_t raised_ms = 0;                    // on the clock of its AlarmLatch
   std::string direction = {};                    // that was last announced: high or low; not stored
   std::uint64_t reversed = 0;                    // in a row with the other direction
+  unsigned reversals = 0;                        // that were announced
 };
 
 class AlarmLatch {

@@ -262,8 +262,7 @@ TEST_F(Alarms, AFloodIsSummarisedAcrossRestartsAndSilenceDoesNotWait) {
     see(scores, scores.size());
     if (minute_ < 8) ASSERT_EQ(messages().size(), 1U);
   }
-  EXPECT_THAT(answers::event_sentence(last_),
-              HasSubstr("(since 00:08). earlier: j is 2; normal is -1 to 1 (at 00:10, has ended)"));
+  EXPECT_THAT(answers::event_sentence(last_), HasSubstr("(since 00:08). earlier: j is 2; normal is -1 to 1 (at 00:10)"));
   wait(10);
   EXPECT_THAT(messages(), ElementsAre("67 start value j", "67 end value j", "67 start value i", "105 start silent -"));
 }
@@ -292,7 +291,16 @@ TEST_F(Alarms, AWaitingAlarmThatGetsWorseIsNotReportedAsEnded) {
   start("changes: true, cooldown: 3h");
   for (const double value : {1.2, 0.0, 1.2, 9.0, 9.0})
     for (int minute = 0; minute < 50; ++minute, wait(1)) see({{value, {"heat", "level", value, -1, 1}}}, 1);
-  EXPECT_THAT(messages(), ElementsAre("0 start value heat", "150 start value heat"));
+  EXPECT_EQ(answers::event_sentence(last_),
+            "pumps north: heat is 9; normal is -1 to 1 (since 02:30). "
+            "earlier: heat is 1.2; normal is -1 to 1 (at 01:40)");
+}
+
+TEST_F(Alarms, AnOscillationFallsSilentAndALastingReversalIsSent) {
+  start("changes: true");
+  for (; minute_ < 700; wait(1)) see({{3, {"heat", "level", minute_ < 600 && minute_ % 60 < 30 ? 3.0 : -3.0, -1, 1}}}, 1);
+  EXPECT_THAT(messages(),
+              ElementsAre("0 start value heat", "30 start value heat", "76 start value heat", "602 start value heat"));
 }
 
 TEST_F(Alarms, AStandingAlarmHidesNoStopOfItsField) {

@@ -41,11 +41,10 @@ int severity_of(const Alarm& alarm) {
 }
 
 // The cooldown of one fault must not delay a different or a worse one of its field.
-std::string cooldown_key(const Alarm& alarm, int severity) {
-  return alarm.reason ? fmt::format("{}{} {}", symptom_of(*alarm.reason).first, severity, alarm_key(alarm))
-                      : "- " + alarm_key(alarm);
+std::string cooldown_key(const Alarm& alarm) {
+  if (!alarm.reason) return "- " + alarm_key(alarm);
+  return fmt::format("{}{} {}", symptom_of(*alarm.reason).first, severity_of(alarm), alarm_key(alarm));
 }
-std::string cooldown_key(const Alarm& alarm) { return cooldown_key(alarm, severity_of(alarm)); }
 
 bool is_value(const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; }
 
@@ -88,13 +87,10 @@ struct Update {
     for (const Alarm& alarm : standing) {
       const auto told = state.told.find(alarm_key(alarm));
       if (told != state.told.end() && told->second == alarm.start_ms) continue;
-      const bool waits = is_flooded || state.sent.contains(cooldown_key(alarm));
-      // It replaces the milder stages of its symptom, and an equal one if both wait.
-      for (int severity = 0; severity < severity_of(alarm) + (waits ? 1 : 0); ++severity) {
-        const std::string prefix = cooldown_key(alarm, severity) + '\0';
-        std::erase_if(state.held, [&](const auto& entry) { return entry.first.starts_with(prefix); });
-      }
-      if (waits) state.held[cooldown_key(alarm) + '\0' + alarm.text] = alarm.start_ms;
+      if (!is_flooded && !state.sent.contains(cooldown_key(alarm))) continue;
+      const std::string prefix = cooldown_key(alarm) + '\0';
+      std::erase_if(state.held, [&](const auto& entry) { return entry.first.starts_with(prefix); });
+      state.held[prefix + alarm.text] = alarm.start_ms;
     }
   }
 

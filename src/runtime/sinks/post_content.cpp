@@ -103,15 +103,15 @@ std::string alarm_clause(const nlohmann::json& alarm, AlarmPhase phase, const st
   const std::string start = word_of(member_of(alarm, "start"));
   // A result that a node stored during an outage is older than the silence which it ends.
   if (phase == AlarmPhase::kEnded) return text + (seconds_of(time) < seconds_of(start) ? "" : time_words(time));
-  if (phase == AlarmPhase::kPast) return fmt::format("earlier: {} (at {}, has ended)", text, start_words(start, time));
+  if (phase == AlarmPhase::kPast) return fmt::format("earlier: {} (at {})", text, start_words(start, time));
   return fmt::format("{}{} (since {})", word_of(member_of(alarm, "type")) == "reminder" ? "still in alarm: " : "", text,
                      start_words(start, time));
 }
 
 std::string alarm_words(const nlohmann::json& alarms, const std::string& time, bool is_in_alarm) {
   constexpr std::size_t kAlarmsNamedMax = 2;
-  constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"),
-                                 std::pair(AlarmPhase::kPast, "Started and ended"), std::pair(AlarmPhase::kEnded, "Also ended")};
+  constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"), std::pair(AlarmPhase::kPast, "Also earlier"),
+                                 std::pair(AlarmPhase::kEnded, "Also ended")};
   std::vector<std::string> words;
   std::size_t others = 0;
   for (const auto& [phase, heading] : kHeadings) {
@@ -129,8 +129,11 @@ std::string alarm_words(const nlohmann::json& alarms, const std::string& time, b
     if (!fields.empty()) words.push_back(printable(fmt::format("{}: {}", heading, fmt::join(fields, ", ")), kFindingsBytesMax));
   }
   if (others > 0) words.push_back(fmt::format("{} more", others));
-  const auto stands = [&](const nlohmann::json& each) { return phase_of(each, alarms) == AlarmPhase::kStanding; };
-  if (is_in_alarm && std::none_of(alarms.begin(), alarms.end(), stands)) words.emplace_back("Other alarms remain");
+  const auto has = [&](AlarmPhase phase) {
+    return std::any_of(alarms.begin(), alarms.end(), [&](const nlohmann::json& each) { return phase_of(each, alarms) == phase; });
+  };
+  if (is_in_alarm && !has(AlarmPhase::kStanding)) words.emplace_back("Other alarms remain");
+  if (!is_in_alarm && has(AlarmPhase::kPast)) words.emplace_back("All is normal now");
   return fmt::format("{}", fmt::join(words, ". "));
 }
 
