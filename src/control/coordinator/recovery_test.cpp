@@ -402,6 +402,9 @@ TEST(SickServer, NoTaskIsWorseOffThanOnItsGatewayAndAllHeals) {
   while (left > 0s && !HasFailure()) left -= run_sick_server(fixtures, seed++);
 }
 
+// In this story the server refuses three cameras for different causes, and then dies.
+TEST(SickServer, EqualCamerasKeepEqualSharesWhateverADeadServerHadRefused) { (void)run_sick_server(Fixtures(), 350); }
+
 // The gateway carries 4 of their 6 frames a second.
 Configuration two_cameras() {
   return {.tasks = {{"a", {.rate_hz = 3}}, {"b", {.rate_hz = 3}}}, .is_server_remote = true, .has_frames = true};

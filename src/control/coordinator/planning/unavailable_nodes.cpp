@@ -16,6 +16,13 @@ std::set<std::size_t> unprofiled_nodes(const Fleet& site, const FleetProfiles& p
   return needs.needed;
 }
 
+bool is_on_a_path(const Fleet& site, const FleetTask& task, std::size_t node) {
+  const auto uses_it = [&](const SitePath& path) { return path.gateway == node || path.cloud == node; };
+  for (std::size_t source = 0; source < task.sources.size(); ++source)
+    if (std::ranges::any_of(paths_of(site, task, source), uses_it)) return true;
+  return false;
+}
+
 }  // namespace
 
 void avoid_unprofiled_nodes(const Fleet& site, const FleetProfiles& profiles, FleetTask& task) {
@@ -25,8 +32,9 @@ void avoid_unprofiled_nodes(const Fleet& site, const FleetProfiles& profiles, Fl
 
 void update_avoided_nodes(const Fleet& site, const FleetProfiles& profiles, ManagedTask& task) {
   task.task.avoided.clear();
+  // A refusal by a node that is down anyway would only set the task apart from its equals, and cost it its equal share.
   for (const auto& [node, refusal] : task.run.refusals)
-    if (refusal.is_active) (void)avoid_node(site, task.task, node);
+    if (refusal.is_active && is_on_a_path(site, task.task, node)) (void)avoid_node(site, task.task, node);
   avoid_unprofiled_nodes(site, profiles, task.task);
 }
 
