@@ -2,7 +2,7 @@
 if(NOT TIDELINE_CAMERAS)
   return()
 endif()
-add_executable(tideline-camera background.cpp decode.cpp demuxer.cpp display.cpp gop_filter.cpp hand_on.cpp hardware.cpp
+add_executable(tideline-camera changed_blocks.cpp decode.cpp demuxer.cpp display.cpp gop_filter.cpp hand_on.cpp hardware.cpp
   http_camera.cpp main.cpp microphone.cpp orders.cpp picture.cpp rtsp_replies.cpp session.cpp sound_track.cpp sound_writer.cpp
   scaled_coder.cpp stream.cpp teller.cpp trouble.cpp yuv_input.cpp)
 target_link_libraries(tideline-camera PRIVATE

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cmath>
 #include <cstdlib>
 #include <cstring>
 #include <optional>
@@ -11,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "background.h"
+#include "changed_blocks.h"
 #include "core/base/limits.h"
 #include "core/platform/host.h"
 #include "decode.h"
@@ -28,21 +27,19 @@ constexpr const char* kEncoderName = "libx264";
 constexpr int kNominalRate = 5;
 // The transport is reliable, and a model has no use for what only looks sharper.
 constexpr const char* kRateFactorSettings = "keyint=infinite:psy=0";
-// With qcomp=1 the rate factor is the quantiser. Unlike x264's own constant quantiser, it can change while the encoder runs, and
-// it allows offsets for regions. Those need adaptive quantisation, which is therefore on, but too weak to have an effect.
+// With qcomp=1 the rate factor is the quantiser. Unlike x264's own constant quantiser, it allows
+// offsets for regions. Those need adaptive quantisation, which is therefore on, but too weak to have an effect.
 // Colour takes few bytes, and a detector's scores depend on it more than a viewer's impression does.
+// Weighted prediction would change the blocks that are skipped.
 constexpr const char* kQuantiserSettings =
-    "keyint=infinite:psy=0:scenecut=0:qcomp=1:ipratio=1:aq-mode=1:aq-strength=0.001:chroma-qp-offset=-10";
-constexpr int kSharpQuantiser = 20;
+    "keyint=infinite:psy=0:scenecut=0:qcomp=1:ipratio=1:aq-mode=1:aq-strength=0.001:chroma-qp-offset=-10:weightp=0:trellis=1";
+// A block that is as it was sent is skipped at a quantiser this much coarser. The coarsest one would cost bytes: a slice takes
+// the quantiser of its first block, which primes the entropy coder.
+constexpr int kSkippingSteps = 10, kSkippingQuantiserMin = 40;
 // A decoder pads each side by less than this.
 constexpr std::int64_t kPaddedSide = 128;
 
 Error coding_error(std::string why) { return {ErrorCode::kCorrupt, std::move(why)}; }
-
-// Keeps the error in proportion to the picture: six steps of a quantiser halve it. Beyond the sharp one, noise would be coded.
-int quantiser_at(double contrast, int quantiser) {
-  return std::max(quantiser + static_cast<int>(6 * std::log2(contrast)), std::min(quantiser, kSharpQuantiser));
-}
 
 Result<std::string> name_and_licence(const AVCodec* codec, std::string_view wanted) {
   if (codec == nullptr) return coding_error(fmt::format("this FFmpeg has no {}", wanted));
@@ -61,19 +58,25 @@ Result<Owned<AVFrame>> blank_frame(AVPixelFormat format, int width, int height) 
   return frame;
 }
 
-// Replaces the frame's regions by these blocks, whose quantiser differs from the frame's by `offset`.
-Status set_regions(AVFrame& frame, const std::vector<Background::Corner>& blocks, int offset) {
+Planes planes_of(const AVFrame& frame) {
+  return {{frame.data[0], frame.data[1], frame.data[2]}, {frame.linesize[0], frame.linesize[1], frame.linesize[2]}};
+}
+
+// Replaces the frame's regions by these blocks. The others get a quantiser at which the encoder skips them.
+Status set_regions(AVFrame& frame, const std::vector<ChangedBlocks::Coded>& blocks, int base, int run_quantiser) {
   av_frame_remove_side_data(&frame, AV_FRAME_DATA_REGIONS_OF_INTEREST);
-  if (blocks.empty()) return {};
   std::vector<AVRegionOfInterest> regions;
-  regions.reserve(blocks.size());
-  for (const auto& [x, y] : blocks)
+  const auto add = [&](int x, int y, int width, int height, int quantiser) {
     regions.push_back({.self_size = sizeof(AVRegionOfInterest),
                        .top = y,
-                       .bottom = y + Background::kBlockSide,
+                       .bottom = y + height,
                        .left = x,
-                       .right = x + Background::kBlockSide,
-                       .qoffset = {offset, kQuantiserMax}});
+                       .right = x + width,
+                       .qoffset = {quantiser - run_quantiser, kQuantiserMax}});
+  };
+  for (const auto& [x, y, quantiser] : blocks) add(x, y, ChangedBlocks::kBlockSide, ChangedBlocks::kBlockSide, quantiser);
+  // Earlier regions take precedence.
+  add(0, 0, frame.width, frame.height, std::clamp<int>(base + kSkippingSteps, kSkippingQuantiserMin, kQuantiserMax));
   const std::size_t bytes = regions.size() * sizeof(AVRegionOfInterest);
   const AVFrameSideData* const data = av_frame_new_side_data(&frame, AV_FRAME_DATA_REGIONS_OF_INTEREST, bytes);
   if (data == nullptr) return coding_error("out of memory");
@@ -99,7 +102,7 @@ class ScaledCoder {
 
   Status start(const CodingRequest& request) {
     context_.reset();
-    background_.reset();
+    changes_.reset();
     if ((request.channels != 1 && request.channels != 3) || request.image_bytes() == 0 ||
         request.image_bytes() > limits::kImageFileBytesMax)
       return coding_error("the image is too large for video");
@@ -131,7 +134,10 @@ class ScaledCoder {
       const bool has_quantiser = request.quantiser() != 0;
       options.set("crf", std::to_string(has_quantiser ? request.quantiser() : request.quality).c_str());
       options.set("x264-params", has_quantiser ? kQuantiserSettings : kRateFactorSettings);
-      if (has_quantiser) background_.emplace(width(), height());
+      if (has_quantiser) {
+        changes_.emplace(planes_->width, planes_->height);
+        TIDELINE_TRY(sent_, blank_frame(planar, planes_->width, planes_->height));
+      }
     } else {
       context->flags |= AV_CODEC_FLAG_LOW_DELAY;
       context->err_recognition = AV_EF_EXPLODE;
@@ -149,24 +155,21 @@ class ScaledCoder {
     return {};
   }
 
-  Status set_quantisers(std::uint8_t quantiser) {
-    if (!background_) return {};
-    const std::vector<Background::Corner> sharpened = background_->next(planes_->data[0], planes_->linesize[0]);
-    const int used = quantiser_at(background_->contrast(), quantiser);
-    if (quantiser == 0 || av_opt_set_double(context_->priv_data, "crf", used, 0) < 0)
-      return coding_error("cannot change the quantiser");
-    return set_regions(*planes_, sharpened, std::min(0, kSharpQuantiser - used));
+  Status choose_blocks(std::uint8_t quantiser) {
+    if (quantiser == 0) return coding_error("expected a quantiser");
+    if (av_frame_make_writable(sent_.get()) < 0) return coding_error("out of memory");
+    return set_regions(*sent_, changes_->next(planes_of(*planes_), planes_of(*sent_), quantiser), quantiser, run_.quantiser());
   }
 
   Result<std::string> encode(std::string_view pixels, std::uint8_t quantiser) {
     if (pixels.size() != run_.image_bytes()) return coding_error("the image does not have the announced size");
     if (av_frame_make_writable(planes_.get()) < 0) return coding_error("out of memory");
     input_->convert(pixels, *planes_);
-    TIDELINE_CHECK_OK(set_quantisers(quantiser));
-    ++planes_->pts;
+    if (changes_) TIDELINE_CHECK_OK(choose_blocks(quantiser));
+    AVFrame* const frame = changes_ ? sent_.get() : planes_.get();
+    ++frame->pts;
     const Owned<AVPacket> packet(av_packet_alloc());
-    if (!packet || avcodec_send_frame(context_.get(), planes_.get()) < 0 ||
-        avcodec_receive_packet(context_.get(), packet.get()) < 0)
+    if (!packet || avcodec_send_frame(context_.get(), frame) < 0 || avcodec_receive_packet(context_.get(), packet.get()) < 0)
       return coding_error("the encoder returned no packet");
     return std::string(reinterpret_cast<const char*>(packet->data), static_cast<std::size_t>(packet->size));
   }
@@ -194,7 +197,8 @@ class ScaledCoder {
   std::optional<YuvInput> input_;         // of an encoder
   Owned<SwsContext> converter_;           // of a decoder
   Owned<AVFrame> image_, planes_;         // with the padding that the converter reads and writes
-  std::optional<Background> background_;  // of a run with a quantiser
+  std::optional<ChangedBlocks> changes_;  // of a run with a quantiser
+  Owned<AVFrame> sent_;                   // of such a run: each block as it was last coded
 };
 
 }  // namespace

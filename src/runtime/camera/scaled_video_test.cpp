@@ -94,104 +94,116 @@ TEST(ScaledVideo, EachQuantiserHasAName) {
     EXPECT_FALSE(find_hop_codec(name)) << name;
 }
 
-// A grey texture, which a coarse quantiser blurs. The image has as many macroblocks as the first sharpening has frames.
+// Grey scenes with as many macroblocks as a sharpening has frames.
 class QuantisedVideo : public testing::Test {
  protected:
   static constexpr std::size_t kWidth = 128, kHeight = 96;
-  // Mean errors in grey levels.
-  static constexpr double kSharpMax = 3.5, kCoarseMin = 6;
-  static constexpr int kLongRest = 700;
+  static constexpr std::size_t kEmptyPacketMax = 40;
 
-  static std::string texture(unsigned seed) {
+  // Squares of 4 x 4 pixels with a fine grain.
+  static std::string texture(unsigned seed, int contrast = 120) {
     std::mt19937 random(seed);
-    std::string pixels(kWidth * kHeight, '\0');
-    for (char& pixel : pixels) pixel = static_cast<char>(60 + random() % 100);
+    std::vector<int> squares(kWidth * kHeight);
+    for (int& square : squares) square = static_cast<int>(random() % 100);
+    std::string pixels;
+    for (std::size_t i = 0; i < squares.size(); ++i)
+      pixels += static_cast<char>(60 + (squares[i / kWidth / 4 * kWidth + i % kWidth / 4] + squares[i] / 3) * contrast / 100);
     return pixels;
+  }
+  static std::string with_white_square(std::string image, std::size_t left, std::size_t side) {
+    for (std::size_t y = 40; y < 40 + side; ++y) image.replace(y * kWidth + left, side, side, '\xff');
+    return image;
   }
   // Sends the image so many times, and returns the size of the largest packet.
   std::size_t send(const std::string& image, std::size_t times = 1, std::uint8_t quantiser = 38) {
     const std::vector<std::int64_t> shape{kHeight, kWidth, 1};
     std::size_t largest = 0;
-    std::string shown;
     for (std::size_t i = 0; i < times; ++i) {
-      packet_ = encoder_.encode(shape, image, quantised_video(quantiser).quality).value().bytes;
-      largest = std::max(largest, packet_.size());
-      shown = decoder_.decode(shape, packet_).value().bytes;
+      const std::string packet = encoder_.encode(shape, image, quantised_video(quantiser).quality).value().bytes;
+      largest = std::max(largest, packet.size());
+      shown_ = decoder_.decode(shape, packet).value().bytes;
     }
-    error_ = 0;
-    for (std::size_t i = 0; i < image.size(); ++i)
-      error_ += std::abs(static_cast<unsigned char>(image[i]) - static_cast<unsigned char>(shown[i]));
-    error_ /= static_cast<double>(image.size());
+    sent_ = image;
     return largest;
   }
+  // The mean of these rows, in grey levels.
+  double error(std::size_t top = 0, std::size_t rows = kHeight) const {
+    double sum = 0;
+    for (std::size_t i = top * kWidth; i < (top + rows) * kWidth; ++i)
+      sum += std::abs(static_cast<unsigned char>(sent_[i]) - static_cast<unsigned char>(shown_[i]));
+    return sum / static_cast<double>(rows * kWidth);
+  }
+  bool shows_square(std::size_t left) const { return static_cast<unsigned char>(shown_[41 * kWidth + left + 1]) > 200; }
 
   ScaledVideo encoder_, decoder_;
-  std::string packet_;
-  double error_ = 0;
+  std::string sent_, shown_;
 };
 
-TEST_F(QuantisedVideo, SmallFramesSharpenTheKeyFrameAndThenNothingIsSent) {
-  const std::size_t key = send(texture(1));
-  EXPECT_GT(error_, kCoarseMin);
-  EXPECT_LT(send(texture(1), kSharpeningFrames), key / 4);
-  EXPECT_LT(error_, kSharpMax);
-  EXPECT_LT(send(texture(1), 20), 40U);
-  EXPECT_LT(error_, kSharpMax);
+TEST_F(QuantisedVideo, SmallFramesSharpenEachViewAndThenNothingIsSent) {
+  for (const unsigned view : {1U, 2U}) {
+    const std::size_t first = send(texture(view));
+    const double coarse = error();
+    EXPECT_LT(send(texture(view), 2 * kSharpeningFrames), first / 4);
+    EXPECT_LT(send(texture(view), 20), kEmptyPacketMax);
+    EXPECT_LT(error(), 0.7 * coarse);
+  }
 }
 
 TEST_F(QuantisedVideo, NoiseIsNotSent) {
-  send(texture(1), kSharpeningFrames + 1);
+  send(texture(1, 20), kSharpeningFrames + 1);
   std::mt19937 random(2);
-  for (int frame = 0; frame < 40; ++frame) {
-    std::string noisy = texture(1);
-    for (char& pixel : noisy) pixel = static_cast<char>(static_cast<unsigned char>(pixel) + random() % 11 - 5);
-    EXPECT_LT(send(noisy), 60U) << frame;
+  for (unsigned amplitude = 1; amplitude < 25; ++amplitude) {
+    std::string noisy = texture(1, 20);
+    for (char& pixel : noisy)
+      pixel = static_cast<char>(static_cast<unsigned char>(pixel) + random() % (2 * amplitude + 1) - amplitude);
+    EXPECT_LT(send(noisy), kEmptyPacketMax) << amplitude;
   }
 }
 
-TEST_F(QuantisedVideo, ANewViewIsSharpenedAndSoIsAnUncoveredOne) {
-  send(texture(1), kLongRest);
-  const std::string flat(kWidth * kHeight, '\xff');
-  std::string darker = texture(2);
-  for (char& pixel : darker) pixel = static_cast<char>(static_cast<unsigned char>(pixel) - 40);
-  for (const bool is_uncovered : {false, true}) {
-    if (is_uncovered) send(flat, 2);
-    send(darker, 5);
-    EXPECT_GT(error_, kCoarseMin) << is_uncovered;
-    send(darker, 2 * kSharpeningFrames);
-    EXPECT_LT(error_, kSharpMax) << is_uncovered;
-    send(darker, kLongRest);
+TEST_F(QuantisedVideo, AnObjectArrivesAtOnceAndASpeckOnlyIfItStays) {
+  const std::string ground = texture(1, 20);
+  send(ground, kSharpeningFrames + 1);
+  for (const std::size_t left : {8U, 40U, 24U}) EXPECT_LT(send(with_white_square(ground, left, 4)), kEmptyPacketMax);
+  send(with_white_square(ground, 24, 4));
+  EXPECT_TRUE(shows_square(24));
+  send(with_white_square(ground, 80, 12));
+  EXPECT_TRUE(shows_square(80));
+}
+
+TEST_F(QuantisedVideo, ASlowChangeOfLightArrives) {
+  std::string image = texture(1, 20);
+  for (int step = 0; step < 50; ++step) {
+    for (char& pixel : image) --pixel;
+    send(image, 3);
+    EXPECT_LT(error(), 6) << step;
   }
 }
 
-TEST_F(QuantisedVideo, InFogTheErrorStaysInProportionToTheContrast) {
-  // Squares of 4 x 4 pixels under a letterbox's padding, whose edge lies within a macroblock and has a contrast of its own.
-  const auto scene = [](unsigned seed, int contrast_part) {
-    const std::string levels = texture(seed);
-    std::string pixels(kWidth * kHeight, '\x14');
-    for (std::size_t y = 24; y < kHeight; ++y)
-      for (std::size_t x = 0; x < kWidth; ++x) {
-        const int level = static_cast<unsigned char>(levels[y / 4 * kWidth + x / 4]) - 110;
-        pixels[y * kWidth + x] = static_cast<char>(170 + level * 6 / 10 / contrast_part);
-      }
-    return pixels;
-  };
-  send(scene(1, 1), 1, 42);
-  const double clear = error_;
-  for (const int part : {2, 4, 6}) {
-    send(scene(static_cast<unsigned>(part), part), 1, 42);
-    EXPECT_LT(error_ * part, 1.2 * clear) << part;
-  }
+TEST_F(QuantisedVideo, InAFogBankTheErrorStaysInProportionToTheContrast) {
+  send(std::string(kWidth * kHeight, '\0'));
+  const std::size_t half = kWidth * kHeight / 2;
+  send(texture(1).substr(0, half) + texture(1, 30).substr(half));
+  EXPECT_LT(3 * error(80, 16), error(0, 16));
 }
 
-TEST_F(QuantisedVideo, TheQuantiserChangesWithoutAKeyFrame) {
-  send(texture(1), kSharpeningFrames + 1);
-  // A key frame would be large, and would lose the sharp background.
-  EXPECT_LT(send(texture(1), 1, 44), 40U);
-  EXPECT_LT(error_, kSharpMax);
+TEST_F(QuantisedVideo, TheQuantiserChangesWithoutAKeyFrameAndReachesWhatRests) {
+  const std::size_t key = send(texture(1), kSharpeningFrames + 1);
+  const double before = error();
+  EXPECT_LT(send(texture(1), 1, 44), kEmptyPacketMax);
+  EXPECT_LT(send(texture(1), kSharpeningFrames, 20), key / 4);
+  EXPECT_LT(error(), 0.7 * before);
   const std::size_t fine = send(texture(2), 1, 26), coarse = send(texture(3), 1, 38);
   EXPECT_LT(3 * coarse, 2 * fine);
-  EXPECT_GT(3 * send(texture(4), 1, 26), 2 * fine);
+}
+
+TEST(ScaledVideo, AChangeOfColourAloneArrives) {
+  VideoEnds ends;
+  for (const char* const colour : {"\x64\x64\x64", "\x7f\x56\x64"}) {
+    std::string image;
+    while (image.size() < ends.image(0).size()) image += colour;
+    const std::string packet = ends.encoder.encode(ends.shape, image, quantised_video(30).quality).value().bytes;
+    EXPECT_NEAR(static_cast<unsigned char>(ends.decoder.decode(ends.shape, packet).value().bytes[0]), colour[0], 4);
+  }
 }
 
 }  // namespace
