@@ -1,0 +1,153 @@
+// AccuracyBudget against a simulated camera, whose checks take ten frames.
+#include "runtime/budget/accuracy_budget.h"
+
+#include <utility>
+
+#include <gtest/gtest.h>
+
+#include "models/output/box_rows.h"
+
+namespace tideline::budget {
+namespace {
+
+Terms detector_terms(double max_loss = 0.03) {
+  return {max_loss, {{.name = "y", .type = ResultType::kBoxes}}, BoxThreshold{0.5, 0.1}, true};
+}
+
+class SteeredCamera : public testing::Test {
+ protected:
+  static constexpr int kCheckFrames = 10;
+
+  std::vector<Tensor> result(bool shows_person) const {
+    std::vector<Box> boxes;
+    if (shows_person) boxes.push_back({0, 0, frame % 2 == 0 ? 1.0F : 1.3F, 1, 0.9F, 0});
+    for (int car = 0; car < cars; ++car) boxes.push_back({static_cast<float>(car), 5, static_cast<float>(car + 1), 6, 0.8F, 1});
+    std::vector<Tensor> outputs;
+    outputs.push_back(box_tensor("y", boxes));
+    return outputs;
+  }
+  // Returns the share of the frames in which the person was missed. It ends early when the option is withdrawn.
+  double run(int frames) {
+    double missed = 0;
+    for (const int end = frame + frames; frame < end && budget.allows(option); ++frame) {
+      if (pending && frame >= pending_since + kCheckFrames)
+        budget.take_check({}, *std::exchange(pending, std::nullopt), result(has_person), result(was_seen));
+      in_a_row = in_a_row < budget.following_limit(option) ? in_a_row + 1 : 0;
+      const bool is_seen = has_person && budget.quantiser() <= visible_up_to && in_a_row <= followable;
+      missed += has_person && !is_seen ? 1 : 0;
+      if (auto check = budget.take_result(option.with_following(in_a_row > 0), result(is_seen))) {
+        pending = std::move(check);
+        pending_since = frame;
+        was_seen = is_seen;
+        ++checks;
+      }
+    }
+    return missed / frames;
+  }
+
+  AccuracyBudget budget{detector_terms(), default_settings()};
+  Option option{.codec = "h264:qp24"};
+  bool has_person = true, was_seen = false;
+  int visible_up_to = 51, cars = 0;
+  std::uint32_t followable = 9, in_a_row = 0;
+  int frame = 0, checks = 0, pending_since = 0;
+  std::optional<Check> pending;
+};
+
+TEST_F(SteeredCamera, AnEmptySceneIsNoEvidence) {
+  has_person = false;
+  run(5000);
+  EXPECT_EQ(budget.quantiser(), default_settings().quantiser.start);
+  EXPECT_EQ(budget.records().at(option).agreement.frames(), 0U);
+}
+
+TEST_F(SteeredCamera, AParkedCarDoesNotRaiseTheQuantiser) {
+  has_person = false;
+  cars = 1;
+  run(2000);
+  // It is new in the first result.
+  EXPECT_LE(budget.quantiser(), default_settings().quantiser.start + 1);
+}
+
+TEST_F(SteeredCamera, TheQuantiserDoesNotRiseWithoutChecks) {
+  for (int i = 0; i < 1000; ++i) EXPECT_EQ(budget.take_result(option, result(true)).has_value(), i == 0);
+  EXPECT_EQ(budget.quantiser(), default_settings().quantiser.start);
+}
+
+TEST_F(SteeredCamera, FogGivesFinerVideoAlsoBesideParkedCars) {
+  cars = 30;
+  run(1000);
+  EXPECT_EQ(budget.quantiser(), 42);
+  visible_up_to = 25;
+  run(45);
+  EXPECT_LE(budget.quantiser(), 25);
+  run(2000);
+  EXPECT_TRUE(budget.allows(option));
+}
+
+TEST_F(SteeredCamera, ItKeepsTheBudgetAtACliffWithATenthOfTheFramesChecked) {
+  visible_up_to = 34;
+  EXPECT_LT(run(20000), 0.03);
+  EXPECT_GE(budget.quantiser(), 22);
+  EXPECT_LE(checks, 2000);
+}
+
+TEST_F(SteeredCamera, VideoIsWithdrawnOnlyAtItsFinestAndReturnsAfterGrowingPauses) {
+  visible_up_to = 0;
+  for (const double pause_ms : {1.2e6, 2.4e6}) {
+    run(250);
+    ASSERT_FALSE(budget.allows(option));
+    EXPECT_EQ(budget.quantiser(), 16);
+    budget.take_new_fit();
+    EXPECT_FALSE(budget.end_pauses(Millis(pause_ms - 1)));
+    EXPECT_TRUE(budget.end_pauses(Millis(pause_ms)));
+  }
+}
+
+TEST_F(SteeredCamera, AFittedOptionReturnsOnlyWithANewFit) {
+  option = {.variant = "int8"};
+  visible_up_to = 0;
+  run(250);
+  EXPECT_EQ(budget.withdrawn(), std::vector{option});
+  EXPECT_FALSE(budget.end_pauses(Millis::max()));
+  budget.take_new_fit();
+  EXPECT_TRUE(budget.allows(option));
+}
+
+TEST_F(SteeredCamera, FollowingGrowsEndsAndReturnsByItsChecks) {
+  option = {};
+  EXPECT_FALSE(budget.following_limit(option));
+  budget.permit_following({option});
+  run(2000);
+  EXPECT_EQ(budget.following_limit(option), 4U);
+  followable = 0;
+  EXPECT_LT(run(10000), 0.03);
+  followable = 9;
+  run(10000);
+  EXPECT_EQ(budget.following_limit(option), 4U);
+  budget.take_new_fit();
+  EXPECT_GT(budget.records().at(option).agreement.frames(), 0U);
+}
+
+TEST(AccuracyBudget, ASmallerBudgetStartsFiner) {
+  const auto start = [](double max_loss) { return AccuracyBudget(detector_terms(max_loss), default_settings()).quantiser(); };
+  EXPECT_EQ(start(0.015), start(0.03) - 6);
+  EXPECT_EQ(start(0.5), start(0.03));
+  EXPECT_EQ(start(0), 16);
+}
+
+TEST(BudgetOption, KeepsItsName) {
+  for (const char* const name : {"", "follow", "int8", "jpeg:75", "bottleneck-int8+follow", "int8+h264:qp24+follow"})
+    EXPECT_EQ(Option::named(name).name(), name);
+  EXPECT_TRUE(Option::named("int8+h264:qp24").has_quantiser());
+  EXPECT_FALSE(Option::named("h264:24").has_quantiser());
+}
+
+TEST(BudgetSettings, AChangeWorksOrIsRefused) {
+  EXPECT_EQ(parse_settings("doubt=0,quantiser.start=24").value().quantiser.start, 24);
+  for (const char* const text : {"doubt", "doubt=", "doubt=1x", "doubt=nan", "doubt=-1", "dout=1", ","})
+    EXPECT_FALSE(parse_settings(text)) << text;
+}
+
+}  // namespace
+}  // namespace tideline::budget
