@@ -98,14 +98,15 @@ class Run(Processes):
         self.start_server(*script, "--role", "server")
         self.start("gateway", *script, "--role", side)
 
-    def start_tideline(self) -> None:
+    def start_tideline(self, follows: bool = True) -> None:
         options, near, far = self.options, f"127.0.0.1:{PORT}", f"{SERVER_IP}:{PORT}"
         nodes = [{"name": "gateway", "tier": "edge", "address": near, "workers": 1, "slowdown": options.slowdown},
                  {"name": "server", "tier": "cloud", "address": far, "workers": SERVER_WORKERS}]
         link = {"from": "gateway", "to": "server", "bandwidth": f"{options.stated_kbit or options.kbit}kbit/s",
                 "bandwidth_back": f"{DOWNLINK_KBIT}kbit/s", "rtt": f"{RTT_S}s"}
         tasks = [{"name": f"camera{camera}", "model": "objects", "source": "gateway", "frames": camera_url(camera),
-                  "rate": f"{CAMERA_HZ}/s", "deadline": f"{DEADLINE_S}s", "max_loss": options.max_loss}
+                  "rate": f"{CAMERA_HZ}/s", "deadline": f"{DEADLINE_S}s", "max_loss": options.max_loss,
+                  "following": "on" if follows else "off"}
                  for camera in range(options.cameras)]
         cluster = {"version": 2, "source": "gateway", "nodes": nodes, "links": [link]}
         (self.folder / "site.yaml").write_text(yaml.safe_dump(cluster))

@@ -8,7 +8,7 @@ YOLOX sees the central 256 x 256 pixels of its usual input: the same weights and
 
 Sides
     tideline  `fleet up` with `max_loss: 3%`. The cluster file states the true slowdown and the uplink's mean rate.
-    inferred  The same with following removed from its stored options, so that every result on time comes from the model.
+    inferred  The same with `following: off`, so that every result on time comes from the model.
     video     Sends scaled H.264 at one quality, and skips frames while its socket is backed up.
     hybrid    The same, but runs a frame on the gateway whenever that is idle.
     cold      Tideline with empty stores, until it has settled. `tideline` restarts from what this leaves in DIR, and runs it
@@ -81,22 +81,15 @@ def cold_start(options: Options, scene: Scene, trace: str, folder: Path) -> Json
     return score
 
 
-def remove_following(folder: Path) -> None:
-    for file in folder.glob("site.yaml.profiles/max-loss/*/options.json"):
-        file.write_text(json.dumps(json.loads(file.read_text()) | {"following": []}))
-
-
 def warm_run(options: Options, scene: Scene, trace: str, folder: Path, side: str) -> Json:
     is_tideline = side in TIDELINE_SIDES
     if is_tideline:
         shutil.copytree(prepared_site(options), folder, dirs_exist_ok=True)
-    if side == "inferred":
-        remove_following(folder)
     warm_up = options.warm_up if is_tideline else SCRIPT_WARM_UP_S
     with Run(options, scene, folder, Capacity(trace, options.kbit, options.duration), warm_up) as run:
         run.counts_followed = side != "inferred"
         if is_tideline:
-            run.start_tideline()
+            run.start_tideline(follows=run.counts_followed)
             for moment in range(0, options.duration + 1, 10):
                 sleep_until(run.zero + moment)
                 run.status()

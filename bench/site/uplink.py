@@ -7,25 +7,19 @@ machine may be busy. Results are kept in --work: after a change of Tideline use 
 remove that side's files. docs/performance.md has the method.
 """
 import argparse
-import io
 import itertools
-import json
 import os
-import shutil
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
-import numpy as np
 import yaml
-from clips import FITTED, FRAMES, JUDGED, MARGIN, Clip, Results, cached
+from clips import FITTED, FRAMES, JUDGED, MARGIN, Clip, cached
 from harness import BINARY, wait_for
-from judge import Pixels, pixels_of
 from link import Capacity
-from PIL import Image
 from processes import Processes
 from report import table
 from setting import CAMERA_HZ, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, Json, Options
@@ -33,7 +27,7 @@ from tuned_scripts import expert_script, plain_script, stream_mean, with_video
 
 # As planned, the gateway cannot run the model.
 SLOWDOWN = 100
-PADDING = 114
+FIRST_QUALITY = "h264:qp30"
 RUN_S_MAX = 1800
 
 
@@ -69,7 +63,7 @@ class ClipRun(Processes):
         profile = self.clip.folder.with_name(f"{self.clip.model.stem}.profile.json")
         profiling = ["--measure-here", "--profile-time", "0.5s"]
         # A bottleneck needs a profile of its own.
-        if not words:
+        if "--keep-on-source" not in words:
             profiling = ["--profile", str(profile)] if profile.exists() else [*profiling, "--profile-out", str(profile)]
         self.start("run", self.program, "run", self.clip.model, "--config", "model.yaml", "--cluster", "site.yaml", *profiling,
                    "--input", self.clip.lossless_file(), "--max-loss", "3%", "--rate", CAMERA_HZ, "--drop", "none", "--warmup", 0,
@@ -87,73 +81,17 @@ class ClipRun(Processes):
         return sum(size for at, size, _ in self.uplink.carried if begin <= at < end)
 
 
-def fitted_options(program: Path, clip: Clip) -> Json:
-    shutil.rmtree(clip.folder / ".cache", ignore_errors=True)
-    with ClipRun(program, clip, clip.folder) as run:
-        run.start_nodes(program)
-        try:
-            run.run(1)
-        except RuntimeError as error:
-            # A fit refuses a scene in which the model finds too little.
-            if "the model finds nothing" not in str(error):
-                raise
-            return {"options": []}
-    return dict(json.loads(run.options_file().read_text()))
-
-
-def as_on_the_hop(clip: Clip, frame: Pixels) -> Pixels:
-    padding = ((0, clip.detect.side - len(frame)), (0, 0), (0, 0))
-    return np.pad(frame[:, :, ::-1], padding, constant_values=PADDING) if clip.detect.is_yolox else frame
-
-
-def transmit(frames: list[Pixels], codec: str) -> Iterator[tuple[int, Pixels]]:
-    if codec.startswith("h264"):
-        yield from with_video(frames, codec)
-        return
-    for frame in frames:
-        Image.fromarray(frame).save(file := io.BytesIO(), "jpeg", quality=int(codec.removeprefix("jpeg:")))
-        yield file.tell(), pixels_of(file.getvalue())
-
-
-def replay(clip: Clip, events: list[Json], codec: str) -> tuple[int, Results]:
-    """The key frame's bytes and the results. Events lack the boxes within the margin, so those come from coding the same frames
-    again. A followed frame gets them from its key frame, unmoved."""
-    sent = [number for number, event in enumerate(events) if not event.get("followed")]
-    arrivals = list(transmit([as_on_the_hop(clip, clip.frames[number]) for number in sent], codec))
-    results = Results()
-    for number, end, (_, image) in zip(sent, [*sent[1:], FRAMES], arrivals, strict=True):
-        boxes = clip.detect(image[:, :, ::-1] if clip.detect.is_yolox else image) if end > FITTED else []
-        weak = [box for box in boxes if box["score"] < clip.detect.threshold]
-        for event in events[max(number, FITTED):end]:
-            results.append(weak + [box | {"followed": event.get("followed")} for box in event["answer"]["boxes"]])
-    return arrivals[0][0], results
-
-
 def tideline_side(program: Path, clip: Clip, follows: bool) -> Json:
-    """Of the fitted options it keeps the smallest image codec, which a fleet takes for a route to the server."""
-    fit = cached(clip.folder / "fit.json", lambda: fitted_options(program, clip))
-    passed = [option for option in fit["options"] if option["is_within_budget"] and not option["variant"]]
-    if not passed:
-        return {}
-    best = min([option for option in passed if "qp" in option["codec"]] or passed, key=lambda option: option["bytes"])
-    codec = best["codec"]
-    following = [each for each in fit["following"] if follows and each["is_within_budget"] and each["option"] == codec]
-    if follows and not following:
-        return side_of(program, clip, "inferred")
+    """Events lack the boxes within the margin, so only the reference has those. That judges Tideline more strictly than the scripts."""
     with ClipRun(program, clip, clip.folder) as run:
-        # At the gateway's planned speed, the encoder would make the camera's files look faster.
-        chosen = {"options": [best | {"encode_ms": 0}], "following": following, "fitted_ms": int(1e3 * time.time())}
-        run.options_file().write_text(json.dumps(fit | chosen))
         run.start_nodes(program)
-        run.run(FRAMES)
-    # The camera's own JPEG may be smaller than a fitted one.
-    variants = {event.get("variant", "file") for event in run.events}
-    if variants != {codec} and not (codec.startswith("jpeg") and variants == {"file"}):
-        sys.exit(f"{clip.folder}: expected {FRAMES} results of {codec}; see log.txt")
-    key_frame, results = replay(clip, run.events, codec)
+        # At the gateway's planned speed, the encoder would make the camera's files look faster.
+        run.run(FRAMES, "--limit", "upload=5kB", "--following", "on" if follows else "off")
+    results = [[box | {"followed": event.get("followed")} for box in event["answer"]["boxes"]] for event in run.events[FITTED:]]
+    key_frame, _ = next(iter(with_video(clip.frames[:1], FIRST_QUALITY)))
     mean = stream_mean(key_frame + run.carried(0, FITTED - 1), run.carried(FITTED - 1, FRAMES - 1))
     followed = statistics.mean(bool(run.events[number].get("followed")) for number in JUDGED)
-    return {"quality": variants.pop().removeprefix("h264:"), "bytes": mean, "followed": followed} | clip.scores(results)
+    return {"quality": "steered", "bytes": mean, "followed": followed} | clip.scores(results)
 
 
 SIDES: dict[str, tuple[str, Callable[[Path, Clip], Json]]] = {
@@ -164,7 +102,7 @@ SIDES: dict[str, tuple[str, Callable[[Path, Clip], Json]]] = {
 
 
 def side_of(program: Path, clip: Clip, side: str) -> Json:
-    """Empty if no quality keeps the agreement, or the fit has refused the scene."""
+    """Empty if no quality keeps the agreement."""
     return dict(cached(clip.folder / f"{side}.json", lambda: SIDES[side][1](program, clip)))
 
 
@@ -192,7 +130,7 @@ def parse_options() -> Options:
     parser.add_argument("--scene", type=path, nargs="+", required=True, help="video files, at least as wide as they are high")
     parser.add_argument("--side", nargs="+", default=list(SIDES), choices=SIDES)
     parser.add_argument("--work", type=path, default="build/uplink", help="folder for clips, logs and results")
-    parser.add_argument("--again", action="store_true", help="repeat Tideline's fits and runs, and keep the scripts' results")
+    parser.add_argument("--again", action="store_true", help="repeat Tideline's runs, and keep the scripts' results")
     return parser.parse_args()
 
 
@@ -211,7 +149,7 @@ def main() -> None:
     for model, scene in itertools.product(options.model, options.scene):
         clip = Clip(scene, model, options.work)
         if options.again:
-            for name in "fit", "inferred", "tideline":
+            for name in "inferred", "tideline":
                 (clip.folder / f"{name}.json").unlink(missing_ok=True)
         cases.append(case := {side: side_of(program, clip, side) for side in sides})
         cells = {SIDES[side][0]: cell(case[side], case["script"]) for side in sides}

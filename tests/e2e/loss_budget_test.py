@@ -23,7 +23,7 @@ import urllib.request
 
 import numpy
 import onnx
-from harness import BINARY, Case, frozen_costs, wait_for, write_json
+from harness import BINARY, Case, free_port, frozen_costs, wait_for, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 
@@ -205,11 +205,13 @@ class LossBudget(BudgetSite):
         with self.fleet():
             self.wait_for_line("tasks run")
             # An edit that nobody has applied stays out of it.
-            (self.folder / "fleet.yaml").write_text("unfinished")
+            for file in "fleet.yaml", "net.yaml":
+                (self.folder / file).write_text("unfinished")
             self.wait_for_step_back()
+            self.assertRegex(self.log(), "warn.*outside the budget")
             self.assertEqual(re.findall("stepping back.*", self.log()), ["stepping back to exact results and fitting again"])
             self.assertNotIn("planned exactly", self.log())
-            self.assertLess(self.door()["lowered_rate_hz"], 25)
+            wait_for(self.log, lambda: (self.door()["lowered_rate_hz"] or 40) < 25)
             self.assertNotIn("h264", self.wait_for_line("'door': .*within the budget.*")[0])
 
     def test_video_is_offered_first_and_an_unfinished_fit_is_repeated(self):
@@ -276,13 +278,13 @@ class LossBudget(BudgetSite):
         self.start_site()
         self.write_fleet()
         with self.fleet():
-            self.wait_for_line(r"reloaded.*net/int8\.")
-            self.assertNotIn("restarted", self.log())
+            self.wait_for_line(r"has measured a \w+ profile of net/int8\.")
+            self.assertNotRegex(self.log(), "restarted|reloaded")
             self.wait_for_line(r"no bottleneck: h264:qp\d+ takes .* the links have room")
             self.wait_for_line("within the budget")
         next(self.folder.glob("site.yaml.profiles/max-loss/*/*.onnx")).write_text("damaged")
         with self.fleet():
-            self.wait_for_line("(?s)planned exactly.*reloaded")
+            self.wait_for_line("(?s)planned exactly.*added the variant")
 
     def test_a_bottleneck_is_not_uploaded_to_be_profiled(self) -> None:
         (self.folder / "net.onnx").unlink()
@@ -294,10 +296,10 @@ class LossBudget(BudgetSite):
         self.write_fleet()
         self.tideline("fleet plan fleet.yaml --profile-time 0.1")
         with self.fleet():
-            digits = self.wait_for_line(r"reloaded.*net/bottleneck\.(\w+)")[1]
-            # Both profiles follow the reload, which has waited for neither.
+            digits = self.wait_for_line(r"added the variant net/bottleneck\.(\w+)")[1]
+            # Both profiles follow later.
             for node in PROFILES:
-                self.wait_for_line(f"(?s)reloaded.*node {node} has measured a \\w+ profile of net/bottleneck.{digits}")
+                self.wait_for_line(f"(?s)added the variant.*node {node} has measured a \\w+ profile of net/bottleneck.{digits}")
         self.assertEqual([any((self.folder / node).rglob(f"{digits}*")) for node in PROFILES], [True, False])
         profiles = (json.loads(file.read_text()) for file in self.folder.glob("site.yaml.profiles/*-server-*"))
         self.assertIn(digits, [profile["model_sha256"][:len(digits)] for profile in profiles])
@@ -331,22 +333,6 @@ class LossBudget(BudgetSite):
             wait_for(self.log, is_lowered_after_a_stall)
             self.assertNotIn("h264:qp42", [event.get("variant") for event in self.events()])
 
-    def test_video_that_leaves_the_budget_unused_is_fitted_again(self):
-        self.start_site()
-        flags = ("net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --profile gateway=gateway.json "
-                 "--profile server=server.json --rate 200/s")
-        self.tideline(f"run {flags} -n 1")
-        # As if it had been fitted to a harder scene.
-        (file,) = self.folder.glob("cache/tideline/max-loss/*/options.json")
-        stored = json.loads(file.read_text())
-        for option in stored["options"]:
-            option["is_within_budget"] = option["codec"] == "h264:qp33" and not option.get("variant")
-        write_json(file, stored)
-        with self.running(f"run {flags} --duration 600s --events events.jsonl"):
-            self.wait_for_line(r"h264:qp33 has 100.0 % agreement after \d+ checked frames; fitting again for a lower quality")
-            self.wait_for_line("the new plan uses h264:qp4")
-            self.assertEqual(self.log().count("for a lower quality"), 1)
-
     def test_a_server_without_a_decoder_gets_no_video(self):
         # Beside `bin`, so that the copy finds the same libraries.
         alone = self.enterContext(tempfile.TemporaryDirectory(dir=pathlib.Path(BINARY).parents[1]))
@@ -355,7 +341,7 @@ class LossBudget(BudgetSite):
         with self.fleet():
             self.wait_for_line("(?s)planned without h264:qpN.*planned without H.264")
             self.wait_for_line("within the budget")
-            # Like each step of a fit, a reload brings all stored options. The second one also restarts the task.
+            # A reload brings all stored options. The second one also restarts the task.
             for rate in "40/s", "39/s":
                 self.task["rate"] = rate
                 self.write_fleet(profiles=PROFILES)
@@ -372,6 +358,8 @@ class LossBudget(BudgetSite):
         self.start_site()
         with self.running("run net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --rate 100/s "
                           "-n 20000 --events events.jsonl --profile gateway=gateway.json --profile server=server.json" + flags):
+            wait_for(self.log, lambda: (self.folder / "events.jsonl").exists() and self.events())
+            (self.folder / "net.yaml").write_text("unfinished")
             self.wait_for_step_back()
         self.assertIn("changed the plan after", self.log())
         self.assertEqual(re.findall("stepping back.*", self.log()), ["stepping back to exact results and fitting again"])
@@ -540,37 +528,60 @@ class DetectorBudget(BudgetSite):
         self.start_site()
         return empty
 
-    def test_one_visit_in_a_sample_is_no_refusal(self):
+    def test_an_empty_scene_is_sent_as_video_from_its_first_frame(self):
         shutil.copytree(self.write_quiet_scene(), self.folder / "frames", dirs_exist_ok=True)
-        self.write_fleet(profiles=PROFILES)
+        done = self.tideline(f"{self.RUN} {self.ON_SITE} -n 20 --limit upload=1kB")
+        self.assertEqual({event["variant"] for event in self.events()}, {"h264:qp24"})
+        self.assertIn("not yet measured", done.stdout + done.stderr)
+        self.write_fleet(profiles=PROFILES, input="empty")
+        self.assertIn("h264:qp24", self.tideline("fleet plan fleet.yaml -o json").stdout)
         with self.fleet():
-            self.wait_for_line("will be retried: .*only 30 of 100 frames")
-        self.assertFalse(self.options_file().exists())
+            wait_for(self.log, lambda: any("variant" in event for event in self.events()))
+            self.assertIn("h264:qp24+follow is not yet measured", str(self.door()["notes"]))
+        self.assertEqual(list(self.folder.rglob("options.json")), [])
 
-    def test_a_sample_is_collected_over_several_visits(self):
-        empty = self.write_quiet_scene()
-        camera = self.enterContext(LiveCamera(self.folder / "frames"))
-        self.task |= {"frames": camera.url, "rate": "5/s"}
+    def test_kept_and_posted_frames_are_never_sent_as_video(self):
+        self.start_site()
+        task = self.task | {"rate": "1/s"}
+        for keys in {"keep_on_source": "input"}, {"frames": {"listen": f"127.0.0.1:{free_port()}"}}:
+            self.task = task | keys
+            self.write_fleet(profiles=PROFILES)
+            done = self.tideline("fleet plan fleet.yaml -o json")
+            self.assertIn("planned exactly", done.stderr)
+            self.assertNotIn("h264", done.stdout)
+
+    def test_video_that_fails_at_its_finest_is_withdrawn_and_tried_again(self):
+        self.write_quiet_scene()
+        # Video blends these colours to grey.
+        for file in (self.folder / "frames").iterdir():
+            pixels = numpy.full((WIDE, WIDE, 3), 100, numpy.uint8)
+            pixels[20:44, 20:44:2], pixels[20:44, 21:44:2] = (180, 60, 100), (20, 140, 100)
+            Image.fromarray(pixels).save(file)
+        self.environment |= {"TIDELINE_BUDGET_SETTINGS": "pause_s=2"}
+        self.task["following"] = "off"
         self.write_fleet(profiles=PROFILES)
-        with self.fleet():
-            wait_for(self.log, lambda: len(self.events()) >= 90)
-            camera.show(empty)
-            self.wait_for_line(r"will be retried: \d+ of 160 frames with objects")
-            self.assertNotIn("within the budget", self.log())
-            camera.show(self.folder / "frames")
-            self.wait_for_line("within the budget: .*h264")
+
+        def history():
+            return "".join("v" if "variant" in event else "e" for event in self.events())
+
+        for start in self.fleet, lambda: self.running(f"{self.RUN} {self.ON_SITE} --following off -n 100000"):
+            (self.folder / "events.jsonl").write_text("")
+            with start():
+                self.wait_for_line(r"warn.*h264:qp24 has 0.0 % .* withdrawn for now")
+                wait_for(self.log, lambda: re.search("ve{10,}v", history()))
+                self.assertNotIn("reloaded", self.log())
+            self.assertTrue(all(event["answer"]["boxes"] for event in self.events() if "variant" not in event))
 
     def test_checks_see_weak_boxes_and_events_do_not(self):
         self.start_site()
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
-            self.wait_for_line("within the budget: .*h264")
+            self.wait_for_line("tasks run")
             checked = wait_for(self.log, lambda: [each for each in self.door()["agreement"] if "h264" in each["variant"] and each["strict"] < 1])
             self.assertEqual(checked[0]["overall"], 1)
             # The first check may come after a few lossy events, none of which has the second box.
             wait_for(self.log, lambda: {len(event["answer"]["boxes"]) for event in self.events() if "variant" in event} >= {1, 2})
-        self.assert_only_boxes_at_the_threshold([event for event in self.events() if "variant" not in event])
-        self.assert_only_boxes_at_the_threshold([event for event in self.events() if "variant" in event])
+        self.assert_only_boxes_at_the_threshold(self.events())
 
     def test_no_node_is_sent_the_key(self):
         self.start_site(server_host="127.0.0.2")
@@ -598,15 +609,15 @@ class DetectorBudget(BudgetSite):
     def test_a_refusal_of_following_is_reported(self):
         for number in range(160):
             self.write_frame(number, 4 + 60 * (number % 2), 170 + 80 * numpy.sin(numpy.arange(24) / 3))
-        for words in (self.RUN + " -n 5", "plan net.onnx --config net.yaml --input frames --max-loss 10% --profile server.json"):
-            self.assertRegex(self.tideline(words).stderr, r"no following: it saves too little, with [\d.]+ % agreement")
+        done = self.tideline("plan net.onnx --config net.yaml --input frames --max-loss 10% --profile server.json")
+        self.assertRegex(done.stderr, r"no following: it saves too little, with [\d.]+ % agreement")
 
     def test_following_ends_when_its_checks_fail(self):
         # A square as bright as the ground, which jumps unseen by the flow.
         for number in range(160, 1200):
             self.write_frame(number, number * 29 % 70, numpy.full(24, 176))
         with self.running(self.RUN + " -n 100000"):
-            self.wait_for_line(r"follow has .* outside the budget")
+            wait_for(self.log, lambda: (self.folder / "events.jsonl").exists() and len(self.events()) > 160)
             wait_for(self.log, lambda: not any("followed" in event for event in self.events()[-50:]))
 
     def test_a_fleet_follows_on_one_machine_and_behind_video(self):
@@ -618,15 +629,18 @@ class DetectorBudget(BudgetSite):
         write_json(self.folder / "site.yaml", site | {"nodes": site["nodes"][:1], "links": []})
         self.write_fleet(profiles={"gateway": "server.json"})
         with self.fleet():
-            self.assertNotIn("h264", self.wait_for_line("within the budget: .*follow.*")[0])
+            self.wait_for_line("tasks run")
 
-            def following_door():
+            def is_following():
                 door = self.door()
-                return any(each["followed"] > 0 for each in door["agreement"]) and door
+                self.assertNotRegex(" ".join(door["notes"]), "exact|no lossy option|h264")
+                return any(each["followed"] > 0 for each in door["agreement"])
 
-            self.assertNotRegex(" ".join(wait_for(self.log, following_door)["notes"]), "exact|no lossy option")
+            wait_for(self.log, is_following)
+            self.tideline("fleet reload fleet.yaml")
+            self.assertTrue(is_following())
 
-    def test_a_nodes_camera_is_fitted_followed_and_checked(self):
+    def test_a_nodes_camera_is_followed_and_checked(self):
         camera = self.start_site_with_camera()
         self.task |= {"frames": {"camera": "door"}, "rate": "10/s"}
         profile = json.loads((self.folder / "gateway.json").read_text())
@@ -634,9 +648,9 @@ class DetectorBudget(BudgetSite):
         write_json(self.folder / "gateway.json", profile | {"whole_ms": 500})
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
-            self.wait_for_line("within the budget: .*h264.*follow")
             wait_for(self.log, lambda: any(event.get("followed") and "h264" in event.get("variant", "") for event in self.events()))
             wait_for(self.log, lambda: any(each["followed"] > 0 for each in self.door()["agreement"]))
+            wait_for(self.log, lambda: len({len(event["answer"]["boxes"]) for event in self.events()}) > 1)
             self.assert_only_boxes_at_the_threshold(self.events())
         self.assertTrue(all(event["repeated"] and event["age_ms"] > 0 for event in self.events() if "followed" in event))
         self.assertEqual(camera.connections, 1)
@@ -647,7 +661,8 @@ class DetectorBudget(BudgetSite):
         self.task["following"] = "off"
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
-            self.assertNotIn("follow", self.wait_for_line("within the budget: .*h264.*")[0])
+            wait_for(self.log, lambda: sum("variant" in event for event in self.events()) > 20)
+        self.assertFalse(any("followed" in event for event in self.events()))
         del self.task["max_loss"]
         self.write_fleet(profiles=PROFILES)
         self.assertIn("`following` needs `max_loss`", self.tideline("fleet plan fleet.yaml", exit_code=3).stderr)

@@ -109,9 +109,8 @@ RECIPES = [
     Recipe({"codec": "fp16", "tiles": "strips"}, cluster="tiled", error="errors would add up", at=(RUN, LIBRARY, FLEET)),
     Recipe({"codec": "jpeg:75", "tiles": "2x2"}, cluster="tiled", error="encodes images", at=(RUN, FLEET)),
     # tests/e2e/scaled_video_test.py has a scene that is long enough.
-    Recipe({"max-loss": "3%"}, error="at least 40 frames", at=(RUN,)),
-    # A site or a service starts exact; tests/e2e/loss_budget_test.py follows it from there.
-    Recipe({"max-loss": "3%"}, effect=cut_behind("a"), at=ENTRIES[1:]),
+    # No fit is needed to start; tests/e2e/loss_budget_test.py has the lossy options.
+    Recipe({"max-loss": "3%"}, effect=cut_behind("a")),
     Recipe({"max-loss": "3%", "following": "off"}, cluster=None, error="needs .*cluster", at=(RUN,)),
     Recipe({"max-loss": "3%", "following": "off"}, effect=cut_behind("a"), at=ENTRIES[1:]),
     Recipe({"max-loss": "3%", "keep-on-source": 5}, effect=cut_behind("b"), at=(LIBRARY, FLEET)),

@@ -163,13 +163,11 @@ class Operators(Site):
         self.wait_for("the cameras go on", lambda: {stream["state"] for stream in self.streams().values()} <= {"paused"})
         self.assertFalse((self.folder / "ran").exists())
 
-    def test_an_accuracy_budget_is_fitted_and_disturbs_no_camera_of_a_node(self):
+    def test_an_accuracy_budget_disturbs_no_camera_of_a_node(self):
         self.operator("a")
         self.api.apply("tasks", "door", {**TASK, "frames": {"camera": "door"}})
         self.api.apply("tasks", "yard", {**TASK, "frames": self.camera, "max_loss": "10%"})
-        for _ in range(4):
-            self.wait_for_events("yard", "a", 40)
-        self.wait_for("no fit", lambda: re.search(r"(?s)within the budget.*reloaded", "\n".join(self.lines)))
+        self.wait_for_events("yard", "a", 40)
         for task in "door", "yard":
             self.wait_for_events(task, "a")
         self.assert_complete("door")

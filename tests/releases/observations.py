@@ -417,12 +417,11 @@ class Observer:
                                                 "tasks": [TASK | {"name": "door", "max_loss": "10%"}]})
         coordinator = self.start(site, "fleet up lossy.yaml --dashboard off", "control at")
 
-        # Following is offered before video, and the checks start again with later options.
         def has_checked_video():
             (task,) = self.tasks("lossy.yaml")
             return "measuring" not in str(task["notes"]) and any("h264" in each["variant"] for each in task["agreement"])
 
-        wait_for("no checked video after the fit", has_checked_video)
+        wait_for("no checked video", has_checked_video)
         self.commands([("fleet status lossy.yaml", JSON), ("fleet plan lossy.yaml", JSON)])
         coordinator.stop(signal.SIGTERM)
 

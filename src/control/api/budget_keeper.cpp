@@ -1,17 +1,21 @@
 #include "control/api/budget_keeper.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "control/api/lossy_store.h"
+#include "control/api/unfitted_options.h"
 #include "core/base/guard.h"
 #include "core/base/text.h"
 #include "core/platform/background.h"
 #include "models/load/inputs.h"
+#include "models/load/sample_picture.h"
+#include "models/model/weight_file.h"
+#include "planning/choose/scene_variant.h"
+#include "planning/plan/image_cuts.h"
 #include "runtime/camera/camera.h"
 
 namespace tideline {
@@ -24,8 +28,8 @@ constexpr std::chrono::minutes kSilenceMax{2};
 constexpr std::chrono::hours kLoneSilenceMax{1};
 // A loss of so many times the budget shows another scene, of which the last fit says nothing.
 constexpr double kOtherSceneFactor = 2;
-// Video that loses at most this part of the budget, after so many checks, may have been fitted to a harder scene.
-constexpr double kUnusedBudgetLoss = 1.0 / 3, kUnusedBudgetChecks = 60;
+// A shorter lack of capacity, as during the first measurements or a fade of the link, is not worth a fit.
+constexpr std::chrono::seconds kShortTimeMin{30};
 
 std::string fitted_text(const LossyOptions& lossy) {
   std::vector<std::string> names;
@@ -37,30 +41,10 @@ std::string fitted_text(const LossyOptions& lossy) {
     if (following.is_within_budget)
       names.push_back(fmt::format("{} ({:.1f} %, the model runs on {:.0f} % of the frames)", following_name(following.option),
                                   100 * following.agreement, 100 * following.run_share));
-  return names.empty() ? "no lossy option is within the budget" : fmt::format("within the budget: {}", fmt::join(names, ", "));
+  return names.empty() ? "no fitted option is within the budget" : fmt::format("within the budget: {}", fmt::join(names, ", "));
 }
 
 bool has_following(const LossyOptions& lossy) { return std::ranges::any_of(lossy.following, &FollowingOption::is_within_budget); }
-
-bool has_new_variant(const LossyOptions& previous, const LossyOptions& next) {
-  return std::ranges::any_of(next.options, [&](const LossyOption& option) {
-    return option.is_within_budget && !option.variant.empty() &&
-           std::ranges::count(previous.options, option.sha256, &LossyOption::sha256) == 0;
-  });
-}
-
-// Whether it is video with a quantiser, and the fit has refused a coarser one and passed none.
-bool is_coarsest_allowed_video(const std::string& name, const LossyOptions& lossy) {
-  const auto used = std::ranges::find(lossy.options, name, [](const LossyOption& option) { return option_name(option); });
-  if (used == lossy.options.end() || quantiser_in(*used) == 0) return false;
-  bool has_refused = false;
-  for (const LossyOption& option : lossy.options) {
-    if (option.variant != used->variant || quantiser_in(option) <= quantiser_in(*used)) continue;
-    if (option.is_within_budget) return false;
-    has_refused = true;
-  }
-  return has_refused;
-}
 
 // Those that a fit has not reached yet stay in use, under their running checks.
 void keep_unmeasured(const LossyOptions& previous, LossyOptions& partial) {
@@ -75,6 +59,49 @@ void keep_unmeasured(const LossyOptions& previous, LossyOptions& partial) {
 }
 
 }  // namespace
+
+Result<BudgetOffer::Variants> load_fitted_variants(const LossBudget& budget, const LossyOptions& lossy,
+                                                   const BudgetOffer::Variants& known, const Control& control) {
+  BudgetOffer::Variants variants;
+  ModelArguments arguments = budget.arguments;
+  for (const LossyOption& option : lossy.options) {
+    if (!option.is_within_budget || option.variant.empty() || is_image_codec(option.codec)) continue;
+    arguments.model = variant_file(lossy.folder, option);
+    if (const auto found = known.find(arguments.model); found != known.end()) {
+      variants.insert(*found);
+      continue;
+    }
+    TIDELINE_TRY(LoadedModel variant, load_camera_model(arguments, control));
+    if (!has_config_of(variant, *budget.loaded))
+      return Error{ErrorCode::kNotFound, "the model's configuration has changed since it was loaded"};
+    variant.variant = budget.is_in_fleet ? scene_variant_name(option) : option.variant;
+    variant.variants.clear();
+    // A later fit removes the file.
+    if (depends_on_its_files(variant.model)) (void)move_weights_to_file(variant.model, lossy.folder);
+    variants[arguments.model] = std::make_shared<const LoadedModel>(std::move(variant));
+  }
+  return variants;
+}
+
+bool BudgetKeeper::Entry::wants_fit() const {
+  if (!needs_fit(fit.lossy)) return false;
+  if (!kept.budget.starts_unfitted()) return true;
+  return kept.budget.builds_variants && short_since && std::chrono::steady_clock::now() - *short_since >= kShortTimeMin;
+}
+
+void BudgetKeeper::Entry::renew_offer() {
+  BudgetOffer next{with_unfitted_options(kept.budget, fit.lossy), fit.variants};
+  kept.check->set_options(next.lossy);
+  for (const std::string& name : kept.check->withdrawn()) {
+    const auto failed = budget::Option::named(name);
+    // If the finest video fails, all video does.
+    const bool ends_video = kept.budget.steers_video() && failed.is_video() && failed.variant.empty() && !failed.follows;
+    for (LossyOption& option : next.lossy.options)
+      if (const auto own = budget::Option::named(option_name(option)); own == failed || (ends_video && own.is_video()))
+        option.is_within_budget = false;
+  }
+  offer = std::make_shared<const BudgetOffer>(std::move(next));
+}
 
 struct BudgetKeeper::RunningFit {
   RunningFit(KeptBudget budget, const CancelToken& stop, bool is_due_by_age)
@@ -94,9 +121,12 @@ void BudgetKeeper::keep(const std::vector<KeptBudget>& budgets) {
   const MutexLock lock(mutex_);
   for (KeptBudget kept : budgets) {
     const auto known = entries_.find(kept.budget.folder);
-    Entry& entry = entries.try_emplace(kept.budget.folder, known != entries_.end() ? known->second : Entry{kept}).first->second;
+    Entry& entry =
+        entries.try_emplace(kept.budget.folder, known != entries_.end() ? known->second : Entry{kept, kept.first}).first->second;
     kept.check = entry.kept.check;
+    kept.first = {};
     entry.kept = std::move(kept);
+    entry.renew_offer();
   }
   for (const auto& [folder, entry] : entries_)
     if (entry.offering && !entries.contains(folder)) entry.offering->cancel();
@@ -113,25 +143,21 @@ bool BudgetKeeper::start() {
   };
   const MutexLock lock(mutex_);
   if (entries_.empty()) return true;
-  is_supervising_ = is_supervising_ || supervising_.post([this] { supervise(); });
   is_fitting_ = is_fitting_ || fitting_.post(fit_in_turn);
-  return is_supervising_ && is_fitting_;
+  return is_fitting_;
 }
 
 void BudgetKeeper::stop() {
   stop_.cancel();
-  supervising_.finish();
   fitting_.finish();
   finishing_.finish();
 }
 
-void BudgetKeeper::revise_unless_current(const LossyOptions& loaded) {
+void BudgetKeeper::set_short_of_capacity(const std::set<std::string>& folders) {
   const MutexLock lock(mutex_);
-  const auto found = entries_.find(loaded.folder);
-  if (found == entries_.end() || !found->second.stored || found->second.stored->fitted_ms == loaded.fitted_ms) return;
-  // Or the files have been removed.
-  found->second.stored.reset();
-  is_revision_due_ = true;
+  for (auto& [folder, entry] : entries_)
+    entry.short_since =
+        folders.contains(folder) ? std::optional(entry.short_since.value_or(std::chrono::steady_clock::now())) : std::nullopt;
 }
 
 std::shared_ptr<LossCheck> BudgetKeeper::check_of(const std::string& folder) const {
@@ -143,7 +169,8 @@ std::shared_ptr<LossCheck> BudgetKeeper::check_of(const std::string& folder) con
 std::string BudgetKeeper::progress_of(const std::string& folder) const {
   const MutexLock lock(mutex_);
   const auto found = entries_.find(folder);
-  return found == entries_.end() ? "" : found->second.progress;
+  if (found == entries_.end() || !found->second.wants_fit()) return "";
+  return found->second.progress.empty() ? "waiting for a fit" : found->second.progress;
 }
 
 std::vector<KeptBudget> BudgetKeeper::budgets() const {
@@ -153,110 +180,59 @@ std::vector<KeptBudget> BudgetKeeper::budgets() const {
   return all;
 }
 
-void BudgetKeeper::update(const KeptBudget& kept, const std::function<void(Entry&)>& change) {
+void BudgetKeeper::with_entry(const KeptBudget& kept, const std::function<void(Entry&)>& change) {
   const MutexLock lock(mutex_);
   if (const auto found = entries_.find(kept.budget.folder); found != entries_.end()) change(found->second);
 }
 
-void BudgetKeeper::supervise() {
-  Backoff backoff(kKeeperPeriod, std::chrono::minutes(1));
-  while (!stop_.wait_for(backoff.next())) {
-    Status revised;
-    const bool has_returned = guarded("keeping an accuracy budget", [&] {
-      for (const KeptBudget& kept : budgets()) {
-        withdraw_breaches(kept);
-        look_for_coarser_video(kept);
-      }
-      if (is_revision_due_.exchange(false)) revised = revise();
-      if (!revised && !stop_.cancelled())
-        report_(LogLevel::kWarning,
-                "cannot plan with the changed lossy options; retrying: " + printable(revised.error().message, 800));
+BudgetKeeper::Offers BudgetKeeper::update() {
+  Offers offers;
+  for (const KeptBudget& kept : budgets()) {
+    for (const MeasuredAgreement& breach : kept.check->take_breaches()) take_breach(kept, breach);
+    const bool has_returned = kept.check->end_pauses();
+    if (has_returned) report_(LogLevel::kInfo, kept.name + ": trying a withdrawn option again");
+    with_entry(kept, [&](Entry& entry) {
+      if (has_returned) entry.renew_offer();
+      offers[kept.budget.folder] = entry.offer;
     });
-    if (has_returned && revised)
-      backoff.reset();
-    else
-      is_revision_due_ = true;
   }
+  return offers;
 }
 
-Status BudgetKeeper::revise() {
-  std::vector<KeptBudget> fitted;
-  for (const KeptBudget& kept : budgets())
-    update(kept, [&](Entry& entry) {
-      if (std::exchange(entry.has_new_fit, false)) fitted.push_back(kept);
-    });
-  Status revised = revise_(stop_);
-  for (const KeptBudget& kept : fitted) kept.check->forget();
-  return revised;
-}
-
-void BudgetKeeper::withdraw_breaches(const KeptBudget& kept) {
-  for (const MeasuredAgreement& breach : kept.check->take_breaches()) {
-    const MutexLock storing(storing_);
-    LossyOptions lossy = read_lossy_options(kept.budget.folder);
-    // Whatever is stored, a plan still uses it.
-    is_revision_due_ = true;
-    if (withdraw_option(breach.name(), lossy)) {
-      const bool withdraws_all = !breach.option.empty() && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
-      if (withdraws_all) withdraw_all_options(lossy);
-      kept.check->set_options(lossy);
-      report_(LogLevel::kWarning,
-              fmt::format("{}: {}; its latest results are outside the budget: stepping back{} and fitting again", kept.name,
-                          breach.text(), withdraws_all ? " to exact results" : ""));
-      if (const Status written = write_lossy_options(lossy); !written) report_(LogLevel::kWarning, written.error().message);
+void BudgetKeeper::take_breach(const KeptBudget& kept, const MeasuredAgreement& breach) {
+  const bool is_other_scene = !breach.option.empty() && 1 - breach.overall > kOtherSceneFactor * kept.budget.max_loss;
+  const MutexLock storing(storing_);
+  std::optional<LossyOptions> outdated;
+  with_entry(kept, [&](Entry& entry) {
+    if (withdraw_option(breach.name(), entry.fit.lossy)) {
+      if (is_other_scene) withdraw_all_options(entry.fit.lossy);
+      outdated = entry.fit.lossy;
     }
-    update(kept, [&](Entry& entry) {
-      entry.stored = lossy;
-      entry.coarser_fits = 0;
-      // Its frames are of the scene before, and it would offer the option again.
-      if (!entry.offering || lossy.fitted_ms != 0) return;
-      std::exchange(entry.offering, std::nullopt)->cancel();
-      entry.next_fit = deadline_in(entry.backoff.next());
-      entry.progress.clear();
-    });
-  }
-}
-
-void BudgetKeeper::look_for_coarser_video(const KeptBudget& kept) {
-  const auto is_settled = [](const Entry& entry) {
-    return !entry.wants_coarser_fit && !entry.offering && entry.stored && !needs_fit(*entry.stored);
-  };
-  const auto is_refused_video = [](const LossyOption& option) { return !option.is_within_budget && quantiser_in(option) > 0; };
-  // Summing up the checks is too costly for every period of every budget.
-  bool may_find = false;
-  update(kept, [&](const Entry& entry) {
-    may_find = is_settled(entry) && std::ranges::any_of(entry.stored->options, is_refused_video);
+    entry.renew_offer();
+    // Its frames are of the scene before, and it would offer the option again.
+    if (!outdated || !entry.offering) return;
+    std::exchange(entry.offering, std::nullopt)->cancel();
+    entry.next_fit = deadline_in(entry.backoff.next());
+    entry.progress.clear();
   });
-  if (!may_find) return;
-  for (const MeasuredAgreement& checked : kept.check->measured()) {
-    if (1 - std::min(checked.overall, checked.of_worst_class) > kUnusedBudgetLoss * kept.budget.max_loss) continue;
-    bool is_new = false;
-    update(kept, [&](Entry& entry) {
-      is_new = is_settled(entry) && static_cast<double>(checked.frames) >= kUnusedBudgetChecks * std::exp2(entry.coarser_fits) &&
-               is_coarsest_allowed_video(checked.option, *entry.stored);
-      if (!is_new) return;
-      entry.wants_coarser_fit = true;
-      ++entry.coarser_fits;
-    });
-    if (is_new) report_(LogLevel::kInfo, fmt::format("{}: {}; fitting again for a lower quality", kept.name, checked.text()));
-  }
+  std::string remedy = "it is withdrawn for now";
+  if (!kept.budget.starts_unfitted())
+    remedy = fmt::format("stepping back{} and fitting again", is_other_scene ? " to exact results" : "");
+  else if (!kept.check->needs_weak_boxes() && kept.budget.returns_results)
+    remedy +=
+        fmt::format("; if scores only flicker, add `score_margin: {}` to the `boxes` step of model.yaml", kUsualScoreMargin);
+  report_(LogLevel::kWarning,
+          fmt::format("{}: {}; its latest results are outside the budget: {}", kept.name, breach.text(), remedy));
+  if (const Status written = outdated ? write_lossy_options(*outdated) : Status(); !written)
+    report_(LogLevel::kWarning, written.error().message);
 }
 
 void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
   std::optional<LossyOptions> stored;
-  bool may_fit = false, wants_coarser = false;
-  update(kept, [&](const Entry& entry) {
-    stored = entry.stored;
-    wants_coarser = entry.wants_coarser_fit;
-    may_fit = !entry.offering && std::chrono::steady_clock::now() >= entry.next_fit;
+  with_entry(kept, [&](const Entry& entry) {
+    if (!entry.offering && std::chrono::steady_clock::now() >= entry.next_fit && entry.wants_fit()) stored = entry.fit.lossy;
   });
-  if (!may_fit || stop_.cancelled()) return;
-  if (!stored) {
-    const MutexLock storing(storing_);
-    stored = read_lossy_options(kept.budget.folder);
-    update(kept, [&](Entry& entry) { entry.stored = stored; });
-  }
-  if (!needs_fit(*stored) && !wants_coarser) return;
+  if (!stored || stop_.cancelled()) return;
   const auto fit = std::make_shared<RunningFit>(kept, stop_, stored->fitted_ms != 0 && stored->is_complete);
   const bool is_first =
       (stored->options.empty() && stored->following.empty()) || (!stored->is_complete && stored->fitted_ms != 0);
@@ -279,7 +255,7 @@ void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
 
 Status BudgetKeeper::start_fit(RunningFit& fit, bool is_first) {
   TIDELINE_TRY(SceneFrames frames, sample(fit.kept, is_first));
-  update(fit.kept, [](Entry& entry) { entry.progress = "measuring lossy options"; });
+  with_entry(fit.kept, [](Entry& entry) { entry.progress = "measuring lossy options"; });
   const auto offer = [this, &fit](const LossyOptions& so_far) { return store(fit, so_far); };
   TIDELINE_TRY(fit.trials, LossyFit::open(fit.kept.budget, std::move(frames), {.cancel = fit.cancel}, offer));
   TIDELINE_CHECK_OK(fit.trials->try_quick_options());
@@ -300,23 +276,25 @@ void BudgetKeeper::report_notes(RunningFit& fit) {
 }
 
 Status BudgetKeeper::store(RunningFit& fit, LossyOptions lossy) {
+  BudgetOffer previous;
+  const auto read_previous = [&](const Entry& entry) { previous = entry.fit; };
+  with_entry(fit.kept, read_previous);
+  // A withdrawal must not wait for this.
+  TIDELINE_TRY(auto variants, load_fitted_variants(fit.kept.budget, lossy, previous.variants, {.cancel = fit.cancel}));
   const MutexLock storing(storing_);
   if (fit.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
-  const LossyOptions previous = read_lossy_options(lossy.folder);
-  if (!lossy.is_complete) keep_unmeasured(previous, lossy);
-  // The time also tells revisions apart.
-  if (lossy.fitted_ms == previous.fitted_ms) ++lossy.fitted_ms;
+  with_entry(fit.kept, read_previous);
+  if (!lossy.is_complete) keep_unmeasured(previous.lossy, lossy);
+  for (const LossyOption& option : lossy.options) variants.insert(previous.variants.extract(variant_file(lossy.folder, option)));
+  // The time also tells fits apart.
+  if (lossy.fitted_ms == previous.lossy.fitted_ms) ++lossy.fitted_ms;
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
-  fit.kept.check->set_options(lossy);
-  update(fit.kept, [&](Entry& entry) {
-    // The checks start again with a fit's first option, and with each variant, whose file is new under its old name.
-    entry.has_new_fit = entry.has_new_fit || !entry.offering || has_new_variant(previous, lossy);
+  with_entry(fit.kept, [&](Entry& entry) {
     entry.offering = fit.cancel;
-    entry.wants_coarser_fit = false;
     entry.progress = "measuring further options";
-    entry.stored = lossy;
+    entry.fit = {lossy, variants};
+    entry.renew_offer();
   });
-  is_revision_due_ = true;
   return {};
 }
 
@@ -324,7 +302,7 @@ void BudgetKeeper::end_fit(const RunningFit& fit, const Status& outcome) {
   if (fit.cancel.cancelled()) return;
   const std::string text =
       outcome ? fitted_text(fit.trials->found()) : "the fit will be retried: " + printable(outcome.error().message, 400);
-  update(fit.kept, [&](Entry& entry) {
+  with_entry(fit.kept, [&](Entry& entry) {
     if (outcome && fit.follows_lasting_fit) entry.backoff.reset();
     entry.next_fit = deadline_in(entry.backoff.next());
     entry.progress = outcome ? "" : text;
@@ -337,19 +315,14 @@ Result<SceneFrames> BudgetKeeper::sample(const KeptBudget& kept, bool is_first) 
   const Control control{.cancel = stop_};
   const double rate_hz = std::min(kept.rate_hz, SceneFrames::kRateMax);
   const auto read = [&] { return read_scene(kept.source, rate_hz, *kept.budget.loaded, control); };
-  update(kept, [](Entry& entry) { entry.progress = "sampling frames"; });
+  with_entry(kept, [](Entry& entry) { entry.progress = "sampling frames"; });
   SceneFrames frames;
   // Files need not be waited for. Later fits are of what the task sees by then.
   if (is_first && (is_folder(kept.source) || camera::is_video_file(kept.source))) {
     TIDELINE_TRY(frames, read());
   } else {
     const Millis period(1e3 / rate_hz), timeout = 2 * period + std::min<Millis>(kSilentPeriodsMax * period, kSilenceMax);
-    frames = kept.check->record(kept.is_alone ? kLoneSilenceMax : std::chrono::duration_cast<Nanos>(timeout), stop_);
-    TIDELINE_CHECK_OK(control.check());
-    // One visit cannot confirm an option, and its refusal would last a day.
-    if (!frames.is_full() && (frames.files.size() >= SceneFrames::kCountMin || kept.source.empty()))
-      return Error{ErrorCode::kInvalidArgument, fmt::format("{} of {} frames with objects have been collected so far",
-                                                            frames.files.size(), SceneFrames::kCountMax)};
+    frames = kept.check->recorder().record(kept.is_alone ? kLoneSilenceMax : std::chrono::duration_cast<Nanos>(timeout), stop_);
   }
   TIDELINE_CHECK_OK(control.check());
   // The task is not admitted without loss, so its camera is not open; or a gate stops most frames.

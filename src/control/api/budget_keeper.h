@@ -1,12 +1,12 @@
-// BudgetKeeper: keeps running tasks within their accuracy budgets, alone and in fleets (docs/guides/max-loss.md). It fits
-// their lossy options in the background, withdraws those that fail their checks, and fits again, also when the checks find that
-// video could be coarser. It only changes what is stored (lossy_store.h); its owner then re-plans from the store. Thread-safe.
+// BudgetKeeper: tells the planner of running tasks which lossy options they may use, alone and in fleets: those that need no fit
+// and those that it fits in the background, without the ones that their checks have withdrawn. It holds them in memory, and
+// stores fits only for the next start (lossy_store.h). Thread-safe.
 #pragma once
 
-#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -16,10 +16,21 @@
 
 namespace tideline {
 
+struct BudgetOffer {
+  using Variants = std::map<std::string, std::shared_ptr<const LoadedModel>>;  // by variant_file()
+  LossyOptions lossy;
+  Variants variants = {};
+};
+
+// Those of the options within the budget. It loads only the ones that are not `known`.
+Result<BudgetOffer::Variants> load_fitted_variants(const LossBudget& budget, const LossyOptions& lossy,
+                                                   const BudgetOffer::Variants& known, const Control& control);
+
 struct KeptBudget {
   LossBudget budget;
   std::string name;  // for messages
   std::shared_ptr<LossCheck> check;
+  BudgetOffer first = {};   // the stored fit, with its variants unless the owner keeps those
   std::string source = {};  // for read_scene(), if no request brings frames; empty: none
   double rate_hz = SceneFrames::kRateMax;
   bool is_alone = false;  // no other fit waits for this one, so it can wait for rare frames
@@ -27,50 +38,51 @@ struct KeptBudget {
 
 class BudgetKeeper {
  public:
-  // Both are called on the keeper's threads. A revision that fails is retried.
-  using Revise = std::function<Status(const CancelToken& cancel)>;
+  using Offers = std::map<std::string, std::shared_ptr<const BudgetOffer>>;  // by LossBudget::folder
+  // Called on any thread.
   using Report = std::function<void(LogLevel level, const std::string& line)>;
 
-  BudgetKeeper(Revise revise, Report report) : revise_(std::move(revise)), report_(std::move(report)) {}
+  explicit BudgetKeeper(Report report) : report_(std::move(report)) {}
   ~BudgetKeeper() { stop(); }
   BudgetKeeper(const BudgetKeeper&) = delete;
   BudgetKeeper& operator=(const BudgetKeeper&) = delete;
 
-  // Replaces the budgets. One with a known folder keeps its check and its progress.
+  // Replaces the budgets. One with a known folder keeps its check, its fit and its progress.
   void keep(const std::vector<KeptBudget>& budgets);
-  // Returns at once. False if the system gives no thread; it can then be called again.
+  // Starts the fits, and returns at once. False if the system gives no thread; it can then be called again.
   bool start();
   void stop();
-  // For an owner that has loaded options by itself, which a revision may have overtaken.
-  void revise_unless_current(const LossyOptions& loaded);
+  // Takes the outcome of the checks. An offer that has not changed keeps its pointer.
+  Offers update();
+  // The folders of the tasks that do not get their rate. Only then is a task fitted that starts without a fit.
+  void set_short_of_capacity(const std::set<std::string>& folders);
 
   // By LossBudget::folder. Null: there is no such budget.
   std::shared_ptr<LossCheck> check_of(const std::string& folder) const;
-  // What its fit is doing, or why that has failed; empty: it is fitted, and the plan shows the outcome.
+  // What its fit is doing, or why that has failed; empty: it is fitted, or needs no fit.
   std::string progress_of(const std::string& folder) const;
 
  private:
   struct Entry {
     KeptBudget kept;
+    BudgetOffer fit;
+    std::shared_ptr<const BudgetOffer> offer = nullptr;
     std::string progress = {};
     SteadyTime next_fit{};
-    bool has_new_fit = false;
-    bool wants_coarser_fit = false;
-    std::uint32_t coarser_fits = 0;  // since the last withdrawal; each needs twice the checks of the one before
+    std::optional<SteadyTime> short_since = {};
     // Also after a success: a scene that keeps changing must not keep a core busy.
     Backoff backoff{std::chrono::seconds(5), std::chrono::minutes(30)};
-    std::optional<LossyOptions> stored = {};  // nothing: not read yet
     // Cancels the fit that has offered options and is still running. It is empty if there is none.
     std::optional<CancelToken> offering = {};
+
+    bool wants_fit() const;
+    void renew_offer();
   };
   struct RunningFit;
   std::vector<KeptBudget> budgets() const;
   // Does nothing if the budget is gone.
-  void update(const KeptBudget& kept, const std::function<void(Entry&)>& change);
-  void supervise();
-  void withdraw_breaches(const KeptBudget& kept);
-  void look_for_coarser_video(const KeptBudget& kept);
-  Status revise();
+  void with_entry(const KeptBudget& kept, const std::function<void(Entry&)>& change);
+  void take_breach(const KeptBudget& kept, const MeasuredAgreement& breach);
   void fit_if_due(const KeptBudget& kept);
   Result<SceneFrames> sample(const KeptBudget& kept, bool is_first);
   Status start_fit(RunningFit& fit, bool is_first);
@@ -79,17 +91,14 @@ class BudgetKeeper {
   Status store(RunningFit& fit, LossyOptions lossy);
   void end_fit(const RunningFit& fit, const Status& outcome);
 
-  const Revise revise_;
   const Report report_;
   const CancelToken stop_;
-  std::atomic<bool> is_revision_due_ = false;
   Mutex storing_;
   mutable Mutex mutex_;
   std::map<std::string, Entry> entries_ TIDELINE_GUARDED_BY(mutex_);
-  bool is_supervising_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool is_fitting_ TIDELINE_GUARDED_BY(mutex_) = false;
-  // A withdrawal must not wait for a fit, nor one camera's video for another's variants. Each thread has its own priority.
-  ThreadPool supervising_{1}, fitting_{1}, finishing_{1};
+  // One camera's video must not wait for another's variants. Each thread has its own priority.
+  ThreadPool fitting_{1}, finishing_{1};
 };
 
 }  // namespace tideline

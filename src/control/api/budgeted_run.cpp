@@ -1,26 +1,63 @@
 #include "control/api/budgeted_run.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "control/api/loss_budget.h"
 #include "control/api/lossy_store.h"
+#include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
-#include "core/platform/byte_source.h"
-#include "models/model/weight_file.h"
+#include "core/tensor/lists.h"
+#include "models/model/model_copy.h"
 #include "planning/task/options.h"
 
 namespace tideline {
+namespace {
+
+constexpr std::chrono::milliseconds kOfferPoll{100};
+
+// Each revision has its own variants. REQUIRES: check_budget_applies(), so there are no exits.
+Result<LoadedModel> copy_without_variants(const LoadedModel& from, int threads) {
+  TIDELINE_TRY(auto engine, make_engine({.threads = threads}));
+  TIDELINE_TRY(Model model, copy_model(from.model));
+  return LoadedModel{.engine = std::move(engine),
+                     .model = std::move(model),
+                     .chain = from.chain,
+                     .sample = copies_of(from.sample),
+                     .made_up_inputs = from.made_up_inputs,
+                     .named_inputs = from.named_inputs,
+                     .labels = from.labels,
+                     .accuracy = from.accuracy,
+                     .gates = from.gates,
+                     .cut_width = from.cut_width,
+                     .named_values = from.named_values,
+                     .result_parts = from.result_parts};
+}
+
+// The stored fit, as far as the task has loaded its variants.
+BudgetOffer first_fit_of(const Task& task) {
+  BudgetOffer fit{read_lossy_options(task.spec.choice.lossy->folder)};
+  for (const LoadedVariant& variant : task.loaded.variants) fit.variants[variant.file] = variant.loaded;
+  std::erase_if(fit.lossy.options, [&](const LossyOption& option) {
+    return option.is_within_budget && !option.variant.empty() && !fit.variants.contains(variant_file(fit.lossy.folder, option));
+  });
+  return fit;
+}
+
+}  // namespace
 
 Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const CancelToken& cancel) {
   TIDELINE_TRY(auto exact, LossCheck::open_exact(task.loaded, cancel));
   // use_loss_budget() has merged the budget with an explicit limit.
   const double least = task.spec.choice.question.limits.of(Objective::kAccuracy).value_or(0);
-  TIDELINE_TRY(const LossBudget budget, budget_of(task));
-  auto check = std::make_shared<LossCheck>(
-      check_rules_of(task.loaded, task.loaded.accuracy.value_or(1) - least, budget.threshold()), std::move(exact));
+  TIDELINE_TRY(LossBudget budget, budget_of(task));
+  // The difference has a rounding error.
+  if (const double allowed = task.loaded.accuracy.value_or(1) - least; allowed < budget.max_loss - 1e-9)
+    budget.max_loss = allowed;
+  TIDELINE_TRY(auto check, make_loss_check(budget, std::move(exact)));
   check->set_options(*task.spec.choice.lossy);
   return check;
 }
@@ -48,49 +85,50 @@ BudgetedRun::BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> fir
       budget_(budget_of(task).value()),
       refused_video_(task.refused_video),
       hosted_(std::move(first)),
-      keeper_([this](const CancelToken& cancel) { return revise(cancel); },
-              [&task](LogLevel level, const std::string& line) { log(level, respelled(line, task.spec.entry)); }) {
+      options_(task.spec.choice.lossy),
+      keeper_([&task](LogLevel level, const std::string& line) { log(level, respelled(line, task.spec.entry)); }) {
   const double rate_hz = task.spec.choice.rate_per_s;
   keeper_.keep({{.budget = budget_,
                  .name = fmt::format("--max-loss of {}", printable(budget_.arguments.model, 400)),
                  .check = hosting_.loss_check,
+                 .first = first_fit_of(task),
                  .rate_hz = rate_hz > 0 ? rate_hz : SceneFrames::kRateMax,
                  .is_alone = true}});
 }
 
-Result<LoadedModel> BudgetedRun::load_again(const Control& control) const {
-  TIDELINE_TRY(LoadedModel loaded, load_model(budget_.arguments, control));
-  const Chain& running = task_.loaded.chain;
-  if (loaded.chain.model_sha256 != running.model_sha256 || loaded.chain.structure_sha256 != running.structure_sha256 ||
-      loaded.chain.output_steps != running.output_steps || loaded.gates != task_.loaded.gates)
-    return Error{ErrorCode::kNotFound, "the model's files have changed since it was loaded"};
-  if (depends_on_its_files(loaded.model)) TIDELINE_CHECK_OK(move_weights_to_file(loaded.model, large_files_folder()));
-  return loaded;
+void BudgetedRun::follow_offers() {
+  Backoff backoff(kOfferPoll, std::chrono::minutes(1));
+  while (!stop_.wait_for(backoff.next()))
+    guarded("planning with changed lossy options", [&] {
+      const std::shared_ptr<const BudgetOffer> offer = keeper_.update().at(budget_.folder);
+      MutexLock lock(mutex_);
+      const bool is_planned = offer->lossy.options == options_->options;
+      lock.unlock();
+      const Status revised = is_planned ? Status() : revise(*offer);
+      if (revised)
+        backoff.reset();
+      else if (!stop_.cancelled())
+        log(LogLevel::kWarning,
+            "cannot plan with the changed lossy options; retrying: " + printable(revised.error().message, 800));
+      lock.lock();
+      failure_ = revised ? std::nullopt : std::optional(revised.error());
+    });
 }
 
-Status BudgetedRun::revise(const CancelToken& cancel) {
+Status BudgetedRun::revise(const BudgetOffer& offer) {
   struct Revision {
     Task task;
     std::unique_ptr<HostedTask> hosted = nullptr;
   };
-  LossyOptions lossy = read_lossy_options(budget_.folder);
-  const auto fail = [this, is_withdrawal = lossy.fitted_ms == 0](const Error& error) {
-    const MutexLock lock(mutex_);
-    if (is_withdrawal)
-      failure_ = respelled(with_context(error, "the scene has changed, and within --max-loss"), task_.spec.entry);
-    return error;
-  };
-  const TaskCaller caller{.control = {.cancel = cancel}, .credentials = task_.credentials};
-  auto loaded = load_again(caller.control);
-  if (!loaded) return fail(loaded.error());
+  const TaskCaller caller{.control = {.cancel = stop_}, .credentials = task_.credentials};
+  TIDELINE_TRY(LoadedModel loaded, copy_without_variants(task_.loaded, budget_.arguments.threads));
   const auto next = std::make_shared<Revision>(
-      Revision{{.spec = task_.spec, .loaded = std::move(*loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
+      Revision{{.spec = task_.spec, .loaded = std::move(loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
   Task& task = next->task;
   task.refused_video = refused_video_;
-  TIDELINE_CHECK_OK(use_loss_budget(std::move(lossy), budget_.arguments, task.loaded, task.spec.choice, caller.control));
+  use_loss_budget(offer, task.loaded, task.spec.choice);
   while (!next->hosted) {
-    if (const Status planned = plan_task(task, caller); !planned)
-      return planned.error().code == ErrorCode::kInfeasible ? fail(planned.error()) : planned.error();
+    TIDELINE_CHECK_OK(plan_task(task, caller));
     auto opened = HostedTask::open(task, hosting_, caller.control);
     if (opened)
       next->hosted = std::move(*opened);
@@ -106,14 +144,27 @@ Status BudgetedRun::revise(const CancelToken& cancel) {
   const MutexLock lock(mutex_);
   hosted_.swap(hosted);
   is_revised_ = true;
-  failure_.reset();
+  options_ = task.spec.choice.lossy;
   return {};
+}
+
+bool BudgetedRun::may_use_withdrawn_option() const {
+  const std::set<std::string> withdrawn = loss_check().withdrawn();
+  return !withdrawn.empty() && std::ranges::any_of(options_->options, [&](const LossyOption& option) {
+    return option.is_within_budget && withdrawn.contains(option_name(option));
+  });
 }
 
 Result<std::unique_ptr<Executor::Pending>> BudgetedRun::start(const InferRequest& request) {
   (void)keeper_.start();
   MutexLock lock(mutex_);
-  if (failure_) return *failure_;
+  is_following_offers_ = is_following_offers_ || revising_.post([this] { follow_offers(); });
+  while (may_use_withdrawn_option()) {
+    if (failure_) return respelled(with_context(*failure_, "the scene has changed, and within --max-loss"), task_.spec.entry);
+    if (!is_following_offers_) return Error{ErrorCode::kOverloaded, "cannot start a thread to plan again"};
+    const MutexPause pause(mutex_);
+    if (request.cancel.wait_for(kOfferPoll)) return Error{ErrorCode::kCancelled, "interrupted"};
+  }
   std::shared_ptr<const HostedTask> hosted = hosted_;
   const bool is_revised = is_revised_;
   lock.unlock();

@@ -21,8 +21,11 @@ class BudgetedRun final : public Executor {
  public:
   // `task` must outlive it. `first` was opened with `hosting`. REQUIRES: PlanChoice::lossy.
   BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> first, Hosting hosting);
+  ~BudgetedRun() override { stop_.cancel(); }
+  BudgetedRun(const BudgetedRun&) = delete;
+  BudgetedRun& operator=(const BudgetedRun&) = delete;
 
-  // Fails while an option has left the budget and no other plan can be made.
+  // After a withdrawal it waits for the next plan, and fails if none can be made.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
   // The present revision. Must not outlive this.
   std::shared_ptr<const HostedTask> hosted() const;
@@ -30,18 +33,23 @@ class BudgetedRun final : public Executor {
 
  private:
   class Call;
-  Result<LoadedModel> load_again(const Control& control) const;
-  Status revise(const CancelToken& cancel);
+  void follow_offers();
+  Status revise(const BudgetOffer& offer);
+  bool may_use_withdrawn_option() const TIDELINE_REQUIRES(mutex_);
 
   const Task& task_;
   const Hosting hosting_;
   const LossBudget budget_;
-  RefusedVideo refused_video_;  // Only the keeper's thread uses it.
+  RefusedVideo refused_video_;  // Only revise() uses it.
+  const CancelToken stop_;
   mutable Mutex mutex_;
-  std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);  // requests in flight keep theirs
+  std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);     // requests in flight keep theirs
+  std::shared_ptr<const LossyOptions> options_ TIDELINE_GUARDED_BY(mutex_);  // that it was planned with
+  bool is_following_offers_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool is_revised_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<Error> failure_ TIDELINE_GUARDED_BY(mutex_);
-  BudgetKeeper keeper_;  // last, so that it ends first
+  BudgetKeeper keeper_;
+  ThreadPool revising_{1};  // last, so that it ends first
 };
 
 }  // namespace tideline

@@ -150,7 +150,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   // Only the warm-up has a synthetic window.
   if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
   // These extract segments again later, when the user may have overwritten the files. A local session has its own copy.
-  const bool needs_weights_later = spec.entry == kAtLibrary || (!spec.cluster.empty() && (spec.adapts || spec.takes_requests()));
+  const bool needs_weights_later =
+      spec.entry == kAtLibrary || (!spec.cluster.empty() && (spec.adapts || spec.choice.max_loss || spec.takes_requests()));
   if (needs_weights_later && depends_on_its_files(task.loaded.model))
     if (const Status moved = move_weights_to_file(task.loaded.model, large_files_folder()); !moved)
       caller.note(moved.error().message + "; do not overwrite the model's files while it runs, or set TMPDIR to a larger disk");
@@ -161,10 +162,10 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
     const std::string& place = spec.choice.result_to.empty() ? task.cluster.result_to : spec.choice.result_to;
     TIDELINE_CHECK_OK(check_task(spec, known.set(Feature::kResultNowhere, place == ResultTo::kNowhere.place)));
     // An exact plan might not keep a limit, and --verify keeps its first plan.
-    const bool starts_exact =
-        live && !camera::is_video_file(source) && !known.has(Feature::kVerify) && !features_of(spec).has(Feature::kLimit);
+    const bool starts_exact = live && !camera::is_video_file(source) && !features_of(spec).has(Feature::kLimit);
+    const FirstFit checked = starts_exact ? FirstFit::kWhileRunning : FirstFit::kBeforeStart;
     TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.cluster, task.loaded, task.spec.choice, caller,
-                                        starts_exact ? FirstFit::kWhileRunning : FirstFit::kBeforeStart));
+                                        known.has(Feature::kVerify) ? FirstFit::kAlways : checked));
   }
   task.credentials = caller.credentials;
   task.live = std::move(live);

@@ -7,6 +7,7 @@
 
 #include "control/api/lossy_store.h"
 #include "control/api/lossy_trials.h"
+#include "control/api/unfitted_options.h"
 #include "core/base/text.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
@@ -67,7 +68,8 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
                     .kept_blocks = kept,
                     .returns_results = destination == ResultTo::kSource.place,
                     .link_bytes = link_bytes_for(cluster, choice.rate_per_s),
-                    .has_links = !cluster.links.empty()};
+                    .has_links = !cluster.links.empty(),
+                    .is_steerable = can_follow(loaded.chain)};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
@@ -81,6 +83,16 @@ Result<std::string> cache_folder_of(const LossBudget& budget, const std::string&
   return lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
 }
 
+// Whether the plan is asked for something that int8, a bottleneck or measured video might be needed for.
+bool limits_need_fit(const LossBudget& budget, Limits limits) {
+  const auto take = [&](Objective limit) { return std::exchange(limits.by[static_cast<std::size_t>(limit)], std::nullopt); };
+  take(Objective::kAccuracy);
+  // The estimate lacks the headers.
+  if (const auto upload = take(Objective::kUpload); upload && *upload < 2 * estimated_video_bytes(budget.image_bytes()))
+    return true;
+  return budget.builds_variants && std::ranges::any_of(limits.by, [](const auto& limit) { return limit.has_value(); });
+}
+
 Result<LossyOptions> prepared_options(const std::string& source, LossBudget budget, double rate_per_s, const TaskCaller& caller,
                                       FirstFit first_fit = FirstFit::kBeforeStart) {
   const double rate_hz = rate_per_s > 0 ? std::min(rate_per_s, SceneFrames::kRateMax) : SceneFrames::kRateMax;
@@ -89,15 +101,21 @@ Result<LossyOptions> prepared_options(const std::string& source, LossBudget budg
   LossyOptions lossy = read_lossy_options(budget.folder);
   if (!needs_fit(lossy) || first_fit == FirstFit::kWhileRunning) return lossy;
   TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, *budget.loaded, caller.control));
-  TIDELINE_TRY(lossy, try_lossy_options(budget, std::move(frames), caller.control));
+  // `plan` shares the cache, and shows every option.
+  const bool may_start_without = std::exchange(budget.is_steerable, false);
+  Result<LossyOptions> fitted = try_lossy_options(budget, std::move(frames), caller.control);
+  if (!fitted && may_start_without && fitted.error().code == ErrorCode::kInvalidArgument) {
+    caller.note("--max-loss starts without a fit: " + fitted.error().message);
+    return lossy;
+  }
+  TIDELINE_TRY(lossy, std::move(fitted));
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
   caller.note(fmt::format("measured {} lossy options; kept for a day in {}", lossy.options.size() + lossy.following.size(),
                           printable(budget.folder, 400)));
   return lossy;
 }
 
-Result<LossyOptions> options_for_requests(Task& task, const TaskCaller& caller) {
-  TIDELINE_TRY(const LossBudget budget, budget_of(task));
+Result<LossyOptions> options_for_requests(Task& task, const LossBudget& budget, const TaskCaller& caller) {
   const TaskSpec& spec = task.spec;
   if (is_folder(budget.arguments.input) && !first_image(budget.arguments.input).empty() && !task.samples)
     return prepared_options(budget.arguments.input, budget, spec.choice.rate_per_s, caller);
@@ -110,14 +128,18 @@ Result<LossyOptions> options_for_requests(Task& task, const TaskCaller& caller) 
   return read_lossy_options(folder);
 }
 
-Status note_and_use(Result<LossyOptions> lossy, const ModelArguments& arguments, LoadedModel& loaded, PlanChoice& choice,
+Status note_and_use(Result<LossyOptions> fit, const LossBudget& budget, LoadedModel& loaded, PlanChoice& choice,
                     const TaskCaller& caller) {
-  if (!lossy) return with_context(lossy.error(), "--max-loss");
-  if (lossy->options.empty() && needs_fit(*lossy))
+  if (!fit) return with_context(fit.error(), "--max-loss");
+  if (!budget.starts_unfitted() && fit->options.empty() && needs_fit(*fit))
     caller.note(fmt::format("results are exact until --max-loss has been measured on {} requests", SceneFrames::kCountMax));
-  for (const std::string& note : lossy->notes) caller.note(printable(note, 400));
+  BudgetOffer offer{with_unfitted_options(budget, std::move(*fit))};
+  for (const std::string& note : offer.lossy.notes) caller.note(printable(note, 400));
+  note_unused_margin(budget, caller);
   if (!loaded.variants.empty()) caller.note("--max-loss builds its own variants, and does not use those of model.yaml");
-  return use_loss_budget(std::move(*lossy), arguments, loaded, choice, caller.control);
+  TIDELINE_TRY(offer.variants, load_fitted_variants(budget, offer.lossy, {}, caller.control));
+  use_loss_budget(offer, loaded, choice);
+  return {};
 }
 
 }  // namespace
@@ -139,44 +161,58 @@ Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& 
   return {};
 }
 
-Status use_loss_budget(LossyOptions lossy, ModelArguments arguments, LoadedModel& loaded, PlanChoice& choice,
-                       const Control& control) {
-  arguments.cut_width = loaded.cut_width;
+void note_unused_margin(const LossBudget& budget, const TaskCaller& caller) {
+  if (budget.threshold() != threshold_of(budget.loaded->chain.output_steps))
+    caller.note("`score_margin` is not used, because the results go to another node (`result_to`)");
+}
+
+Result<std::shared_ptr<LossCheck>> make_loss_check(const LossBudget& budget, std::shared_ptr<Executor> exact) {
+  TIDELINE_TRY(const auto settings, budget::settings_of_environment());
+  CheckRules rules{.max_loss = budget.max_loss,
+                   .signature = signature_of(*budget.loaded),
+                   .parts = budget.loaded->result_parts,
+                   .threshold = budget.threshold(),
+                   .can_follow = budget.threshold() && can_follow(budget.loaded->chain),
+                   .steers_video = budget.threshold() && budget.steers_video()};
+  return std::make_shared<LossCheck>(std::move(rules), std::move(exact), settings);
+}
+
+void use_loss_budget(const BudgetOffer& offer, LoadedModel& loaded, PlanChoice& choice) {
+  const LossyOptions& lossy = offer.lossy;
   loaded.variants.clear();
   // A result that disagrees is taken to be wrong, so an explicit limit on accuracy holds too.
   loaded.accuracy = loaded.accuracy.value_or(1);
   for (const LossyOption& option : lossy.options) {
     if (!option.is_within_budget || is_image_codec(option.codec)) continue;
-    arguments.model = variant_file(lossy.folder, option);
-    TIDELINE_TRY(LoadedModel variant, load_model(arguments, control));
-    variant.variant = option.variant;
-    variant.variants.clear();
-    loaded.variants.push_back({option.variant, arguments.model, *loaded.accuracy - (1 - option.agreement),
-                               std::make_shared<const LoadedModel>(std::move(variant))});
+    const std::string file = variant_file(lossy.folder, option);
+    loaded.variants.push_back({option.variant, file, *loaded.accuracy - (1 - option.agreement), offer.variants.at(file)});
   }
   std::ranges::stable_sort(loaded.variants, std::greater<>(), &LoadedVariant::accuracy);
   std::optional<double>& limit = choice.question.limits.by[static_cast<std::size_t>(Objective::kAccuracy)];
   limit = std::max(limit.value_or(0), *loaded.accuracy - choice.max_loss.value_or(0));
-  choice.lossy = std::make_shared<const LossyOptions>(std::move(lossy));
-  return {};
+  choice.lossy = std::make_shared<const LossyOptions>(lossy);
 }
 
 Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, const Cluster& cluster, LoadedModel& loaded,
                          PlanChoice& choice, const TaskCaller& caller, FirstFit first_fit) {
-  const auto budget = make_budget(arguments, cluster, loaded, choice);
-  return note_and_use(budget ? prepared_options(source, *budget, choice.rate_per_s, caller, first_fit) : budget.error(),
-                      arguments, loaded, choice, caller);
+  auto budget = make_budget(arguments, cluster, loaded, choice);
+  if (!budget) return with_context(budget.error(), "--max-loss");
+  if (first_fit == FirstFit::kAlways) budget->is_steerable = false;
+  if (budget->starts_unfitted() && !limits_need_fit(*budget, choice.question.limits)) first_fit = FirstFit::kWhileRunning;
+  return note_and_use(prepared_options(source, *budget, choice.rate_per_s, caller, first_fit), *budget, loaded, choice, caller);
 }
 
 Status apply_loss_budget(Task& task, const TaskCaller& caller) {
-  return note_and_use(options_for_requests(task, caller), task.spec.inputs.model, task.loaded, task.spec.choice, caller);
+  const auto budget = budget_of(task);
+  if (!budget) return with_context(budget.error(), "--max-loss");
+  return note_and_use(options_for_requests(task, *budget, caller), *budget, task.loaded, task.spec.choice, caller);
 }
 
 Result<LossBudget> budget_of(const Task& task) {
   const TaskSpec& spec = task.spec;
   TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.cluster, task.loaded, spec.choice));
   // Both would carry traces of one client's image into the result of another.
-  if (spec.is_shared) budget.tries_video = budget.tries_following = false;
+  if (spec.is_shared) budget.is_steerable = budget.tries_video = budget.tries_following = false;
   if (spec.choice.lossy) budget.folder = spec.choice.lossy->folder;
   return budget;
 }

@@ -10,6 +10,7 @@
 
 #include "control/api/following_trial.h"
 #include "control/api/lossy_store.h"
+#include "control/api/unfitted_options.h"
 #include "core/base/frozen_costs.h"
 #include "core/base/quantities.h"
 #include "core/codec/code_stream.h"
@@ -58,8 +59,6 @@ constexpr double kAmpleLinkFactor = 2;
 constexpr Bytes kHeldOutBytesMax = Bytes{512} << 20U;
 // Held-out frames in which the original finds something.
 constexpr std::uint64_t kEvidenceFramesMin = 20;
-// With objects in a smaller share of the frames, a fit in the background can expect a better sample.
-constexpr double kAmpleEvidenceShare = 0.75;
 // A trial ends early from here on, once it is clearly outside the budget.
 constexpr std::size_t kTrialFramesMin = 16;
 // int8 is combined with other options only if it leaves at most this part of the model's time.
@@ -126,10 +125,6 @@ class LossyTrials final : public LossyFit {
     choose_ladders();
     // Once one has passed, the task can wait for the others.
     while (!untried_.empty() && passed_.empty()) TIDELINE_CHECK_OK(try_next_ladder());
-    if (offer_ && lacks_evidence())
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the model finds something in only {} of {} frames, which is too few to confirm an option",
-                               evidence_frames_, images_.size())};
     note_margin();
     // The second stage may have to wait for those of other cameras.
     images_.clear();
@@ -167,13 +162,6 @@ class LossyTrials final : public LossyFit {
     return SceneAgreement(loaded_.result_parts, threshold->with_margin(kUsualScoreMargin), images_.size());
   }
 
-  // Whether nothing has passed, but an option might with more frames that have objects.
-  bool lacks_evidence() const {
-    const auto is_unconfirmed = [&](const LossyOption& option) { return option.agreement >= 1 - budget_.max_loss; };
-    return passed_.empty() && std::ranges::any_of(found_.options, is_unconfirmed) &&
-           static_cast<double>(evidence_frames_) < kAmpleEvidenceShare * static_cast<double>(images_.size());
-  }
-
   void note_margin() {
     if (flickering_)
       found_.notes.push_back(
@@ -181,8 +169,6 @@ class LossyTrials final : public LossyFit {
                       "`score_margin: {}` in the "
                       "`boxes` step of model.yaml",
                       option_name(*flickering_), 100 * flickering_->agreement, kUsualScoreMargin));
-    if (budget_.threshold() != threshold_of(loaded_.chain.output_steps))
-      found_.notes.emplace_back("`score_margin` is not used, because the results go to another node (`result_to`)");
   }
 
   Status run_original() {
@@ -198,7 +184,6 @@ class LossyTrials final : public LossyFit {
     found_.host = host_of_costs(host_name());
     found_.whole_ms = Millis(thread_cpu_time() - before).count() / static_cast<double>(images_.size());
     if (costs_are_frozen()) found_.whole_ms = nominal_time(loaded_.chain, 0, loaded_.chain.block_count() - 1).count();
-    evidence_frames_ = own.frames();
     if (own.frames() >= kEvidenceFramesMin) return {};
     return Error{
         ErrorCode::kInvalidArgument,
@@ -397,7 +382,10 @@ class LossyTrials final : public LossyFit {
   void choose_ladders() {
     if (budget_.kept_blocks > 0 || !budget_.has_links) return;
     untried_ = codec_ladders();
-    if (budget_.tries_video) {
+    if (budget_.steers_video()) {
+      // Variants are still combined with it.
+      passed_.push_back({kSteeredVideo});
+    } else if (budget_.tries_video) {
       const auto encoder = video_->encoder.open_encoder();
       found_.notes.push_back(encoder ? "h264 is encoded by " + *encoder : "no video: " + encoder.error().message);
       if (encoder) return;
@@ -416,8 +404,9 @@ class LossyTrials final : public LossyFit {
   // Empty if it might.
   std::string why_no_bottleneck() const {
     const LossyOption* best = nullptr;
-    for (const LossyOption& option : found_.options)
-      if (option.is_within_budget && is_image_codec(option.codec) && !is_unneeded_fallback(option, found_) &&
+    const LossyOptions usable = with_unfitted_options(budget_, found_);
+    for (const LossyOption& option : usable.options)
+      if (option.is_within_budget && is_image_codec(option.codec) && !is_unneeded_fallback(option, usable) &&
           (best == nullptr || option.bytes < best->bytes))
         best = &option;
     if (best == nullptr) return "";
@@ -429,6 +418,12 @@ class LossyTrials final : public LossyFit {
   }
 
   Status try_variants() {
+    // They are built from the files, and a task keeps the model that it has loaded.
+    if (const auto now = load_model(arguments_, control_);
+        !now || now->chain.model_sha256 != loaded_.chain.model_sha256 || !has_config_of(*now, loaded_)) {
+      found_.notes.emplace_back("no int8 or bottleneck: the model's files have changed since it was loaded");
+      return control_.check();
+    }
     TIDELINE_CHECK_OK(try_methods({"int8"}));
     if (!budget_.has_links) return {};
     if (const std::string why = why_no_bottleneck(); !why.empty()) {
@@ -516,10 +511,10 @@ class LossyTrials final : public LossyFit {
   const LoadedModel& loaded_ = *budget_.loaded;
   const std::size_t picture_ = picture_tensor(loaded_.chain).value_or(0);
   std::vector<Tensor> images_;  // held out, at the model's size
-  const bool follows_ = budget_.tries_following && budget_.returns_results && scene_.rate_hz > 0 && can_follow(loaded_.chain);
+  const bool follows_ = !budget_.starts_unfitted() && budget_.tries_following && budget_.returns_results && scene_.rate_hz > 0 &&
+                        can_follow(loaded_.chain);
   std::vector<BoxFollower::Frame> flow_frames_;  // the same, if it follows
   FrameResults reference_;
-  std::uint64_t evidence_frames_ = 0;            // of those, the ones with objects
   std::optional<VideoEnds> video_{VideoEnds()};  // replaced to end their processes
   std::vector<CodecLadder> untried_;
   std::vector<Ladder> passed_;  // within the budget for the original
@@ -529,6 +524,13 @@ class LossyTrials final : public LossyFit {
 };
 
 }  // namespace
+
+bool has_config_of(const LoadedModel& model, const LoadedModel& original) {
+  return model.chain.input == original.chain.input && model.chain.output_steps == original.chain.output_steps &&
+         model.gates == original.gates;
+}
+
+Bytes LossBudget::image_bytes() const { return loaded->chain.cuts[kResizedCut].bytes; }
 
 Result<std::unique_ptr<LossyFit>> LossyFit::open(LossBudget budget, SceneFrames frames, Control control, Offer offer) {
   TIDELINE_TRY(SceneSample scene, sample_scene(std::move(frames)));

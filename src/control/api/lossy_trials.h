@@ -25,13 +25,23 @@ struct LossBudget {
   bool returns_results = true;  // false: they go to another node (`result_to`), which must not get weak boxes
   double link_bytes = 0;        // what the narrowest link carries for each frame at the wanted rates; 0: unknown
   bool has_links = true;        // false: all runs on one machine, so no bytes need saving
+  bool is_steerable = false;    // a detector on a camera's frames, whose results are checked while it runs
+  bool is_in_fleet = false;
 
+  // Whether it runs with unfitted_options.h, and is fitted only if it lacks capacity.
+  bool starts_unfitted() const { return is_steerable && max_loss > 0 && (!has_links || (tries_video && kept_blocks == 0)); }
+  bool steers_video() const { return starts_unfitted() && has_links; }
+  // At the model's size.
+  Bytes image_bytes() const;
   // By which boxes are judged.
   std::optional<BoxThreshold> threshold() const {
     const std::optional<BoxThreshold> own = threshold_of(loaded->chain.output_steps);
     return own && !returns_results ? own->with_margin(0) : own;
   }
 };
+
+// Whether the two prepare their images and results alike.
+bool has_config_of(const LoadedModel& model, const LoadedModel& original);
 
 // One fit, in two stages that may run on different threads. It writes the variants to the budget's folder. A method that does not
 // apply becomes a note. Not thread-safe.

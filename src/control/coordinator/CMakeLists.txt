@@ -1,7 +1,7 @@
 # A running fleet: the coordinator and its parts (fleet_parts.h), and what they are built from.
 tideline_library(coordinator
   SOURCES coordinator.cpp fleet_parts.cpp supervisor.cpp
-          wanted/budget_revisions.cpp wanted/reload.cpp wanted/removal.cpp wanted/submission.cpp wanted/task_edit.cpp
+          wanted/task_options.cpp wanted/reload.cpp wanted/removal.cpp wanted/submission.cpp wanted/task_edit.cpp
           wanted/wanted_fleet.cpp
           observed/basis.cpp observed/data_budget.cpp observed/link_meter.cpp observed/month_file.cpp
           observed/fleet_costs.cpp observed/rate_monitor.cpp observed/site_facts.cpp observed/site_health.cpp observed/site_speed.cpp
@@ -24,6 +24,6 @@ tideline_test(recovery_test
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
 tideline_test(coordinator_parts_test
   SOURCES observed/link_meter_test.cpp observed/observed_test.cpp planning/fleet_planner_test.cpp status/status_test.cpp
-          tasks/task_deployer_test.cpp tasks/task_lifecycle_test.cpp wanted/budget_revisions_test.cpp wanted/requests_test.cpp
+          tasks/task_deployer_test.cpp tasks/task_lifecycle_test.cpp wanted/task_options_test.cpp wanted/requests_test.cpp
           planning/online_admission_test.cpp
   DEPENDS tideline_coordinator tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

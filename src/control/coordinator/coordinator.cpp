@@ -39,11 +39,7 @@ struct Coordinator::PendingRequest {
 Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport)
     : director_(setup.director),
       is_stepped_(setup.is_stepped),
-      parts_(std::make_unique<FleetParts>(std::move(setup), transport,
-                                          [this](CoordinatorSetup next, const CancelToken& cancel) -> Status {
-                                            TIDELINE_CHECK_OK(reload(std::move(next), cancel));
-                                            return {};
-                                          })) {}
+      parts_(std::make_unique<FleetParts>(std::move(setup), transport)) {}
 
 Coordinator::~Coordinator() { (void)stop(); }
 

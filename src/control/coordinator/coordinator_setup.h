@@ -84,11 +84,8 @@ struct CoordinatorSetup {
   std::map<std::string, std::string> variables = {};
   // The budgets of the tasks with `max_loss`, or null.
   std::shared_ptr<const std::vector<KeptBudget>> budgets = nullptr;
-  // Loads the same fleet with the lossy options that are stored by then. It does not read the fleet file again.
-  std::function<Result<CoordinatorSetup>(const CancelToken& cancel)> load_again = nullptr;
-  std::shared_ptr<const Fleet> revises = nullptr;  // If it is set, a reload fails unless this is still FleetView::site.
-  std::shared_ptr<LinkMeter> meter = nullptr;      // A cluster with a monthly budget needs it.
-  bool is_checked_edit = false;                    // Its reload replies soon, even if tasks are still starting.
+  std::shared_ptr<LinkMeter> meter = nullptr;  // A cluster with a monthly budget needs it.
+  bool is_checked_edit = false;                // Its reload replies soon, even if tasks are still starting.
 };
 
 }  // namespace tideline::fleet

@@ -72,12 +72,12 @@ StatusBoard::Progress progress_of(const FleetParts& parts) {
 
 }  // namespace
 
-FleetParts::FleetParts(CoordinatorSetup setup, Transport& node_transport, BudgetRevisions::Reload reload)
+FleetParts::FleetParts(CoordinatorSetup setup, Transport& node_transport)
     : transport(node_transport),
       clock(*setup.clock),
       status(clock, news, wakeup),
       wanted(std::move(setup)),
-      budgets(std::move(reload), news),
+      budgets(news),
       costs(wanted, transport, news),
       health(wanted, costs, transport),
       data_budget(wanted, health, transport, news),
@@ -110,7 +110,7 @@ Status FleetParts::open(Director& director, const Control& control) {
   speed.start();
   TIDELINE_CHECK_OK(start_probes(*this));
   data_budget.update();
-  budgets.follow(setup, costs.snapshot().site);
+  budgets.follow(*this);
   state.take_snapshot();
   publish();
   return {};

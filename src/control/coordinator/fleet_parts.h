@@ -7,13 +7,13 @@
 #include "control/coordinator/planning/fleet_planner.h"
 #include "control/coordinator/status/state_keeper.h"
 #include "control/coordinator/status/status_board.h"
-#include "control/coordinator/wanted/budget_revisions.h"
+#include "control/coordinator/wanted/task_options.h"
 
 namespace tideline::fleet {
 
 struct FleetParts {
   // `transport` must outlive the parts.
-  FleetParts(CoordinatorSetup setup, Transport& transport, BudgetRevisions::Reload reload);
+  FleetParts(CoordinatorSetup setup, Transport& transport);
 
   // Opens the state, the sinks and the tasks' inputs, and starts the probes. It deploys nothing.
   Status open(Director& director, const Control& control);
@@ -34,7 +34,7 @@ struct FleetParts {
   StatusBoard status;
 
   WantedFleet wanted;
-  BudgetRevisions budgets;
+  TaskOptions budgets;
 
   FleetCosts costs;
   SiteHealth health;

@@ -78,6 +78,16 @@ Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel
   return all;
 }
 
+std::shared_ptr<HeldModel> hold_fitted_variant(const Fleet& fleet, std::size_t model, std::shared_ptr<const LoadedModel> loaded) {
+  auto held = std::make_shared<HeldModel>();
+  held->name = fleet.models[model].name;
+  held->inputs.loaded = loaded.get();
+  held->key = model_key(*loaded);
+  held->owner = std::move(loaded);
+  held->fingerprint = fingerprint_of(fleet, model, *held);
+  return held;
+}
+
 std::size_t equal_model(const HeldModels& models, const HeldModel& model) {
   const auto is_equal = [&](const auto& other) { return other->name == model.name && other->fingerprint == model.fingerprint; };
   return static_cast<std::size_t>(std::ranges::find_if(models, is_equal) - models.begin());

@@ -29,6 +29,8 @@ struct HoldOptions {
 // Errors of read_inputs().
 Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel>& models, const FleetGroups& groups,
                                const std::shared_ptr<const void>& owner, const HoldOptions& options, const Control& control);
+// For a variant that a fit adds to a running fleet.
+std::shared_ptr<HeldModel> hold_fitted_variant(const Fleet& fleet, std::size_t model, std::shared_ptr<const LoadedModel> loaded);
 std::vector<std::string> keys_of(const HeldModels& models);
 // Returns the position of the model with the same name and content, or the number of models if there is none.
 std::size_t equal_model(const HeldModels& models, const HeldModel& model);

@@ -145,7 +145,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     InferResponse& made = stored->response;
     if (stored->sampled.sample != 0) {
       const std::lock_guard lock(mutex_);
-      if (check_) check_->take_frame(Millis(static_cast<double>(answer.taken_ms)), stored->sampled);
+      if (check_)
+        check_->recorder().add(stored->sampled.sample, Millis(static_cast<double>(answer.taken_ms)), stored->sampled.file);
     }
     if (const auto* tiling = std::any_cast<TilingDetails>(&made.details)) {
       if (sink_.sent_tiles) sink_.sent_tiles(*tiling);

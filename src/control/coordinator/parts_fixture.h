@@ -99,7 +99,7 @@ class PartsTest : public testing::Test {
   void open(CoordinatorSetup setup) {
     close();
     director_ = setup.director;
-    parts_ = std::make_unique<FleetParts>(std::move(setup), *transport_, nullptr);
+    parts_ = std::make_unique<FleetParts>(std::move(setup), *transport_);
     const Status opened = parts_->open(*director_, {});
     ASSERT_TRUE(opened) << opened.error().message;
   }

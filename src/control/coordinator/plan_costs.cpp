@@ -14,8 +14,8 @@
 
 namespace tideline::fleet {
 
-PlanCosts::PlanCosts(const Fleet& fleet, const std::vector<LoadedModel>& models, FleetProfiles profiles,
-                     std::vector<PendingProfiles> pending, Transport& transport)
+PlanCosts::PlanCosts(const Fleet& fleet, const HeldModels& models, FleetProfiles profiles, std::vector<PendingProfiles> pending,
+                     Transport& transport)
     : fleet_(fleet),
       models_(models),
       transport_(transport),
@@ -159,7 +159,7 @@ PlanCosts::Update PlanCosts::updated(Update update, std::map<ModelAndNode, Profi
     profiles.of[model][node] = profiles.owned.emplace_back(std::make_shared<Profile>(std::move(profile))).get();
   }
   for (const auto& [model, format] : formats)
-    if (const Status added = add_frame_profiles(profiles, model, models_[model], format); !added)
+    if (const Status added = add_frame_profiles(profiles, model, *models_[model]->inputs.loaded, format); !added)
       log(LogLevel::kWarning, fmt::format("frames of {} x {} are planned like the sample of model '{}': {}", format.width,
                                           format.height, fleet_.models[model].name, added.error().message));
   share_variant_times(fleet_, profiles);

@@ -33,8 +33,8 @@ class PlanCosts {
   };
 
   // `fleet`, `models` and `transport` must outlive it.
-  PlanCosts(const Fleet& fleet, const std::vector<LoadedModel>& models, FleetProfiles profiles,
-            std::vector<PendingProfiles> pending, Transport& transport);
+  PlanCosts(const Fleet& fleet, const HeldModels& models, FleetProfiles profiles, std::vector<PendingProfiles> pending,
+            Transport& transport);
 
   // Lets nodes measure from now on. `held` is as in ProfileRefiner::hold().
   void refine(std::optional<std::size_t> held);
@@ -60,7 +60,7 @@ class PlanCosts {
   Update updated(Update update, std::map<ModelAndNode, Profile> measured, const std::set<ModelAndFormat>& formats) const;
 
   const Fleet& fleet_;
-  const std::vector<LoadedModel>& models_;
+  const HeldModels& models_;
   Transport& transport_;
   const std::vector<PendingProfiles> at_start_;
   std::set<ModelAndNode> requested_;  // by measure_for()

@@ -13,8 +13,10 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "net/client/uploads.h"
 #include "planning/choose/profile_file.h"
 #include "planning/fleet/task_routes.h"
+#include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
 namespace {
@@ -25,6 +27,8 @@ constexpr std::chrono::seconds kMissingRetryMax{2};
 constexpr std::chrono::seconds kFullRetryMax{60};
 // Measuring adds to the load of a node that is busy already.
 constexpr std::chrono::minutes kBusyNodeRetry{10};
+// A link may be slower than its cluster file says.
+constexpr Millis kUploadWaitMax{3000};
 
 // The node is offline, or has restarted and lost the measurement.
 bool is_worth_retrying(const Error& error) {
@@ -69,7 +73,25 @@ bool avoid_node(const Fleet& fleet, FleetTask& task, std::size_t node) {
   return true;
 }
 
-ProfileRefiner::ProfileRefiner(const Fleet& fleet, const std::vector<LoadedModel>& models, std::vector<PendingProfiles> pending,
+std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t model, Bytes bytes) {
+  const Cluster& cluster = fleet.cluster;
+  std::map<std::size_t, Millis> times;
+  std::set<std::size_t> required;
+  for (const FleetTask& task : fleet.tasks)
+    for (std::size_t i = 0; i < task.sources.size() && may_run_model(fleet, task, model); ++i)
+      for (const SitePath& path : paths_of(fleet, task, i)) {
+        required.insert(path.gateway);
+        if (task.node || task.stealing || !path.gateway_computes ||
+            cluster.nodes[path.gateway].host == cluster.nodes[path.cloud].host)
+          required.insert(path.cloud);
+        else
+          times[path.cloud] = is_slow_upload(cluster, cluster.links[path.uplink], bytes) ? Millis(0) : kUploadWaitMax;
+      }
+  for (const std::size_t node : required) times.erase(node);
+  return times;
+}
+
+ProfileRefiner::ProfileRefiner(const Fleet& fleet, const HeldModels& models, std::vector<PendingProfiles> pending,
                                Transport& transport, OnProfile on_profile)
     : fleet_(fleet), models_(models), transport_(transport), on_profile_(std::move(on_profile)), pending_(std::move(pending)) {
   for (const PendingProfiles& model : pending_)
@@ -125,7 +147,7 @@ Result<std::vector<SiteProfile>> ProfileRefiner::ask(PendingProfiles& pending, c
   }
   SiteProfileOptions options = pending.options;
   options.may_be_short = options.may_be_short && stage == Stage::kMissing;
-  const LoadedModel& loaded = whole ? *whole : models_[pending.model];
+  const LoadedModel& loaded = whole ? *whole : *models_[pending.model]->inputs.loaded;
   const auto measure_on_nodes = [&] {
     return site_profiles(fleet_.cluster, nodes, arguments_of(model), loaded, transport_, options, {.cancel = stop_});
   };

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "control/api/site_profiles.h"
+#include "control/coordinator/held_model.h"
 #include "core/base/backoff.h"
 #include "core/base/cancel.h"
 #include "core/platform/thread_pool.h"
@@ -46,14 +47,18 @@ struct ProfileNeeds {
 // Adds the node to `task.avoided`, unless the task cannot do without it. Returns whether it has.
 bool avoid_node(const Fleet& fleet, FleetTask& task, std::size_t node);
 
+// How long the start waits for the model to reach each server. Servers that a task cannot run without are not listed, nor those
+// on their gateway's host.
+std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t model, Bytes bytes);
+
 class ProfileRefiner {
  public:
   // Called on a thread of the refiner.
   using OnProfile = std::function<void(std::size_t model, std::size_t node, Profile profile)>;
 
   // `fleet`, `models` and `transport` must outlive it.
-  ProfileRefiner(const Fleet& fleet, const std::vector<LoadedModel>& models, std::vector<PendingProfiles> pending,
-                 Transport& transport, OnProfile on_profile);
+  ProfileRefiner(const Fleet& fleet, const HeldModels& models, std::vector<PendingProfiles> pending, Transport& transport,
+                 OnProfile on_profile);
   ~ProfileRefiner() { stop_.cancel(); }
   ProfileRefiner(const ProfileRefiner&) = delete;
   ProfileRefiner& operator=(const ProfileRefiner&) = delete;
@@ -80,7 +85,7 @@ class ProfileRefiner {
   bool has_work(Stage stage) const;
 
   const Fleet& fleet_;
-  const std::vector<LoadedModel>& models_;
+  const HeldModels& models_;
   Transport& transport_;
   const OnProfile on_profile_;
   CancelToken stop_;

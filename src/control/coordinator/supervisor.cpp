@@ -51,12 +51,14 @@ Result<bool> Supervisor::direct(FleetParts& parts) {
   const bool has_new_costs = update_costs(parts);
   const bool has_new_health = parts.health.update();
   parts.deployer.follow_restarts();
+  const bool has_new_options = parts.budgets.update(parts);
+  if (has_new_options) parts.planner.replan_after_edit(false);
   const bool has_replanned = parts.planner.follow_site(has_new_costs);
   parts.deployer.repair();
   const bool has_reviewed = parts.planner.review();
   for (const std::string& line : rates_.update(parts.wanted, parts.speed, parts.io.use()))
     log(LogLevel::kInfo, printable(line, kLogLineBytesMax));
-  return has_new_health || has_replanned || has_reviewed;
+  return has_new_health || has_new_options || has_replanned || has_reviewed;
 }
 
 }  // namespace tideline::fleet

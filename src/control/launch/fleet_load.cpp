@@ -166,7 +166,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   TIDELINE_TRY(FleetGroups groups, take_groups(caller, fleet, profiling == Profiling::kLocal, profile_seconds));
   TIDELINE_TRY(auto found, infer_configs(caller, fleet));
   TIDELINE_CHECK_OK(load_private_parts(caller, fleet, profiling == Profiling::kLocal));
-  TIDELINE_CHECK_OK(load_lossy_options(caller, fleet));
+  TIDELINE_CHECK_OK(load_lossy_options(fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(caller, fleet, profiling, profile_seconds));
   // Tasks that wait for a node's profile are checked by the coordinator.
   Fleet measured = fleet;
@@ -180,6 +180,7 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
   share_variant_times(fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, models));
   TIDELINE_CHECK_OK(name_fleet_blocks(fleet, profiles, models));
+  add_steered_video(caller, profiles, fleet);
   return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
                      std::move(profiles), std::move(models), std::move(added.pending)};
 }
@@ -195,7 +196,7 @@ Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet 
   for (LoadedModel& model : loaded->models)
     if (const Status moved = move_weights_to_file(model.model, weights_folder); !moved)
       log(LogLevel::kWarning, fmt::format("{}; they stay in memory or in the model's files", moved.error().message));
-  TIDELINE_TRY(std::vector<KeptBudget> budgets, budgets_of(fleet, loaded, caller.control.cancel));
+  TIDELINE_TRY(std::vector<KeptBudget> budgets, budgets_of(fleet, loaded, caller));
   CoordinatorSetup setup{.fleet = std::move(loaded->fleet),
                          .profiles = std::move(loaded->profiles),
                          .models = loaded->models,
@@ -205,13 +206,7 @@ Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet 
                          .owner = loaded,
                          .credentials = caller.credentials,
                          .meter = std::move(meter)};
-  if (budgets.empty()) return setup;
-  setup.budgets = std::make_shared<const std::vector<KeptBudget>>(std::move(budgets));
-  setup.load_again = [credentials = caller.credentials, fleet = std::move(fleet), plan, profile_seconds,
-                      weights_folder](const CancelToken& cancel) {
-    return load_coordinator_setup({.control = {.cancel = cancel}, .credentials = credentials}, fleet, plan, profile_seconds,
-                                  weights_folder);
-  };
+  if (!budgets.empty()) setup.budgets = std::make_shared<const std::vector<KeptBudget>>(std::move(budgets));
   return setup;
 }
 
@@ -220,7 +215,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   TIDELINE_CHECK_OK(take_groups(caller, fleet, false, profile_seconds));
   TIDELINE_TRY(const auto found, infer_configs(caller, fleet));
   TIDELINE_CHECK_OK(load_private_parts(caller, fleet, false));
-  TIDELINE_CHECK_OK(load_lossy_options(caller, fleet));
+  TIDELINE_CHECK_OK(load_lossy_options(fleet));
   TIDELINE_TRY(AddedProfiles added,
                add_missing_profiles(caller, fleet, fleet.is_local ? Profiling::kLocal : Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));
@@ -229,6 +224,7 @@ Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet,
   note_invertible_cuts(caller, fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, {}));
   TIDELINE_CHECK_OK(name_fleet_blocks(fleet, profiles, {}));
+  add_steered_video(caller, profiles, fleet);
   std::vector<FleetTask*> tasks;
   tasks.reserve(fleet.tasks.size());
   for (FleetTask& task : fleet.tasks) tasks.push_back(&task);

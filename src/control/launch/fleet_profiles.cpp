@@ -1,7 +1,6 @@
 #include "control/launch/fleet_profiles.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,9 +12,7 @@
 #include "core/base/text.h"
 #include "models/load/variants.h"
 #include "models/load/weight_bytes.h"
-#include "net/client/uploads.h"
 #include "net/transport/tls.h"
-#include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
@@ -80,29 +77,6 @@ Status go_on_without(const TaskCaller& caller, Fleet& fleet, std::size_t node, c
                           : cause + "; until then no task can move there");
   }
   return {};
-}
-
-// A link may be slower than its cluster file says.
-constexpr Millis kUploadWaitMax{3000};
-
-// How long the start waits for the model to reach each server. Servers that a task cannot run without are not listed, nor those
-// on their gateway's host.
-std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t model, Bytes bytes) {
-  const Cluster& cluster = fleet.cluster;
-  std::map<std::size_t, Millis> times;
-  std::set<std::size_t> required;
-  for (const FleetTask& task : fleet.tasks)
-    for (std::size_t i = 0; i < task.sources.size() && may_run_model(fleet, task, model); ++i)
-      for (const SitePath& path : paths_of(fleet, task, i)) {
-        required.insert(path.gateway);
-        if (task.node || task.stealing || !path.gateway_computes ||
-            cluster.nodes[path.gateway].host == cluster.nodes[path.cloud].host)
-          required.insert(path.cloud);
-        else
-          times[path.cloud] = is_slow_upload(cluster, cluster.links[path.uplink], bytes) ? Millis(0) : kUploadWaitMax;
-      }
-  for (const std::size_t node : required) times.erase(node);
-  return times;
 }
 
 // Nodes without an address are not asked.

@@ -72,7 +72,7 @@ std::optional<PictureGates::Decision> BoxFollower::follow(const Frame& frame, Na
   const Step& key = steps_[sent - 1];
   CellDifferences changes(*key.frame, *frame);
   const bool moves = changes.count(CellDifferences::Change::kFaint) >= kMovingCells;
-  const std::size_t in_a_row = moves ? steps_.size() - sent + 1 : 1;
+  const std::size_t in_a_row = moves ? steps_.size() - sent + 1 : 0;
   if (key.result->has_failed() || in_a_row > limit_(known_->get()->variant) || is_due(key, time, period, moves))
     return std::nullopt;
   // While the key frame's own result is in flight, the boxes of an earlier one judge the change.

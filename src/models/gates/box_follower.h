@@ -18,9 +18,9 @@ namespace tideline {
 class BoxFollower {
  public:
   using Frame = std::shared_ptr<const FlowFrame>;
-  // How many frames in a row may follow a result of that variant while anything moves; 0: none, whatever moves. Decisions keep a
-  // copy, and call it on any thread.
-  using Limit = std::function<std::uint32_t(const std::string& variant)>;
+  // How many frames in a row may follow a result of that variant while anything moves; nothing: not even still ones. Decisions
+  // keep a copy, and call it on any thread.
+  using Limit = std::function<std::optional<std::uint32_t>(const std::string& variant)>;
 
   // Boxes below `threshold` are weak: they are moved, but explain no change and are no objects yet.
   BoxFollower(double threshold, Limit limit) : threshold_(static_cast<float>(threshold)), limit_(std::move(limit)) {}

@@ -90,7 +90,7 @@ class BoxFollowerTest : public testing::Test {
   Light light;
   Nanos period = std::chrono::milliseconds(200);
   std::uint32_t limit = 4;
-  BoxFollower follower{0.5, [this](const std::string& variant) { return variant.empty() ? limit : 0; }};
+  BoxFollower follower{0.5, [this](const std::string& variant) { return variant.empty() ? std::optional(limit) : std::nullopt; }};
 };
 
 class BoxFollowerInAnyLight : public BoxFollowerTest, public testing::WithParamInterface<Light> {

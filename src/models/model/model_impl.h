@@ -30,6 +30,9 @@ struct Model::Impl {
   ByteSource stored;        // has the data of stored tensors (stored_tensors.h); empty: all are in `proto`
   bool is_private = false;  // after move_weights_to_file()
   std::optional<HubOrigin> hub_origin;
+
+  // For copy_model(), which must copy each member above.
+  static Model into_model(std::unique_ptr<Impl> impl) { return Model(std::move(impl)); }
 };
 
 }  // namespace tideline

@@ -496,7 +496,8 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   }
   const auto accuracy = answer.question.limits.of(Objective::kAccuracy);
   std::optional<ExitCurve> curve;
-  if (accuracy && !given && choice.exit.empty()) {
+  // A model with a budget has no exits, and is planned again without its files.
+  if (accuracy && !given && choice.exit.empty() && !choice.max_loss) {
     TIDELINE_TRY(curve, curve_of(arguments.model.config));
   }
   if (curve)

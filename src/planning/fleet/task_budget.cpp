@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "planning/choose/fallback_video.h"
+#include "planning/choose/scene_variant.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/plan/image_cuts.h"
 
@@ -16,7 +17,6 @@ double allowed_loss(const Fleet& fleet, const FleetTask& task) {
 }
 
 void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
-  constexpr std::size_t kSceneDigits = 8;
   const double accuracy = fleet.models[task.model].accuracy;
   task.min_accuracy = accuracy - allowed_loss(fleet, task);
   const auto is_outside = [](const LossyOption& option) { return !option.is_within_budget; };
@@ -25,7 +25,7 @@ void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
   std::ranges::stable_sort(lossy.options, std::greater<>(), &LossyOption::agreement);
   for (LossyOption& option : lossy.options) {
     if (option.variant.empty()) continue;
-    option.variant += kSceneSeparator + option.sha256.substr(0, kSceneDigits);
+    option.variant = scene_variant_name(option);
     // Tasks of one camera share it.
     if (is_image_codec(option.codec) || with_variant(fleet, task, option.variant).model != task.model) continue;
     add_variant(fleet, task.model, option.variant, variant_file(lossy.folder, option), accuracy - (1 - option.agreement));

@@ -109,7 +109,7 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     if (!task.kept_layer.empty())
       return Error{ErrorCode::kInvalidArgument, "with --max-loss, a task's --keep-on-source takes `input` or a number"};
     if (model.is_live)
-      return Error{ErrorCode::kInvalidArgument, "--max-loss reloads the model, and standard input can be opened only once"};
+      return Error{ErrorCode::kInvalidArgument, "--max-loss is not supported for a model that reads standard input"};
     if (task.frames.is_on_node() && has_power_budget(fleet, task.sources.front().node))
       return Error{ErrorCode::kInvalidArgument,
                    "--max-loss checks a node's camera on that node, outside its `power_budget`: give the camera's address under "

@@ -42,9 +42,11 @@ TEST(LossCheck, ARecordingCannotOutrunItsChecks) {
   EXPECT_GT(results, 80);
   EXPECT_LE(results, 110);
   // The report of the run still has it after the next fit.
-  check->forget();
-  ASSERT_EQ(check->withdrawn().size(), 1U);
-  EXPECT_EQ(check->withdrawn().front().overall, 0);
+  EXPECT_TRUE(check->withdrawn().contains("h264:qp42"));
+  check->set_options({.fitted_ms = 1});
+  EXPECT_TRUE(check->withdrawn().empty());
+  ASSERT_EQ(check->breaches().size(), 1U);
+  EXPECT_EQ(check->breaches().front().overall, 0);
 }
 
 }  // namespace

@@ -89,6 +89,24 @@ class Amended final : public Executor {
   const std::function<void(InferResponse&)> amend_;
 };
 
+// A route of a task with an accuracy budget. Its results name its option.
+class OptionRoute final : public Executor {
+ public:
+  OptionRoute(std::shared_ptr<Executor> inner, const std::string& option)
+      : named_(std::move(inner), [option](InferResponse& response) { response.origin.variant = option; }),
+        takes_quantiser_(budget::Option::named(option).has_quantiser()) {}
+
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    InferRequest own = request;
+    if (!takes_quantiser_) own.quantiser = 0;
+    return named_.start(own);
+  }
+
+ private:
+  Amended named_;
+  const bool takes_quantiser_;
+};
+
 // The installations of a deployment with several plans. Only the first one, which runs on the caller's thread, shows its
 // progress, and only those before finish() are reported.
 class Installations {
@@ -183,8 +201,7 @@ void ModelExecutor::release_shares() { client_->release_shares(); }
 std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
   auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
   if (!options_.loss_check) return executor;
-  return std::make_shared<Amended>(std::move(executor),
-                                   [option = option_name(plan)](InferResponse& response) { response.origin.variant = option; });
+  return std::make_shared<OptionRoute>(std::move(executor), option_name(plan));
 }
 
 void ModelExecutor::add_note(const std::string& note) {

@@ -1,6 +1,5 @@
 #include "runtime/deploy/stream_budget.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -27,48 +26,22 @@ bool StreamBudget::can_serve(const HostedBudget& budget, const StreamPlans::Call
 
 void StreamBudget::set_orders(CheckOrders orders) {
   const MutexLock lock(mutex_);
-  if (orders.fit != orders_.fit) {
-    check_->forget();
-    breaches_.clear();
-  }
-  if (orders.sample != orders_.sample) sampled_ = 0;
-  orders_ = std::move(orders);
-  limit_following();
-}
-
-void StreamBudget::take_breaches() {
-  for (MeasuredAgreement& breach : check_->take_breaches()) {
-    // Results that were in flight may fail the same option again.
-    if (std::ranges::count(breaches_, breach.name(), &MeasuredAgreement::name) > 0) continue;
-    log(LogLevel::kWarning, fmt::format("task '{}': {}; its latest results are outside the budget, so it is withdrawn",
-                                        printable(task_), printable(breach.text(), 400)));
-    breaches_.push_back(std::move(breach));
-    limit_following();
-  }
-}
-
-void StreamBudget::limit_following() {
-  auto limits = orders_.following;
-  // If exact results cannot be followed, none can.
-  for (const MeasuredAgreement& breach : breaches_)
-    std::erase_if(limits, [&](const auto& limit) { return breach.option.empty() || limit.first == breach.option; });
-  check_->set_following(std::move(limits));
-}
-
-bool StreamBudget::is_withdrawn(const std::string& option) const {
-  return std::ranges::any_of(breaches_, [&](const MeasuredAgreement& breach) { return breach.name() == option; });
+  if (std::exchange(sample_, orders.sample) != orders.sample) sampled_ = 0;
+  check_->take_orders(std::move(orders));
 }
 
 bool StreamBudget::has_withdrawn(const HostedDispatch& terms) {
-  const MutexLock lock(mutex_);
-  take_breaches();
-  return is_withdrawn(terms.first.option) || is_withdrawn(terms.fallback.option);
+  for (const MeasuredAgreement& breach : check_->take_breaches())
+    log(LogLevel::kWarning, fmt::format("task '{}': {}; its latest results are outside the budget, so it is withdrawn",
+                                        printable(task_), printable(breach.text(), 400)));
+  const std::set<std::string> withdrawn = check_->withdrawn();
+  return withdrawn.contains(terms.first.option) || withdrawn.contains(terms.fallback.option);
 }
 
 void StreamBudget::restrict_plans(wire::StartStream& request, HostedDispatch& terms, int workers) {
-  const MutexLock lock(mutex_);
+  const std::set<std::string> withdrawn = check_->withdrawn();
   const dispatch::RouteTerms exact{.engine = node_, .workers = workers};
-  if (is_withdrawn(terms.first.option)) {
+  if (withdrawn.contains(terms.first.option)) {
     request.parts = exact_.parts;
     request.roots = exact_.roots;
     request.fallback_parts.clear();
@@ -76,12 +49,14 @@ void StreamBudget::restrict_plans(wire::StartStream& request, HostedDispatch& te
     terms.fallback.option.clear();
     // Nothing is reserved for this plan, so it must not displace the guaranteed frames of other tasks.
     terms.contract.guaranteed_hz = 0;
-  } else if (is_withdrawn(terms.fallback.option)) {
+  } else if (withdrawn.contains(terms.fallback.option)) {
     request.fallback_parts = exact_.parts;
     request.fallback_roots = exact_.roots;
     terms.fallback = exact;
     terms.fallback.share = 0;
   }
+  takes_quantiser_ =
+      budget::Option::named(terms.first.option).has_quantiser() || budget::Option::named(terms.fallback.option).has_quantiser();
   request.variant = terms.first.option;
   request.fallback_variant = terms.fallback.option;
 }
@@ -89,7 +64,7 @@ void StreamBudget::restrict_plans(wire::StartStream& request, HostedDispatch& te
 SampledFrame StreamBudget::sample(const InferRequest& request) {
   const FrameInfo& frame = request.frame;
   MutexLock lock(mutex_);
-  const std::uint64_t wanted = orders_.sample;
+  const std::uint64_t wanted = sample_;
   if (wanted == 0 || sampled_ >= SceneFrames::kCountMax || !request.inputs) return {};
   if (sampled_ > 0 && Millis(static_cast<double>(frame.taken_ms - last_sampled_ms_)) < SceneFrames::kGapMin) return {};
   ++sampled_;
@@ -101,12 +76,6 @@ SampledFrame StreamBudget::sample(const InferRequest& request) {
   // Scaled pixels are ten times as large.
   auto jpeg = camera::jpeg_of_scaled(file, *frame.snapshot);
   return jpeg ? SampledFrame{wanted, std::move(*jpeg)} : SampledFrame();
-}
-
-CheckReport StreamBudget::report() {
-  const MutexLock lock(mutex_);
-  take_breaches();
-  return {.fit = orders_.fit, .measured = check_->measured(), .breaches = breaches_};
 }
 
 }  // namespace tideline::streams

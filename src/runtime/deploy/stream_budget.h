@@ -1,8 +1,9 @@
 // StreamBudget: the accuracy budget of a stream on its node. A LossCheck follows boxes and checks results as in a caller. This
-// adds what the distance from the coordinator needs: it withdraws a failed option at once, and picks frames for fits.
+// adds what the distance from the coordinator needs: it replaces the plan of a withdrawn option, and picks frames for fits.
 // Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -25,29 +26,27 @@ class StreamBudget {
   void set_orders(CheckOrders orders);
 
   // LossCheck::watch(). The following goes on from one plan to the next.
-  std::shared_ptr<Executor> watch(std::shared_ptr<Executor> plan) const { return check_->watch(std::move(plan), follower_); }
-  // Whether one of the plans has an option that has left the budget. It also ends following that has, so call it for each frame.
+  std::shared_ptr<Executor> watch(std::shared_ptr<Executor> plan) const {
+    return check_->watch(std::move(plan), follower_, takes_quantiser_);
+  }
+  // Whether one of the plans has an option that has left the budget. Call it for each frame.
   bool has_withdrawn(const HostedDispatch& terms);
   // Replaces such plans by the exact one, and makes all results name their options. `workers`: of this node.
   void restrict_plans(wire::StartStream& request, HostedDispatch& terms, int workers);
 
   // For each request that has a result, in their order.
   SampledFrame sample(const InferRequest& request);
-  CheckReport report();
+  CheckReport report() const { return check_->report(); }
 
  private:
-  void take_breaches() TIDELINE_REQUIRES(mutex_);
-  void limit_following() TIDELINE_REQUIRES(mutex_);
-  bool is_withdrawn(const std::string& option) const TIDELINE_REQUIRES(mutex_);
-
   const std::string node_, owner_, task_;
   const wire::StartStream exact_;
   const std::shared_ptr<LossCheck> check_;
   const std::shared_ptr<SourceGates> follower_;
+  std::atomic<bool> takes_quantiser_ = false;
   Mutex mutex_;
-  CheckOrders orders_ TIDELINE_GUARDED_BY(mutex_);
-  std::vector<MeasuredAgreement> breaches_ TIDELINE_GUARDED_BY(mutex_);  // under the present fit
-  std::size_t sampled_ TIDELINE_GUARDED_BY(mutex_) = 0;                  // frames of the present sample
+  std::uint64_t sample_ TIDELINE_GUARDED_BY(mutex_) = 0;  // as in CheckOrders
+  std::size_t sampled_ TIDELINE_GUARDED_BY(mutex_) = 0;   // frames of the present sample
   std::int64_t last_sampled_ms_ TIDELINE_GUARDED_BY(mutex_) = 0;
 };
 

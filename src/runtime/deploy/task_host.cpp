@@ -10,6 +10,7 @@
 #include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
 #include "runtime/deploy/kept_request.h"
+#include "runtime/deploy/loss_check.h"
 
 namespace tideline {
 namespace {
@@ -86,6 +87,7 @@ class TaskHost::Gated final : public Executor {
   explicit Gated(const TaskHost& host) : host_(host), dispatcher_(host.options_.model.watched(host.dispatcher_)) {}
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    if (const auto& check = host_.options_.model.loss_check) host_.dispatcher_->disable(check->withdrawn());
     MutexLock lock(host_.mutex_);
     const std::shared_ptr<SourceGates> gates = host_.source_gates_;
     lock.unlock();

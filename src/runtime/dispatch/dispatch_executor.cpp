@@ -63,7 +63,7 @@ void DispatchExecutor::publish_routes() {
   std::vector<std::shared_ptr<const Route>> usable;
   std::vector<RouteOffer> offers;
   for (const auto& route : routes_) {
-    if (failed_.contains(route->id)) continue;
+    if (failed_.contains(route->id) || disabled_.contains(route->terms.option)) continue;
     offers.push_back({route->id, route->terms});
     usable.push_back(route);
   }
@@ -113,6 +113,13 @@ void DispatchExecutor::abort(RouteId route) {
   fail(route);
   lock.unlock();
   requests.cancel();
+}
+
+void DispatchExecutor::disable(std::set<std::string> options) {
+  const MutexLock lock(hub_.mutex_);
+  if (options == disabled_) return;
+  disabled_ = std::move(options);
+  publish_routes();
 }
 
 std::string DispatchExecutor::note_result(const Route& winner, bool is_standby) {

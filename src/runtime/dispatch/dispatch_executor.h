@@ -116,6 +116,8 @@ class DispatchExecutor final : public Executor {
   void offer(const Contract& contract, std::vector<Route> routes);
   // The route is down: its requests are retried on the others.
   void abort(RouteId route);
+  // From now on, exactly the routes with these RouteTerms::option get no further requests.
+  void disable(std::set<std::string> options);
   bool has_failed(RouteId route) const;
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
@@ -154,6 +156,7 @@ class DispatchExecutor final : public Executor {
   std::vector<std::shared_ptr<const Route>> routes_;  // as offered
   std::set<RouteId> failed_;                          // of those
   std::vector<std::shared_ptr<const Route>> usable_;  // the others
+  std::set<std::string> disabled_;                    // options whose routes are not usable either
   std::set<RouteId> warm_;
   std::uint32_t max_in_flight_ = kNoLimit;
   std::set<Attempt*> running_;  // also those without a request

@@ -75,6 +75,19 @@ TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
   EXPECT_THAT(ranks, testing::ElementsAre(0, 0, spare_rank_of(7)));
 }
 
+TEST(DispatchExecutor, ADisabledOptionGetsNoRequestUntilItReturns) {
+  DispatchExecutor dispatching(hub(), {});
+  const auto expects_quantiser = [](const InferRequest& request) {
+    EXPECT_EQ(request.quantiser, 30);
+    return InferResponse();
+  };
+  dispatching.offer(kOnce, {route(1, expects_quantiser, {.option = "h264:qp24"}), standby(2, works)});
+  dispatching.disable({"h264:qp24"});
+  EXPECT_EQ(dispatching.run({}).value().plan, 2U);
+  dispatching.disable({});
+  EXPECT_EQ(dispatching.run({.quantiser = 30}).value().plan, 1U);
+}
+
 TEST(DispatchExecutor, RetriesWhatADrainingNodeRefuses) {
   DispatchExecutor dispatching(hub(), {});
   dispatching.offer(kOnce, {route(1, [](const InferRequest&) { return draining_error(); }), standby(2, works)});

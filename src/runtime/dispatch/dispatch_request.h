@@ -170,7 +170,7 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->is_standby = action.is_standby;
     if (action.is_standby && owner_.contract_.may_duplicate && !owner_.options_.choose) attempt->queued_on = action.route;
     attempt->request = request_;
-    attempt->request.quantiser = action.quantiser;
+    if (action.quantiser != 0) attempt->request.quantiser = action.quantiser;
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
     const Contract& contract = owner_.contract_;
     // The deadline may have grown since the task's stream began.
@@ -253,7 +253,7 @@ class DispatchHub::Request final : public Executor::Pending {
       if (owner_.downtimes_.size() > kDowntimesKept) owner_.downtimes_.erase(owner_.downtimes_.begin());
     }
     news_ = owner_.note_result(route, winner.is_standby);
-    if (news_.empty() && winner.request.quantiser != 0 && !std::exchange(owner_.has_lowered_quality_, true))
+    if (news_.empty() && winner.request.quantiser != request_.quantiser && !std::exchange(owner_.has_lowered_quality_, true))
       news_ = owner_.options_.log_prefix + "frames that wait for the link are sent at a lower quality, within the budget";
     cancel_dependents();
     owner_.warm_.insert(route.id);

@@ -54,10 +54,11 @@ Result<CheckRules> read_check_rules(const proto::Budget& message, std::size_t ou
     return invalid_budget("an invalid loss or threshold");
   if (static_cast<std::size_t>(message.parts_size()) > limits::kFrameTensorsMax + kNamedValuesMax)
     return invalid_budget("too many parts of a result");
-  CheckRules rules{.max_loss = message.max_loss(), .can_follow = message.can_follow()};
+  CheckRules rules{.max_loss = message.max_loss(), .can_follow = message.can_follow(), .steers_video = message.steers_video()};
   TIDELINE_TRY(rules.signature, parse_signature(message.signature()));
   if (message.has_score()) rules.threshold = BoxThreshold{message.score(), message.margin()};
-  if (!rules.signature.input || (rules.can_follow && !rules.threshold)) return invalid_budget("no images, or no boxes to follow");
+  if (!rules.signature.input || ((rules.can_follow || rules.steers_video) && !rules.threshold))
+    return invalid_budget("no images, or no boxes to follow");
   for (const auto& part : message.parts()) {
     TIDELINE_TRY(rules.parts.emplace_back(), read_result_part(part, outputs));
   }
@@ -90,7 +91,7 @@ MeasuredAgreement read_agreement(const proto::SourceCounts::Agreement& message) 
 
 bool CheckRules::operator==(const CheckRules& other) const {
   const auto own = [](const CheckRules& rules) {
-    return std::tie(rules.max_loss, rules.signature, rules.threshold, rules.can_follow);
+    return std::tie(rules.max_loss, rules.signature, rules.threshold, rules.can_follow, rules.steers_video);
   };
   const auto fields = [](const ResultPart& part) {
     return std::tie(part.name, part.type, part.tensor, part.ranks, part.value, part.is_assumed);
@@ -110,6 +111,7 @@ std::string write_hosted_budget(const HostedBudget& budget) {
     message.set_margin(rules.threshold->margin);
   }
   message.set_can_follow(rules.can_follow);
+  message.set_steers_video(rules.steers_video);
   // A plan beyond the protocol's limits becomes one that the reader refuses.
   if (std::vector<std::byte> plan; wire::encode(budget.exact, plan))
     message.set_exact(reinterpret_cast<const char*>(plan.data()), plan.size());

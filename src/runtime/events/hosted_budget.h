@@ -25,14 +25,15 @@ struct CheckRules {
   ModelSignature signature = {};  // It has an input section.
   ResultParts parts = {};
   std::optional<BoxThreshold> threshold = {};
-  bool can_follow = false;  // only with a threshold
+  bool can_follow = false;    // only with a threshold
+  bool steers_video = false;  // the same
   bool operator==(const CheckRules& other) const;
 };
 
 // What changes while the task runs.
 struct CheckOrders {
-  std::map<std::string, std::uint32_t> following = {};  // FollowingOption::frames, by option
-  std::int64_t fit = 0;      // LossyOptions::fitted_ms of the options in use. With another one, the checks start again
+  std::map<std::string, std::uint32_t> following = {};  // by option that may be followed: the limit for a node of 1.1.0
+  std::int64_t fit = 0;      // identifies the options in use. With another one, a node forgets what it has withdrawn
   std::uint64_t sample = 0;  // identifies the sample of frames that a fit is waiting for; 0: there is none
   bool operator==(const CheckOrders&) const = default;
 };

@@ -74,7 +74,8 @@ TEST(TaskProgram, AStoredBudgetOpensWhole) {
 }
 
 TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
-  const TaskProgram program = program_with_budget();
+  TaskProgram program = program_with_budget();
+  program.budget->rules.steers_video = true;
   EXPECT_THAT(program.needs(), testing::ElementsAre("accuracy budget"));
   const auto read = parse_task_program(write_task_program(program));
   ASSERT_TRUE(read) << read.error().message;

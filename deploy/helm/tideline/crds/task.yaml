@@ -85,9 +85,9 @@ spec:
                 description: Stop at this early exit of model.yaml (an output name)
                 x-kubernetes-preserve-unknown-fields: true
               max_loss:
-                description: Agreement with the original model that a plan may lose, such as 3%. Measures
-                  video, JPEG, int8, a bottleneck and following by optical flow on the source's frames,
-                  and uses those that stay within it (docs/guides/max-loss.md)
+                description: Agreement with the original model that a plan may lose, such as 3%. Uses
+                  video, JPEG, int8, a bottleneck and following by optical flow, as far as they stay within
+                  it on the source's frames (docs/guides/max-loss.md)
                 x-kubernetes-preserve-unknown-fields: true
               dealer:
                 description: 'With `private`: the node that deals the randomness (default: dealer)'

@@ -53,7 +53,7 @@ FleetCosts::FleetCosts(const WantedFleet& wanted, Transport& transport, NewsQueu
 void FleetCosts::start(FleetProfiles profiles) {
   const CoordinatorSetup& setup = wanted_.setup();
   profiles_ = std::move(profiles);
-  measurements_ = std::make_unique<PlanCosts>(setup.fleet, setup.models, setup.profiles, setup.pending_profiles, transport_);
+  measurements_ = std::make_unique<PlanCosts>(setup.fleet, wanted_.models(), setup.profiles, setup.pending_profiles, transport_);
   const MutexLock lock(mutex_);
   snapshot_ = {.site = without_tasks(setup.fleet), .profiles = std::make_shared<const FleetProfiles>(profiles_)};
 }

@@ -63,16 +63,15 @@ void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view
   for (const std::string& option : options) {
     if (const auto found = std::ranges::find(measured, option, &MeasuredAgreement::option); found != measured.end())
       clauses.push_back(view.agreement.emplace_back(*found).text());
-    else if (!option.empty())
-      clauses.push_back(option + " has no checked frame with objects yet");
+    else if (const bool follows = check->may_follow(option); follows || !option.empty())
+      clauses.push_back(fmt::format("the agreement of {} is not yet measured", follows ? following_name(option) : option));
     else
       clauses.emplace_back(options.size() == 1 ? "results are exact" : "some results are exact");
   }
+  for (const std::string& option : check->withdrawn()) clauses.push_back(option + " is withdrawn");
   if (std::string progress = keeper.progress_of(lossy.folder); !progress.empty())
     clauses.push_back(std::move(progress));
-  else if (lossy.fitted_ms == 0)
-    clauses.emplace_back("waiting for a fit");
-  else if (lossy.options.empty())
+  else if (lossy.fitted_ms != 0 && lossy.options.empty())
     clauses.emplace_back(std::ranges::any_of(lossy.following, &FollowingOption::is_within_budget)
                              ? "only following is within the budget"
                              : "no lossy option is within the budget");

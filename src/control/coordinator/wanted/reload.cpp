@@ -85,7 +85,7 @@ void close_unused_feeds(FleetParts& parts) {
 
 void continue_task(ManagedTask& task, ListedTask next) {
   next.task.camera = task.task.camera;
-  if (task.task.lossy != next.task.lossy) FleetPlanner::plan_afresh(task);
+  if (task.task.lossy.options != next.task.lossy.options) FleetPlanner::plan_afresh(task);
   task.task = std::move(next.task);
   *task.io.deadline = task.task.deadline;
   task.spec = std::move(next.spec);
@@ -146,7 +146,7 @@ void replace_site(FleetParts& parts, FleetEdit edit, bool has_new_cluster) {
   parts.wanted.replace_files(std::move(edit.setup), std::move(edit.models));
   parts.costs.start(std::move(profiles));
   if (has_new_cluster || has_other_models) parts.speed.start();
-  parts.budgets.follow(wanted.setup(), parts.costs.snapshot().site);
+  parts.budgets.follow(parts);
   parts.io.follow_edit(has_new_cluster);
   if (has_new_cluster) parts.health.restart();
   for (const auto& task : wanted.tasks()) {
@@ -161,8 +161,6 @@ void replace_site(FleetParts& parts, FleetEdit edit, bool has_new_cluster) {
 
 // Returns SiteChanges::json().
 Result<nlohmann::json> apply_edit(FleetParts& parts, FleetEdit edit) {
-  if (edit.setup.revises && edit.setup.revises != parts.costs.snapshot().site)
-    return Error{ErrorCode::kOverloaded, "[fleet] another reload came first"};
   TIDELINE_CHECK_OK(share_models(parts, edit));
   parts.costs.add_submitted_profiles(edit.setup, edit.models);
   parts.state.take_snapshot();
@@ -179,8 +177,7 @@ Result<nlohmann::json> apply_edit(FleetParts& parts, FleetEdit edit) {
   const bool has_new_policy = after.plan.policy != before.plan.policy ||
                               after.fleet.profile_margin != before.fleet.profile_margin ||
                               after.fleet.power_budget_w != before.fleet.power_budget_w;
-  log_decision("request: reload by {} (new_cluster={} new_policy={}): {}", after.revises ? "a fit" : "an edit", has_new_cluster,
-               has_new_policy, summary);
+  log_decision("request: reload (new_cluster={} new_policy={}): {}", has_new_cluster, has_new_policy, summary);
   replace_tasks(parts, std::move(*edited), edit.models);
   replace_site(parts, std::move(edit), has_new_cluster);
   close_unused_feeds(parts);

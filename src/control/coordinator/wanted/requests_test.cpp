@@ -83,15 +83,5 @@ TEST_F(RequestTest, ACameraContinuesWithALongerDeadline) {
   EXPECT_EQ(task("door").run.deployed.ways.at(0).contract.deadline, Millis(50s));
 }
 
-TEST_F(RequestTest, ARevisionOfAnEarlierFleetIsRefused) {
-  start(camera("door"));
-  CoordinatorSetup revision = setup_for(camera("door"));
-  revision.revises = parts_->costs.snapshot().site;
-  ASSERT_TRUE(reload(setup_for(camera("door") + camera("gate"))));
-  EXPECT_EQ(reload(std::move(revision)).error().code, ErrorCode::kOverloaded);
-  EXPECT_EQ(parts_->wanted.tasks().size(), 2U);
-  EXPECT_EQ(parts_->wanted.revision(), 1U);
-}
-
 }  // namespace
 }  // namespace tideline::fleet

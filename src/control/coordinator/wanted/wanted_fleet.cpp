@@ -121,7 +121,6 @@ void WantedFleet::replace_files(CoordinatorSetup next, HeldModels models) {
   setup_.variables = std::move(next.variables);
   setup_.withheld_tasks = std::move(next.withheld_tasks);
   setup_.budgets = std::move(next.budgets);
-  setup_.load_again = std::move(next.load_again);
   setup_.meter = std::move(next.meter);
   if (std::ranges::any_of(models_, [&](const auto& model) { return std::ranges::count(models, model) == 0; }))
     replaced_models_ = models_;

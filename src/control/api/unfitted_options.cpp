@@ -1,0 +1,58 @@
+#include "control/api/unfitted_options.h"
+
+#include <algorithm>
+
+#include "control/api/lossy_trials.h"
+#include "planning/plan/image_cuts.h"
+
+namespace tideline {
+namespace {
+
+// For a node of 1.0.0, which encodes only with a rate factor.
+constexpr const char* kCautiousRateFactor = "h264:23";
+// For each byte of the image, as measured on vtest.avi at 416 x 416 and five frames a second.
+constexpr double kVideoBytesPerByte = 0.0025, kEncodeMsPerByte = 3e-6, kDecodeMsPerByte = 2e-6;
+// Of a frame without change.
+constexpr double kEmptyPacketBytes = 32;
+
+}  // namespace
+
+double estimated_video_bytes(Bytes image_bytes) {
+  return kEmptyPacketBytes + kVideoBytesPerByte * static_cast<double>(image_bytes);
+}
+
+void use_steered_video(Bytes image_bytes, LossyOptions& lossy) {
+  const auto is_video = [](const LossyOption& option) {
+    return option.variant.empty() && budget::Option{.codec = option.codec}.is_video();
+  };
+  LossyOption video{.cut = kResizedCut,
+                    .bytes = estimated_video_bytes(image_bytes),
+                    .encode_ms = kEncodeMsPerByte * static_cast<double>(image_bytes),
+                    .decode_ms = kDecodeMsPerByte * static_cast<double>(image_bytes)};
+  for (const LossyOption& option : lossy.options)
+    if (is_video(option) && option.is_within_budget && quantiser_in(option) > quantiser_in(video)) video = option;
+  std::erase_if(lossy.options, is_video);
+  // The dispatcher would spend the budget a second time on refused qualities.
+  std::erase_if(lossy.options, [](const LossyOption& option) { return !option.is_within_budget; });
+  lossy.outside.clear();
+  video.agreement = 1;
+  for (const char* const codec : {kCautiousRateFactor, kSteeredVideo}) {
+    video.codec = codec;
+    lossy.options.insert(lossy.options.begin(), video);
+  }
+}
+
+LossyOptions with_unfitted_options(const LossBudget& budget, LossyOptions fit) {
+  if (!budget.starts_unfitted()) return fit;
+  if (budget.steers_video()) use_steered_video(budget.image_bytes(), fit);
+  fit.notes.clear();
+  fit.following.clear();
+  if (!budget.tries_following || !budget.returns_results) return fit;
+  // Only a node of 1.1.0 keeps to this number of frames.
+  fit.following.push_back({.option = "", .frames = 1});
+  for (const LossyOption& option : fit.options)
+    if (option.is_within_budget) fit.following.push_back({.option = option_name(option), .frames = 1});
+  return fit;
+}
+
+}  // namespace tideline
