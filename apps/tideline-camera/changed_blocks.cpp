@@ -34,8 +34,6 @@ constexpr int kLargeChangeBlocks = 48;
 // A block that has rested for so many frames is coded once more, so much finer. It keeps that quality at no further cost.
 constexpr int kRestFrames = 10;
 constexpr int kSharpeningSteps = 10;
-// It is also coded again when its cells together have shifted by so many thresholds, as at the end of a change of light.
-constexpr int kDriftCells = 6;
 
 int count_of(int length, int side) { return (length + side - 1) / side; }
 
@@ -43,10 +41,10 @@ std::uint8_t* row_of(const Planes& planes, int plane, int y) {
   return planes.data[plane] + std::ptrdiff_t{y} * planes.stride[plane];
 }
 
-// A base beyond the cautious one has mostly been earned in good light, so it falls faster with the contrast.
+// A base beyond the cautious one has mostly been earned in good light, so nothing of that is left at half the contrast.
 int quantiser_for(int contrast, int base, int finer_by = 0) {
   const double halvings = std::max(0.0, std::log2(kFullContrast * kCellPixels / (contrast + 1.0)));
-  const double steps = halvings * (kStepsPerHalving + std::max(0, base - kCautiousQuantiser) / 2.0);
+  const double steps = halvings * (kStepsPerHalving + std::max(0, base - kCautiousQuantiser));
   return std::max(base - std::min(static_cast<int>(steps) + finer_by, kFinerStepsMax), std::min(base, kFinestQuantiser));
 }
 
@@ -187,16 +185,6 @@ void ChangedBlocks::find_changes(int threshold) {
   was_changed_ = std::move(is_changed);
 }
 
-bool ChangedBlocks::has_drifted(int block, int threshold) const {
-  const int left = block % block_columns_ * kBlockCells, top = block / block_columns_ * kBlockCells;
-  int sum = 0;
-  // One speck must not decide.
-  for (int y = top; y < std::min(top + kBlockCells, rows_); ++y)
-    for (int x = left; x < std::min(left + kBlockCells, columns_); ++x)
-      sum += std::clamp<int>(cells_.shift[y * columns_ + x], -threshold, threshold);
-  return std::abs(sum) > kDriftCells * threshold;
-}
-
 void ChangedBlocks::copy_block(int block, const Planes& frame, const Planes& sent) const {
   for (int plane = 0; plane < 3; ++plane) {
     const int scale = plane == 0 ? 1 : 2, side = kBlockSide / scale;
@@ -209,8 +197,7 @@ void ChangedBlocks::copy_block(int block, const Planes& frame, const Planes& sen
 std::vector<ChangedBlocks::Coded> ChangedBlocks::next(const Planes& frame, const Planes& sent, int base) {
   for (Block& block : blocks_) block.rest = std::min(block.rest + 1, kRestFrames);
   measure(frame, sent);
-  const int threshold = is_key_frame_ ? -1 : change_threshold(base);
-  find_changes(threshold);
+  find_changes(is_key_frame_ ? -1 : change_threshold(base));
   const int count = static_cast<int>(blocks_.size());
   int may_sharpen = count_of(count, kSharpeningFrames);
   const auto changed = static_cast<int>(std::ranges::count(blocks_, 0, &Block::rest));
@@ -230,8 +217,7 @@ std::vector<ChangedBlocks::Coded> ChangedBlocks::next(const Planes& frame, const
       block.quantiser = quantiser_for(block.contrast, moving_base);
       copy_block(i, frame, sent);
     } else if (block.rest == kRestFrames && may_sharpen > 0 &&
-               (quantiser_for(block.contrast, base, kSharpeningSteps) + kStepsPerHalving <= block.quantiser ||
-                has_drifted(i, threshold))) {
+               quantiser_for(block.contrast, base, kSharpeningSteps) + kStepsPerHalving <= block.quantiser) {
       --may_sharpen;
       block.quantiser = quantiser_for(block.contrast, base, kSharpeningSteps);
       copy_block(i, frame, sent);

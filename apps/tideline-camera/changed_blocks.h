@@ -46,7 +46,6 @@ class ChangedBlocks {
   int change_threshold(int base) const;
   void find_changes(int threshold);
   void mark_blocks_around(int cell);
-  bool has_drifted(int block, int threshold) const;
   void copy_block(int block, const Planes& frame, const Planes& sent) const;
 
   int width_, height_;
