@@ -147,7 +147,7 @@ class LocalStart(Case):
         self.write_site("8kbit/s")
         self.spawn_fleet({"rate": "12/s", "deadline": "1s", "max_loss": "20%"}, config="m.yaml", input="frames",
                          profiles={"gateway": "gateway.json", "server": "server.json"})
-        self.wait_until(lambda: "reloaded" in self.text("caller.log"))
+        self.wait_until(lambda: "within the budget" in self.text("caller.log"))
         # It keeps its exact routes, of which one may end on the server.
         self.expect_results_during_upload(15)
         self.assertEqual(self.task()["state"], "running")

@@ -23,7 +23,7 @@ import urllib.request
 
 import numpy
 import onnx
-from harness import BINARY, Case, free_port, frozen_costs, wait_for, write_json
+from harness import BINARY, Case, Proxy, free_port, frozen_costs, wait_for, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 
@@ -359,7 +359,8 @@ class LossBudget(BudgetSite):
         with self.running("run net.onnx --config net.yaml --input frames --cluster site.yaml --max-loss 10% --rate 100/s "
                           "-n 20000 --events events.jsonl --profile gateway=gateway.json --profile server=server.json" + flags):
             wait_for(self.log, lambda: (self.folder / "events.jsonl").exists() and self.events())
-            (self.folder / "net.yaml").write_text("unfinished")
+            for file in "net.yaml", "site.yaml", *PROFILES.values():
+                (self.folder / file).write_text("unfinished")
             self.wait_for_step_back()
         self.assertIn("changed the plan after", self.log())
         self.assertEqual(re.findall("stepping back.*", self.log()), ["stepping back to exact results and fitting again"])
@@ -549,6 +550,30 @@ class DetectorBudget(BudgetSite):
             done = self.tideline("fleet plan fleet.yaml -o json")
             self.assertIn("planned exactly", done.stderr)
             self.assertNotIn("h264", done.stdout)
+
+    def test_a_gateway_without_room_for_the_model_checks_on_the_server(self):
+        model = square_detector()
+        # Weights that the gateway cannot hold.
+        model.graph.initializer.append(numpy_helper.from_array(numpy.zeros((WIDE * WIDE, 64), numpy.float32), "ballast"))
+        model.graph.node.insert(3, helper.make_node("MatMul", ["f", "ballast"], ["zeros"]))
+        model.graph.node.insert(4, helper.make_node("ReduceSum", ["zeros"], ["zero"]))
+        next(node for node in model.graph.node if node.op_type == "Sum").input.append("zero")
+        onnx.save(model, self.folder / "net.onnx")
+        self.write_profiles()
+        self.start_site()
+        site = json.loads((self.folder / "site.yaml").read_text())
+        uplink = self.enterContext(Proxy(site["nodes"][1]["address"]))
+        site["nodes"][0]["memory"], site["nodes"][1]["address"] = "2MB", uplink.address
+        write_json(self.folder / "site.yaml", site)
+        self.write_fleet(profiles=PROFILES)
+        for line in "fleet up fleet.yaml --dashboard off", f"{self.RUN} {self.ON_SITE} -n 100000":
+            uplink.sent.clear()
+            with self.running(line + " --log-level debug"):
+                wait_for(self.log, lambda: self.log().count("budget: checked") >= 3)
+            checks = [int(size) for size in re.findall(r"budget: checked .* sent=(\d+)", self.log())]
+            self.assertGreater(min(checks), 1000)
+            self.assertLess(sum(checks[1:]), sum(map(len, uplink.sent)) / 5)
+            self.assertNotIn("cannot check", self.log())
 
     def test_video_that_fails_at_its_finest_is_withdrawn_and_tried_again(self):
         self.write_quiet_scene()

@@ -84,7 +84,7 @@ Result<BudgetOffer::Variants> load_fitted_variants(const LossBudget& budget, con
 }
 
 bool BudgetKeeper::Entry::wants_fit() const {
-  if (!needs_fit(fit.lossy)) return false;
+  if (!needs_fit(fit.lossy) || kept.budget.checks_on_server()) return false;
   if (!kept.budget.starts_unfitted()) return true;
   return kept.budget.builds_variants && short_since && std::chrono::steady_clock::now() - *short_since >= kShortTimeMin;
 }
@@ -124,6 +124,7 @@ void BudgetKeeper::keep(const std::vector<KeptBudget>& budgets) {
     Entry& entry =
         entries.try_emplace(kept.budget.folder, known != entries_.end() ? known->second : Entry{kept, kept.first}).first->second;
     kept.check = entry.kept.check;
+    kept.budget.lacks_memory = entry.kept.budget.lacks_memory;
     kept.first = {};
     entry.kept = std::move(kept);
     entry.renew_offer();

@@ -7,6 +7,7 @@
 
 #include "control/api/loss_budget.h"
 #include "control/api/lossy_store.h"
+#include "control/api/plan_again.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -50,13 +51,16 @@ BudgetOffer first_fit_of(const Task& task) {
 }  // namespace
 
 Result<std::shared_ptr<LossCheck>> open_loss_check(const Task& task, const CancelToken& cancel) {
-  TIDELINE_TRY(auto exact, LossCheck::open_exact(task.loaded, cancel));
   // use_loss_budget() has merged the budget with an explicit limit.
   const double least = task.spec.choice.question.limits.of(Objective::kAccuracy).value_or(0);
   TIDELINE_TRY(LossBudget budget, budget_of(task));
   // The difference has a rounding error.
   if (const double allowed = task.loaded.accuracy.value_or(1) - least; allowed < budget.max_loss - 1e-9)
     budget.max_loss = allowed;
+  std::shared_ptr<Executor> exact;
+  if (!budget.checks_on_server()) {
+    TIDELINE_TRY(exact, LossCheck::open_exact(task.loaded, cancel));
+  }
   TIDELINE_TRY(auto check, make_loss_check(budget, std::move(exact)));
   check->set_options(*task.spec.choice.lossy);
   return check;
@@ -127,9 +131,12 @@ Status BudgetedRun::revise(const BudgetOffer& offer) {
   Task& task = next->task;
   task.refused_video = refused_video_;
   use_loss_budget(offer, task.loaded, task.spec.choice);
+  Hosting hosting = hosting_;
+  hosting.source_gates = this->hosted()->model().source_gates();
+  hosting.with_second_of = &task_;
   while (!next->hosted) {
-    TIDELINE_CHECK_OK(plan_task(task, caller));
-    auto opened = HostedTask::open(task, hosting_, caller.control);
+    TIDELINE_CHECK_OK(plan_again(task, revised_ ? *revised_ : task_, caller));
+    auto opened = HostedTask::open(task, hosting, caller.control);
     if (opened)
       next->hosted = std::move(*opened);
     else if (!avoid_old_node(task, opened.error(), caller))
@@ -139,6 +146,7 @@ Status BudgetedRun::revise(const BudgetOffer& offer) {
   const std::string option = option_name(task.chosen.plan);
   log(LogLevel::kInfo, fmt::format("{}: the new plan {}", printable(budget_.arguments.model, 400),
                                    option.empty() ? "has no lossy variant or codec" : "uses " + option));
+  revised_ = {next, &task};
   // The previous one is destroyed after the lock.
   std::shared_ptr<const HostedTask> hosted(next, next->hosted.get());
   const MutexLock lock(mutex_);

@@ -40,7 +40,8 @@ class BudgetedRun final : public Executor {
   const Task& task_;
   const Hosting hosting_;
   const LossBudget budget_;
-  RefusedVideo refused_video_;  // Only revise() uses it.
+  RefusedVideo refused_video_;           // Only revise() uses it.
+  std::shared_ptr<const Task> revised_;  // the same; null before the first revision
   const CancelToken stop_;
   mutable Mutex mutex_;
   std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);     // requests in flight keep theirs

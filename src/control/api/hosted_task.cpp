@@ -25,7 +25,8 @@ TaskHostOptions host_options(const Task& task, const Hosting& hosting) {
                     .runs_untiled_here = task.spec.entry == kAtTiles,
                     .tile_sharing = hosting.tile_sharing,
                     .policy = {.kept_blocks = chosen.question.keep_on_source.value_or(0)},
-                    .loss_check = hosting.loss_check},
+                    .loss_check = hosting.loss_check,
+                    .source_gates = hosting.source_gates},
           .keeps_state = !task.spec.is_shared};
 }
 
@@ -87,8 +88,8 @@ Result<std::unique_ptr<HostedTask>> HostedTask::open(const Task& task, const Hos
   hosted->transport_ = make_node_transport(task.credentials);
   TIDELINE_TRY(hosted->deployed_, hosted->deploy(task, hosting, host_options(task, hosting), control, hosted->first_));
   std::optional<cascade::Cascade> second;
-  if (task.second) {
-    TIDELINE_TRY(const cascade::Cascade cascade, hosted->host_second(task, hosting.nodes, control));
+  if (const Task& first = hosting.with_second_of != nullptr ? *hosting.with_second_of : task; first.second) {
+    TIDELINE_TRY(const cascade::Cascade cascade, hosted->host_second(first, hosting.nodes, control));
     second.emplace(cascade);
   }
   hosted->executor_ = hosted->first_->open_stream(second);

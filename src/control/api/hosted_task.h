@@ -19,6 +19,9 @@ struct Hosting {
   bool shapes_links = false;          // emulates the links of this process in private inference
   TileSharing tile_sharing = {};
   std::shared_ptr<LossCheck> loss_check = nullptr;
+  // What a later plan of a running task takes over, so that no file is read again. Null: the task's own.
+  std::shared_ptr<SourceGates> source_gates = nullptr;
+  const Task* with_second_of = nullptr;
 };
 
 // A longer time means for ever.

@@ -11,6 +11,8 @@
 #include "core/base/text.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
+#include "core/platform/memory_ceiling.h"
+#include "core/platform/own_address.h"
 #include "core/platform/source.h"
 #include "models/hub/client.h"
 #include "models/load/config_lookup.h"
@@ -22,6 +24,9 @@
 namespace tideline {
 
 namespace {
+
+// About what JPEG makes of a detailed frame at the quality of an exact route.
+constexpr Bytes kExactFrameRatio = 8;
 
 // Changes with the source's files, or with what the environment puts into its address.
 std::string source_identity(const std::string& source) {
@@ -69,7 +74,9 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
                     .returns_results = destination == ResultTo::kSource.place,
                     .link_bytes = link_bytes_for(cluster, choice.rate_per_s),
                     .has_links = !cluster.links.empty(),
-                    .is_steerable = can_follow(loaded.chain)};
+                    .is_steerable = can_follow(loaded.chain),
+                    .lacks_memory = !cluster.nodes.empty() &&
+                                    lacks_memory_here(cluster.nodes[static_cast<std::size_t>(cluster.source)], loaded)};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
@@ -85,6 +92,7 @@ Result<std::string> cache_folder_of(const LossBudget& budget, const std::string&
 
 // Whether the plan is asked for something that int8, a bottleneck or measured video might be needed for.
 bool limits_need_fit(const LossBudget& budget, Limits limits) {
+  if (budget.checks_on_server()) return false;
   const auto take = [&](Objective limit) { return std::exchange(limits.by[static_cast<std::size_t>(limit)], std::nullopt); };
   take(Objective::kAccuracy);
   // The estimate lacks the headers.
@@ -144,6 +152,16 @@ Status note_and_use(Result<LossyOptions> fit, const LossBudget& budget, LoadedMo
 
 }  // namespace
 
+bool lacks_memory_here(const Node& source, const LoadedModel& loaded) {
+  // As the planner counts it.
+  Bytes parameters = 0, activations = 0;
+  for (const Block& block : loaded.chain.blocks) {
+    parameters += block.parameter_bytes;
+    activations = std::max(activations, block.activation_bytes);
+  }
+  return source.memory_bytes && memory_for(parameters + activations) > *source.memory_bytes && is_own_host(source.host);
+}
+
 double link_bytes_for(const Cluster& cluster, double rate_hz) {
   if (cluster.links.empty() || rate_hz <= 0) return 0;
   return std::ranges::min(cluster.links, {}, &Link::bytes_per_s).bytes_per_s / rate_hz;
@@ -174,7 +192,8 @@ Result<std::shared_ptr<LossCheck>> make_loss_check(const LossBudget& budget, std
                    .threshold = budget.threshold(),
                    .can_follow = budget.threshold() && can_follow(budget.loaded->chain),
                    .steers_video = budget.threshold() && budget.steers_video()};
-  return std::make_shared<LossCheck>(std::move(rules), std::move(exact), settings);
+  return std::make_shared<LossCheck>(std::move(rules), std::move(exact), settings,
+                                     budget.checks_on_server() ? budget.image_bytes() / kExactFrameRatio : 0);
 }
 
 void use_loss_budget(const BudgetOffer& offer, LoadedModel& loaded, PlanChoice& choice) {

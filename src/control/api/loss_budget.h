@@ -44,4 +44,7 @@ double link_bytes_for(const Cluster& cluster, double rate_hz);
 // kUnsupported for a model whose loss cannot be judged.
 Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& loaded);
 
+// For LossBudget::lacks_memory.
+bool lacks_memory_here(const Node& source, const LoadedModel& loaded);
+
 }  // namespace tideline

@@ -27,10 +27,13 @@ struct LossBudget {
   bool has_links = true;        // false: all runs on one machine, so no bytes need saving
   bool is_steerable = false;    // a detector on a camera's frames, whose results are checked while it runs
   bool is_in_fleet = false;
+  bool lacks_memory = false;  // This process is on a gateway that cannot hold the model.
 
   // Whether it runs with unfitted_options.h, and is fitted only if it lacks capacity.
   bool starts_unfitted() const { return is_steerable && max_loss > 0 && (!has_links || (tries_video && kept_blocks == 0)); }
   bool steers_video() const { return starts_unfitted() && has_links; }
+  // It then has no fit either.
+  bool checks_on_server() const { return lacks_memory && steers_video() && returns_results; }
   // At the model's size.
   Bytes image_bytes() const;
   // By which boxes are judged.

@@ -5,10 +5,12 @@
 
 #include "control/api/load_for_cuts.h"
 #include "control/api/missing_profiles.h"
+#include "control/api/plan_again.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
 #include "core/base/limits.h"
 #include "core/codec/video.h"
+#include "core/platform/byte_source.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "models/load/config_lookup.h"
@@ -16,7 +18,9 @@
 #include "models/load/raw_inputs.h"
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
+#include "models/model/weight_file.h"
 #include "net/client/old_nodes.h"
+#include "planning/choose/choose_again.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/standby_plan.h"
 #include "planning/cluster/this_machine.h"
@@ -105,7 +109,8 @@ bool takes_kept_profiles(const Task& task) {
   return spec.profile_source == ProfileSource::kThisHost && task.loaded.variants.empty() && !spec.choice.max_loss;
 }
 
-Status plan_model(Task& task, const TaskCaller& caller) {
+// `profiled`: an earlier plan whose profiles are used.
+Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profiled = nullptr) {
   const TaskSpec& spec = task.spec;
   if (spec.is_private || spec.cluster.empty()) {
     task.chosen.plan.planner = spec.is_private ? "private" : "local";
@@ -126,7 +131,8 @@ Status plan_model(Task& task, const TaskCaller& caller) {
     if (spec.profile_source == ProfileSource::kEmulation)
       planned.nodes[static_cast<std::size_t>(planned.source)].host = "127.0.0.1";
     if (takes_kept_profiles(task)) inputs.profiles = kept_profiles(spec, planned, task.loaded);
-    Result<PlanAnswer> chosen = choose_plan(choice, inputs, &task.loaded, planned, caller.control);
+    Result<PlanAnswer> chosen = profiled != nullptr ? choose_again(choice, *profiled, task.loaded, planned, caller.control.cancel)
+                                                    : choose_plan(choice, inputs, &task.loaded, planned, caller.control);
     // A given plan also runs where those profiles cannot predict it.
     if (!chosen && choice.is_given() && inputs.profiles != spec.inputs.profiles)
       chosen = choose_plan(choice, spec.inputs, &task.loaded, planned, caller.control);
@@ -186,6 +192,9 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
   TIDELINE_TRY(LoadedModel loaded, load_for_cuts(model, given.then.cuts, caller));
   TIDELINE_CHECK_OK(cascade::check_second_model(loaded));
   TIDELINE_CHECK_OK(check_real_inputs(loaded));
+  // It is deployed again with each new plan.
+  if (given.choice.max_loss && !given.cluster.empty() && depends_on_its_files(loaded.model))
+    (void)move_weights_to_file(loaded.model, large_files_folder());
   Task second{.spec = std::move(spec),
               .loaded = std::move(loaded),
               .cluster = first.cluster,
@@ -243,6 +252,13 @@ bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller) 
     return false;
   caller.note("planning again without a node: " + refusal.message);
   return true;
+}
+
+Status plan_again(Task& task, const Task& previous, const TaskCaller& caller) {
+  const bool is_profiled = std::ranges::all_of(task.loaded.variants, [&](const LoadedVariant& variant) {
+    return std::ranges::count(previous.loaded.variants, variant.file, &LoadedVariant::file) > 0;
+  });
+  return plan_model(task, caller, is_profiled ? &previous.chosen : nullptr);
 }
 
 Status plan_task(Task& task, const TaskCaller& caller) {

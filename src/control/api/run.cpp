@@ -519,7 +519,7 @@ Result<RunReport> run_requests(RunSettings settings, const Task& task, Hosting h
     report.agreement = hosting.loss_check->measured();
     if (const std::string option = option_name(chosen.plan); report.agreement.empty() && hosting.loss_check->breaches().empty() &&
                                                              (!option.empty() || hosting.loss_check->may_follow(option)))
-      report.notes.emplace_back("the agreement is not yet measured: no checked frame had objects");
+      report.notes.emplace_back("the agreement is not yet measured: no frame with objects was checked");
     for (const MeasuredAgreement& breach : hosting.loss_check->breaches())
       report.notes.push_back(
           fmt::format("some results were outside the budget until their option was withdrawn: {}", breach.text()));

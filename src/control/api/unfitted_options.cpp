@@ -10,8 +10,8 @@ namespace {
 
 // For a node of 1.0.0, which encodes only with a rate factor.
 constexpr const char* kCautiousRateFactor = "h264:23";
-// For each byte of the image, as measured on vtest.avi at 416 x 416 and five frames a second.
-constexpr double kVideoBytesPerByte = 0.0025, kEncodeMsPerByte = 3e-6, kDecodeMsPerByte = 2e-6;
+// For each byte of the image, as measured on vtest.avi at 256 x 256, five frames a second and a quantiser of 42.
+constexpr double kVideoBytesPerByte = 0.0015, kEncodeMsPerByte = 3e-6, kDecodeMsPerByte = 2e-6;
 // Of a frame without change.
 constexpr double kEmptyPacketBytes = 32;
 
@@ -32,9 +32,9 @@ void use_steered_video(Bytes image_bytes, LossyOptions& lossy) {
   for (const LossyOption& option : lossy.options)
     if (is_video(option) && option.is_within_budget && quantiser_in(option) > quantiser_in(video)) video = option;
   std::erase_if(lossy.options, is_video);
-  // The dispatcher would spend the budget a second time on refused qualities.
   std::erase_if(lossy.options, [](const LossyOption& option) { return !option.is_within_budget; });
-  lossy.outside.clear();
+  // For frames that wait for the link. They count from the steered quantiser, and the checks see their loss.
+  lossy.outside = {{.codec = "h264:qp27", .is_within_budget = false}, {.codec = "h264:qp30", .is_within_budget = false}};
   video.agreement = 1;
   for (const char* const codec : {kCautiousRateFactor, kSteeredVideo}) {
     video.codec = codec;
@@ -44,6 +44,7 @@ void use_steered_video(Bytes image_bytes, LossyOptions& lossy) {
 
 LossyOptions with_unfitted_options(const LossBudget& budget, LossyOptions fit) {
   if (!budget.starts_unfitted()) return fit;
+  if (budget.checks_on_server()) fit.options.clear();
   if (budget.steers_video()) use_steered_video(budget.image_bytes(), fit);
   fit.notes.clear();
   fit.following.clear();

@@ -134,7 +134,9 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
     budget.link_bytes = link_bytes_for(fleet.cluster, rate_hz);
     if (const Status applies = check_budget_applies(budget.arguments, *budget.loaded); !applies)
       return with_context(applies.error(), name);
-    const bool is_checked_here = !task.frames.is_on_node();
+    budget.lacks_memory =
+        !task.frames.is_on_node() && lacks_memory_here(fleet.cluster.nodes[task.sources.front().node], *budget.loaded);
+    const bool is_checked_here = !task.frames.is_on_node() && !budget.checks_on_server();
     if (is_checked_here && !exact[task.model]) {
       TIDELINE_TRY(exact[task.model], LossCheck::open_exact(*budget.loaded, caller.control.cancel));
     }

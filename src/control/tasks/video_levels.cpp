@@ -40,8 +40,6 @@ dispatch::VideoLevels levels_below(const LossyOption& planned, const LossyOption
 
 std::map<std::string, dispatch::VideoLevels> video_levels(const LossyOptions& lossy, double max_loss) {
   std::map<std::string, dispatch::VideoLevels> by_option;
-  // After a breach the figures are those of another scene.
-  if (lossy.fitted_ms == 0) return by_option;
   for (const LossyOption& option : lossy.options) {
     if (quantiser_in(option) == 0) continue;
     dispatch::VideoLevels levels = levels_below(option, lossy, max_loss);

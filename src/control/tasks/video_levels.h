@@ -1,4 +1,4 @@
-// The lower qualities of video that a task's fit has measured, as the dispatcher takes them (docs/internals/dispatch.md#quality).
+// The lower qualities of video that a task may use, as the dispatcher takes them (docs/internals/dispatch.md#quality).
 // Pure.
 #pragma once
 

@@ -13,7 +13,6 @@ using testing::IsEmpty;
 
 LossyOptions fitted_video() {
   return {.options = {{.codec = "h264:qp32", .agreement = 0.99}, {.codec = "jpeg:75", .agreement = 0.99}},
-          .fitted_ms = 1,
           .outside = {{.codec = "h264:qp40", .agreement = 0.8},
                       {.codec = "h264:qp38", .agreement = 0.96},
                       {.codec = "h264:qp36", .agreement = 0.95},
@@ -45,12 +44,9 @@ TEST(VideoLevels, AVariantHasItsOwn) {
   EXPECT_THAT(video_levels(lossy, 0.03).at("int8+h264:qp32").lower, ElementsAre(FieldsAre(33, testing::_)));
 }
 
-TEST(VideoLevels, NoneWithoutUnusedLossOrAfterABreachOrForARateFactor) {
+TEST(VideoLevels, NoneWithoutUnusedLossOrForARateFactor) {
   LossyOptions lossy = fitted_video();
   EXPECT_THAT(video_levels(lossy, 0.009), IsEmpty());
-  lossy.fitted_ms = 0;
-  EXPECT_THAT(video_levels(lossy, 0.03), IsEmpty());
-  lossy = fitted_video();
   lossy.options.front().codec = "h264:27";
   EXPECT_THAT(video_levels(lossy, 0.03), IsEmpty());
 }

@@ -17,6 +17,7 @@
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
+#include "planning/choose/choose_again.h"
 #include "planning/choose/codec_errors.h"
 #include "planning/choose/exit_curve.h"
 #include "planning/choose/layer_text.h"
@@ -32,6 +33,7 @@
 #include "planning/planner/ties.h"
 #include "planning/profile/input_codec.h"
 #include "planning/profile/network_blocks.h"
+#include "planning/profile/variant_profiles.h"
 
 namespace tideline {
 namespace {
@@ -453,6 +455,28 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
         "a profile has no codecs for --tolerance to choose from: measure them with `tideline profile`");
   else if (loaded != nullptr)
     TIDELINE_CHECK_OK(measure_needed_errors(*loaded, answer, control));
+  return answer;
+}
+
+Result<PlanAnswer> choose_again(const PlanChoice& choice, const PlanAnswer& previous, LoadedModel& loaded, const Cluster& cluster,
+                                const CancelToken& cancel) {
+  PlanAnswer answer;
+  answer.question = previous.question;
+  answer.question.limits.by = choice.question.limits.by;
+  answer.cluster = with_loads(cluster, choice.loads);
+  answer.inputs.input_name = previous.inputs.input_name;
+  answer.inputs.result_to = previous.inputs.result_to;
+  for (const Profile* known : previous.inputs.by_node) {
+    Profile& profile = *answer.inputs.profiles.emplace_back(std::make_unique<Profile>(*known));
+    profile.variants.clear();
+    for (const LoadedVariant& variant : loaded.variants)
+      if (const Profile* const own = variant_profile(*known, variant.name))
+        set_variant_profile(profile, variant.name, variant.accuracy, *own);
+    use_lossy_options(*choice.lossy, profile);
+    answer.inputs.by_node.push_back(&profile);
+  }
+  TIDELINE_CHECK_OK(plan_into(answer, choice, std::nullopt, &loaded, cancel));
+  if (answer.why_not.empty()) name_plan(answer, answer);
   return answer;
 }
 

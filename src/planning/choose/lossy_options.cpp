@@ -32,7 +32,7 @@ CodecProfile profile_of_option(const LossyOption& option, const Profile& profile
 void replace_lossy_codecs(const LossyOptions& lossy, double time_factor, double full_accuracy, Profile& profile) {
   std::erase_if(profile.codecs, [](const CodecProfile& codec) {
     const auto known = find_codec(codec.name);
-    return known && known->is_lossy();
+    return is_image_codec(codec.name) || (known && known->is_lossy());
   });
   for (const LossyOption& option : lossy.options) {
     if (option.variant != profile.variant || !option.is_within_budget || option.cut >= profile.cuts.size()) continue;

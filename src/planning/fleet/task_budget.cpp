@@ -20,7 +20,8 @@ void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
   const double accuracy = fleet.models[task.model].accuracy;
   task.min_accuracy = accuracy - allowed_loss(fleet, task);
   const auto is_outside = [](const LossyOption& option) { return !option.is_within_budget; };
-  std::ranges::copy_if(lossy.options, std::back_inserter(lossy.outside), is_outside);
+  // After a breach the figures are those of another scene.
+  if (lossy.fitted_ms != 0) std::ranges::copy_if(lossy.options, std::back_inserter(lossy.outside), is_outside);
   std::erase_if(lossy.options, is_outside);
   std::ranges::stable_sort(lossy.options, std::greater<>(), &LossyOption::agreement);
   for (LossyOption& option : lossy.options) {

@@ -11,21 +11,39 @@ namespace tideline::budget {
 namespace {
 
 constexpr std::size_t kReportedChecks = 60;
+// Among fewer, one flickering box puts the agreement below the budget.
+constexpr std::size_t kTellingChecks = 15;
 // Checks that are saved for doubtful results. Any result with motion gets those beyond.
 constexpr double kSavedChecks = 2;
+// Video starts with so many, to find its quality soon.
+constexpr double kFirstChecks = 12;
+// Of the bytes of the results. With their headers and connections, checks on the server then take under a fifth of all bytes.
+constexpr double kCheckByteShare = 0.2;
+// The lead of clear boxes: the results that it remembers, what each box beyond the first adds to the ceiling, and its limit.
+constexpr double kLeadResults = 16, kStepsPerBox = 7;
+constexpr int kLeadMax = 6;
 constexpr int kPauseDoublingsMax = 4;
 // A box that overlaps one of the previous result by more has not moved.
 constexpr float kRestingOverlap = 0.9F;
+
+std::vector<Box> boxes_in(std::span<const Tensor> outputs) { return box_rows(outputs.front()).value_or(std::vector<Box>()); }
+
+std::vector<Tensor> with_boxes(std::span<const Tensor> outputs, const std::vector<Box>& boxes) {
+  std::vector<Tensor> changed;
+  changed.push_back(box_tensor(outputs.front().spec.name, boxes));
+  for (const Tensor& other : outputs.subspan(1)) changed.push_back({other.spec, Buffer::copy_of(other.data.span())});
+  return changed;
+}
 
 std::ptrdiff_t count_from(const std::vector<Box>& boxes, double score) {
   return std::ranges::count_if(boxes, [&](const Box& box) { return box.score >= score; });
 }
 
-bool has_moved(const std::vector<Box>& boxes, const std::vector<Box>& before, double score) {
-  return std::ranges::any_of(boxes, [&](const Box& box) {
+int count_moved(const std::vector<Box>& boxes, const std::vector<Box>& before, double score) {
+  return static_cast<int>(std::ranges::count_if(boxes, [&](const Box& box) {
     return box.score >= score &&
            std::ranges::none_of(before, [&](const Box& was) { return intersection_over_union(box, was) > kRestingOverlap; });
-  });
+  }));
 }
 
 std::ptrdiff_t count_clear(const std::vector<float>& scores, const BoxThreshold& threshold) {
@@ -57,10 +75,12 @@ AccuracyBudget::AccuracyBudget(Terms terms, const Settings& settings)
       settings_(settings),
       quantiser_(start_of(settings.quantiser, relative_budget(terms_, settings))),
       following_(std::max(0.0, start_of(settings.following, relative_budget(terms_, settings)))),
-      drift_(terms_.parts, terms_.threshold, terms_.max_loss) {}
+      drift_(terms_.parts, terms_.threshold, terms_.max_loss),
+      byte_credit_(static_cast<double>(terms_.check_bytes)),
+      chosen_credit_(terms_.steers_video ? kFirstChecks : 0) {}
 
 std::uint8_t AccuracyBudget::quantiser() const {
-  return terms_.steers_video ? static_cast<std::uint8_t>(std::lround(quantiser_)) : 0;
+  return terms_.steers_video ? static_cast<std::uint8_t>(std::lround(std::min(quantiser_, ceiling()))) : 0;
 }
 
 bool AccuracyBudget::may_follow(const Option& option) const {
@@ -70,7 +90,7 @@ bool AccuracyBudget::may_follow(const Option& option) const {
 std::optional<std::uint32_t> AccuracyBudget::following_limit(const Option& option) const {
   if (following_ < 0 || !may_follow(option)) return std::nullopt;
   // Coarser video saves more bytes for the same loss, so it gets the budget first.
-  if (is_steered(option) && quantiser_ < settings_.quantiser.most - settings_.quantiser.down) return 0;
+  if (is_steered(option) && quantiser() < settings_.quantiser.most - settings_.quantiser.down) return 0;
   return static_cast<std::uint32_t>(following_);
 }
 
@@ -83,14 +103,29 @@ std::vector<Option> AccuracyBudget::withdrawn() const {
 
 bool AccuracyBudget::is_steered(const Option& option) const { return terms_.steers_video && option.has_quantiser(); }
 
+double AccuracyBudget::ceiling() const {
+  const Settings::Dial& dial = settings_.quantiser;
+  const double of_budget = dial.start + dial.down * std::log2(relative_budget(terms_, settings_));
+  return limited(dial, of_budget + kStepsPerBox * std::max(0.0, clear_lead_ - 1));
+}
+
+bool AccuracyBudget::note_motion(const std::vector<Box>& boxes) {
+  const double score = terms_.threshold->score;
+  const int all = count_moved(boxes, last_boxes_, 0), clear = count_moved(boxes, last_boxes_, score + kUsualScoreMargin);
+  if (all > 0) clear_lead_ += (std::clamp(clear - (all - clear), -kLeadMax, kLeadMax) - clear_lead_) / kLeadResults;
+  return count_moved(boxes, last_boxes_, score) > 0;
+}
+
 bool AccuracyBudget::is_near_finest() const { return quantiser_ <= settings_.quantiser.least + settings_.quantiser.down / 2; }
 
 std::optional<Check::Reason> AccuracyBudget::reason_to_check(const Option& option, const std::vector<Box>& boxes,
                                                              bool shows_motion) {
   // The jitter keeps the checks out of step with following, and with a periodic input.
   if (random_credit_ < 1) random_credit_ += settings_.random_share * 2 * static_cast<double>(random_()) / std::minstd_rand::max();
-  chosen_credit_ = std::min(chosen_credit_ + settings_.chosen_share, kSavedChecks + 1);
-  if (is_checking_) return std::nullopt;
+  if (chosen_credit_ < kSavedChecks + 1) chosen_credit_ += settings_.chosen_share;
+  // Checks on the server are rare, so an empty result gets only those that cannot be saved.
+  if (!can_check() || (boxes.empty() && byte_credit_ < kSavedChecks * static_cast<double>(terms_.check_bytes)))
+    return std::nullopt;
   if (random_credit_ >= 1) {
     random_credit_ -= 1;
     return Check::Reason::kRandom;
@@ -100,8 +135,7 @@ std::optional<Check::Reason> AccuracyBudget::reason_to_check(const Option& optio
   const bool has_lost_box = count_from(boxes, score) < count_from(last_boxes_, score);
   const bool is_doubtful =
       settings_.doubt > 0 && (has_lost_box || count_from(boxes, score + settings_.doubt) < std::ssize(boxes));
-  const bool may_rise =
-      option.follows ? following_ < settings_.following.most : is_steered(option) && quantiser_ < settings_.quantiser.most;
+  const bool may_rise = option.follows ? following_ < settings_.following.most : is_steered(option) && quantiser_ < ceiling();
   const bool is_spare = chosen_credit_ > kSavedChecks && shows_motion && may_rise;
   if (option.is_exact() || chosen_credit_ < 1 || !(repeats || is_doubtful || is_spare)) return std::nullopt;
   chosen_credit_ -= 1;
@@ -113,7 +147,7 @@ std::optional<Check> AccuracyBudget::take_result(const Option& option, std::span
   // It was in flight when its option was withdrawn.
   if (!allows(base)) return std::nullopt;
   const bool has_dial = terms_.threshold && !outputs.empty() && (is_steered(base) || may_follow(base));
-  const bool is_due = drift_.count_result(base.name(), !has_dial && !is_checking_);
+  const bool is_due = drift_.count_result(base.name(), !has_dial && can_check());
   if (option.is_exact() && !has_dial) return std::nullopt;
   if (!records_.contains(base)) records_.emplace(base, Record{{terms_.parts, terms_.threshold, kReportedChecks}});
   Record& record = records_.at(base);
@@ -122,20 +156,32 @@ std::optional<Check> AccuracyBudget::take_result(const Option& option, std::span
   std::optional<Check::Reason> reason = is_due ? std::optional(Check::Reason::kRandom) : std::nullopt;
   bool shows_motion = false;
   if (has_dial) {
-    std::vector<Box> boxes = box_rows(outputs.front()).value_or(std::vector<Box>());
-    shows_motion = has_moved(boxes, last_boxes_, terms_.threshold->score);
+    std::vector<Box> boxes = boxes_in(outputs);
+    shows_motion = record.results > 1 && note_motion(boxes);
     reason = reason_to_check(option, boxes, shows_motion);
     last_boxes_ = std::move(boxes);
   }
   if (!reason) return std::nullopt;
-  const Check check{option, *reason, has_disagreed_ || drift_.suspects(base.name()), shows_motion};
+  Check check{option, *reason, has_disagreed_ || drift_.suspects(base.name()), shows_motion};
   if (option.is_exact()) {
     // It belongs to the sample of the results that follow it, and is its own reference.
     (void)take_check({}, check, outputs, outputs);
     return std::nullopt;
   }
   is_checking_ = true;
+  byte_credit_ -= static_cast<double>(terms_.check_bytes);
   return check;
+}
+
+void AccuracyBudget::count_result_bytes(Bytes bytes) {
+  byte_credit_ = std::min(byte_credit_ + kCheckByteShare * static_cast<double>(bytes),
+                          kSavedChecks * static_cast<double>(terms_.check_bytes));
+}
+
+void AccuracyBudget::count_check_bytes(Bytes bytes) {
+  if (terms_.check_bytes == 0 || bytes == 0) return;
+  byte_credit_ -= static_cast<double>(bytes - std::min(bytes, terms_.check_bytes));
+  terms_.check_bytes = bytes;
 }
 
 std::optional<double> AccuracyBudget::loss_of(const Tensor& reference, const Tensor& result) const {
@@ -154,7 +200,8 @@ std::optional<double> AccuracyBudget::loss_of(const Tensor& reference, const Ten
 void AccuracyBudget::steer(const Check& check, double loss, const Record& record) {
   const Option& option = check.option;
   // A dial rests where the checks lose the budget. It also waits while the reported agreement is too low.
-  const bool may_rise = record.agreement.frames() == 0 || record.agreement.overall() >= 1 - terms_.max_loss;
+  const bool is_within_budget = record.agreement.frames() == 0 || record.agreement.overall() >= 1 - terms_.max_loss;
+  const bool may_rise = is_within_budget || record.agreement.frames() < kTellingChecks;
   const auto turn = [&](const Settings::Dial& dial, double& value, double& debt, double share) {
     const double step = dial.up * (terms_.max_loss - share * loss) / settings_.usual_loss;
     if (step < 0) {
@@ -174,7 +221,30 @@ void AccuracyBudget::steer(const Check& check, double loss, const Record& record
   // A followed result has the loss of its video too, so following gets what the video leaves. While it is off, any agreement
   // brings its next trial closer.
   if (option.follows || (following_ < 1 && loss == 0)) turn(settings_.following, following_, following_debt_, followed);
-  if (is_steered(option) && (!option.follows || loss == 0)) turn(settings_.quantiser, quantiser_, quantiser_debt_, 1);
+  if (!is_steered(option) || (option.follows && loss > 0)) return;
+  // A fall counts from the quality in use.
+  if (loss > terms_.max_loss) quantiser_ = std::min(quantiser_, ceiling());
+  Settings::Dial dial = settings_.quantiser;
+  dial.most = std::max(quantiser_, ceiling());
+  // A busy scene takes the most bytes and gives the most evidence, so each box counts as a check.
+  if (is_within_budget && loss == 0) dial.up *= std::max(1.0, clear_lead_);
+  turn(dial, quantiser_, quantiser_debt_, 1);
+}
+
+void AccuracyBudget::judge(const Check& check, std::span<const Tensor> reference, std::span<const Tensor> outputs) {
+  const Option& option = check.option;
+  // Following ends by its dial.
+  if (option.follows) return;
+  const bool is_evidence = check.reason != Check::Reason::kChosen;
+  if (!terms_.steers_video || !option.is_video()) {
+    if (is_evidence) drift_.compare(option.name(), reference, outputs);
+    return;
+  }
+  std::vector<Box> wanted = boxes_in(reference), found = boxes_in(outputs);
+  wavering_.remove_from(wanted, found, terms_.threshold->score);
+  // Video fails only once it cannot become finer.
+  if (is_evidence && (!is_steered(option) || is_near_finest()))
+    drift_.compare(option.name(), with_boxes(reference, wanted), with_boxes(outputs, found));
 }
 
 std::optional<SceneAgreement> AccuracyBudget::take_check(Millis now, const Check& check, std::span<const Tensor> reference,
@@ -184,9 +254,7 @@ std::optional<SceneAgreement> AccuracyBudget::take_check(Millis now, const Check
   const auto record = records_.find(option.with_following(false));
   if (record == records_.end()) return std::nullopt;
   if (check.reason == Check::Reason::kRandom) record->second.agreement.add(reference, outputs);
-  // Video fails only once it cannot become finer, and following ends by its dial.
-  if (check.reason != Check::Reason::kChosen && !option.follows && (!is_steered(option) || is_near_finest()))
-    drift_.compare(option.name(), reference, outputs);
+  judge(check, reference, outputs);
   std::optional<double> loss = terms_.threshold ? loss_of(reference.front(), outputs.front()) : std::nullopt;
   // Without a margin, a result that was chosen for a doubtful score would count its flicker far too often.
   if (loss && terms_.threshold->margin == 0 && check.reason != Check::Reason::kRandom &&

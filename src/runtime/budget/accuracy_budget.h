@@ -19,6 +19,7 @@
 #include "models/output/drift_checks.h"
 #include "runtime/budget/option.h"
 #include "runtime/budget/settings.h"
+#include "runtime/budget/wavering_objects.h"
 
 namespace tideline::budget {
 
@@ -27,6 +28,8 @@ struct Terms {
   ResultParts parts = {};
   std::optional<BoxThreshold> threshold = {};  // nothing: the model is no detector
   bool steers_video = false;                   // false: video keeps the quality that a fit has measured
+  // Expected of a check on the server, until one has shown it. 0: checks send nothing.
+  Bytes check_bytes = 0;
 };
 
 struct Check {
@@ -69,6 +72,9 @@ class AccuracyBudget {
   std::optional<SceneAgreement> take_check(Millis now, const Check& check, std::span<const Tensor> reference,
                                            std::span<const Tensor> outputs);
   void abandon_check() { is_checking_ = false; }
+  // What a result or a check has sent. With Terms::check_bytes, the results pay for the checks.
+  void count_result_bytes(Bytes bytes);
+  void count_check_bytes(Bytes bytes);
 
   // Also for an option that has failed its checks elsewhere. Returns whether it was allowed.
   bool withdraw(Millis now, const Option& option);
@@ -79,10 +85,16 @@ class AccuracyBudget {
 
  private:
   bool is_steered(const Option& option) const;
+  // The coarsest quantiser that the scene allows, whatever the checks have found.
+  double ceiling() const;
+  // Returns whether a reported box has moved.
+  bool note_motion(const std::vector<Box>& boxes);
   bool is_near_finest() const;
   std::optional<Check::Reason> reason_to_check(const Option& option, const std::vector<Box>& boxes, bool shows_motion);
   // From 0 to 1. Nothing: neither result has a box.
   std::optional<double> loss_of(const Tensor& reference, const Tensor& result) const;
+  bool can_check() const { return !is_checking_ && byte_credit_ >= static_cast<double>(terms_.check_bytes); }
+  void judge(const Check& check, std::span<const Tensor> reference, std::span<const Tensor> outputs);
   void steer(const Check& check, double loss, const Record& record);
 
   Terms terms_;
@@ -94,8 +106,12 @@ class AccuracyBudget {
   std::map<Option, std::optional<Millis>> withdrawn_;  // with the end of its pause; nothing: until the next fit
   int pauses_ = 0;
   DriftChecks drift_;
+  WaveringObjects wavering_;
+  double byte_credit_ = 0;
+  // The recent mean of the moving boxes that are clear, less those near the threshold, which coarser video loses first.
+  double clear_lead_ = 1;
   // A check of each kind is due from 1 on.
-  double random_credit_ = 1, chosen_credit_ = 0;
+  double random_credit_ = 1, chosen_credit_;
   std::minstd_rand random_;
   std::vector<Box> last_boxes_;
   bool is_checking_ = false;

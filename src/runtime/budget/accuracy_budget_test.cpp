@@ -65,8 +65,7 @@ TEST_F(SteeredCamera, AParkedCarDoesNotRaiseTheQuantiser) {
   has_person = false;
   cars = 1;
   run(2000);
-  // It is new in the first result.
-  EXPECT_LE(budget.quantiser(), default_settings().quantiser.start + 1);
+  EXPECT_EQ(budget.quantiser(), default_settings().quantiser.start);
 }
 
 TEST_F(SteeredCamera, TheQuantiserDoesNotRiseWithoutChecks) {
@@ -77,7 +76,8 @@ TEST_F(SteeredCamera, TheQuantiserDoesNotRiseWithoutChecks) {
 TEST_F(SteeredCamera, FogGivesFinerVideoAlsoBesideParkedCars) {
   cars = 30;
   run(1000);
-  EXPECT_EQ(budget.quantiser(), 42);
+  // One visitor earns no more.
+  EXPECT_EQ(budget.quantiser(), 28);
   visible_up_to = 25;
   run(45);
   EXPECT_LE(budget.quantiser(), 25);
@@ -86,9 +86,9 @@ TEST_F(SteeredCamera, FogGivesFinerVideoAlsoBesideParkedCars) {
 }
 
 TEST_F(SteeredCamera, ItKeepsTheBudgetAtACliffWithATenthOfTheFramesChecked) {
-  visible_up_to = 34;
+  visible_up_to = 26;
   EXPECT_LT(run(20000), 0.03);
-  EXPECT_GE(budget.quantiser(), 22);
+  EXPECT_GE(budget.quantiser(), 17);
   EXPECT_LE(checks, 2000);
 }
 
@@ -127,6 +127,60 @@ TEST_F(SteeredCamera, FollowingGrowsEndsAndReturnsByItsChecks) {
   EXPECT_EQ(budget.following_limit(option), 4U);
   budget.take_new_fit();
   EXPECT_GT(budget.records().at(option).agreement.frames(), 0U);
+}
+
+std::vector<Tensor> outputs_of(const std::vector<Box>& boxes) {
+  std::vector<Tensor> outputs;
+  outputs.push_back(box_tensor("y", boxes));
+  return outputs;
+}
+
+TEST(AccuracyBudget, ARestingObjectAtTheThresholdWithdrawsNothingUnlikeACertainOne) {
+  for (const double margin : {0.0, 0.1})
+    for (const float least : {0.5F, 0.8F}) {
+      Terms terms = detector_terms();
+      terms.threshold->margin = margin;
+      AccuracyBudget budget(terms, default_settings());
+      const Option video{.codec = "h264:qp24"};
+      for (int frame = 0; frame < 20000; ++frame)
+        if (const auto check = budget.take_result(video, outputs_of({})))
+          budget.take_check({}, *check, outputs_of({{0, 0, 1, 1, least + 0.03F * static_cast<float>(frame % 7), 0}}),
+                            outputs_of({}));
+      EXPECT_EQ(budget.allows(video), least == 0.5F) << margin;
+      // The report hides nothing.
+      EXPECT_TRUE(!budget.allows(video) || budget.records().at(video).agreement.overall() < 0.9);
+    }
+}
+
+TEST(AccuracyBudget, ABusySceneReachesCoarseVideoSoonAndLeavesItWhenScoresFall) {
+  AccuracyBudget budget(detector_terms(), default_settings());
+  for (int frame = 0; frame < 100; ++frame) {
+    std::vector<Box> people;
+    for (const float x : {0.0F, 2.0F, 4.0F, 6.0F}) people.push_back({x, 0, x + 1, frame % 2 == 0 ? 1.0F : 1.3F, 0.9F, 0});
+    if (const auto check = budget.take_result({.codec = "h264:qp24"}, outputs_of(people)))
+      budget.take_check({}, *check, outputs_of(people), outputs_of(people));
+  }
+  EXPECT_GE(budget.quantiser(), 40);
+  for (int frame = 0; frame < 15; ++frame)
+    budget.take_result({.codec = "h264:qp24"}, outputs_of({{0, 0, 1, frame % 2 == 0 ? 1.0F : 1.3F, 0.55F, 0}}));
+  EXPECT_EQ(budget.quantiser(), 28);
+}
+
+TEST(AccuracyBudget, ChecksOnTheServerTakeAtMostAFifthOfTheBytesAlsoWhileTheyDisagree) {
+  Terms terms = detector_terms();
+  terms.check_bytes = 20'000;
+  AccuracyBudget budget(terms, default_settings());
+  double video = 0, checks = 0;
+  for (const Option option{.codec = "h264:qp24"}; video < 1e7 && budget.allows(option); video += 1000) {
+    budget.count_result_bytes(1000);
+    if (const auto check = budget.take_result(option, outputs_of({}))) {
+      checks += 30'000;
+      budget.count_check_bytes(30'000);
+      budget.take_check({}, *check, outputs_of({{0, 0, 1, 1, 0.9F, 0}}), outputs_of({}));
+    }
+  }
+  EXPECT_FALSE(budget.withdrawn().empty());
+  EXPECT_NEAR(checks / (video + checks), 0.17, 0.03);
 }
 
 TEST(AccuracyBudget, ASmallerBudgetStartsFiner) {

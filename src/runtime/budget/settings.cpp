@@ -13,7 +13,7 @@
 namespace tideline::budget {
 
 Settings default_settings() {
-  return {.quantiser = {.start = 30, .least = 16, .most = 42, .up = 0.5, .down = 6},
+  return {.quantiser = {.start = 28, .least = 16, .most = 42, .up = 0.5, .down = 6},
           .following = {.start = 1.75, .least = -1, .most = 4.5, .up = 0.125, .down = 0.5},
           .usual_loss = 0.03,
           .random_share = 0.04,

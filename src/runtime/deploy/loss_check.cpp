@@ -20,6 +20,11 @@ constexpr std::chrono::minutes kCheckTimeout{10};
 
 Millis check_time() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
+// What the gateway has sent. The bytes of a last stage are those of its outputs.
+Bytes uplink_bytes(const InferResponse& response) {
+  return response.origin.is_followed || response.stages.size() < 2 ? 0 : response.stages.front().bytes;
+}
+
 }  // namespace
 
 MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& scene, const std::vector<std::string>& labels) {
@@ -90,11 +95,17 @@ Result<std::shared_ptr<Executor>> LossCheck::open_exact(const LoadedModel& loade
   return open_local_with_weak_boxes(loaded, {.threads = 1}, cancel);
 }
 
-LossCheck::LossCheck(CheckRules rules, std::shared_ptr<Executor> exact, const budget::Settings& settings)
-    : exact_(std::move(exact)),
+LossCheck::LossCheck(CheckRules rules, std::shared_ptr<Executor> exact, const budget::Settings& settings, Bytes check_bytes)
+    : checks_on_server_(check_bytes > 0),
       rules_(std::move(rules)),
       check_delay_(settings.check_delay),
-      budget_({rules_.max_loss, rules_.parts, rules_.threshold, rules_.steers_video}, settings) {}
+      exact_(std::move(exact)),
+      budget_({rules_.max_loss, rules_.parts, rules_.threshold, rules_.steers_video, check_bytes}, settings) {}
+
+void LossCheck::use_reference(std::shared_ptr<Executor> exact) {
+  const MutexLock lock(mutex_);
+  exact_.swap(exact);
+}
 
 std::shared_ptr<SourceGates> LossCheck::make_follower() {
   if (!rules_.can_follow) return nullptr;
@@ -144,11 +155,12 @@ bool LossCheck::end_pauses() {
 void LossCheck::offer_result(const SharedInputs& inputs, InferResponse& response) {
   const budget::Option option = budget::Option::named(response.origin.variant).with_following(response.origin.is_followed);
   const MutexLock lock(mutex_);
+  budget_.count_result_bytes(uplink_bytes(response));
   if (const std::optional<budget::Check> check = budget_.take_result(option, response.outputs)) {
     bool has_begun = false;
     guarded("starting a check", [&]() TIDELINE_THREAD_ATTRIBUTE(no_thread_safety_analysis) {
       // A request may only have borrowed its inputs.
-      const Comparison comparison{*check, share_inputs(copies_of(*inputs)), share_inputs(copies_of(response.outputs))};
+      const Comparison comparison{*check, exact_, share_inputs(copies_of(*inputs)), share_inputs(copies_of(response.outputs))};
       if (checks_before_returning_) delayed_ = comparison;
       has_begun = checks_before_returning_ || (check->is_urgent ? urgent_ : routine_).post([this, comparison] {
         if (comparison.check.is_urgent)
@@ -170,17 +182,20 @@ void LossCheck::offer_result(const SharedInputs& inputs, InferResponse& response
 void LossCheck::compare(const Comparison& comparison) {
   bool is_taken = false;
   guarded("checking a result", [&] {
-    const auto reference = exact_->run({.inputs = comparison.inputs, .timeout = kCheckTimeout, .cancel = stop_});
-    if (!reference && !stop_.cancelled()) log(LogLevel::kWarning, "cannot check a lossy result: " + reference.error().message);
+    const auto reference = comparison.exact->run({.inputs = comparison.inputs, .timeout = kCheckTimeout, .cancel = stop_});
+    if (!reference && reference.error().code != ErrorCode::kCancelled)
+      log(LogLevel::kWarning, "cannot check a lossy result: " + reference.error().message);
     if (!reference || reference->outputs.size() != comparison.outputs->size()) return;
     const budget::Option& option = comparison.check.option;
     const MutexLock lock(mutex_);
     is_taken = true;
+    budget_.count_check_bytes(uplink_bytes(*reference));
     if (const auto evidence = budget_.take_check(check_time(), comparison.check, reference->outputs, *comparison.outputs))
       note_breach(measured_agreement(option.name(), *evidence, rules_.signature.labels));
     if (logs(LogLevel::kDebug))
-      log(LogLevel::kDebug, fmt::format("budget: checked {}; quantiser={} following={}", printable(option.name()),
-                                        budget_.quantiser(), budget_.following_limit(option.with_following(false)).value_or(0)));
+      log(LogLevel::kDebug,
+          fmt::format("budget: checked {}; quantiser={} following={} sent={}", printable(option.name()), budget_.quantiser(),
+                      budget_.following_limit(option.with_following(false)).value_or(0), uplink_bytes(*reference)));
   });
   const MutexLock lock(mutex_);
   if (!is_taken) budget_.abandon_check();

@@ -1,5 +1,5 @@
 // LossCheck: runs the AccuracyBudget of a task on its requests. It sets their quality, follows boxes, and repeats a few of them
-// with the original model in this process, off their path. A camera that a node reads has two: the node's watches the requests
+// with the original model, off their path. A camera that a node reads has two: the node's watches the requests
 // (stream_budget.h), and the coordinator's stands for it. Thread-safe; a shared pointer must own it.
 #pragma once
 
@@ -31,8 +31,10 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
  public:
   // The original on one thread of this process. The checks of one model can share it.
   static Result<std::shared_ptr<Executor>> open_exact(const LoadedModel& loaded, const CancelToken& cancel);
-  // `exact` runs the original model. It is null for one that watches no requests.
-  LossCheck(CheckRules rules, std::shared_ptr<Executor> exact, const budget::Settings& settings = budget::default_settings());
+  // `exact` runs the original model. It is null for one that watches no requests, or checks on the server. `check_bytes`: as in
+  // budget::Terms.
+  LossCheck(CheckRules rules, std::shared_ptr<Executor> exact, const budget::Settings& settings = budget::default_settings(),
+            Bytes check_bytes = 0);
   ~LossCheck() { stop_.cancel(); }
   LossCheck(const LossCheck&) = delete;
   LossCheck& operator=(const LossCheck&) = delete;
@@ -40,6 +42,9 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   const CheckRules& rules() const { return rules_; }
   // Whether the routes must return weak boxes.
   bool needs_weak_boxes() const { return rules_.threshold && rules_.threshold->margin > 0; }
+  // If so, each route names its ServerReference when it returns a result.
+  bool checks_on_server() const { return checks_on_server_; }
+  void use_reference(std::shared_ptr<Executor> exact);
   // It holds the state of following for one camera. Null: the model's results cannot be followed.
   std::shared_ptr<SourceGates> make_follower();
   // For all routes of one source. Their results name their option as the variant, unless they are exact. Those of the returned
@@ -76,6 +81,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   class Watched;
   struct Comparison {
     budget::Check check;
+    std::shared_ptr<Executor> exact;
     SharedInputs inputs, outputs;
     double age = 0;  // in results
   };
@@ -84,12 +90,13 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   void permit_following() TIDELINE_REQUIRES(mutex_);
   void note_breach(const MeasuredAgreement& breach) TIDELINE_REQUIRES(mutex_);
 
-  const std::shared_ptr<Executor> exact_;
+  const bool checks_on_server_;
   const CheckRules rules_;
   const double check_delay_;
   const CancelToken stop_;
   SceneRecorder recorder_;
   mutable Mutex mutex_;
+  std::shared_ptr<Executor> exact_ TIDELINE_GUARDED_BY(mutex_);
   budget::AccuracyBudget budget_ TIDELINE_GUARDED_BY(mutex_);
   CheckOrders orders_ TIDELINE_GUARDED_BY(mutex_);
   std::int64_t fitted_ms_ TIDELINE_GUARDED_BY(mutex_) = 0;

@@ -22,6 +22,7 @@
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
 #include "runtime/deploy/loss_check.h"
+#include "runtime/deploy/server_reference.h"
 #include "runtime/executors/cut_executor.h"
 #include "runtime/executors/local_executor.h"
 #include "runtime/executors/private_executor.h"
@@ -92,9 +93,22 @@ class Amended final : public Executor {
 // A route of a task with an accuracy budget. Its results name its option.
 class OptionRoute final : public Executor {
  public:
-  OptionRoute(std::shared_ptr<Executor> inner, const std::string& option)
-      : named_(std::move(inner), [option](InferResponse& response) { response.origin.variant = option; }),
+  // `reference` is null unless the checks run on the server.
+  OptionRoute(std::shared_ptr<Executor> inner, const std::string& option, std::shared_ptr<LossCheck> check,
+              std::shared_ptr<ServerReference> reference)
+      : check_(std::move(check)),
+        reference_(std::move(reference)),
+        named_(std::move(inner),
+               [this, option](InferResponse& response) {
+                 response.origin.variant = option;
+                 if (reference_) check_->use_reference(reference_);
+               }),
         takes_quantiser_(budget::Option::named(option).has_quantiser()) {}
+  ~OptionRoute() override {
+    if (reference_) reference_->close();
+  }
+  OptionRoute(const OptionRoute&) = delete;
+  OptionRoute& operator=(const OptionRoute&) = delete;
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
     InferRequest own = request;
@@ -103,6 +117,8 @@ class OptionRoute final : public Executor {
   }
 
  private:
+  const std::shared_ptr<LossCheck> check_;
+  const std::shared_ptr<ServerReference> reference_;
   Amended named_;
   const bool takes_quantiser_;
 };
@@ -201,7 +217,15 @@ void ModelExecutor::release_shares() { client_->release_shares(); }
 std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
   auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
   if (!options_.loss_check) return executor;
-  return std::make_shared<OptionRoute>(std::move(executor), option_name(plan));
+  std::shared_ptr<ServerReference> reference;
+  if (options_.loss_check->checks_on_server()) {
+    Plan checked = plan;
+    checked.has_weak_boxes = options_.loss_check->needs_weak_boxes();
+    // On a connection of its own, so that frames of video can overtake it.
+    reference = std::make_shared<ServerReference>(
+        loaded_, std::move(checked), std::make_shared<ClusterClient>(transport_, cluster_, options_.connect_timeout));
+  }
+  return std::make_shared<OptionRoute>(std::move(executor), option_name(plan), options_.loss_check, std::move(reference));
 }
 
 void ModelExecutor::add_note(const std::string& note) {

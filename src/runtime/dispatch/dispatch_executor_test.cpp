@@ -6,6 +6,7 @@
 
 #include <gmock/gmock.h>
 
+#include "runtime/dispatch/lowered_quantiser.h"
 #include "runtime/executors/dropped_frame.h"
 
 namespace tideline::dispatch {
@@ -42,6 +43,13 @@ Result<InferResponse> works(const InferRequest&) { return InferResponse(); }
 
 Behaviour fails(ErrorCode code) {
   return [code](const InferRequest&) { return Error{code, "it failed"}; };
+}
+
+TEST(LoweredQuantiser, CountsFromTheSteeredOneUnlessChecksWantFineVideo) {
+  EXPECT_EQ(at_level(0, 30), 30);
+  EXPECT_EQ(at_level(38, 30), 44);
+  EXPECT_EQ(at_level(42, 51), 51);
+  EXPECT_EQ(at_level(20, 30), 20);
 }
 
 TEST(DispatchExecutor, RetriesOnlyWhatTheRouteHasCaused) {

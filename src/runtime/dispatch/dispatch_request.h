@@ -10,6 +10,7 @@
 #include "core/base/log.h"
 #include "core/tensor/lists.h"
 #include "runtime/dispatch/dispatch_executor.h"
+#include "runtime/dispatch/lowered_quantiser.h"
 #include "runtime/executors/dropped_frame.h"
 
 namespace tideline::dispatch {
@@ -170,7 +171,7 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->is_standby = action.is_standby;
     if (action.is_standby && owner_.contract_.may_duplicate && !owner_.options_.choose) attempt->queued_on = action.route;
     attempt->request = request_;
-    if (action.quantiser != 0) attempt->request.quantiser = action.quantiser;
+    if (action.quantiser != 0) attempt->request.quantiser = at_level(request_.quantiser, action.quantiser);
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
     const Contract& contract = owner_.contract_;
     // The deadline may have grown since the task's stream began.

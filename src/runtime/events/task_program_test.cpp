@@ -69,8 +69,13 @@ TaskProgram program_with_budget() {
 TEST(TaskProgram, AStoredBudgetOpensWhole) {
   const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
   ASSERT_NE(source, nullptr) << "run by ctest";
-  const std::string file = std::string(source) + "/tests/stored/task-program-budget-1.bin";
-  EXPECT_EQ(parse_task_program(read_file(file, 1 << 20).value()).value(), program_with_budget());
+  const auto stored = [&](const char* name) {
+    return parse_task_program(read_file(std::string(source) + "/tests/stored/" + name, 1 << 20).value()).value();
+  };
+  TaskProgram program = program_with_budget();
+  EXPECT_EQ(stored("task-program-budget-1.bin"), program);
+  program.budget->rules.steers_video = true;
+  EXPECT_EQ(stored("task-program-budget-1-steered.bin"), program);
 }
 
 TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
