@@ -52,9 +52,9 @@ BENCHMARKS = {
                       "Medians of the valid runs, and one cold start.",
                       lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),
     "six": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" --cameras 6 --kbit 100 '
-                      '--margin 0.1 --crf 29 --side tideline hybrid --trace ${SITE_TRACES:-steady fading driving} '
+                      '--margin 0.1 --crf 29 --no-cold --side tideline hybrid --trace ${SITE_TRACES:-steady fading driving} '
                       '--repeat "${SITE_RUNS:-3}"'],
-                     "Medians of the valid runs, and one cold start.", site_tables),
+                     "Medians of the valid runs.", site_tables),
     "splitting": Benchmark([f'"$BIN/bench_splitting" {part}' for part in ("rivals", "arrivals")],
                            "200 fleets against the rivals, and the first 40 for arrivals.", needs_idle=False,
                            page="docs/papers/splitting.md"),

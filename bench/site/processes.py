@@ -17,7 +17,8 @@ from link import Capacity, Lane, relay
 from setting import (CAMERA_HZ, DEADLINE_S, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, SERVER_WORKERS, Json, Options,
                      background)
 
-STILL_PREPARING = re.compile("sampling frames|measuring|waiting for a fit|will be retried|upload(ing|ed|s)")
+# A fit is not awaited: a detector needs none for its video.
+STILL_PREPARING = re.compile("upload(ing|ed|s)")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -133,5 +134,7 @@ class Run(Processes):
         return status
 
     def is_preparing(self) -> bool:
-        tasks = self.status().get("tasks", [])
-        return not tasks or any(STILL_PREPARING.search(f"{task.get('notes')} {task.get('why')}") for task in tasks)
+        status = self.status()
+        if not (tasks := status.get("tasks")) or status["short_profiles"]:
+            return True
+        return any(STILL_PREPARING.search(f"{task.get('notes')} {task.get('why')}") for task in tasks)

@@ -12,7 +12,7 @@ Sides
     video     Sends scaled H.264 at one quality, and skips frames while its socket is backed up.
     hybrid    The same, but runs a frame on the gateway whenever that is idle.
     cold      Tideline with empty stores, until it has settled. `tideline` restarts from what this leaves in DIR, and runs it
-              first if needed. Run it again after a change to the program's stored files, and after a day.
+              first for each version of the program. With --no-cold it prepares the site over a fast link instead, unscored.
 
 A run has a warm-up at the mean rate, then the trace, scaled to that mean. All sides see the same frames at the same point of the
 trace. traces.py describes the generated traces.
@@ -26,8 +26,9 @@ Scores (printed, and appended to DIR/scores.jsonl; logs and a timeline are in DI
     full_rate_s   from the start until the first 10 s with 90 % of each camera's frames on time
     cpu_wait      seconds that gateway and server waited for a core, per second of computing. Above 1 the run is not valid
 
-The slowdown is emulated as a node does it, by sleeping. The scripts pay for coding on the gateway's one core. Tideline's fits and
-checks are not slowed, and its fits may see the judged frames. The scripts' server has the model from the start.
+The slowdown is emulated as a node does it, by sleeping. The scripts pay for coding on the gateway's one core. Tideline's checks are
+not slowed, nor is the fit that it starts after 30 s without enough capacity.
+The scripts' server has the model from the start.
 """
 import argparse
 import itertools
@@ -38,11 +39,12 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
 from cameras import Scene
-from harness import BINARY
+from harness import BINARY, tideline
 from judge import cropped_model, with_margin
 from link import Capacity
 from processes import Run
@@ -57,13 +59,13 @@ TIDELINE_SIDES = ("tideline", "inferred")
 
 
 def settle(run: Run, until: float) -> bool:
-    """Waits until Tideline's status has shown no preparation for 20 s."""
+    """Waits until Tideline's status has shown no preparation for 10 s."""
     busy_at = run.now()
     while run.now() < until:
         time.sleep(5)
         if run.is_preparing():
             busy_at = run.now()
-        elif run.now() - busy_at > 20:
+        elif run.now() - busy_at > 10:
             return True
     return False
 
@@ -76,9 +78,22 @@ def cold_start(options: Options, scene: Scene, trace: str, folder: Path) -> Json
         if not has_settled:  # Later runs still need a prepared site.
             run.uplink.capacity = Capacity("constant", DOWNLINK_KBIT)
             score["has_settled_on_fast_link"] = settle(run, 2 * options.cold_limit)
-    shutil.rmtree(prepared_site(options), ignore_errors=True)
-    shutil.copytree(folder, prepared_site(options), ignore=shutil.ignore_patterns("*.txt", "status.jsonl", "fleet.*"))
+    keep_prepared(options, folder)
     return score
+
+
+def prepare_quickly(options: Options, scene: Scene) -> None:
+    with tempfile.TemporaryDirectory(dir=options.work) as folder:
+        with Run(options, scene, Path(folder), Capacity("constant", DOWNLINK_KBIT), 0) as run:
+            run.start_tideline()
+            if not settle(run, options.cold_limit):
+                sys.exit(f"the site has not settled:\n{''.join(run.log[-5:])}")
+        keep_prepared(options, Path(folder))
+
+
+def keep_prepared(options: Options, folder: Path) -> None:
+    shutil.rmtree(prepared_site(options), ignore_errors=True)
+    shutil.copytree(folder, prepared_site(options), ignore=shutil.ignore_patterns("*.txt", "status.jsonl", "fleet.*", "max-loss"))
 
 
 def warm_run(options: Options, scene: Scene, trace: str, folder: Path, side: str) -> Json:
@@ -100,7 +115,8 @@ def warm_run(options: Options, scene: Scene, trace: str, folder: Path, side: str
 
 
 def prepared_site(options: Options) -> Path:
-    return Path(options.work, "prepared-" + key_of(options.scene, options.model, options.cameras, options.max_loss))
+    version = tideline("--version", program=options.program).stdout
+    return Path(options.work, "prepared-" + key_of(options.scene, options.model, options.cameras, options.max_loss, version))
 
 
 def cpu_seconds() -> float:
@@ -136,6 +152,7 @@ def parse_options() -> Options:
     add("--side", nargs="+", default=[*TIDELINE_SIDES, "hybrid"], choices=["cold", *TIDELINE_SIDES, "video", "hybrid"])
     add("--duration", type=int, default=60, help="counted seconds")
     add("--warm-up", type=int, default=22, help="seconds from Tideline's start to the trace")
+    add("--no-cold", action="store_true", help="do not measure the cold start, which mostly waits for the model's upload")
     add("--cold-limit", type=int, default=1200, help="counted seconds of a cold start, at most")
     add("--kbit", type=int, default=250, help="the uplink's mean rate")
     add("--stated-kbit", type=int, help="the rate in the cluster file, if it is another")
@@ -169,7 +186,10 @@ def run_trials(options: Options) -> None:
     lines = []
     for _, trace, side in itertools.product(range(options.repeat), options.trace, options.side):
         if side in TIDELINE_SIDES and not prepared_site(options).exists():
-            lines.append(measure(options, scene, "constant", "cold"))
+            if options.no_cold:
+                prepare_quickly(options, scene)
+            else:
+                lines.append(measure(options, scene, "constant", "cold"))
         lines.append(measure(options, scene, trace, side))
     if options.table:
         print(site_tables(lines), end="")
