@@ -4,7 +4,7 @@
 
 Needs root, iproute2, and the Python of `tools/setup cases`. Each model has its NAME.yaml beside it. The figures are counts, so the
 machine may be busy. Results are kept in --work: after a change of Tideline use --again, and after one of its encoder or of a script
-remove that side's files. docs/performance.md has the method.
+remove that side's files. docs/internals/max-loss.md has the method.
 """
 import argparse
 import itertools

@@ -131,7 +131,6 @@ def ffmpeg(path, *arguments):
 
 # How to make each file that a guide's first command expects.
 WRITERS = {
-    "yolov8n.onnx": write_detector,
     "yolox_nano.onnx": lambda path: path.write_bytes(yolox()),
     "photo.jpg": write_photo,
     "room.mp4": write_yard,
@@ -140,7 +139,6 @@ WRITERS = {
     "hello.wav": lambda path: ffmpeg(path, "-f", "lavfi", "-i", "flite=text='Is anybody at home':voice=slt", "-af", "adelay=500"),
     "label.png": lambda path: printed(["LISBON", "FRAGILE"], (256, 160)).save(path),
     "sign.png": lambda path: printed(["LISBON"], (256, 96)).save(path),
-    "yard.mp4": write_yard,
     "pump.csv": lambda path: write_pump(path, 0, 7 * 1440),
     "today.csv": lambda path: write_pump(path, 7 * 1440, 480, worn_for=120),
     "labels/": write_labels,
