@@ -94,9 +94,10 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
   frame.zones.clear();
   for (std::size_t zone = 0; zone < zone_count; ++zone) frame.zones.push_back({.zone = step.zone_name(zone)});
   last_.reset();
+  is_slow_ = !frame.position_ms && frame.latency > Millis(kSparseGapMs);
   for (const auto& [key, stay] : stays_) {
-    if (!stay.is_open()) continue;
-    std::ranges::find(frame.zones, key.second, &answers::ZoneObjects::zone)->objects.push_back(stay.label);
+    if (!stay.is_open() && (!is_slow_ || stay.unconfirmed_id.empty())) continue;
+    if (stay.is_open()) std::ranges::find(frame.zones, key.second, &answers::ZoneObjects::zone)->objects.push_back(stay.label);
     if (!last_) last_ = Event{.task = frame.task, .source = frame.source, .number = frame.number, .nodes = frame.nodes};
   }
   std::vector<Event> events = std::move(step.events);
@@ -140,14 +141,17 @@ void Scene::move_stays_to(const Track& track) {
 
 void Scene::open_unrefuted(Step& step) {
   for (auto& [key, stay] : stays_) {
-    std::string id = std::exchange(stay.unconfirmed_id, {});
-    if (id.empty() || step.gap_ms <= kSparseGapMs || !has_zone(step.zones, key.second)) continue;
-    stay.is_certain = true;
-    stay.visit.id = std::move(id);
-    stay.visit.label = stay.label.name();
-    stay.visit.labels = {stay.label};
-    step.events.push_back(event_of(stay, step.frame));
+    if (step.gap_ms <= kSparseGapMs || !has_zone(step.zones, key.second)) stay.unconfirmed_id.clear();
+    if (!stay.unconfirmed_id.empty()) step.events.push_back(enter_unconfirmed(stay, step.frame));
   }
+}
+
+Event Scene::enter_unconfirmed(Stay& stay, const Event& frame) {
+  stay.is_certain = true;
+  stay.visit.id = std::exchange(stay.unconfirmed_id, {});
+  stay.visit.label = stay.label.name();
+  stay.visit.labels = {stay.label};
+  return event_of(stay, frame);
 }
 
 void Scene::close_ended(Step& step) {
@@ -252,9 +256,10 @@ bool Scene::has_room_for(const std::string& picture) const {
 std::vector<Event> Scene::end(std::string_view reason, std::int64_t time_ms) {
   std::vector<Event> events;
   for (auto& [key, stay] : stays_) {
-    if (!stay.is_open()) continue;
+    if (!last_) break;
     last_->taken_ms = time_ms;
-    events.push_back(leave_of(stay, reason, *last_));
+    if (is_slow_ && !stay.unconfirmed_id.empty()) events.push_back(enter_unconfirmed(stay, *last_));
+    if (stay.is_open()) events.push_back(leave_of(stay, reason, *last_));
   }
   stays_.clear();
   tracker_.clear();

@@ -67,6 +67,7 @@ class Scene {
   void open_unrefuted(Step& step);
   void close_ended(Step& step);
   static answers::Event event_of(const Stay& stay, const answers::Event& frame);
+  static answers::Event enter_unconfirmed(Stay& stay, const answers::Event& frame);
   static answers::Event leave_of(Stay& stay, std::string_view reason, const answers::Event& frame);
 
   answers::FrameClock clock_;
@@ -74,9 +75,10 @@ class Scene {
   // Of the last frame that was tracked:
   std::string source_;
   std::int64_t taken_ms_ = 0;
+  bool is_slow_ = false;  // No prompt result could have followed it.
   Tracker tracker_;
   std::map<StayKey, Stay> stays_;
-  std::optional<answers::Event> last_;  // the last frame without its content, while a visit is open
+  std::optional<answers::Event> last_;  // the last frame without its content, while end() has a visit to report
 };
 
 }  // namespace tideline::tracking

@@ -141,10 +141,14 @@ void match_pass(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::
   }
 }
 
+bool is_within_reach(const Track& track, const Candidate& box, std::int64_t now_ms) {
+  const double reach = kStartSpeedMax * track.last.height * static_cast<double>(now_ms - track.last_ms) / 1e3;
+  return !has_rested(track) || std::hypot(box.rect.x - track.last.x, box.rect.y - track.last.y) <= reach;
+}
+
 // At low rates, and after a gap, an object's boxes no longer overlap.
 double gain_by_distance(const Track& track, const BoxMotion& motion, const Candidate& box, std::int64_t now_ms) {
-  const double reach = kStartSpeedMax * track.last.height * static_cast<double>(now_ms - track.last_ms) / 1e3;
-  if (has_rested(track) && std::hypot(box.rect.x - track.last.x, box.rect.y - track.last.y) > reach) return 0;
+  if (!is_within_reach(track, box, now_ms)) return 0;
   const Rect expected = motion.estimate();
   const double jump = kJumpMax * std::max(expected.width, expected.height);
   if (std::abs(box.rect.x - expected.x) > jump || std::abs(box.rect.y - expected.y) > jump) return 0;
@@ -241,11 +245,18 @@ void undo_departures(std::vector<Track>& tracks, std::vector<Candidate>& boxes, 
   }
 }
 
-// Between sparse frames a box may change beyond recognition, as at the image's edge. Only a higher count shows a new object.
-void match_by_label(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, double start_score) {
-  match_pass(tracks, boxes, now_ms, [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
-    const bool is_possible =
-        !track.missing_since_ms && box.score >= start_score && track.label().name() == box.prediction->name();
+bool is_cut_off(const Rect& box, const std::optional<Detections::Size>& size) {
+  constexpr double kInnerShare = 0.98;
+  return size && (std::abs(2 * box.x - size->width) + box.width > kInnerShare * size->width ||
+                  std::abs(2 * box.y - size->height) + box.height > kInnerShare * size->height);
+}
+
+// Between sparse frames, an object that comes or goes changes its height beyond recognition where the image's edge cuts it off.
+void match_at_edges(std::vector<Track>& tracks, std::vector<Candidate>& boxes, const Tracker::Frame& frame) {
+  match_pass(tracks, boxes, frame.time_ms, [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
+    const bool is_possible = !track.missing_since_ms && box.score >= frame.start_score &&
+                             is_same_label(track.label(), *box.prediction) && is_within_reach(track, box, frame.time_ms) &&
+                             (is_cut_off(track.last, frame.size) || is_cut_off(box.rect, frame.size));
     return is_possible ? 1 / (1 + std::hypot(track.last.x - box.rect.x, track.last.y - box.rect.y)) : 0;
   });
 }
@@ -316,7 +327,7 @@ void Tracker::update(const Frame& frame) {
     };
     match_pass(tracks_, boxes, now, gain_after_turn, &Track::restart);
   }
-  if (is_sparse) match_by_label(tracks_, boxes, now, frame.start_score);
+  if (is_sparse) match_at_edges(tracks_, boxes, frame);
   undo_departures(tracks_, boxes, now, last_id_);
   match_along_lines(tracks_, boxes, now, frame.start_score);
 

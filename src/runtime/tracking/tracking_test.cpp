@@ -354,10 +354,24 @@ TEST_F(SceneTest, AVisitorCutOffAtTheEdgeOfSparseFramesEntersAtOnceAndOnlyOnce) 
   Detection head = person_at(20);
   head.y2 = 230;
   show({});
-  for (const Detection& box : {head, person_at(400), person_at(400), head}) {
+  for (const Detection& box : {head, person_at(200), person_at(200), head}) {
     show({box});
     EXPECT_THAT(visits(), ElementsAre("enter person drive"));
   }
+}
+
+TEST_F(SceneTest, APasserByTakesNoMissedTrackInSparseFrames) {
+  period_ms = 1'500;
+  for (const double x : {100, 100, 100, 980, 100, 100}) show({person_at(x)});
+  EXPECT_EQ(track(), 1U);
+  EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+}
+
+TEST_F(SceneTest, TheLastSightingOfASlowModelIsAVisit) {
+  Event frame = frame_at(now_ms, {person_at(100)});
+  frame.latency = Millis(1'500);
+  EXPECT_THAT(scene.see(frame, zones, {}, start_score), IsEmpty());
+  EXPECT_THAT(visits_for({}, scene.end("stopped", now_ms)), ElementsAre("enter person drive", "leave person drive stopped"));
 }
 
 TEST_F(SceneTest, AHoldThatEndsBetweenSparseFramesTakesNoNewVisitor) {
