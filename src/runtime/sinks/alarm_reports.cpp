@@ -117,6 +117,7 @@ struct Update {
       past.text = name.substr(name.find('\0') + 1);
       due.push_back({AlarmReport::Type::kStart, std::move(past)});
       due.push_back({AlarmReport::Type::kEnd, ended_alarm(key, start_ms, true)});
+      if (present != nullptr) due.back().alarm.text = "followed by a newer alarm";
       if (has_cooldown()) begun[cooldown] = now_ms;
       // That end must not be the last report of a field that is in alarm.
       state.told.erase(key);
