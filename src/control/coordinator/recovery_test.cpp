@@ -381,12 +381,12 @@ Millis run_sick_server(const Fixtures& fixtures, unsigned seed) {
   }
   expect_no_harm(fixtures, site);
   site.heal();
-  site.run(200s);
   // An upload that a full store has refused is repeated only after a long rest.
   const auto awaits_store = [](const TaskView& task) {
     return std::ranges::any_of(task.notes, [](const std::string& note) { return note.find("[store]") != std::string::npos; });
   };
-  if (std::ranges::any_of(site.view()->tasks, awaits_store)) site.run(65min, 5s);
+  for (int rests = 0; rests < 40 && std::ranges::any_of(site.view()->tasks, awaits_store); ++rests) site.run(200s, 5s);
+  site.run(200s);
   Simulation fresh(fixtures, site.configuration);
   fresh.restart();
   fresh.run(10s);
