@@ -247,8 +247,10 @@ void undo_departures(std::vector<Track>& tracks, std::vector<Candidate>& boxes, 
 
 bool is_cut_off(const Rect& box, const std::optional<Detections::Size>& size) {
   constexpr double kInnerShare = 0.98;
-  return size && (std::abs(2 * box.x - size->width) + box.width > kInnerShare * size->width ||
-                  std::abs(2 * box.y - size->height) + box.height > kInnerShare * size->height);
+  if (!size || size->height == 0) return false;
+  // Boxes are in heights of the image.
+  const double width = static_cast<double>(size->width) / size->height;
+  return std::abs(2 * box.x - width) + box.width > kInnerShare * width || std::abs(2 * box.y - 1) + box.height > kInnerShare;
 }
 
 // Between sparse frames, an object that comes or goes changes its height beyond recognition where the image's edge cuts it off.

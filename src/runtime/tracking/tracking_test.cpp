@@ -367,6 +367,13 @@ TEST_F(SceneTest, APasserByTakesNoMissedTrackInSparseFrames) {
   EXPECT_THAT(visits(), ElementsAre("enter person drive"));
 }
 
+TEST_F(SceneTest, DistantBoxesInsideSparseFramesAreDifferentObjects) {
+  period_ms = 1'500;
+  show({person_at(100)});
+  show({person_at(800)});
+  EXPECT_EQ(track(), 2U);
+}
+
 TEST_F(SceneTest, TheLastSightingOfASlowModelIsAVisit) {
   Event frame = frame_at(now_ms, {person_at(100)});
   frame.latency = Millis(1'500);
