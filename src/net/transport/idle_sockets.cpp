@@ -57,8 +57,9 @@ void IdleSockets::run() {
     const int socket = event.data.fd;
     if (socket == stop_.get()) return;
     MutexLock lock(mutex_);
-    ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, socket, nullptr);
     const auto ready = callbacks_.extract(socket);
+    // One that was removed meanwhile may be closed already.
+    if (ready) ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, socket, nullptr);
     lock.unlock();
     if (ready) guarded("resuming a connection", ready.mapped());
   }
