@@ -381,11 +381,6 @@ Millis run_sick_server(const Fixtures& fixtures, unsigned seed) {
   }
   expect_no_harm(fixtures, site);
   site.heal();
-  // An upload that a full store has refused is repeated only after a long rest.
-  const auto awaits_store = [](const TaskView& task) {
-    return std::ranges::any_of(task.notes, [](const std::string& note) { return note.find("[store]") != std::string::npos; });
-  };
-  for (int rests = 0; rests < 40 && std::ranges::any_of(site.view()->tasks, awaits_store); ++rests) site.run(200s, 5s);
   site.run(200s);
   Simulation fresh(fixtures, site.configuration);
   fresh.restart();
@@ -409,6 +404,9 @@ TEST(SickServer, NoTaskIsWorseOffThanOnItsGatewayAndAllHeals) {
 
 // In this story the server refuses three cameras for different causes, and then dies.
 TEST(SickServer, EqualCamerasKeepEqualSharesWhateverADeadServerHadRefused) { (void)run_sick_server(Fixtures(), 350); }
+
+// In this one it refuses a share that was planned while it was 55 times slower.
+TEST(SickServer, ARefusedShareIsPlannedAgainWhenTheServerIsFaster) { (void)run_sick_server(Fixtures(), 415); }
 
 // The gateway carries 4 of their 6 frames a second.
 Configuration two_cameras() {

@@ -21,6 +21,14 @@ bool is_planned_on(const TaskRunner::SourcePlan& way, std::size_t node) {
   return way.terms.share > 0 && (way.path.gateway == node || way.path.server == node);
 }
 
+// A share that was planned for a slower node may never fit, so rehearsing it would keep the task away for good.
+bool is_outdated(const NodeRefusal& refusal, std::size_t node, const Cluster& whole, const Outage& basis) {
+  const auto& planned = refusal.place.cluster;
+  if (!planned || node >= planned->nodes.size() || !lacks_capacity(refusal.cause)) return false;
+  const auto slow = basis.slow.find(SiteResource::engine(node));
+  return planned->nodes[node].slowdown > whole.nodes[node].slowdown * (slow == basis.slow.end() ? 1 : slow->second.factor);
+}
+
 }  // namespace
 
 std::optional<std::size_t> failed_node(const Error& error, const Cluster& cluster) {
@@ -100,6 +108,9 @@ bool TaskRefusals::follow(ManagedTask& task) {
     if (std::ranges::any_of(refusal.place.ways, is_silent)) {
       // The outage explains a lost connection. Otherwise the rehearsal waits, unless the task has other ways to the node.
       refusal.is_active = !is_offline(refusal.cause) && speed_.facts().seen.dead.contains(node);
+      cancel_rehearsal(refusal);
+    } else if (is_outdated(refusal, node, wanted_.cluster(), speed_.facts().basis)) {
+      refusal.is_active = false;
       cancel_rehearsal(refusal);
     } else if (refusal.rehearsal.valid()) {
       if (refusal.rehearsal.wait_for(Nanos(0)) == std::future_status::ready) take_rehearsal(task, node, refusal);
