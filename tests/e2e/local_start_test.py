@@ -145,6 +145,8 @@ class LocalStart(Case):
         self.write_profiles(gateway_ms=10, flags=" --config m.yaml --input frames/01.png")
         # Without loss, the uplink is of no use. The task fills the gateway at a lower rate.
         self.write_site("8kbit/s")
+        # The upload resumes on each new connection, and must outlast the fit.
+        self.proxy.passed_bytes = 30_000
         self.spawn_fleet({"rate": "12/s", "deadline": "1s", "max_loss": "20%"}, config="m.yaml", input="frames",
                          profiles={"gateway": "gateway.json", "server": "server.json"})
         self.wait_until(lambda: "within the budget" in self.text("caller.log"))
