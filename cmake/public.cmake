@@ -95,6 +95,7 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cm
 install(FILES cmake/tidelineConfig.cmake "${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" DESTINATION lib/cmake/tideline)
 # The pages that help and errors name, and those that these lead to, in folders as here.
 install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md DESTINATION share/doc/tideline COMPONENT manual)
+install(FILES bench/README.md DESTINATION share/doc/tideline/bench COMPONENT manual)
 install(DIRECTORY docs examples DESTINATION share/doc/tideline COMPONENT manual)
 install(DIRECTORY bench/results DESTINATION share/doc/tideline/bench COMPONENT manual)
 foreach(shell IN ITEMS bash zsh fish)

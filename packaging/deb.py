@@ -122,7 +122,8 @@ def stage_tideline(build: Build, root: Path) -> None:
         shutil.copytree(ROOT / folder, manual / folder, ignore=ignored, copy_function=shutil.copyfile)
     chart = manual / "deploy/helm/tideline/Chart.yaml"
     write(chart, re.sub(r'(?m)^(  #.*\n)*  commit: ".*"$', f'  commit: "{build.commit}"', chart.read_text()))
-    for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", *SCHEMAS):
+    for page in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE",
+                 "bench/README.md", *SCHEMAS):
         write(manual / page, (ROOT / page).read_bytes())
     output(ROOT / "tools/manual/build", "--site-dir", manual / "html", cwd=ROOT)
     if missing := licences.collect(manual / "third-party", Path(build.cache["TIDELINE_ENGINE_LICENCES"])):
