@@ -210,15 +210,11 @@ bool needs_attention(const StatusJson& task) {
   return !is_quiet(task) && (task.contains("recent") ? task["recent"] : task)["on_time"] != true;
 }
 
-std::string gateway_group(const StatusJson& task) {
-  if (!task.contains("gateways")) return group_name(task["name"]);
-  const auto gateways = task.value("gateways", std::set<std::string>());
-  return gateways.empty() ? "without a gateway" : fmt::format("at {}", fmt::join(gateways, ", "));
-}
-
 // Gateways beyond the first few share one row for each model.
 void print_by_gateway(const std::vector<const StatusJson*>& tasks) {
-  std::vector<Group> groups = groups_of(tasks, gateway_group);
+  std::vector<Group> groups = groups_of(tasks, [](const StatusJson& task) {
+    return fmt::format("at {}", fmt::join(task["gateways"].get<std::set<std::string>>(), ", "));
+  });
   if (groups.size() <= kGatewayGroupsShown + 1) return print_groups(groups);
   std::vector<const StatusJson*> rest;
   for (std::size_t n = kGatewayGroupsShown; n < groups.size(); ++n)
@@ -237,8 +233,7 @@ void print_task_rows(const StatusJson& tasks) {
     (needs_attention(task) ? faulty : healthy).push_back(&task);
   }
   if (const std::vector<Group> groups = groups_of(all, by_name); groups.size() <= kGroupsShown) return print_groups(groups);
-  const std::vector<Group> faults = groups_of(faulty, by_name);
-  print_groups(faults.size() <= kGroupsShown ? faults : groups_of(faulty, gateway_group));
+  print_groups(groups_of(faulty, by_name));
   print_by_gateway(healthy);
 }
 
