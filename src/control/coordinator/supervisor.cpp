@@ -19,6 +19,19 @@ bool update_costs(FleetParts& parts) {
   return changes.has_new_costs;
 }
 
+constexpr std::chrono::milliseconds kServerWait{500};
+
+// A plan may assume such a server to be up: tasks that wait for an upload start on their gateways, and the others fail over.
+bool awaits_only_remote_servers(FleetParts& parts) {
+  const std::vector<Node>& nodes = parts.wanted.cluster().nodes;
+  for (std::size_t node = 0; node < nodes.size(); ++node) {
+    const bool is_remote_server =
+        nodes[node].tier == Tier::kCloud && std::ranges::count(nodes, nodes[node].host, &Node::host) == 1;
+    if (!is_remote_server && !parts.health.probes().status(node, {})) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 Status Supervisor::check_setup(const CoordinatorSetup& setup) const {
@@ -39,7 +52,9 @@ Status Supervisor::start(FleetParts& parts) {
   if (!first_plan_by_) first_plan_by_ = parts.clock.now() + kSettleTime;
   const bool is_measuring = parts.costs.awaits_profiles(parts.health.seen().dead);
   if (is_measuring) (void)update_costs(parts);
-  if ((is_measuring || !parts.health.probes().is_settled()) && parts.clock.now() < *first_plan_by_) return {};
+  const bool may_skip_servers = parts.clock.now() >= *first_plan_by_ - kSettleTime + kServerWait;
+  const bool is_settled = parts.health.probes().is_settled() || (may_skip_servers && awaits_only_remote_servers(parts));
+  if ((is_measuring || !is_settled) && parts.clock.now() < *first_plan_by_) return {};
   (void)parts.health.update();
   // The state is stored before any node learns this fleet's identity. On a full disk the fleet starts anyway, and says so.
   TIDELINE_CHECK_OK(parts.planner.make_first_plan([&] { (void)parts.state.save(); }));
