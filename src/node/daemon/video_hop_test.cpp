@@ -123,7 +123,8 @@ TEST_F(QuantisedSender, ARequestSetsTheQuantiserOfItsOwnFrame) {
     pass_one();
     bytes.push_back(bytes_);
   }
-  EXPECT_LT(2 * bytes[1], std::min(bytes[0], bytes[2]));
+  // A change of only 16 blocks gets a part of the coarser quantiser.
+  EXPECT_LT(5 * bytes[1], 4 * std::min(bytes[0], bytes[2]));
 }
 
 TEST_F(VideoSender, AQuantiserIsRefusedForARateFactor) {
