@@ -1,7 +1,7 @@
 # Runs `make demo` and `make test` on a checkout that is mounted at /tideline (docs/start/install.md), and is the devcontainer.
 # The image that runs nodes is another one: packaging/image.
 # Debian 12, because the system that builds the downloads decides which glibc they need.
-ARG BASE=docker.io/library/debian:12
+ARG BASE=debian:12
 FROM ${BASE}
 
 COPY tools/setup tools/compiler /tmp/setup/tools/

@@ -11,7 +11,7 @@
 namespace tideline::fleet {
 namespace {
 
-// A task that lacks capacity because a node is away or has no profile yet needs patience, and no fit.
+// A task that lacks capacity because a node is away or has no profile yet only has to wait, and needs no fit.
 bool is_short_of_capacity(const FleetParts& parts, const ManagedTask& task) {
   return (task.assigned.lacks_capacity || task.assigned.rate_share < 1) && task.task.avoided.empty() &&
          parts.health.seen().dead.empty();
