@@ -277,6 +277,15 @@ TEST_F(Alarms, ACooldownDelaysOnlyARepeatedFaultAndLosesNone) {
                                       "1120 start value flow", "1120 end value flow"));
 }
 
+TEST_F(Alarms, ARemovedCooldownHoldsNothingBack) {
+  start("changes: true, cooldown: 12h");
+  report(1, 2);
+  report(49, 0.5);
+  start("changes: true");
+  report(1, 2);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "50 start value flow"));
+}
+
 TEST_F(Alarms, ACooldownLosesNoSilence) {
   start("cooldown: 2h");
   for (const int pause : {10, 40}) {

@@ -79,7 +79,8 @@ struct Update {
     std::erase_if(state.sent, [&](const auto& last) {
       // A clock that is set back must not silence the sink until it has caught up.
       const std::int64_t age_ms = std::abs(now_ms - last.second);
-      return (has_cooldown() && age_ms >= filter.cooldown_ms) || (last.first == kFloodKey && age_ms >= summary_ms);
+      if (last.first != kFloodKey) return age_ms >= filter.cooldown_ms;
+      return age_ms >= (has_cooldown() ? std::min(filter.cooldown_ms, summary_ms) : summary_ms);
     });
   }
 
