@@ -59,18 +59,21 @@ void ProfileNeeds::add(const Fleet& fleet, const FleetTask& task) {
   }
 }
 
+bool is_on_a_path(const Fleet& site, const FleetTask& task, std::size_t node) {
+  const auto uses_it = [&](const SitePath& path) { return path.gateway == node || path.cloud == node; };
+  for (std::size_t source = 0; source < task.sources.size(); ++source)
+    if (std::ranges::any_of(paths_of(site, task, source), uses_it)) return true;
+  return false;
+}
+
 bool avoid_node(const Fleet& fleet, FleetTask& task, std::size_t node) {
   if (task.stealing || task.parties || std::ranges::count(task.avoided, node) > 0 ||
       std::ranges::count(task.sources, node, &FleetSource::node) > 0)
     return false;
   task.avoided.push_back(node);
-  const auto uses_it = [&](const SitePath& path) { return path.gateway == node || path.cloud == node; };
-  for (std::size_t i = 0; i < task.sources.size(); ++i)
-    if (std::ranges::any_of(paths_of(fleet, task, i), uses_it)) {
-      task.avoided.pop_back();
-      return false;
-    }
-  return true;
+  if (!is_on_a_path(fleet, task, node)) return true;
+  task.avoided.pop_back();
+  return false;
 }
 
 std::map<std::size_t, Millis> upload_times_max(const Fleet& fleet, std::size_t model, Bytes bytes) {

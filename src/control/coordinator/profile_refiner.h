@@ -44,6 +44,8 @@ struct ProfileNeeds {
   void add(const Fleet& fleet, const FleetTask& task);
 };
 
+// Whether the node is a gateway or server that the task may use.
+bool is_on_a_path(const Fleet& site, const FleetTask& task, std::size_t node);
 // Adds the node to `task.avoided`, unless the task cannot do without it. Returns whether it has.
 bool avoid_node(const Fleet& fleet, FleetTask& task, std::size_t node);
 

@@ -16,13 +16,6 @@ std::set<std::size_t> unprofiled_nodes(const Fleet& site, const FleetProfiles& p
   return needs.needed;
 }
 
-bool is_on_a_path(const Fleet& site, const FleetTask& task, std::size_t node) {
-  const auto uses_it = [&](const SitePath& path) { return path.gateway == node || path.cloud == node; };
-  for (std::size_t source = 0; source < task.sources.size(); ++source)
-    if (std::ranges::any_of(paths_of(site, task, source), uses_it)) return true;
-  return false;
-}
-
 }  // namespace
 
 void avoid_unprofiled_nodes(const Fleet& site, const FleetProfiles& profiles, FleetTask& task) {
