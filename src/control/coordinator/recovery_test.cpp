@@ -408,6 +408,9 @@ TEST(SickServer, EqualCamerasKeepEqualSharesWhateverADeadServerHadRefused) { (vo
 // In this one it refuses a share that was planned while it was 55 times slower.
 TEST(SickServer, ARefusedShareIsPlannedAgainWhenTheServerIsFaster) { (void)run_sick_server(Fixtures(), 415); }
 
+// In this one it returns 50 times slower, and the cameras are sparse.
+TEST(SickServer, HedgesStayInTimeWhenARouteBecomesSlow) { (void)run_sick_server(Fixtures(), 434); }
+
 // The gateway carries 4 of their 6 frames a second.
 Configuration two_cameras() {
   return {.tasks = {{"a", {.rate_hz = 3}}, {"b", {.rate_hz = 3}}}, .is_server_remote = true, .has_frames = true};

@@ -105,8 +105,10 @@ class Dispatcher::Selection {
     const Millis wanted =
         now_ + std::max({kOverdueFactor * usual, usual + kOverdueDeviations * route.deviation + kSchedulingSlack, standby / 2});
     if (other == nullptr || !task_.contract.deadline || now_ + standby > frame.due) return wanted;
-    if (now_ + predict(route) > frame.due) return now_;
-    const Millis earliest = now_ + std::max(kOverdueFactor * route.least, route.least + kSchedulingSlack);
+    if (now_ + predict(route) > frame.due || (is_binding(route) && route.link->late_attempts(now_) > 0)) return now_;
+    // A frame that has no choice of route relies on its hedge, also once that route is slower than planned.
+    const Millis least = is_binding(route) ? std::min(route.least, route.terms.latency) : route.least;
+    const Millis earliest = now_ + std::max(kOverdueFactor * least, least + kSchedulingSlack);
     const Millis latest = std::max(earliest, last_chance(frame, *other));
     return other->terms.is_last_resort ? latest : std::min(wanted, latest);
   }

@@ -346,11 +346,14 @@ TEST_F(SparseTasks, AreNotRepeatedOnTheSameServerAfterAChangeOfCut) {
 
 TEST_F(SparseTasks, TakeTheStandbyOnlyWhenTheLinkKeepsMissingDeadlines) {
   for (const double now : {10'000, 20'000, 30'000}) {
-    const FrameId frame = submit(now);
-    const Action first = only_action(now);
-    EXPECT_EQ(first.route, kRemote);
-    dispatcher_.end(Millis(now + 9500), first.attempt, {Ending::Kind::kTimeout});
-    dispatcher_.withdraw(task_, frame);
+    submit(now);
+    // The neighbour's attempt is past its deadline, so the hedge does not wait.
+    const std::vector<Action> actions = step(now);
+    ASSERT_THAT(actions, SizeIs(2));
+    EXPECT_EQ(actions[0].route, kRemote);
+    EXPECT_TRUE(actions[1].is_hedge);
+    dispatcher_.end(Millis(now + 4300), actions[1].attempt, {});
+    dispatcher_.end(Millis(now + 9500), actions[0].attempt, {Ending::Kind::kTimeout});
   }
   submit(40'000);
   EXPECT_EQ(only_action(40'000).route, kLocal);

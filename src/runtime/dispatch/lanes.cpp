@@ -52,10 +52,12 @@ bool LinkLane::is_stalled(Millis now) const {
   return std::ranges::any_of(claims_, [&](const auto& entry) { return now - entry.second.began > entry.second.target; });
 }
 
-bool LinkLane::meets_deadlines(Millis now) const {
+int LinkLane::late_attempts(Millis now) const {
   const auto is_overdue = [&](const auto& entry) { return is_late(entry.second.work, now - entry.second.began); };
-  return late_lead_ + std::ranges::count_if(claims_, is_overdue) < kLateLead;
+  return static_cast<int>(std::ranges::count_if(claims_, is_overdue));
 }
+
+bool LinkLane::meets_deadlines(Millis now) const { return late_lead_ + late_attempts(now) < kLateLead; }
 
 LinkLane::State LinkLane::state_for(Millis now, const Work& work) const {
   State state{.load = load_, .speed = speed_};

@@ -32,6 +32,8 @@ class LinkLane {
   bool is_idle() const { return claims_.empty(); }
   // An attempt has exceeded its latency and the allowance.
   bool is_stalled(Millis now) const;
+  // The guaranteed attempts in flight that have taken longer than their whole deadline.
+  int late_attempts(Millis now) const;
   // False once guaranteed attempts keep taking longer than their whole deadline.
   bool meets_deadlines(Millis now) const;
   bool has_room(Millis now, const Work& work) const;
