@@ -77,12 +77,12 @@ class LocalStart(Case):
     def task(self):
         return self.tideline("fleet status fleet.yaml -o json", exit_code=None).json()["tasks"][0]
 
-    def spawn_fleet(self, task=(), **model):
+    def spawn_fleet(self, task=(), flags="", **model):
         self.write("fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", **model}],
                                   "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "2/s", "deadline": "30s",
                                              **dict(task)}],
                                   "events": [{"file": "events.jsonl"}]})
-        self.spawn("fleet up fleet.yaml --dashboard off", log="caller.log")
+        return self.spawn("fleet up fleet.yaml --dashboard off" + flags, log="caller.log")
 
     def start_fleet(self, **model):
         self.spawn_fleet(**model)
@@ -94,6 +94,28 @@ class LocalStart(Case):
     def test_a_server_is_profiled_in_the_background(self):
         self.start_fleet()
         self.wait_until(lambda: "node server has measured" in self.text("caller.log"))
+
+    def test_a_restart_checks_the_servers_profile_only_in_the_background(self):
+        def run_until(condition):
+            (self.folder / "events.jsonl").unlink(missing_ok=True)
+            fleet = self.spawn_fleet(flags=" --profile-time 0.2s")
+            self.wait_until(lambda: self.text("events.jsonl") and condition())
+            fleet.terminate()
+            fleet.wait(60)
+            return self.text("caller.log")
+
+        def has_measured():
+            return "node server has measured a full profile" in self.text("caller.log")
+
+        self.proxy.released.set()
+        run_until(has_measured)
+        self.proxy.passed_bytes = -1
+        self.proxy.released.clear()
+        self.assertNotIn("profile", run_until(lambda: True))
+        self.proxy.released.set()
+        self.server.stop()
+        self.server.start("--threads", "3")
+        run_until(has_measured)
 
     def test_a_link_that_is_slower_than_declared_does_not_hold_the_start(self):
         # The upload resumes on a second connection, and must not end there.

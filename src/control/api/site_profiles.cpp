@@ -45,7 +45,7 @@ using namespace std::chrono_literals;
 // For a node to say what it is, and for its next word while it measures.
 constexpr std::chrono::seconds kFirstWord{5};
 // The same for a server that a fleet can start without.
-constexpr std::chrono::seconds kOptionalFirstWord{2};
+constexpr std::chrono::seconds kOptionalFirstWord{1};
 constexpr std::chrono::seconds kNextWord{20};
 constexpr std::chrono::milliseconds kAskAgain{250};
 constexpr std::chrono::milliseconds kAskAgainShort{20};
@@ -185,26 +185,14 @@ class Asking {
     found_[i].note = fmt::format("{}", fmt::join(notes, ". "));
   }
 
-  // A start can do without an optional server. If that has a profile, it gets little more than the time of a handshake.
-  Nanos contact_timeout(std::size_t i, const ProfileCache& cache) const {
-    constexpr Millis kHandshakeTime{400};
-    constexpr double kHandshakeTrips = 6;
-    if (!options_.upload_time_max.contains(nodes_[i])) return kFirstWord;
-    if (const auto cached = options_.anew ? std::nullopt : cache.find(""); !cached || cached->is_short) return kOptionalFirstWord;
-    Millis rtt{0};
-    for (const Link& link : cluster_.links)
-      if (static_cast<std::size_t>(link.to) == nodes_[i]) rtt = std::max<Millis>(rtt, link.rtt);
-    return std::chrono::duration_cast<Nanos>(std::min<Millis>(kOptionalFirstWord, kHandshakeTime + kHandshakeTrips * rtt));
-  }
-
   Result<SiteProfile> find(std::size_t i, const std::vector<std::size_t>& host) {
     const ProfileCache cache(options_.folder, loaded_, node(i).name, options_.codecs);
     // A caller that knows a node to be offline gives it no address, and so saves the timeouts.
     if (node(i).host.empty()) return last_known(i, cache, {ErrorCode::kDisconnected, "it is known to be offline"});
-    const Nanos timeout = contact_timeout(i, cache);
+    const Nanos timeout = options_.upload_time_max.contains(nodes_[i]) ? kOptionalFirstWord : kFirstWord;
     // At its own address, or by the nodes before it where that cannot be reached from here.
     is_direct_[i] = client_.peer(nodes_[i], {deadline_in(timeout), cancel_}) ? 1 : 0;
-    const auto it = begin(i, {}, is_direct_[i] != 0 ? std::max<Nanos>(timeout, kOptionalFirstWord) : timeout);
+    const auto it = begin(i, {}, is_direct_[i] != 0 ? kFirstWord : timeout);
     is_silent_[i] = !it && is_offline(it.error()) ? 1 : 0;
     if (!it) return last_known(i, cache, it.error());
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);

@@ -40,6 +40,14 @@ Result<Profile> profile_in(const SiteProfile& found) {
   return read_profile_file(found.file);
 }
 
+// The contents of the profile that the fleet has started with, or nothing.
+std::string initial_profile(const FleetModel& model, const Node& node) {
+  const auto file = model.profiles.find(node.name);
+  if (file == model.profiles.end()) return {};
+  const Result<Profile> profile = read_profile_file(file->second);
+  return profile ? write_profile(*profile) : std::string();
+}
+
 }  // namespace
 
 void ProfileNeeds::add(const Fleet& fleet, const FleetTask& task) {
@@ -174,9 +182,12 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& paus
   std::erase_if(nodes, [&](std::size_t node) { return std::chrono::steady_clock::now() < pauses[{pending.model, node}].until; });
   if (nodes.empty()) return;
   const FleetModel& model = fleet_.models[pending.model];
+  std::map<std::size_t, std::string> initial;
+  for (const std::size_t node : nodes) initial[node] = initial_profile(model, fleet_.cluster.nodes[node]);
   const auto found = ask(pending, nodes, stage);
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     Result<Profile> profile = found ? profile_in((*found)[i]) : found.error();
+    const bool is_confirmed = stage == Stage::kShort && profile && write_profile(*profile) == initial[nodes[i]];
     if (profile && !model.exit.empty()) profile = at_exit(*profile, model.exit);
     lock.lock();
     failures_.erase({pending.model, nodes[i]});
@@ -197,8 +208,10 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& paus
       continue;
     }
     const bool is_short = profile->is_short;
+    if (const SiteProfile& one = (*found)[i]; !one.is_new && !one.is_silent && !one.note.empty())
+      log(LogLevel::kWarning, one.note);
     // First, so that the full profile cannot overtake the short one.
-    on_profile_(pending.model, nodes[i], std::move(*profile));
+    if (!is_confirmed) on_profile_(pending.model, nodes[i], std::move(*profile));
     lock.lock();
     std::erase(waiting, nodes[i]);
     if (is_short) pending.short_nodes.push_back(nodes[i]);

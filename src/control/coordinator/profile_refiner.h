@@ -27,7 +27,7 @@ namespace tideline::fleet {
 struct PendingProfiles {
   std::size_t model = 0;
   SiteProfileOptions options;
-  std::vector<std::size_t> short_nodes = {};
+  std::vector<std::size_t> short_nodes = {};  // also those that have not confirmed their cached profile
   std::vector<std::size_t> missing_nodes = {};
   std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that are offline, and that a task needs
   std::map<std::size_t, Error> failures = {};          // of those of missing_nodes that have responded

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "control/api/missing_profiles.h"
+#include "control/api/profile_cache.h"
 #include "control/coordinator/scaled_profiles.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/error_kinds.h"
@@ -120,13 +121,17 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
     SiteProfileOptions first = options;
     if (is_start) first.upload_time_max = upload_times_max(asked, m, weight_bytes_of(loaded));
+    Cluster reached = profiling == Profiling::kToEdit ? without_optional_servers(asked, m, nodes) : responding;
+    // An optional server with a profile is asked only in the background, whether that profile still holds.
+    for (const auto& [node, time] : first.upload_time_max)
+      if (may_measure_later && ProfileCache(folder, loaded, reached.nodes[node].name, options.codecs).find(""))
+        reached.nodes[node].host.clear();
     PendingProfiles pending{.model = m, .options = options};
     // Every task can run without a fitted variant, so neither a start nor a reload waits for its measurement.
     if (may_measure_later && model.is_fitted) {
       pending.options.upload_time_max = first.upload_time_max;
       for (const std::size_t node : nodes) first.upload_time_max[node] = Millis(0);
     }
-    const Cluster reached = profiling == Profiling::kToEdit ? without_optional_servers(asked, m, nodes) : responding;
     TIDELINE_TRY(
         std::vector<SiteProfile> found,
         profiling == Profiling::kLocal || model.is_private
@@ -135,7 +140,8 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
-      if (reached.nodes[nodes[i]].host != responding.nodes[nodes[i]].host) {
+      const bool is_skipped = reached.nodes[nodes[i]].host != responding.nodes[nodes[i]].host;
+      if (is_skipped) {
         found[i].is_deferred = found[i].error.has_value();
         found[i].note.clear();
       }
@@ -144,7 +150,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
       if (found[i].error) pending.missing_nodes.push_back(nodes[i]);
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
-        if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
+        if (found[i].is_short || (is_skipped && !model.is_fitted)) pending.short_nodes.push_back(nodes[i]);
       } else if (model.is_fitted) {
         caller.note(fmt::format("planning without {} until node '{}' has profiled it", model.name, name));
       } else {

@@ -89,7 +89,9 @@ void TaskUploads::begin(ManagedTask& task, std::vector<Plan> plans) {
   TaskRun& run = task.run;
   const bool is_first = !run.predecessor && run.life.deployed_at == SteadyTime();
   Nanos timeout = is_slow(task) && !run.predecessor ? Nanos(kUploadCheckTime) : kUploadPatience;
-  if (is_held(task) || run.runs_locally() || (is_first && is_slow(task))) timeout = Nanos(0);
+  const auto has_responded = [&](const TaskRoute& route) { return health_.probes().status(route.server).has_value(); };
+  const bool may_take_long = is_slow(task) || !std::ranges::all_of(task.assigned.plan.routes, has_responded);
+  if (is_held(task) || run.runs_locally() || (is_first && may_take_long)) timeout = Nanos(0);
   // A task without routes does not wait again for each new plan.
   const SteadyTime local_at = run.awaits_upload() && !run.runner ? run.upload->local_at : wanted_.setup().clock->now() + timeout;
   drop(task);

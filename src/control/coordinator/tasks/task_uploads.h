@@ -13,9 +13,15 @@ namespace tideline::fleet {
 class TaskUploads {
  public:
   // Uploads run on `transfers`. They are cancelled on `endings`, because a cancellation may wait for a node.
-  TaskUploads(const WantedFleet& wanted, const SiteSpeed& speed, Transport& transport, Wakeup& wakeup, ThreadPool& transfers,
-              ThreadPool& endings)
-      : wanted_(wanted), speed_(speed), transport_(transport), wakeup_(wakeup), transfers_(transfers), endings_(endings) {}
+  TaskUploads(const WantedFleet& wanted, const SiteHealth& health, const SiteSpeed& speed, Transport& transport, Wakeup& wakeup,
+              ThreadPool& transfers, ThreadPool& endings)
+      : wanted_(wanted),
+        health_(health),
+        speed_(speed),
+        transport_(transport),
+        wakeup_(wakeup),
+        transfers_(transfers),
+        endings_(endings) {}
 
   // Whether the task's place has a server that would take long to receive the model.
   bool is_slow(const ManagedTask& task) const;
@@ -43,6 +49,7 @@ class TaskUploads {
   bool can_keep_routes(const ManagedTask& task) const;
 
   const WantedFleet& wanted_;
+  const SiteHealth& health_;
   const SiteSpeed& speed_;
   Transport& transport_;
   Wakeup& wakeup_;
