@@ -194,7 +194,8 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     // Requests stay on their route until the next attempt, and would starve there without a share.
     for (std::size_t i = needed; i < routes.size() && !report; ++i) {
       const auto* const present = std::get_if<PlanRoute>(&next[i].route);
-      if (next[i].model && is_planned(next[i].offered.terms) && present != nullptr && present->shares.empty())
+      if (next[i].model && is_planned(next[i].offered.terms) && present != nullptr &&
+          present->shares == std::get<PlanRoute>(routes[i]).shares)
         (void)deploy(next[i], with_shares_of(routes.front(), routes[i]), cluster, control);
     }
   }

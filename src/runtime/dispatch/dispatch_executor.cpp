@@ -140,7 +140,8 @@ std::string DispatchExecutor::note_result(const Route& winner, bool is_standby) 
 void DispatchExecutor::warm_standbys(const InferRequest& request) {
   if (!options_.warms_standbys || !contract_.may_duplicate || request.frame.is_video) return;
   for (const auto& route : usable_) {
-    if (route->terms.share > 0 || !warm_.insert(route->id).second) continue;
+    // A standby over a link has run before. On a full gateway its frames would wait behind a warm-up that starves.
+    if (route->terms.share > 0 || !route->terms.link.empty() || !warm_.insert(route->id).second) continue;
     const auto attempt = std::make_shared<Attempt>(*this, 0, 0, route, request);
     attempt->ended_before = traffic_.started - traffic_.in_flight;
     attempt->prepare(true, contract_.priority);

@@ -83,6 +83,26 @@ TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
   EXPECT_THAT(ranks, testing::ElementsAre(0, 0, spare_rank_of(7)));
 }
 
+TEST(DispatchExecutor, NothingOnAStandbyLinkYieldsToReservedLocalRuns) {
+  const auto stuck = [](const InferRequest& request) {
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  };
+  for (const double guaranteed_hz : {0, 1}) {
+    const auto expects_rank = [&](const InferRequest& request) {
+      EXPECT_EQ(request.spare_rank, guaranteed_hz > 0 ? 0 : spare_rank_of(7));
+      return InferResponse();
+    };
+    DispatchHub own;
+    DispatchExecutor dispatching(own, {.warms_standbys = true});
+    dispatching.offer({.priority = 7, .guaranteed_hz = guaranteed_hz},
+                      {route(1, stuck, {.latency = Millis(1), .engine = "gateway", .engine_time = Millis(1)}),
+                       route(2, expects_rank, {.latency = Millis(1), .link = "up", .share = 0})});
+    // More than the burst of the guarantee.
+    for (int n = 0; n < 5; ++n) EXPECT_EQ(dispatching.run({}).value().plan, 2U);
+  }
+}
+
 TEST(DispatchExecutor, ADisabledOptionGetsNoRequestUntilItReturns) {
   DispatchExecutor dispatching(hub(), {});
   const auto expects_quantiser = [](const InferRequest& request) {

@@ -169,7 +169,11 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->route = *std::ranges::find(owner_.usable_, action.route, &Route::id);
     attempt->ended_before = ended_before_;
     attempt->is_standby = action.is_standby;
-    if (action.is_standby && owner_.contract_.may_duplicate && !owner_.options_.choose) attempt->queued_on = action.route;
+    // As spare work, the coding for a link would starve behind the reserved local runs that it replaces.
+    const RouteTerms& terms = attempt->route->terms;
+    const bool may_be_spare = terms.share > 0 || terms.link.empty() || owner_.contract_.guaranteed_hz <= 0;
+    if (action.is_standby && may_be_spare && owner_.contract_.may_duplicate && !owner_.options_.choose)
+      attempt->queued_on = action.route;
     attempt->request = request_;
     if (action.quantiser != 0) attempt->request.quantiser = at_level(request_.quantiser, action.quantiser);
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
@@ -178,7 +182,7 @@ class DispatchHub::Request final : public Executor::Pending {
     if (owner_.options_.renews_timeout && contract.deadline)
       attempt->request.timeout = std::max<Nanos>(attempt->request.timeout, std::chrono::ceil<Nanos>(*contract.deadline));
     const bool exceeds_guarantee = !action.is_guaranteed && contract.may_drop && contract.guaranteed_hz > 0;
-    attempt->prepare(action.is_standby || exceeds_guarantee, contract.priority);
+    attempt->prepare(may_be_spare && (action.is_standby || exceeds_guarantee), contract.priority);
     if (action.is_hedge) ++owner_.traffic_.hedges;
     if (!action.is_hedge && failures_ > 0) ++owner_.traffic_.retries;
     if (!first_route_) first_route_ = action.route;

@@ -159,6 +159,8 @@ Place TaskDeployer::ready_part(const ManagedTask& task, bool falls_back) const {
     if (is_server_standby || is_local) std::ranges::copy(way.path.nodes(), std::back_inserter(ready.nodes));
     ready.ways.push_back(way);
   }
+  // A node that reads the camera installs its standby without shares.
+  if (!task.task.frames.is_on_node()) share_gateway_with_standbys(*place.cluster, ready.ways);
   return ready;
 }
 
