@@ -17,6 +17,7 @@
 #include "net/wire/piece_messages.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/stored_tiles.h"
+#include "net/wire/stream_changes.h"
 #include "net/wire/stream_cursor.h"
 #include "net/wire/stream_dispatch.h"
 #include "net/wire/stream_messages.h"
@@ -39,7 +40,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapFetch, "fetching models from the hub"},
+    std::to_array<Feature>({{wire::kCapQuietPolls, "quiet polls while idle"},
+                            {wire::kCapFetch, "fetching models from the hub"},
                             {wire::kCapCodeStreams, "streams of a bottleneck's codes"},
                             {wire::kCapQuantiser, "encoding the video of `max_loss`"},
                             {wire::kCapPieces, "uploads without the weights that it holds"},
