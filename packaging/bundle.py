@@ -9,12 +9,12 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
+import arc4random
 import licences
 from deb import ENGINE, HERE, output
 
 # The parts of glibc work only with the loader of the same build, and drivers need the system's own C++ runtime.
-# Debian 12's libcrypt and libexpat need glibc 2.36, which would exclude Ubuntu 22.04.
-SYSTEM_PACKAGES = {"libc6", "libgcc-s1", "libstdc++6", "libcrypt1", "libexpat1"}
+SYSTEM_PACKAGES = {"libc6", "libgcc-s1", "libstdc++6"}
 
 
 class Unpacked:
@@ -25,7 +25,8 @@ class Unpacked:
         # tideline-camera loads this library for USB cameras.
         devices = re.findall(r"libavdevice(\d+)", self.fields.get("Recommends", ""))
         self.loaded = [f"libavdevice.so.{version}" for version in devices]
-        output(HERE / "unpack", self.fields["Architecture"], folder, package, *(f"libavdevice{version}" for version in devices))
+        output(HERE / "unpack", self.fields["Architecture"], folder, package, arc4random.PACKAGE,
+               *(f"libavdevice{version}" for version in devices))
         self.root, self.control = folder / "root", folder / "control"
         self.owners = {self.root / line.split(maxsplit=1)[1]: sums.parent.name
                        for sums in self.control.glob("*/md5sums") for line in sums.read_text().splitlines()}
@@ -53,7 +54,10 @@ def needed_libraries(system: Unpacked, programs: list[Path], loaded: list[str]) 
     pending = [*programs, *found.values()]
     while pending:
         user = pending.pop()
-        for name in output("patchelf", "--print-needed", user).split():
+        names = output("patchelf", "--print-needed", user).split()
+        if arc4random.needs_libbsd(user):
+            names.append(arc4random.LIBRARY)
+        for name in names:
             if name != ENGINE and name not in found and system.owners[file := system.find(name, user)] not in SYSTEM_PACKAGES:
                 found[name] = file
                 pending.append(file)
@@ -69,6 +73,8 @@ def add_libraries(system: Unpacked, programs: list[Path], folder: Path, notices:
             # A library's own search path would replace the program's.
             if search_path_of(file):
                 output("patchelf", "--remove-rpath", folder / name)
+            if arc4random.needs_libbsd(file):
+                arc4random.link_to_libbsd(folder / name)
             owner = system.owners[file]
             notice = system.root / "usr/share/doc" / owner / "copyright"
             print(licences.add_debian(notices, name, notice, system.source(owner)), file=index)

@@ -11,8 +11,8 @@ from harness import ROOT, run
 from support import PACKAGES, BundleTest, PackageTest, built, native_architecture
 
 PREFIX = f"my programs/tideline-{(ROOT / 'VERSION').read_text().strip()}"
-# The newest symbol versions of Ubuntu 22.04, which has glibc 2.35, the runtime of GCC 12 and libxcrypt 4.4.
-UBUNTU_22_04 = {"GLIBC": (2, 35), "GLIBCXX": (3, 4, 30), "CXXABI": (1, 3, 13), "GCC": (12, 0, 0), "XCRYPT": (4, 4)}
+# The newest symbol versions of Ubuntu 22.04, which has glibc 2.35 and the runtime of GCC 12.
+UBUNTU_22_04 = {"GLIBC": (2, 35), "GLIBCXX": (3, 4, 30), "CXXABI": (1, 3, 13), "GCC": (12, 0, 0)}
 
 
 class Archive:
@@ -41,11 +41,11 @@ class Archive:
 
 
 class Debian12(Archive, BundleTest):
-    system = ("bookworm", "libexpat1")
+    system = ("bookworm",)
 
 
 class Debian13(Archive, BundleTest):
-    system = ("trixie", "libexpat1")
+    system = ("trixie",)
 
 
 class ThisSystem(Archive, BundleTest):

@@ -145,7 +145,7 @@ class BareRoot(PackageTest):
 
 class ArchiveServices(BareRoot):
     """The commands are those of the install page. systemctl is a mock that records its calls."""
-    system = ("trixie", "libexpat1")
+    system = ("trixie",)
     script = "share/tideline/systemd/install"
 
     def follow_the_page(self):

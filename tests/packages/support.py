@@ -16,7 +16,7 @@ PHOTO = THIRD_PARTY / "photos/page.png"
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 NOBODY = 65534
 AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
-SYSTEM_LIBRARIES = r"lib(c|m|mvec|dl|rt|pthread|resolv|stdc\+\+|gcc_s|crypt|expat)\.so"
+SYSTEM_LIBRARIES = r"lib(c|m|mvec|dl|rt|pthread|resolv|stdc\+\+|gcc_s)\.so"
 
 
 def native_architecture():
