@@ -26,7 +26,7 @@ MQTT = "docs/guides/events-and-mqtt.md"
 RECORDERS = "docs/guides/recorders.md"
 SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
-TRAINING = "docs/guides/training.md"
+NEED_TRAINING = {"docs/guides/training.md", "docs/guides/noise.md"}
 TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS}
 REAL_FILES = ("YOLOX_NANO", "ROOM_SCENE", "SITE_SCENE")
 is_recording = False
@@ -148,13 +148,13 @@ class Openings(unittest.TestCase):
             page = str(path.relative_to(ROOT))
             found = transcripts.blocks(path.read_text())
             commands = [line for block in found if block.options is not None for line, _ in block.commands()]
-            lacks_program = page == TRAINING and not (PROGRAMS / "tideline-train").exists()
+            lacks_program = page in NEED_TRAINING and not (PROGRAMS / "tideline-train").exists()
             if commands and page not in TUTORIALS and not lacks_program and re.search(os.environ.get("PAGES", ""), page):
                 with self.subTest(page), new_reader() as reader:
                     reader.enter_checkout()
                     reader.install()
                     words = " ".join(commands).split()
-                    for name in {word.rpartition("=")[2] for word in words} & reader_files.WRITERS.keys() - {"photo.jpg"}:
+                    for name in {re.sub(r".*=|^(idx|npy):", "", word) for word in words} & reader_files.WRITERS.keys() - {"photo.jpg"}:
                         reader.bring(name)
                     reader.follow(page, only_recorded=True)
 

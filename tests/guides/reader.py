@@ -85,6 +85,7 @@ class Reader(contextlib.ExitStack):
         self.bring("photo.jpg")
 
     def bring(self, name):
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
         (reader_files.REAL_WRITERS if self.is_recording else reader_files.WRITERS)[name](self.folder / name)
 
     def enter_checkout(self):

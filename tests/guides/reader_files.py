@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 
+import fashion_files
 import numpy
 import onnx
 import onnx.parser
@@ -100,13 +101,6 @@ def write_yard(path):
            "-filter_complex", f"overlay=x={CELL}*floor(t/2):y={10 * CELL}", "-pix_fmt", "yuv420p", "-preset", "ultrafast")
 
 
-def write_views(folder):
-    for camera in range(1, 7):
-        (folder / f"camera-{camera}").mkdir(parents=True)
-        for number in range(3):
-            printed([str(number)], (32, 32)).rotate(10 * camera).save(folder / f"camera-{camera}/{number}.png")
-
-
 def write_pump(path, first_minute, minutes, worn_for=0):
     """A reading a minute of a pump whose load follows the day. It vibrates more in the last `worn_for` minutes."""
     noise = numpy.random.RandomState(first_minute)
@@ -130,7 +124,7 @@ def ffmpeg(path, *arguments):
 
 
 # How to make each file that a guide's first command expects.
-WRITERS = {
+WRITERS = fashion_files.WRITERS | {
     "yolox_nano.onnx": lambda path: path.write_bytes(yolox()),
     "photo.jpg": write_photo,
     "room.mp4": write_yard,
@@ -142,13 +136,15 @@ WRITERS = {
     "pump.csv": lambda path: write_pump(path, 0, 7 * 1440),
     "today.csv": lambda path: write_pump(path, 7 * 1440, 480, worn_for=120),
     "labels/": write_labels,
-    "views/": write_views,
     "det.onnx": lambda path: path.symlink_to(PP_OCR / "ch_PP-OCRv4_det_infer.onnx"),
+    # Slowed nodes take seconds for the full size.
+    "examples/models/det.yaml": lambda path: path.write_text(path.read_text().replace("[640, 480]", "[128, 96]")),
     "rec.onnx": link_recogniser,
     "cls.onnx": lambda path: path.symlink_to(PP_OCR / "ch_ppocr_mobile_v2.0_cls_infer.onnx"),
 }
-REAL_WRITERS = WRITERS | {
+REAL_WRITERS = WRITERS | fashion_files.REAL_WRITERS | {
     "yolox_nano.onnx": lambda path: shutil.copyfile(os.environ["YOLOX_NANO"], path),
+    "examples/models/det.yaml": lambda path: None,
     "vtest.avi": lambda path: shutil.copyfile(os.environ["SITE_SCENE"], path),
     "photo.jpg": lambda path: ffmpeg(path, "-ss", "8.2", "-i", os.path.abspath(os.environ["ROOM_SCENE"]), "-frames:v", "1",
                                      "-vf", "crop=ih*5/4:ih,scale=640:512", "-q:v", "3"),
