@@ -85,6 +85,10 @@ class Manual(unittest.TestCase):
         for page, text in self.pages.items():
             self.assertEqual(re.findall(r'<(?!a )\w+[^<>]* (?:href|src)="(?:\w+:)?//[^"]*', text), [], page)
 
+    def test_the_themes_libraries_have_their_licences(self):
+        for name, text in ("rxjs", "Apache License"), ("lunr", "Oliver Nightingale"), ("select", "Zeno Rocha"):
+            self.assertIn(text, (self.manual / f"assets/{name}.LICENSE").read_text())
+
     def test_markdown_is_read_as_on_github(self):
         text = re.sub(r"\s+", " ", self.pages[str(self.manual / "docs/internals/new.html")])
         self.assertIn('id="a-new-page-quokkas"', text)
