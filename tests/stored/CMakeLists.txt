@@ -8,6 +8,7 @@ tideline_python_test(stored_exits_test exits_test.py LABEL compat TRAINING_CLASS
 tideline_python_test(stored_labels_test labels_test.py LABEL compat ONNXRUNTIME)
 tideline_python_test(stored_mqtt_spool_test mqtt_spool_sample_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_mqtt_spool)
 tideline_python_test(stored_site_trust_test site_trust_sample_test.py LABEL compat)
+tideline_python_test(stored_alarm_site_test alarm_site_sample_test.py LABEL compat)
 tideline_python_test(stored_sensor_model_test sensor_model_sample_test.py LABEL compat TRAINING_CLASSES Training)
 if(TIDELINE_CAMERAS)
   tideline_python_test(stored_node_budget_test node_budget_sample_test.py LABEL compat)
