@@ -4,6 +4,7 @@ A fact is a line such as "exit 0", "key tasks[].name", "column 2 engine" or "opt
 fixed times, so that plans, and with them the keys, do not depend on this machine's load.
 """
 import csv
+import http.server
 import io
 import json
 import math
@@ -14,6 +15,7 @@ import shlex
 import signal
 import struct
 import sys
+import threading
 import urllib.error
 import urllib.request
 
@@ -32,7 +34,8 @@ DETECTOR = "detector.onnx --config model.yaml --input sample.jpg"
 PROFILES = "--profile gateway=gateway.profile.json --profile server=server.profile.json"
 JSON, BOTH = ("json",), ("json", "csv")
 PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423, "frigate": 27424, "detector": 27425,
-         "editor": 27426, "site": 27427, "readings": 27428, "reception": 27429, "invited": 27430, "metered": 27431}
+         "editor": 27426, "site": 27427, "readings": 27428, "reception": 27429, "invited": 27430, "metered": 27431,
+         "alarms": 27432}
 TRANSPORT_HEADERS = {"connection", "content-length", "date", "transfer-encoding"}
 WHOLE_FRAME = [[0, 0], [1, 0], [1, 1], [0, 1]]
 TASK = {"model": "detector", "source": "gateway", "rate": "4/s", "deadline": "30s"}
@@ -53,6 +56,8 @@ WITHOUT_NODES = [
     (f"plan --cluster site.yaml {PROFILES}", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --pareto latency,upload", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --limit latency=0.001ms", JSON),
+    (f"plan --cluster site.yaml {PROFILES} --cuts resize", JSON),
+    (f"plan --cluster site.yaml {PROFILES} --cuts no-such-layer", JSON),
     ("plan --table examples/tables/alexnet.json", BOTH),
     ("plan --table examples/tables/site.json --objective energy", BOTH),
     ("plan --no-such-option", ()),
@@ -69,6 +74,8 @@ WITHOUT_NODES = [
     ("fleet instance fleet.yaml --mean-loads", JSON),
     ("train --anomaly long.csv --fields x --window 8 --out closed-form", JSON),
     ("run closed-form/model.onnx --input faulty.csv --events reasons.jsonl", JSON),
+    ("run closed-form/model.onnx --input faulty.csv --events '{file: alarms.jsonl, changes: true}'", ()),
+    ("run detector.onnx --config model.yaml --input scene -n 1 --events folder.jsonl", ()),
     ("evaluate lenet5.onnx --data idx:digits", BOTH),
     ("compress lenet5.onnx --method int8 --data idx:digits --out small.onnx", BOTH),
     ("evaluate detector.onnx --config model.yaml --data boxes:labelled", BOTH),
@@ -161,6 +168,10 @@ def facts_of(text, kind):
         return set()
 
 
+def open_url(request):
+    return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=90)
+
+
 class Observer:
     def __init__(self, binary, folder):
         self.binary, self.folder, self.seen = binary, folder, {}
@@ -189,7 +200,7 @@ class Observer:
         """Returns the facts. `case` tells several requests of one route apart."""
         request = urllib.request.Request(f"http://{self.address(server)}{path}", body, {"Content-Type": content_type})
         try:
-            reply = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=90)
+            reply = open_url(request)
         except urllib.error.HTTPError as error:
             reply = error
         with reply:
@@ -382,13 +393,14 @@ class Observer:
         self.topics(site)
 
     def fleet_features(self, site):
-        """A fleet with visits, the zone editor, snapshots, a gate and work stealing."""
+        """A fleet with visits, the zone editor, snapshots, a gate, a paused camera and work stealing."""
         write_json(self.folder / "gated.yaml", self.read("model.yaml") | {"gates": [{"filter": "motion"}]})
         (model,) = self.read("fleet.yaml")["models"]
         sinks = [{"file": "visits.jsonl", "visits": True}, site.sink("mqtt-b") | {"picture": True}]
         write_json(self.folder / "features.yaml", {
             "version": 1, "cluster": "site.yaml", "models": [model, model | {"name": "gated", "config": "gated.yaml"}],
             "tasks": [TASK | {"name": "door", "frames": site.cameras.url(0), "zones": {"all": WHOLE_FRAME}, "events": sinks},
+                      TASK | {"name": "idle", "frames": site.cameras.url(1), "paused": True},
                       TASK | {"name": "still", "model": "gated"},
                       TASK | {"name": "tiled", "tiles": "2x1", "work_stealing": {"nodes": ["server"]}}]})
         coordinator = self.start(site, f"fleet up features.yaml --dashboard {self.address('editor')} --dashboard-edit",
@@ -396,7 +408,7 @@ class Observer:
         self.first_event("visits")
         self.wait_for_route("key visits[].box", "editor", "/visits")
         self.wait_for_route("status 200", "editor", "/visits/1/snapshot")
-        for key in "editable", "tasks.door.camera", "tasks.still.gates", "tasks.tiled.tiles":
+        for key in "editable", "paused", "tasks.door.camera", "tasks.still.gates", "tasks.tiled.tiles":
             self.wait_for_route(f"key {key}", "editor", "/state")
         for path in "/", "/events", "/picture/999999", "/visits/999999/snapshot", "/zones":
             self.route("editor", path)
@@ -468,6 +480,38 @@ class Observer:
                                      *(f"file {path.name}" for path in (self.folder / "plant").iterdir())}
         self.commands([(f"fleet invite plant far --address {self.address('invited')} --out far-trust", JSON)])
 
+    def chat_service(self, site):
+        """Returns its URL."""
+        seen = self.seen
+
+        class Chat(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                seen["events to chat"] = facts_of(self.rfile.read(int(self.headers["Content-Length"])), "json")
+                self.send_response_only(204)
+                self.end_headers()
+
+        server = site.enter_context(http.server.HTTPServer((self.host, 0), Chat))
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        site.callback(server.shutdown)
+        return f"http://{self.host}:{server.server_port}/"
+
+    def alarm_site(self, site):
+        """An alarm goes to a chat, and is accepted as normal."""
+        sink = shlex.quote(json.dumps({"post": self.chat_service(site), "format": "chat"}))
+        source = shlex.quote(f"fans={{listen: '{self.address('readings')}', fields: [x]}}")
+        watch = self.start(site, f"watch closed-form {source} --site mill --rate 1 --deadline 30s --profile-time 0.1 "
+                           f"--events {sink} --dashboard {self.address('alarms')}", "dashboard")
+        readings = json.dumps([{"x": 50 + math.sin(n)} for n in range(24)]).encode()
+        self.wait_for_route("status 200", "readings", "/v1/readings/fans/east", readings)
+        wait_for("no message", lambda: "events to chat" in self.seen)
+        self.wait_for_route("key sensors[].alerts[].accepted", "alarms", "/sensors")
+        with open_url(f"http://{self.address('alarms')}/sensors") as reply:
+            alarm = {"task": "fans", "sensor": "east", "start_ms": json.load(reply)["sensors"][0]["alerts"][0]["start_ms"]}
+        self.wait_for_route("status 200", "alarms", "/accept", json.dumps(alarm).encode())
+        self.route("alarms", "/accept", json.dumps(alarm | {"start_ms": 1}).encode(), case="of no alarm")
+        watch.stop(signal.SIGTERM)
+        self.commands([("watch --site mill --accept fans/missing", ())])
+
 
 def observe_training(binary, folder):
     """The facts of the commands that need tideline-train."""
@@ -492,7 +536,7 @@ def observe(binary, folder):
         site.services["server"].start()
         observer.commands(WITH_NODES)
         observer.wrong_profiles(site)
-        for name in "run", "budget", "crops", "video", "reasons":
+        for name in "run", "budget", "crops", "video", "reasons", "alarms", "folder":
             observer.first_event(name)
         observer.sensors()
         observer.watch(site)
@@ -503,5 +547,6 @@ def observe(binary, folder):
         observer.lossy_fleet(site)
         observer.metered_fleet(site)
         observer.sensor_site(site)
+        observer.alarm_site(site)
         observer.commands([("local fleet fleet.yaml --duration 2s --links none --dashboard off --cameras cameras.yaml", JSON)])
     return observer.seen
