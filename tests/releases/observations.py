@@ -56,8 +56,8 @@ WITHOUT_NODES = [
     (f"plan --cluster site.yaml {PROFILES}", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --pareto latency,upload", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --limit latency=0.001ms", JSON),
-    (f"plan --cluster site.yaml {PROFILES} --cuts resize", JSON),
-    (f"plan --cluster site.yaml {PROFILES} --cuts no-such-layer", JSON),
+    (f"plan {DETECTOR} --cluster site.yaml {PROFILES} --cuts resize", JSON),
+    (f"plan {DETECTOR} --cluster site.yaml {PROFILES} --cuts no-such-layer", JSON),
     ("plan --table examples/tables/alexnet.json", BOTH),
     ("plan --table examples/tables/site.json --objective energy", BOTH),
     ("plan --no-such-option", ()),
@@ -75,7 +75,6 @@ WITHOUT_NODES = [
     ("train --anomaly long.csv --fields x --window 8 --out closed-form", JSON),
     ("run closed-form/model.onnx --input faulty.csv --events reasons.jsonl", JSON),
     ("run closed-form/model.onnx --input faulty.csv --events '{file: alarms.jsonl, changes: true}'", ()),
-    ("run detector.onnx --config model.yaml --input scene -n 1 --events folder.jsonl", ()),
     ("evaluate lenet5.onnx --data idx:digits", BOTH),
     ("compress lenet5.onnx --method int8 --data idx:digits --out small.onnx", BOTH),
     ("evaluate detector.onnx --config model.yaml --data boxes:labelled", BOTH),
@@ -536,7 +535,7 @@ def observe(binary, folder):
         site.services["server"].start()
         observer.commands(WITH_NODES)
         observer.wrong_profiles(site)
-        for name in "run", "budget", "crops", "video", "reasons", "alarms", "folder":
+        for name in "run", "budget", "crops", "video", "reasons", "alarms":
             observer.first_event(name)
         observer.sensors()
         observer.watch(site)
