@@ -83,6 +83,15 @@ double PicturePart::flops(const std::string& name) const {
   return found == flops_.end() ? 0 : found->second;
 }
 
+Bytes PicturePart::parameter_bytes() const {
+  Bytes bytes = 0;
+  for (const onnx::TensorProto& weight : graph().initializer()) bytes += weight.ByteSizeLong();
+  for (const onnx::NodeProto& node : graph().node())
+    if (node.op_type() == "Constant")
+      for (const onnx::AttributeProto& value : node.attribute()) bytes += value.t().ByteSizeLong();
+  return bytes;
+}
+
 Status PicturePart::look(const Model& whole, const Chain& chain) {
   TIDELINE_CHECK_OK(check_ends(*this));
   for (const onnx::OperatorSetIdProto& opset : part_.opset_import())

@@ -31,6 +31,8 @@ class PicturePart {
   TensorSpec spec_of(const std::string& name) const;
   // Also of an input that an op leaves out.
   bool is_constant(const std::string& name) const { return name.empty() || constants_.contains(name); }
+  // Of its initializers and Constant ops.
+  Bytes parameter_bytes() const;
   // Of the op that makes it.
   double flops(const std::string& name) const;
   // By the place of the op in the graph; of constant ones without meaning.

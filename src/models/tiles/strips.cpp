@@ -36,7 +36,7 @@ class StripMaker {
     join_layouts();
     order_steps();
     StripPart made{.axis = side_ + 2};
-    for (const onnx::TensorProto& weight : graph().initializer()) made.parameter_bytes += weight.ByteSizeLong();
+    made.parameter_bytes = part_.parameter_bytes();
     add_tensor(picture_, 0, made);
     for (const Step& step : steps_) find_tensors(step, made);
     for (const Step& step : steps_) made.steps.push_back(write(step, made));

@@ -173,7 +173,7 @@ class TileMaker {
         most = std::max(most, sum);
       }
     }
-    for (const onnx::TensorProto& weight : graph().initializer()) tiled.parameter_bytes += weight.ByteSizeLong();
+    tiled.parameter_bytes = part_.parameter_bytes();
     if (whole > 0) tiled.work = tile * static_cast<double>(tiled.tiles.size()) / whole;
   }
 

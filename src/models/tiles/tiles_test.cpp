@@ -74,6 +74,29 @@ TEST(Tiles, TakeTheMemoryOfDeepThings) {
   EXPECT_NEAR(saved(5), 68.1, 0.1);
 }
 
+TEST(Tiles, WeightsInConstantOpsCountLikeInitializers) {
+  const auto engine = make_engine({}).value();
+  const auto bytes_of = [&](const onnx::ModelProto& model) {
+    const auto network = known(*engine, model).value();
+    return make_tiles(network.model, network.chain, 0, network.chain.block_count() - 1, {.rows = 2}).value().parameter_bytes;
+  };
+  const onnx::ModelProto original = random_network(3);
+  onnx::ModelProto inlined = original;
+  onnx::GraphProto& graph = *inlined.mutable_graph();
+  graph.clear_initializer();
+  graph.clear_node();
+  for (const onnx::TensorProto& weight : original.graph().initializer()) {
+    test::add_node(inlined, "Constant", {}, {weight.name()});
+    onnx::AttributeProto& value = *graph.mutable_node(graph.node_size() - 1)->add_attribute();
+    value.set_name("value");
+    value.set_type(onnx::AttributeProto::TENSOR);
+    *value.mutable_t() = weight;
+  }
+  graph.mutable_node()->MergeFrom(original.graph().node());
+  EXPECT_GT(bytes_of(original), 0U);
+  EXPECT_EQ(bytes_of(inlined), bytes_of(original));
+}
+
 TEST(Tiles, CoverTheResultAndNothingElse) {
   const auto engine = make_engine({}).value();
   const auto network = known(*engine, random_network(3)).value();
