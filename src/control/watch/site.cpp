@@ -84,6 +84,9 @@ Result<BrokerLogin> take_login(const std::string& address, Site& site) {
 Status set_readings_map(const std::string& given, const fs::path& here, Source& source) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(given, "the source"));
   TIDELINE_TRY(const series::ReadingSource readings, series::read_reading_source(root));
+  // The fleet file would take it for a source of images.
+  if (!series::names_readings(root))
+    return root.error(fmt::format("readings from `{}` need `fields`, such as fields: [x, y]", readings.key()));
   TIDELINE_TRY(const YamlMap map, root.map());
   series::ReadingSource resolved = readings;
   series::resolve_paths(resolved, here.string());

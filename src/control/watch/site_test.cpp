@@ -92,6 +92,13 @@ TEST(WatchSite, ANameCountsOnlyInFrontOfASource) {
   EXPECT_FALSE(site_of({"a=/dev/video0", "a=/dev/video1"}, {}));
 }
 
+TEST(WatchSite, ASourceThatCouldGiveImagesTooMustNameItsFields) {
+  for (const std::string source : {"{listen: '127.0.0.1:5000'", "{command: cat"}) {
+    EXPECT_NE(site_of({source + "}"}, {}).error().message.find("need `fields`"), std::string::npos);
+    EXPECT_TRUE(site_of({source + ", fields: [x]}"}, {}));
+  }
+}
+
 TEST(WatchSite, EntriesAreAddedInTheLayoutOfTheFile) {
   EXPECT_EQ(site::append_entry("a:  # mine\n- x: 1\n  y: 2\n\n# of b\nb: 1", "a", "  - x: 3\n    y: 4\n").value(),
             "a:  # mine\n- x: 1\n  y: 2\n- x: 3\n  y: 4\n\n# of b\nb: 1\n");
