@@ -120,7 +120,7 @@ CLI::Check is_codec(std::vector<std::string> before) {
 
 void add_ungrouped_option(CLI::App& command, ModelArguments& arguments) {
   command.add_flag("--ungrouped", arguments.is_ungrouped,
-                   "Number the blocks of a quantised model as releases before 0.5.0 did, with cuts at float tensors too");
+                   "Also allow cuts at the float tensors of a quantised model, and number its blocks accordingly");
 }
 
 }  // namespace tideline::app
