@@ -96,26 +96,21 @@ class LocalStart(Case):
         self.wait_until(lambda: "node server has measured" in self.text("caller.log"))
 
     def test_a_restart_checks_the_servers_profile_only_in_the_background(self):
-        def run_until(condition):
-            (self.folder / "events.jsonl").unlink(missing_ok=True)
-            fleet = self.spawn_fleet(flags=" --profile-time 0.2s")
-            self.wait_until(lambda: self.text("events.jsonl") and condition())
-            fleet.terminate()
-            fleet.wait(60)
-            return self.text("caller.log")
-
         def has_measured():
             return "node server has measured a full profile" in self.text("caller.log")
 
         self.proxy.released.set()
-        run_until(has_measured)
-        self.proxy.passed_bytes = -1
-        self.proxy.released.clear()
-        self.assertNotIn("profile", run_until(lambda: True))
-        self.proxy.released.set()
+        fleet = self.spawn_fleet(flags=" --profile-time 0.2s")
+        self.wait_until(has_measured)
+        fleet.terminate()
+        fleet.wait(60)
         self.server.stop()
+        (self.folder / "events.jsonl").unlink(missing_ok=True)
+        self.spawn_fleet(flags=" --profile-time 0.2s")
+        self.wait_until(lambda: self.text("events.jsonl").count("\n") > 1)
+        self.assertNotIn("profile", self.text("caller.log"))
         self.server.start("--threads", "3")
-        run_until(has_measured)
+        self.wait_until(has_measured)
 
     def test_a_link_that_is_slower_than_declared_does_not_hold_the_start(self):
         # The upload resumes on a second connection, and must not end there.

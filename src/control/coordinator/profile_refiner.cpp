@@ -199,8 +199,9 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& paus
       log(LogLevel::kInfo, fmt::format("{}; measuring again in {} minutes", (*found)[i].note, kBusyNodeRetry.count()));
       pause.until = std::chrono::steady_clock::now() + kBusyNodeRetry;
     }
-    // An offline or busy node has only its short profile to give.
-    if (profile ? profile->is_short && stage == Stage::kShort : is_worth_retrying(profile.error())) continue;
+    // An offline or busy node has only its cached profile to give.
+    if (profile ? (profile->is_short || (*found)[i].is_silent) && stage == Stage::kShort : is_worth_retrying(profile.error()))
+      continue;
     if (!profile) {
       log(LogLevel::kWarning, fmt::format("model '{}' was not profiled on node '{}', which will be retried: {}", model.name,
                                           fleet_.cluster.nodes[nodes[i]].name, printable(profile.error().message, 800)));
