@@ -200,6 +200,9 @@ class TileSearch {
     const std::optional<TileOffer> offer = offer_tiles(cost, constraints);
     // All neurons on one node are a plan with cuts.
     if (!offer || (offer->neurons && offer->nodes.size() < 2 && !task_.forced_tiling)) return std::nullopt;
+    // Tiles on one node save only memory. In an outage they would take that node from all the other tasks that now need it.
+    if (offer->nodes.size() < 2 && !fleet_.down.empty() && task_.may_cut() && !fleet_.cluster.nodes[source_].memory_bytes)
+      return std::nullopt;
     const Millis latency = offer->latency + Millis(transfer_ms(delivery_.links, delivery_.bytes));
     TiledPlacement tiled{
         .tiling = tideline::plan_of(*offer, cost).tiling.value(), .predicted = latency, .bound = bound_of(latency)};

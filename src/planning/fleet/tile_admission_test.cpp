@@ -100,6 +100,15 @@ TEST(TileAdmission, ATaskThatNoCutAdmitsRunsInTiles) {
   EXPECT_FALSE(BoardSite().plan(task_line("a", "gw1", 150)));
 }
 
+TEST(TileAdmission, AnOutageGivesNoTaskTilesOnItsGatewayAlone) {
+  Fleet fleet = BoardSite{.boards = 0}.with(task_line("a", "gw1", 2000)).value();
+  for (Node& node : fleet.cluster.nodes) node.memory_bytes.reset();
+  const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+  EXPECT_TRUE(find_tiles(fleet, profiles, fleet.tasks[0], SiteUse(fleet)));
+  fleet.down.push_back({node_index(fleet.cluster, "gw1"), node_index(fleet.cluster, "cloud")});
+  EXPECT_FALSE(find_tiles(fleet, profiles, fleet.tasks[0], SiteUse(fleet)));
+}
+
 TEST(TileAdmission, AModelThatFitsNoNodeRunsInTiles) {
   const BoardSite site{.memory = "4MB"};
   const auto plan = site.plan(task_line("a", "gw1", 2000));
