@@ -436,6 +436,23 @@ TEST(SickServer, OneThatStaysSickIsNamedAndDisturbsNoRoute) {
   }
 }
 
+TEST(SickServer, AnImportantCameraLosesNothingToALinkThatIsNearlyTooSlow) {
+  const Fixtures fixtures;
+  for (const double speed : {0.02, 0.03, 0.05}) {
+    Configuration cameras = two_cameras();
+    cameras.uplink_bytes_per_s = 2e6;
+    cameras.tasks.at("a").priority = 5;
+    Simulation site(fixtures, cameras);
+    site.restart();
+    site.run(10s, kRound);
+    site.world.uplink = [speed](Millis now) { return speed * (1 + 0.4 * std::sin(now / 3s)); };
+    site.run(200s, kRound);
+    SCOPED_TRACE(fmt::format("at a speed of {}:\n{}", speed, site.story()));
+    EXPECT_EQ(site.first_task().routes.at(0).server, "gw1");
+    expect_no_harm(fixtures, site);
+  }
+}
+
 TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {
   const Fixtures fixtures;
   Configuration cameras = two_cameras();

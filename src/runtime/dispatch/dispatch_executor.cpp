@@ -131,7 +131,9 @@ std::string DispatchExecutor::note_result(const Route& winner, bool is_standby) 
     return standby && standby != winner.name ? fmt::format("{}results come from '{}' again", options_.log_prefix, winner.name)
                                              : "";
   }
-  if (first.name == winner.name) return {};
+  // A server that relieves a full gateway is no sign of a fault.
+  if (first.name == winner.name || (first.terms.link.empty() && !first.terms.engine.empty() && !winner.terms.link.empty()))
+    return {};
   if (!standby_since_) standby_since_ = dispatch_now();
   if (dispatch_now() - *standby_since_ < kStandbyNotable || std::exchange(standby_in_use_, winner.name)) return {};
   return fmt::format("{}'{}' is overdue; results come from the standby '{}'", options_.log_prefix, first.name, winner.name);

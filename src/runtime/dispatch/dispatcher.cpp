@@ -32,6 +32,8 @@ constexpr double kEngineProbeRest = 4;
 constexpr double kOverdueFactor = 1.5;
 constexpr double kOverdueDeviations = 4;
 constexpr Millis kSchedulingSlack{50};
+// A hedge needs the time of its own run, and of one that is in progress.
+constexpr double kHedgeRuns = 2;
 
 // A frame that waits or is overdue is checked again after a share of its age. At a fixed interval, the checks of a backlog would
 // take the processor time that is needed to clear it.
@@ -54,6 +56,12 @@ const void* lane_of(const RouteState& route) {
 
 bool is_lowered_local(const Contract& contract, const RouteState& route) {
   return contract.period > Millis(0) && route.link == nullptr;
+}
+
+void add_demands(const std::vector<RouteState>& routes, double rate_hz) {
+  for (const RouteState& route : routes)
+    if (route.link == nullptr && route.engine != nullptr)
+      route.engine->add_demand(route.priority, rate_hz * route.terms.engine_time.count() / 1e3);
 }
 
 }  // namespace
@@ -87,7 +95,8 @@ class Dispatcher::Selection {
 
   std::optional<Candidate> best() const {
     std::optional<Candidate> found = task_.waiting > 0 ? first_attempt() : std::nullopt;
-    if (!found && task_.routes.size() > 1) found = hedge();
+    if (task_.routes.size() > 1 && (!found || is_sufficient(*found->route)))
+      if (const std::optional<Candidate> repeat = hedge(); repeat && (!found || goes_before(*repeat, *found))) found = repeat;
     if (!found && task_.may_drop()) found = late_attempt();
     return found;
   }
@@ -106,8 +115,9 @@ class Dispatcher::Selection {
         now_ + std::max({kOverdueFactor * usual, usual + kOverdueDeviations * route.deviation + kSchedulingSlack, standby / 2});
     if (other == nullptr || !task_.contract.deadline || now_ + standby > frame.due) return wanted;
     if (now_ + predict(route) > frame.due || (is_binding(route) && route.link->late_attempts(now_) > 0)) return now_;
-    // A frame that has no choice of route relies on its hedge, also once that route is slower than planned.
-    const Millis least = is_binding(route) ? std::min(route.least, route.terms.latency) : route.least;
+    Millis least = route.least;
+    // Such a frame trusts its route only as far as the plan has promised.
+    if (is_binding(route) || is_sufficient(*other)) least = route.is_standby() ? Millis(0) : std::min(least, route.terms.latency);
     const Millis earliest = now_ + std::max(kOverdueFactor * least, least + kSchedulingSlack);
     const Millis latest = std::max(earliest, last_chance(frame, *other));
     return other->terms.is_last_resort ? latest : std::min(wanted, latest);
@@ -118,8 +128,17 @@ class Dispatcher::Selection {
     return route.id != to.id && (lane_of(route) == nullptr || lane_of(route) != lane_of(to));
   }
   static bool has_tried(const Frame& frame, const RouteState& route) { return std::ranges::count(frame.tried, route.id) > 0; }
-  static Millis last_chance(const Frame& frame, const RouteState& route) {
-    return frame.due - kOverdueFactor * route.typical - kSchedulingSlack;
+
+  // Whether the task would lose no frame on this local route alone. It must then lose none to a link either, whereas for other
+  // tasks a needless hedge costs another frame.
+  bool is_sufficient(const RouteState& route) const {
+    const Contract& contract = task_.contract;
+    return route.link == nullptr && route.engine != nullptr && !route.terms.is_last_resort && contract.guaranteed_hz > 0 &&
+           contract.period <= Millis(0) && route.engine->can_carry(contract.priority);
+  }
+
+  Millis last_chance(const Frame& frame, const RouteState& route) const {
+    return frame.due - (is_sufficient(route) ? kHedgeRuns : kOverdueFactor) * route.typical - kSchedulingSlack;
   }
 
   // Whether the frame should take it while all is well. Without a planned route that is the first standby.
@@ -250,6 +269,11 @@ class Dispatcher::Selection {
     return std::nullopt;
   }
 
+  // Whether only this order can save both frames.
+  bool goes_before(const Candidate& repeat, const Candidate& first) const {
+    return !repeat.is_optional && repeat.route == first.route && now_ < last_chance(task_.frames.at(first.frame), *first.route);
+  }
+
   // The newest frame gets a late result rather than none, from the quickest route.
   std::optional<Candidate> late_attempt() const {
     const auto newest = task_.frames.find(task_.newest);
@@ -314,7 +338,9 @@ void Dispatcher::set_routes(TaskId task, const Contract& contract, const std::ve
   }
   for (const RouteState& route : known.routes)
     if (route.link != nullptr) route.link->remove_user(task);
+  add_demands(known.routes, -known.contract.guaranteed_hz);
   known.routes = std::move(next);
+  add_demands(known.routes, contract.guaranteed_hz);
   for (const RouteState& route : known.routes)
     if (route.link != nullptr) route.link->set_allowance(task, route.allowance);
   // A new fit has other losses, and may follow a breach of the budget.

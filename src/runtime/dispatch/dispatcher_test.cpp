@@ -46,6 +46,22 @@ TEST_F(Decisions, AnOverdueFrameIsRepeatedOnAnIdleEngineAndItsFirstAttemptGoesOn
   EXPECT_THAT(step(350), IsEmpty());
 }
 
+TEST_F(Decisions, AHedgeAtItsLastChanceGoesBeforeAFrameThatCanWait) {
+  const FrameId first = submit(0);
+  EXPECT_EQ(only_action(0).route, kRemote);
+  submit(700);
+  const Action hedge = only_action(700);
+  EXPECT_TRUE(hedge.frame == first && hedge.route == kLocal);
+}
+
+TEST_F(Decisions, AGuaranteedFrameIsHedgedInTimeOnALinkThatHasBecomeSlow) {
+  submit(0);
+  dispatcher_.end(Millis(750), only_action(0).attempt, {});
+  const FrameId frame = submit(1000);
+  EXPECT_EQ(only_action(1000).route, kRemote);
+  EXPECT_EQ(dispatcher_.next_check(Millis(1000), task_, frame), Millis(1550));
+}
+
 TEST_F(Decisions, OnlyAWaitForTheLinkLowersVideoAndOnlyFromSavings) {
   contract_.may_drop = false;
   contract_.video["video"] = {.lower = {{36, 1}}, .income = 1};

@@ -136,6 +136,12 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
   return awaited_runs < workers_ && load < kEngineLoadMax * workers_;
 }
 
+bool EngineLane::can_carry(std::int64_t priority) const {
+  double demand = 0;
+  for (auto next = demands_.lower_bound(priority); next != demands_.end(); ++next) demand += next->second;
+  return demand <= workers_;
+}
+
 bool EngineLane::is_occupied() const {
   return std::ranges::count_if(claims_, [](const auto& entry) { return !entry.second.work.continues; }) >= workers_;
 }

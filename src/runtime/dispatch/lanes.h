@@ -85,6 +85,10 @@ class EngineLane {
   bool is_occupied() const;
   // Guaranteed work has begun while this spare run had the last worker, so the node starts it again later.
   bool was_preempted(AttemptId attempt) const;
+  // The workers that a task's guarantee would take if all its frames ran here. A negative number removes them.
+  void add_demand(std::int64_t priority, double workers) { demands_[priority] += workers; }
+  // Whether it could meet the guarantees of this and all higher priorities alone.
+  bool can_carry(std::int64_t priority) const;
 
   void begin(Millis now, AttemptId attempt, const Work& work);
   void end(AttemptId attempt) { claims_.erase(attempt); }
@@ -98,6 +102,7 @@ class EngineLane {
 
   int workers_ = 1;
   std::map<AttemptId, Claim> claims_;
+  std::map<std::int64_t, double> demands_;  // by priority
 };
 
 }  // namespace tideline::dispatch

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/coordinator/planning/important_tasks.h"
 #include "control/coordinator/planning/unavailable_nodes.h"
 #include "core/base/limits.h"
 #include "planning/fleet/site.h"
@@ -133,6 +134,9 @@ PlanningInput FleetPlanner::make_input() {
          .may_lower_rate = may_lower_rate,
          .takes_any_rate = takes_any_rate});
   }
+  // Without preemption, they could find their gateways taken.
+  if (wanted_.setup().readmit.evictions > 0)
+    keep_important_tasks_off_slow_links(input.fleet, profiles, outage, input.history, search_options().quick);
   return input;
 }
 
