@@ -32,8 +32,6 @@ constexpr double kEngineProbeRest = 4;
 constexpr double kOverdueFactor = 1.5;
 constexpr double kOverdueDeviations = 4;
 constexpr Millis kSchedulingSlack{50};
-// A hedge needs the time of its own run, and of one that is in progress.
-constexpr double kHedgeRuns = 2;
 
 // A frame that waits or is overdue is checked again after a share of its age. At a fixed interval, the checks of a backlog would
 // take the processor time that is needed to clear it.
@@ -75,6 +73,7 @@ struct Dispatcher::Candidate {
   bool is_guaranteed = false;
   bool is_standby = false;
   bool is_hedge = false;
+  bool is_urgent = false;  // it takes the route on which its task relies
   bool is_by_deadline = false;
   std::int64_t priority = 0;
   double served = 0;
@@ -82,8 +81,8 @@ struct Dispatcher::Candidate {
 
   // The least goes first.
   auto rank() const {
-    return std::tuple(is_optional, !is_guaranteed, route->is_standby(), !is_by_deadline, is_by_deadline ? 0 : -priority, is_hedge,
-                      is_by_deadline ? due.count() : served * route->cost().count(), served);
+    return std::tuple(is_optional, !is_guaranteed, route->is_standby(), !is_by_deadline, is_by_deadline ? 0 : -priority,
+                      is_hedge && !is_urgent, is_by_deadline || is_urgent ? due.count() : served * route->cost().count(), served);
   }
 };
 
@@ -95,8 +94,8 @@ class Dispatcher::Selection {
 
   std::optional<Candidate> best() const {
     std::optional<Candidate> found = task_.waiting > 0 ? first_attempt() : std::nullopt;
-    if (task_.routes.size() > 1 && (!found || is_sufficient(*found->route)))
-      if (const std::optional<Candidate> repeat = hedge(); repeat && (!found || goes_before(*repeat, *found))) found = repeat;
+    if (task_.routes.size() > 1 && (!found || found->is_urgent))
+      if (const std::optional<Candidate> repeat = hedge(); repeat && (!found || repeat->is_urgent)) found = repeat;
     if (!found && task_.may_drop()) found = late_attempt();
     return found;
   }
@@ -104,6 +103,7 @@ class Dispatcher::Selection {
   // When an attempt that begins now is repeated on another route.
   Millis overdue_at(const Frame& frame, const RouteState& route) const {
     if (frame.submission.is_ordered || !task_.contract.may_duplicate) return Millis::max();
+    if (relied_on_ != nullptr && relied_on_ != &route) return now_;
     const RouteState* other = nullptr;
     for (const RouteState& one : task_.routes)
       if (is_alternative(one, route) && (other == nullptr || one.typical < other->typical)) other = &one;
@@ -114,11 +114,8 @@ class Dispatcher::Selection {
     const Millis wanted =
         now_ + std::max({kOverdueFactor * usual, usual + kOverdueDeviations * route.deviation + kSchedulingSlack, standby / 2});
     if (other == nullptr || !task_.contract.deadline || now_ + standby > frame.due) return wanted;
-    if (now_ + predict(route) > frame.due || (is_binding(route) && route.link->late_attempts(now_) > 0)) return now_;
-    Millis least = route.least;
-    // Such a frame trusts its route only as far as the plan has promised.
-    if (is_binding(route) || is_sufficient(*other)) least = route.is_standby() ? Millis(0) : std::min(least, route.terms.latency);
-    const Millis earliest = now_ + std::max(kOverdueFactor * least, least + kSchedulingSlack);
+    if (now_ + predict(route) > frame.due) return now_;
+    const Millis earliest = now_ + std::max(kOverdueFactor * route.least, route.least + kSchedulingSlack);
     const Millis latest = std::max(earliest, last_chance(frame, *other));
     return other->terms.is_last_resort ? latest : std::min(wanted, latest);
   }
@@ -128,17 +125,24 @@ class Dispatcher::Selection {
     return route.id != to.id && (lane_of(route) == nullptr || lane_of(route) != lane_of(to));
   }
   static bool has_tried(const Frame& frame, const RouteState& route) { return std::ranges::count(frame.tried, route.id) > 0; }
-
-  // Whether the task would lose no frame on this local route alone. It must then lose none to a link either, whereas for other
-  // tasks a needless hedge costs another frame.
-  bool is_sufficient(const RouteState& route) const {
-    const Contract& contract = task_.contract;
-    return route.link == nullptr && route.engine != nullptr && !route.terms.is_last_resort && contract.guaranteed_hz > 0 &&
-           contract.period <= Millis(0) && route.engine->can_carry(contract.priority);
+  static Millis last_chance(const Frame& frame, const RouteState& route) {
+    return frame.due - kOverdueFactor * route.typical - kSchedulingSlack;
   }
 
-  Millis last_chance(const Frame& frame, const RouteState& route) const {
-    return frame.due - (is_sufficient(route) ? kHedgeRuns : kOverdueFactor) * route.typical - kSchedulingSlack;
+  // A task that its gateway could carry alone must lose nothing to a link that has been late, or that its plan has left. It runs
+  // every frame on the route that this returns, and links get only copies. For other tasks, each copy would cost another frame.
+  const RouteState* route_to_rely_on() const {
+    const Contract& contract = task_.contract;
+    if (!contract.may_duplicate || !contract.deadline || contract.guaranteed_hz <= 0 || contract.period > Millis(0))
+      return nullptr;
+    const auto local = std::ranges::find_if(task_.routes, [&](const RouteState& route) {
+      return route.link == nullptr && route.engine != nullptr && !route.terms.is_last_resort && route.terms.rate_max_hz <= 0 &&
+             route.least <= *contract.deadline && route.engine->demand_from(contract.priority) <= 1;
+    });
+    const auto is_doubtful = [&](const RouteState& route) {
+      return route.link != nullptr && (route.is_standby() || route.link->has_been_late(now_));
+    };
+    return local != task_.routes.end() && std::ranges::any_of(task_.routes, is_doubtful) ? &*local : nullptr;
   }
 
   // Whether the frame should take it while all is well. Without a planned route that is the first standby.
@@ -158,8 +162,8 @@ class Dispatcher::Selection {
 
   // Whether the next frame takes this route whatever its lane predicts. On a standby it could starve behind reserved runs.
   bool is_binding(const RouteState& route) const {
-    return has_token_ && task_.contract.may_duplicate && !route.is_standby() && route.link != nullptr && is_sparse() &&
-           route.least <= *task_.contract.deadline && route.link->meets_deadlines(now_);
+    return has_token_ && relied_on_ == nullptr && task_.contract.may_duplicate && !route.is_standby() && route.link != nullptr &&
+           is_sparse() && route.least <= *task_.contract.deadline && route.link->meets_deadlines(now_);
   }
 
   bool only_hedges(const Frame& frame, const RouteState& route) const {
@@ -179,7 +183,8 @@ class Dispatcher::Selection {
   bool may_leave_for(const Frame& frame, const RouteState& standby) const {
     const std::optional<Millis> deadline = task_.contract.deadline;
     const bool meets_deadline = deadline && standby.least <= *deadline;
-    if (meets_deadline && (!standby.terms.is_last_resort || now_ >= last_chance(frame, standby))) return true;
+    const bool would_be_copy = relied_on_ != nullptr && standby.link != nullptr;
+    if (meets_deadline && !would_be_copy && (!standby.terms.is_last_resort || now_ >= last_chance(frame, standby))) return true;
     return std::ranges::all_of(task_.routes, [&](const RouteState& route) {
       if (!is_primary(frame, route) || (route.link != nullptr && route.link->is_stalled(now_))) return true;
       return predict(route) > std::max(predict(standby), deadline ? frame.due - now_ : Millis(0));
@@ -193,6 +198,7 @@ class Dispatcher::Selection {
             .is_guaranteed = frame.has_started ? frame.is_guaranteed : has_token_,
             .is_standby = !is_primary(frame, route),
             .is_hedge = !frame.is_waiting(),
+            .is_urgent = &route == relied_on_,
             .priority = task_.contract.priority,
             .served = task_.served.at(now_),
             // A backlog that may not be dropped must not go before the fresh frames of other tasks.
@@ -201,7 +207,16 @@ class Dispatcher::Selection {
 
   bool has_room(const RouteState& route, bool is_guaranteed) const {
     if (is_guaranteed && is_binding(route)) return route.has_engine_room(now_, false);
-    return route.has_room(now_, !is_guaranteed || route.is_standby());
+    const bool is_spare = !is_guaranteed || route.is_standby();
+    if (&route == relied_on_) {
+      // A lesser run may end first if that leaves time for one period's frames of all such tasks, which can arrive together.
+      const Millis burst(1e3 * route.engine->demand_from(route.priority) / task_.contract.guaranteed_hz);
+      EngineLane::Work work = route.engine_work(is_spare, true);
+      work.patience = std::min(work.patience, route.task_deadline - std::max(burst, route.least) - kSchedulingSlack);
+      return route.engine->has_room(now_, work);
+    }
+    // A copy preempts no run.
+    return route.has_room(now_, is_spare) && (relied_on_ == nullptr || route.has_engine_room(now_, true));
   }
 
   bool must_start(const Frame& frame) const {
@@ -262,16 +277,11 @@ class Dispatcher::Selection {
       for (RouteState& route : task_.routes) {
         if (!may_hedge_on(frame, route) || (task_.may_drop() && now_ + predict(route) > frame.due)) continue;
         Candidate repeat = candidate(id, frame, route);
-        repeat.is_optional = now_ < last_chance(frame, route);
+        repeat.is_optional = !repeat.is_urgent && now_ < last_chance(frame, route);
         return repeat;
       }
     }
     return std::nullopt;
-  }
-
-  // Whether only this order can save both frames.
-  bool goes_before(const Candidate& repeat, const Candidate& first) const {
-    return !repeat.is_optional && repeat.route == first.route && now_ < last_chance(task_.frames.at(first.frame), *first.route);
   }
 
   // The newest frame gets a late result rather than none, from the quickest route.
@@ -298,6 +308,7 @@ class Dispatcher::Selection {
   Task& task_;
   const std::map<AttemptId, Attempt>& attempts_;
   const bool has_token_;
+  const RouteState* const relied_on_ = route_to_rely_on();
 };
 
 TaskId Dispatcher::add_task() {
@@ -585,7 +596,8 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .is_hedge = chosen.is_hedge,
                       .quantiser = lowered_quantiser(now, task, frame, route)});
   if (route.link != nullptr) route.link->begin(now, id, route.link_work(chosen.is_guaranteed));
-  if (route.engine != nullptr) route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby()));
+  if (route.engine != nullptr)
+    route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby(), chosen.is_urgent));
   route.limit.take(now);
   if (route.link == nullptr && now + route.typical > frame.due) route.probe_at = now + kEngineProbeRest * route.typical;
   if (!std::exchange(frame.has_started, true)) {

@@ -46,20 +46,37 @@ TEST_F(Decisions, AnOverdueFrameIsRepeatedOnAnIdleEngineAndItsFirstAttemptGoesOn
   EXPECT_THAT(step(350), IsEmpty());
 }
 
-TEST_F(Decisions, AHedgeAtItsLastChanceGoesBeforeAFrameThatCanWait) {
-  const FrameId first = submit(0);
-  EXPECT_EQ(only_action(0).route, kRemote);
-  submit(700);
-  const Action hedge = only_action(700);
-  EXPECT_TRUE(hedge.frame == first && hedge.route == kLocal);
+class AfterALateResult : public Decisions {
+ protected:
+  void SetUp() override {
+    offer();
+    submit(0);
+    dispatcher_.end(Millis(1100), only_action(0).attempt, {});
+  }
+};
+
+TEST_F(AfterALateResult, EveryFrameRunsOnTheGatewayAtOnceAndPreemptsLesserStandbys) {
+  const TaskId lesser = dispatcher_.add_task();
+  dispatcher_.offer(lesser, {.priority = -1},
+                    {{kLocal, {.latency = Millis(900), .engine = "gateway", .engine_time = Millis(900), .share = 0}}});
+  dispatcher_.submit(Millis(1990), lesser, {});
+  only_action(1990);
+  submit(2000);
+  const std::vector<Action> actions = step(2000);
+  ASSERT_THAT(actions, SizeIs(2));
+  EXPECT_TRUE(actions[0].route == kRemote && actions[1].route == kLocal);
 }
 
-TEST_F(Decisions, AGuaranteedFrameIsHedgedInTimeOnALinkThatHasBecomeSlow) {
-  submit(0);
-  dispatcher_.end(Millis(750), only_action(0).attempt, {});
-  const FrameId frame = submit(1000);
-  EXPECT_EQ(only_action(1000).route, kRemote);
-  EXPECT_EQ(dispatcher_.next_check(Millis(1000), task_, frame), Millis(1550));
+TEST_F(AfterALateResult, ATaskBeyondItsGatewaySendsNoCopies) {
+  contract_.guaranteed_hz = 6;
+  offer();
+  submit(2000);
+  EXPECT_EQ(only_action(2000).route, kRemote);
+}
+
+TEST_F(AfterALateResult, TheCopiesEndAMinuteLater) {
+  submit(61'200);
+  EXPECT_EQ(only_action(61'200).route, kRemote);
 }
 
 TEST_F(Decisions, OnlyAWaitForTheLinkLowersVideoAndOnlyFromSavings) {
@@ -361,15 +378,15 @@ TEST_F(SparseTasks, AreNotRepeatedOnTheSameServerAfterAChangeOfCut) {
 }
 
 TEST_F(SparseTasks, TakeTheStandbyOnlyWhenTheLinkKeepsMissingDeadlines) {
+  // More than the gateway could carry alone.
+  contract_.guaranteed_hz = 0.3;
+  offer();
   for (const double now : {10'000, 20'000, 30'000}) {
-    submit(now);
-    // The neighbour's attempt is past its deadline, so the hedge does not wait.
-    const std::vector<Action> actions = step(now);
-    ASSERT_THAT(actions, SizeIs(2));
-    EXPECT_EQ(actions[0].route, kRemote);
-    EXPECT_TRUE(actions[1].is_hedge);
-    dispatcher_.end(Millis(now + 4300), actions[1].attempt, {});
-    dispatcher_.end(Millis(now + 9500), actions[0].attempt, {Ending::Kind::kTimeout});
+    const FrameId frame = submit(now);
+    const Action first = only_action(now);
+    EXPECT_EQ(first.route, kRemote);
+    dispatcher_.end(Millis(now + 9500), first.attempt, {Ending::Kind::kTimeout});
+    dispatcher_.withdraw(task_, frame);
   }
   submit(40'000);
   EXPECT_EQ(only_action(40'000).route, kLocal);

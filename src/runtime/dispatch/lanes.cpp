@@ -12,6 +12,8 @@ constexpr double kAllowanceShareMin = 0.25;
 constexpr Millis kRecoveryTime{1000};
 // A change of plan makes fewer attempts late than the first. The second bounds the results that a recovered link needs.
 constexpr int kLateLead = 4, kLateLeadMax = 8;
+// About the time after which a plan follows a slow link.
+constexpr Millis kLateMemory{60'000};
 constexpr Millis kLinkTimeMin{1e-3};
 // A frame is larger than another from this ratio of their link times on. The videos of similar cameras differ by less.
 constexpr double kLargerRatio = 1.5;
@@ -29,6 +31,10 @@ bool may_pass(const LinkLane::Work& next, const LinkLane::Work& overdue) {
 }
 
 bool is_late(const LinkLane::Work& work, Millis age) { return work.is_guaranteed && age > work.deadline; }
+
+bool preempts(const EngineLane::Work& next, const EngineLane::Work& running) {
+  return running.is_spare && !running.continues && (!next.is_spare || (next.is_urgent && next.priority > running.priority));
+}
 
 }  // namespace
 
@@ -52,12 +58,15 @@ bool LinkLane::is_stalled(Millis now) const {
   return std::ranges::any_of(claims_, [&](const auto& entry) { return now - entry.second.began > entry.second.target; });
 }
 
-int LinkLane::late_attempts(Millis now) const {
-  const auto is_overdue = [&](const auto& entry) { return is_late(entry.second.work, now - entry.second.began); };
-  return static_cast<int>(std::ranges::count_if(claims_, is_overdue));
+bool LinkLane::has_been_late(Millis now) const {
+  return now < late_at_ + kLateMemory ||
+         std::ranges::any_of(claims_, [&](const auto& entry) { return now - entry.second.began > entry.second.work.deadline; });
 }
 
-bool LinkLane::meets_deadlines(Millis now) const { return late_lead_ + late_attempts(now) < kLateLead; }
+bool LinkLane::meets_deadlines(Millis now) const {
+  const auto is_overdue = [&](const auto& entry) { return is_late(entry.second.work, now - entry.second.began); };
+  return late_lead_ + std::ranges::count_if(claims_, is_overdue) < kLateLead;
+}
 
 LinkLane::State LinkLane::state_for(Millis now, const Work& work) const {
   State state{.load = load_, .speed = speed_};
@@ -103,6 +112,7 @@ bool LinkLane::end(Millis now, AttemptId attempt, bool is_measured) {
   const Claim& claim = ended.mapped();
   load_ = claims_.empty() ? 0 : load_ - claim.load;
   const Millis took = now - claim.began;
+  if (is_measured && took > claim.work.deadline) late_at_ = now;
   if (is_measured && claim.work.is_guaranteed)
     late_lead_ = std::clamp(late_lead_ + (is_late(claim.work, took) ? 1 : -1), 0, kLateLeadMax);
   if (!is_measured || took <= Millis(0)) return false;
@@ -130,16 +140,16 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
     const bool is_preemptible = other.is_spare && !other.continues;
     // A run that is overdue by as much is preempted too.
     const Millis left = claim.was_preempted ? other.time : std::chrono::abs(other.time - (now - claim.began));
-    if (is_preemptible && other.time > kBriefRun && (work.is_spare || left <= work.patience)) ++awaited_runs;
-    if (work.is_spare || !is_preemptible) load += other.time / span;
+    if (is_preemptible && other.time > kBriefRun && (!preempts(work, other) || left <= work.patience)) ++awaited_runs;
+    if (!preempts(work, other)) load += other.time / span;
   }
   return awaited_runs < workers_ && load < kEngineLoadMax * workers_;
 }
 
-bool EngineLane::can_carry(std::int64_t priority) const {
+double EngineLane::demand_from(std::int64_t priority) const {
   double demand = 0;
   for (auto next = demands_.lower_bound(priority); next != demands_.end(); ++next) demand += next->second;
-  return demand <= workers_;
+  return demand / workers_;
 }
 
 bool EngineLane::is_occupied() const {
@@ -152,10 +162,10 @@ bool EngineLane::was_preempted(AttemptId attempt) const {
 }
 
 void EngineLane::begin(Millis now, AttemptId attempt, const Work& work) {
-  if (!work.is_spare && is_occupied()) {
+  if (is_occupied()) {
     // The node frees one worker, by preempting the spare run that began last.
-    const auto last = std::find_if(claims_.rbegin(), claims_.rend(), [](const auto& entry) {
-      return entry.second.work.is_spare && !entry.second.work.continues && !entry.second.was_preempted;
+    const auto last = std::find_if(claims_.rbegin(), claims_.rend(), [&](const auto& entry) {
+      return preempts(work, entry.second.work) && !entry.second.was_preempted;
     });
     if (last != claims_.rend()) last->second.was_preempted = true;
   }

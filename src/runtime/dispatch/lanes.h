@@ -32,8 +32,8 @@ class LinkLane {
   bool is_idle() const { return claims_.empty(); }
   // An attempt has exceeded its latency and the allowance.
   bool is_stalled(Millis now) const;
-  // The guaranteed attempts in flight that have taken longer than their whole deadline.
-  int late_attempts(Millis now) const;
+  // An attempt has taken longer than its whole deadline in the last minute.
+  bool has_been_late(Millis now) const;
   // False once guaranteed attempts keep taking longer than their whole deadline.
   bool meets_deadlines(Millis now) const;
   bool has_room(Millis now, const Work& work) const;
@@ -65,6 +65,7 @@ class LinkLane {
   double load_ = 0;   // the speed at which all claims would meet their targets
   double speed_ = 1;  // relative to the plan
   Millis congested_at_{0};
+  Millis late_at_ = Millis::min();
   int late_lead_ = 0;  // of late guaranteed attempts over those on time
 };
 
@@ -77,6 +78,8 @@ class EngineLane {
     bool continues = false;  // over a link, after its part here
     bool is_spare = false;   // the node would preempt it for a guaranteed frame
     Millis patience{0};      // it waits for spare runs that end within this time, instead of preempting them
+    std::int64_t priority = 0;
+    bool is_urgent = false;  // although it is spare, it preempts the spare runs of lower priorities
   };
 
   void set_workers(int workers) { workers_ = workers; }
@@ -87,8 +90,8 @@ class EngineLane {
   bool was_preempted(AttemptId attempt) const;
   // The workers that a task's guarantee would take if all its frames ran here. A negative number removes them.
   void add_demand(std::int64_t priority, double workers) { demands_[priority] += workers; }
-  // Whether it could meet the guarantees of this and all higher priorities alone.
-  bool can_carry(std::int64_t priority) const;
+  // The demands of this and all higher priorities, for each worker.
+  double demand_from(std::int64_t priority) const;
 
   void begin(Millis now, AttemptId attempt, const Work& work);
   void end(AttemptId attempt) { claims_.erase(attempt); }

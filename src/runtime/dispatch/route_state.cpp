@@ -70,11 +70,17 @@ LinkLane::Work RouteState::link_work(bool is_guaranteed) const {
           .deadline = task_deadline};
 }
 
-EngineLane::Work RouteState::engine_work(bool is_spare) const {
+EngineLane::Work RouteState::engine_work(bool is_spare, bool is_urgent) const {
   // A run that has waited on the node must not pass for one that leaves the engine idle on its way.
   const Millis beyond_engine = std::max(Millis(0), terms.latency - terms.engine_time);
   const Millis latency = link != nullptr || terms.latency <= Millis(0) ? least : std::min(least, engine_time + beyond_engine);
-  return {.time = engine_time, .latency = latency, .continues = link != nullptr, .is_spare = is_spare, .patience = allowance};
+  return {.time = engine_time,
+          .latency = latency,
+          .continues = link != nullptr,
+          .is_spare = is_spare,
+          .patience = allowance,
+          .priority = priority,
+          .is_urgent = is_urgent};
 }
 
 bool RouteState::has_engine_room(Millis now, bool is_spare) const {

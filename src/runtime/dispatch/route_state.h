@@ -60,7 +60,7 @@ struct RouteState {
   // For which a frame occupies its bottleneck.
   Millis cost() const { return link != nullptr ? terms.link_time : terms.engine_time; }
   LinkLane::Work link_work(bool is_guaranteed) const;
-  EngineLane::Work engine_work(bool is_spare) const;
+  EngineLane::Work engine_work(bool is_spare, bool is_urgent = false) const;
   bool is_within_limit(Millis now) const { return terms.rate_max_hz <= 0 || limit.has_token(now); }
   // Whatever its link holds.
   bool has_engine_room(Millis now, bool is_spare) const;

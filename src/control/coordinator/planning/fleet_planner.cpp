@@ -136,7 +136,7 @@ PlanningInput FleetPlanner::make_input() {
   }
   // Without preemption, they could find their gateways taken.
   if (wanted_.setup().readmit.evictions > 0)
-    keep_important_tasks_off_slow_links(input.fleet, profiles, outage, input.history, search_options().quick);
+    keep_important_tasks_local(input.fleet, profiles, outage, input.history, search_options().quick);
   return input;
 }
 
