@@ -1,6 +1,7 @@
 #include "runtime/dispatch/dispatcher.h"
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -536,6 +537,14 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
     candidates.push_back(*next);
   }
   if (candidates.empty()) return std::nullopt;
+  // On an engine that a task relies on, priority goes before reservations, as it would in a plan without the server.
+  std::vector<Candidate> urgent;
+  std::ranges::copy_if(candidates, std::back_inserter(urgent), &Candidate::is_urgent);
+  std::erase_if(candidates, [&](const Candidate& one) {
+    return one.route->link == nullptr && std::ranges::any_of(urgent, [&](const Candidate& other) {
+             return other.route->engine == one.route->engine && other.priority > one.priority;
+           });
+  });
   const Candidate first = std::ranges::min(candidates, {}, &Candidate::rank);
   Candidate chosen = first;
   // Equal counts are not enough for cameras that share a slow engine: two turns in a row leave the others blind for seconds.

@@ -67,6 +67,22 @@ TEST_F(AfterALateResult, EveryFrameRunsOnTheGatewayAtOnceAndPreemptsLesserStandb
   EXPECT_TRUE(actions[0].route == kRemote && actions[1].route == kLocal);
 }
 
+TEST_F(AfterALateResult, ALesserReservationWaitsForTheLocalRun) {
+  const TaskId lesser = dispatcher_.add_task();
+  dispatcher_.offer(lesser, {.priority = -1, .guaranteed_hz = 1},
+                    {{kLocal, {.latency = Millis(900), .engine = "gateway", .engine_time = Millis(900)}}});
+  submit(2000);
+  const std::vector<Action> actions = step(2000);
+  dispatcher_.submit(Millis(2010), lesser, {});
+  submit(2010);
+  EXPECT_THAT(step(2010), testing::Each(testing::Field(&Action::task, task_)));
+  dispatcher_.end(Millis(2200), actions.back().attempt, {});
+  const Action second = only_action(2200);
+  EXPECT_EQ(second.task, task_);
+  dispatcher_.end(Millis(2400), second.attempt, {});
+  EXPECT_EQ(only_action(2400).task, lesser);
+}
+
 TEST_F(AfterALateResult, ATaskBeyondItsGatewaySendsNoCopies) {
   contract_.guaranteed_hz = 6;
   offer();

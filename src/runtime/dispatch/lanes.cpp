@@ -33,6 +33,7 @@ bool may_pass(const LinkLane::Work& next, const LinkLane::Work& overdue) {
 bool is_late(const LinkLane::Work& work, Millis age) { return work.is_guaranteed && age > work.deadline; }
 
 bool preempts(const EngineLane::Work& next, const EngineLane::Work& running) {
+  if (running.is_urgent && running.priority > next.priority) return false;
   return running.is_spare && !running.continues && (!next.is_spare || (next.is_urgent && next.priority > running.priority));
 }
 
