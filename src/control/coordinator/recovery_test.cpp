@@ -453,6 +453,19 @@ TEST(SickServer, AnImportantCameraLosesNothingToALinkThatIsNearlyTooSlow) {
   }
 }
 
+TEST(SickServer, APlanSoonFollowsASlowLinkWhoseStandbysStarve) {
+  const Fixtures fixtures;
+  Configuration cameras = two_cameras();
+  cameras.uplink_bytes_per_s = 5e4;
+  Simulation site(fixtures, cameras);
+  site.restart();
+  site.run(10s, kRound);
+  ASSERT_EQ(site.view()->switch_count, 0U) << site.story();
+  site.world.uplink = [](Millis) { return 0.1; };
+  site.run(25s, kRound);
+  EXPECT_GT(site.view()->switch_count, 0U) << site.story();
+}
+
 TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {
   const Fixtures fixtures;
   Configuration cameras = two_cameras();

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/frozen_costs.h"
+#include "core/base/limits.h"
 #include "net/client/uploads.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
@@ -34,6 +35,8 @@ constexpr double kTrialRest = 20, kTrialIntervalsMin = 0.5, kTrialIntervalsMax =
 // Its recovery is noticed within this share of the time for which the basis has not changed.
 constexpr double kTrialAgeShare = 0.1;
 constexpr Millis kTrialPeriodMax = std::chrono::minutes(10);
+// Beside more reserved work than this, a standby rarely finishes a run before it is preempted.
+constexpr double kReservedShareMax = 0.25;
 
 Outage outage_of(const NodesSeen& seen) {
   Outage outage{.nodes = seen.dead};
@@ -53,6 +56,20 @@ bool is_out(const Outage& outage, const SiteResource& link) {
 // The routes to which the task returns when the site has recovered.
 const TaskPlacement& usual_routes(const ManagedTask& task) {
   return task.assigned.home ? *task.assigned.home : task.assigned.plan.routes;
+}
+
+// Whether the reservations of other tasks leave too little of the gateway for this one's standby.
+bool is_taken_by_others(const WantedFleet& wanted, const ManagedTask& task, std::size_t gateway) {
+  double reserved = 0;
+  for (const auto& other : wanted.tasks()) {
+    if (other.get() == &task || !other->assigned.place) continue;
+    for (const TaskRunner::SourcePlan& way : other->assigned.place->ways) {
+      if (way.path.gateway != gateway) continue;
+      const auto share = way.shares.find(wanted.node_name(gateway));
+      if (share != way.shares.end()) reserved += share->second.compute_ppm;
+    }
+  }
+  return reserved > kReservedShareMax * limits::kShareMax;
 }
 
 }  // namespace
@@ -173,10 +190,14 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
   const std::optional<Millis> on_standby = task.assigned.place ? traffic.time_on_standby() : std::nullopt;
   if (!has_stalled && !is_late && !on_standby) return false;
   const bool stays_on_standby = on_standby >= std::max(report.switch_interval, kStandbyTimeMin);
+  const auto starves_standby = [&](const TaskRoute& route) {
+    return route.server != route.gateway && is_taken_by_others(wanted_, task, route.gateway);
+  };
+  const bool is_bridged = task.has_second_route() && !(is_late && std::ranges::any_of(routes, starves_standby));
   for (const TaskRoute& route : routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
       LaneReport& lane = report.lanes[resource];
-      lane.shortfall = std::max(lane.shortfall, task.has_second_route() ? Shortfall::kBridged : Shortfall::kUnbridged);
+      lane.shortfall = std::max(lane.shortfall, is_bridged ? Shortfall::kBridged : Shortfall::kUnbridged);
       const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
       const bool is_cause = is_late && !only_forwards && (has_stalled || traffic.may_be_late_by(resource));
       lane.is_blamed = lane.is_blamed || is_cause || (stays_on_standby && resource.to == route.server);
