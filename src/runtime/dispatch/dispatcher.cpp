@@ -60,7 +60,7 @@ bool is_lowered_local(const Contract& contract, const RouteState& route) {
 void add_demands(const std::vector<RouteState>& routes, double rate_hz) {
   for (const RouteState& route : routes)
     if (route.link == nullptr && route.engine != nullptr)
-      route.engine->add_demand(route.priority, rate_hz * route.terms.engine_time.count() / 1e3);
+      route.engine->add_demand(route.priority, rate_hz * route.engine_time.count() / 1e3);
 }
 
 }  // namespace
@@ -402,12 +402,15 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   const bool has_frame = frame != task.frames.end();
   const bool has_result = ending.kind == kResult || ending.kind == kShortCut;
   const auto route = std::ranges::find(task.routes, ended.route, &RouteState::id);
-  if (route != task.routes.end() && is_measured)
+  if (route != task.routes.end() && is_measured) {
+    add_demands(task.routes, -task.contract.guaranteed_hz);
     route->observe(now, {.took = now - ended.began,
                          .was_alone = ended.was_alone && !was_preempted,
                          .has_won = has_frame && has_result,
                          .is_on_time = has_result && now <= ended.due,
                          .engine_time = was_preempted ? std::nullopt : ending.engine_time});
+    add_demands(task.routes, task.contract.guaranteed_hz);
+  }
   if (!has_frame) return;
   std::erase(frame->second.attempts, attempt);
   if (frame->second.is_waiting()) ++task.waiting;

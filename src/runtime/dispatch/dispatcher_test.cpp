@@ -90,6 +90,16 @@ TEST_F(AfterALateResult, ATaskBeyondItsGatewaySendsNoCopies) {
   EXPECT_EQ(only_action(2000).route, kRemote);
 }
 
+TEST_F(AfterALateResult, AGatewayThatIsSlowerThanPlannedIsNotReliedOn) {
+  submit(2000);
+  const std::vector<Action> actions = step(2000);
+  ASSERT_THAT(actions, SizeIs(2));
+  dispatcher_.end(Millis(2300), actions[1].attempt, {.engine_time = Millis(300)});
+  dispatcher_.end(Millis(2310), actions[0].attempt, {});
+  submit(3000);
+  EXPECT_EQ(only_action(3000).route, kRemote);
+}
+
 TEST_F(AfterALateResult, TheCopiesEndAMinuteLater) {
   submit(61'200);
   EXPECT_EQ(only_action(61'200).route, kRemote);
