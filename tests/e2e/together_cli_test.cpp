@@ -254,10 +254,11 @@ TEST_F(TogetherCli, AFleetKeepsAGroupUp) {
   };
   EXPECT_TRUE(becomes("running", "")) << hall() << slurp(path("fleet.err"));
   EXPECT_TRUE(eventually([&] { return slurp(path("seen.jsonl")).find("\"classes\"") != std::string::npos; }));
-  const nlohmann::json gates = hall()["gates"];
-  ASSERT_FALSE(gates.empty()) << hall();
-  EXPECT_EQ(gates[0]["gate"], "local");
-  EXPECT_GT(gates[0]["seen"], 0);
+  // The status may be older than the event.
+  EXPECT_TRUE(eventually([&] {
+    const nlohmann::json gates = hall()["gates"];
+    return !gates.empty() && gates[0]["gate"] == "local" && gates[0]["seen"] > 0;
+  })) << hall();
   // The gateway goes on without the coordinator, and keeps the answers for it.
   coordinator->signal(SIGKILL);
   ASSERT_TRUE(coordinator->wait(std::chrono::steady_clock::now() + std::chrono::seconds(30)));
