@@ -1,7 +1,7 @@
 #include "runtime/dispatch/dispatcher.h"
 
 #include <algorithm>
-#include <iterator>
+#include <map>
 #include <tuple>
 #include <utility>
 
@@ -541,12 +541,15 @@ std::optional<Dispatcher::Candidate> Dispatcher::choose(Millis now) {
   }
   if (candidates.empty()) return std::nullopt;
   // On an engine that a task relies on, priority goes before reservations, as it would in a plan without the server.
-  std::vector<Candidate> urgent;
-  std::ranges::copy_if(candidates, std::back_inserter(urgent), &Candidate::is_urgent);
+  std::map<const EngineLane*, std::int64_t> urgent_priorities;
+  for (const Candidate& one : candidates) {
+    if (!one.is_urgent) continue;
+    std::int64_t& highest = urgent_priorities.try_emplace(one.route->engine, one.priority).first->second;
+    highest = std::max(highest, one.priority);
+  }
   std::erase_if(candidates, [&](const Candidate& one) {
-    return one.route->link == nullptr && std::ranges::any_of(urgent, [&](const Candidate& other) {
-             return other.route->engine == one.route->engine && other.priority > one.priority;
-           });
+    const auto urgent = urgent_priorities.find(one.route->engine);
+    return one.route->link == nullptr && urgent != urgent_priorities.end() && urgent->second > one.priority;
   });
   const Candidate first = std::ranges::min(candidates, {}, &Candidate::rank);
   Candidate chosen = first;
