@@ -453,17 +453,21 @@ TEST(SickServer, AnImportantCameraLosesNothingToALinkThatIsNearlyTooSlow) {
   }
 }
 
-TEST(SickServer, APlanSoonFollowsASlowLinkWhoseStandbysStarve) {
+// Both cameras are split, so each has a reservation on the gateway.
+TEST(SickServer, APlanSoonFollowsEachFadeInWhichStandbysStarve) {
   const Fixtures fixtures;
   Configuration cameras = two_cameras();
   cameras.uplink_bytes_per_s = 5e4;
   Simulation site(fixtures, cameras);
   site.restart();
-  site.run(10s, kRound);
-  ASSERT_EQ(site.view()->switch_count, 0U) << site.story();
-  site.world.uplink = [](Millis) { return 0.1; };
-  site.run(25s, kRound);
-  EXPECT_GT(site.view()->switch_count, 0U) << site.story();
+  for (int fade = 0; fade < 3; ++fade) {
+    site.run(30s, kRound);
+    EXPECT_EQ(site.first_task().rate_share, 1) << site.story();
+    site.world.uplink = [](Millis) { return 0.1; };
+    site.run(7s, kRound);
+    EXPECT_LT(site.first_task().rate_share, 1) << site.story();
+    site.heal();
+  }
 }
 
 TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {

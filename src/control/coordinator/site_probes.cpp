@@ -17,6 +17,9 @@ constexpr std::size_t kLinkProbesMax = 4;
 constexpr double kLinkRest = 20;
 constexpr double kLinkRestPeriodsMax = 5;
 constexpr std::chrono::seconds kEchoTimeout{4};
+// A probe connects, and sends echoes of up to seven sizes twice.
+constexpr double kProbeRoundTrips = 20;
+constexpr Millis kProbeSlack{2000};
 // The first one is cold.
 constexpr int kTrialRuns = 2;
 
@@ -40,15 +43,15 @@ void SiteProbes::probe_link(std::size_t source, std::size_t link, double expecte
     outcomes_.samples.push_back({adapt::Sample::Kind::kRoundTrip, index, asked.rtt.count()});
     return;
   }
-  if (probes_ >= kLinkProbesMax || std::chrono::steady_clock::now() < due_[link]) return;
+  if (overdue_at_.size() >= kLinkProbesMax || std::chrono::steady_clock::now() < due_[link]) return;
   const auto job = [this, source, link, expected_bandwidth] {
     guarded("probing a link", [&] { run_probe(source, link, expected_bandwidth); });
     const std::lock_guard done(mutex_);
-    --probes_;
+    overdue_at_.erase(link);
     if (due_[link] == kNoDeadline) due_[link] = deadline_in(std::chrono::duration_cast<Nanos>(period_));
   };
   if (!pool_.post(job)) return;
-  ++probes_;
+  overdue_at_[link] = deadline_in(std::chrono::duration_cast<Nanos>(kProbeSlack + kProbeRoundTrips * cluster_.links[link].rtt));
   due_[link] = kNoDeadline;
 }
 
@@ -68,6 +71,7 @@ void SiteProbes::run_probe(std::size_t source, std::size_t link, double expected
                                           .timeout = kEchoTimeout,
                                           .cancel = stop_});
   const std::lock_guard lock(mutex_);
+  if (!reading.is_up) outcomes_.overdue.insert(link);
   for (const adapt::Sample& sample : adapt::samples_of(asked, static_cast<std::uint32_t>(link), reading))
     outcomes_.samples.push_back(sample);
   due_[link] = deadline_in(
@@ -122,6 +126,8 @@ void SiteProbes::run_trial(const NodeTrial& trial) {
 
 SiteProbes::Outcomes SiteProbes::take() {
   const std::lock_guard lock(mutex_);
+  for (const auto& [link, time] : overdue_at_)
+    if (std::chrono::steady_clock::now() >= time) outcomes_.overdue.insert(link);
   return std::exchange(outcomes_, {});
 }
 

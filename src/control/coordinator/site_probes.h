@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "core/platform/thread_pool.h"
@@ -32,6 +33,7 @@ class SiteProbes {
   struct Outcomes {
     std::vector<adapt::Sample> samples = {};
     std::optional<Millis> trial_took = {};  // try_nodes() has ended
+    std::set<std::size_t> overdue = {};     // the links whose probe has failed, or takes far longer than it should
   };
 
   // As CoordinatorSetup::measure.
@@ -63,8 +65,8 @@ class SiteProbes {
   std::map<std::size_t, NodeTrial> trials_;
   std::mutex mutex_;
   // Guarded by mutex_:
-  std::map<std::size_t, SteadyTime> due_;  // by link
-  std::size_t probes_ = 0;
+  std::map<std::size_t, SteadyTime> due_;         // by link
+  std::map<std::size_t, SteadyTime> overdue_at_;  // of the running probes, by link
   bool is_trying_ = false;
   Outcomes outcomes_;
   ThreadPool pool_;  // last: its jobs use the members above

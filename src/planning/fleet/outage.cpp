@@ -96,6 +96,9 @@ Fleet without(const Fleet& whole, const Outage& outage) {
 std::string slowness_text(const Cluster& cluster, const SiteResource& resource, const Slowness& slowness) {
   if (!resource.is_link())
     return fmt::format("node '{}' is {:.1f} times slower than its profile", cluster.nodes[resource.to].name, slowness.factor);
+  if (slowness.factor >= kSlowdownMax)
+    return fmt::format("the link {} -> {} is too slow to be measured", cluster.nodes[resource.from].name,
+                       cluster.nodes[resource.to].name);
   const Link& link = cluster.links[link_between(cluster, resource.from, resource.to)];
   return fmt::format("the link {} -> {} has only {} with a round trip of {}", cluster.nodes[resource.from].name,
                      cluster.nodes[resource.to].name, format_bandwidth(link.bytes_per_s / slowness.factor),

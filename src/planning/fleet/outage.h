@@ -16,6 +16,9 @@
 
 namespace tideline::fleet {
 
+// The factor of a link that is too slow to be measured.
+inline constexpr double kSlowdownMax = 1e6;
+
 // Of a node or a link, against its profiles or the cluster file.
 struct Slowness {
   double factor = 1;  // on the time of computing, or of bytes

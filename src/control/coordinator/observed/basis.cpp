@@ -23,7 +23,6 @@ constexpr Millis kDelayNoise{5};
 constexpr Millis kDelayNotable{20};
 // A node that is so much slower than planned loses more frames than a standby can take.
 constexpr double kPlainSlowdown = 2;
-constexpr double kSlowdownMax = 1e6;
 // Few transfers, so that those on a link that has become slow soon replace them all.
 constexpr std::size_t kTransfersKept = 8, kMeasurementsKept = 64;
 
@@ -33,10 +32,10 @@ constexpr double kUrgentIntervals = 2;
 constexpr double kPauseIntervals = 2;
 // The speed of a busy host keeps changing, and plans would follow each change.
 constexpr double kRecentReliefIntervals = 120;
+// Probes begin after one interval without traffic, or after this part of it while a standby starves.
+constexpr double kStarvedIntervals = 0.2;
 // A link stays blamed for so long, since its measurement may take that long.
 constexpr double kBlameIntervals = 3;
-
-SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
 
 // The factor to plan with. It rises only for late tasks, and falls only by more than a step.
 double next_factor(double planned, double measured, bool is_late) {
@@ -166,7 +165,9 @@ void note_shortfall(LaneState& lane, const SiteResource& resource, const LaneRep
                                   intervals(site.now - lane.relieved_at) >= kRecentReliefIntervals);
   const bool needs_plan =
       report.shortfall == Shortfall::kUnbridged || (!resource.is_link() && lane.lasting_slowdown >= kPlainSlowdown);
-  if (report.is_blamed && (needs_plan ? lane.is_urgent : is_lasting)) lane.failed_at = site.now;
+  // Only a plan can move the reservations, so it comes as for a silence. The measurements already span a switch interval.
+  const bool is_due = report.shortfall == Shortfall::kStarved || (needs_plan ? lane.is_urgent : is_lasting);
+  if (report.is_blamed && is_due) lane.failed_at = site.now;
 }
 
 Slowness next_slowness(const Cluster& cluster, const SiteResource& resource, const LaneState& lane, Slowness planned,
@@ -201,6 +202,8 @@ bool may_change_now(const BasisState& state, const Outage& next, const SiteRepor
 
 }  // namespace
 
+SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
+
 BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport& report) {
   if (report.has_switched) state.switched_at = state.changed_at;
   for (const auto& [resource, lane] : report.lanes) state.lanes.try_emplace(resource);
@@ -215,6 +218,14 @@ BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport&
     const LaneReport& own = found == report.lanes.end() ? quiet : found->second;
     note_silence(lane, resource, report);
     note_capacity(lane, resource, own, report);
+    // The worse a link is, the longer its measurement takes. A starved task cannot wait, so the link guarantees nothing until
+    // then.
+    const bool is_starved = own.shortfall == Shortfall::kStarved && own.is_blamed && resource.is_link();
+    const bool is_unused = report.now - lane.used_at > (is_starved ? kStarvedIntervals : 1) * report.switch_interval;
+    if (is_starved && own.is_probe_overdue && report.now - lane.measured_at > report.switch_interval / 2) {
+      lane.slowdown = lane.lasting_slowdown = kSlowdownMax;
+      lane.measured_at = report.now;
+    }
     note_shortfall(lane, resource, own, report, state.now);
     keep_unsteady_lane_out(lane, resource, report, state.basis, next);
 
@@ -226,8 +237,7 @@ BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport&
         next_slowness(cluster, resource, lane, is_slow ? state.basis.slow.at(resource) : Slowness(), is_failing && is_current);
     if (slowness != Slowness()) next.slow[resource] = slowness;
     if (is_failing) step.failing.insert(resource);
-    if ((is_slow || (is_failing && resource.is_link())) && !lane.is_silent && report.now - lane.used_at > report.switch_interval)
-      step.unmeasured.insert(resource);
+    if ((is_slow || (is_failing && resource.is_link())) && !lane.is_silent && is_unused) step.unmeasured.insert(resource);
   }
   state.now = report.now;
   step.has_changed = next != state.basis && may_change_now(state, next, report);

@@ -18,11 +18,14 @@
 
 namespace tideline::fleet {
 
+SiteResource ends_of(const Link& link);
+
 // Whether a task on a lane is below its guarantee, or on its standby. Of several tasks, the highest value counts.
 enum class Shortfall : std::uint8_t {
   kNone,
   kBridged,  // The task has a second route.
   kUnbridged,
+  kStarved,  // The task is late on an uplink or server, and its standby has to yield to other tasks' reservations.
 };
 
 // Of one lane, since the previous report.
@@ -31,6 +34,7 @@ struct LaneReport {
   std::vector<double> round_trips_ms = {};
   bool is_measured_by_traffic = false;  // and not only by probes
   Millis carried{0};                    // the time that a link's delivered bytes take at its stated bandwidth
+  bool is_probe_overdue = false;
   Shortfall shortfall = Shortfall::kNone;
   bool is_blamed = false;  // The shortfall may be this lane's doing.
 };

@@ -63,6 +63,31 @@ TEST_F(BasisTest, TheDispatcherBridgesFadesAndAPlanFollowsALastingOne) {
   EXPECT_NEAR(basis().slow.at(kUplink).factor, 11, 1);
 }
 
+TEST_F(BasisTest, APlanFollowsEachFadeThatStarvesAStandbyWithinASwitchInterval) {
+  for (const SiteResource& lane : {kUplink, kUplink, kServer, kServer}) {
+    measure(lane, 1);
+    run_for(20);
+    measure(lane, 10, Shortfall::kStarved);
+    EXPECT_TRUE(run_for(1.5).empty());
+    EXPECT_EQ(run_for(3.5).size(), 1U);
+    measure(lane, 1);
+  }
+}
+
+TEST_F(BasisTest, ALinkThatStarvesAStandbyGuaranteesNothingUntilItIsMeasured) {
+  report_.lanes[kUplink] = {.is_probe_overdue = true, .shortfall = Shortfall::kBridged, .is_blamed = true};
+  EXPECT_TRUE(run_for(100).empty());
+  measure(kUplink, 1, Shortfall::kStarved).is_probe_overdue = true;
+  EXPECT_TRUE(run_for(100).empty());
+  report_.lanes[kUplink] = {.is_probe_overdue = true, .shortfall = Shortfall::kStarved, .is_blamed = true};
+  EXPECT_THAT(run_for(3), testing::ElementsAre("the link gateway -> server is too slow to be measured"));
+  report_.lanes.clear();
+  EXPECT_TRUE(run_for(100).empty());
+  EXPECT_THAT(step_.unmeasured, testing::ElementsAre(kUplink));
+  measure(kUplink, 1);
+  EXPECT_THAT(run_for(1), testing::ElementsAre("the link gateway -> server has its planned speed"));
+}
+
 TEST_F(BasisTest, PlansDoNotFollowEachChangeOfABusyHost) {
   measure(kGateway, 2, Shortfall::kUnbridged);
   EXPECT_EQ(run_for(11).size(), 1U);

@@ -35,8 +35,8 @@ constexpr double kTrialRest = 20, kTrialIntervalsMin = 0.5, kTrialIntervalsMax =
 // Its recovery is noticed within this share of the time for which the basis has not changed.
 constexpr double kTrialAgeShare = 0.1;
 constexpr Millis kTrialPeriodMax = std::chrono::minutes(10);
-// Beside more reserved work than this, a standby rarely finishes a run before it is preempted.
-constexpr double kReservedShareMax = 0.25;
+// Reserved runs preempt a standby's. Below this share of a core, as for a sensor's model, that costs it little.
+constexpr double kHarmlessShare = 0.05;
 
 Outage outage_of(const NodesSeen& seen) {
   Outage outage{.nodes = seen.dead};
@@ -58,18 +58,16 @@ const TaskPlacement& usual_routes(const ManagedTask& task) {
   return task.assigned.home ? *task.assigned.home : task.assigned.plan.routes;
 }
 
-// Whether the reservations of other tasks leave too little of the gateway for this one's standby.
-bool is_taken_by_others(const WantedFleet& wanted, const ManagedTask& task, std::size_t gateway) {
-  double reserved = 0;
-  for (const auto& other : wanted.tasks()) {
-    if (other.get() == &task || !other->assigned.place) continue;
-    for (const TaskRunner::SourcePlan& way : other->assigned.place->ways) {
-      if (way.path.gateway != gateway) continue;
-      const auto share = way.shares.find(wanted.node_name(gateway));
-      if (share != way.shares.end()) reserved += share->second.compute_ppm;
-    }
+// The cores that the task has reserved for its model on each gateway. A reservation that only encodes frames is unused while the
+// link is full.
+void add_reserved_runs(const WantedFleet& wanted, const ManagedTask& task, std::map<std::size_t, double>& cores) {
+  if (!task.assigned.place) return;
+  for (const TaskRunner::SourcePlan& way : task.assigned.place->ways) {
+    const auto computes = [&](const TaskRoute& route) { return route.gateway == way.path.gateway && route.blocks > 0; };
+    const auto share = way.shares.find(wanted.node_name(way.path.gateway));
+    if (share != way.shares.end() && std::ranges::any_of(task.assigned.plan.routes, computes))
+      cores[way.path.gateway] += static_cast<double>(share->second.compute_ppm) / limits::kShareMax;
   }
-  return reserved > kReservedShareMax * limits::kShareMax;
 }
 
 }  // namespace
@@ -142,11 +140,13 @@ SiteReport SiteSpeed::make_report() {
   std::erase_if(report.silent.links,
                 [&](const SiteResource& link) { return link_between(cluster, link.from, link.to) == SitePath::kNoLink; });
   const bool takes_samples = report.now - sampled_at_ >= report.switch_interval / kSamplesPerInterval;
+  std::map<std::size_t, double> reserved;
+  for (const auto& task : wanted_.tasks()) add_reserved_runs(wanted_, *task, reserved);
   std::vector<const ManagedTask*> stalled;
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
     if (!task->assigned.place && task->state() == TaskState::kDown) report.has_stopped_tasks = true;
-    if (add_shortfall(*task, report)) stalled.push_back(task.get());
+    if (add_shortfall(*task, reserved, report)) stalled.push_back(task.get());
     if (!takes_samples) continue;
     add_samples(task->io.traffic->take_samples(), true, report);
     for (const auto& [link, time] : task->io.traffic->take_carried()) report.lanes[link].carried += time;
@@ -155,6 +155,7 @@ SiteReport SiteSpeed::make_report() {
   sampled_at_ = report.now;
   const SiteProbes::Outcomes probed = probes_->take();
   add_samples(probed.samples, false, report);
+  for (const std::size_t link : probed.overdue) report.lanes[ends_of(cluster.links[link])].is_probe_overdue = !costs_are_frozen();
   trial_time_ = probed.trial_took.value_or(trial_time_);
   if (!stalled.empty() && !costs_are_frozen()) add_stuck_nodes(stalled, report);
   return report;
@@ -166,9 +167,7 @@ void SiteSpeed::add_samples(const std::vector<adapt::Sample>& samples, bool is_t
   const std::vector<Link>& links = wanted_.cluster().links;
   for (const auto& [kind, index, value] : samples) {
     if (!std::isfinite(value) || value < 0 || (kind != kSlowdown && index >= links.size())) continue;
-    LaneReport& lane = report.lanes[kind == kSlowdown ? SiteResource::engine(index)
-                                                      : SiteResource{static_cast<std::size_t>(links[index].from),
-                                                                     static_cast<std::size_t>(links[index].to)}];
+    LaneReport& lane = report.lanes[kind == kSlowdown ? SiteResource::engine(index) : ends_of(links[index])];
     if (kind == kRoundTrip) {
       lane.round_trips_ms.push_back(value);
     } else if (value > 0) {
@@ -178,8 +177,8 @@ void SiteSpeed::add_samples(const std::vector<adapt::Sample>& samples, bool is_t
   }
 }
 
-// Returns whether one of the task's nodes may be stuck.
-bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
+// Returns whether one of the task's nodes may be stuck. `reserved` is from add_reserved_runs(), for all tasks.
+bool SiteSpeed::add_shortfall(const ManagedTask& task, const std::map<std::size_t, double>& reserved, SiteReport& report) {
   const TaskTraffic& traffic = *task.io.traffic;
   const TaskPlacement& routes = task.assigned.plan.routes;
   if (std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); }))
@@ -190,14 +189,18 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
   const std::optional<Millis> on_standby = task.assigned.place ? traffic.time_on_standby() : std::nullopt;
   if (!has_stalled && !is_late && !on_standby) return false;
   const bool stays_on_standby = on_standby >= std::max(report.switch_interval, kStandbyTimeMin);
-  const auto starves_standby = [&](const TaskRoute& route) {
-    return route.server != route.gateway && is_taken_by_others(wanted_, task, route.gateway);
+  std::map<std::size_t, double> own;
+  add_reserved_runs(wanted_, task, own);
+  const auto shortfall_on = [&](const SiteResource& resource, const TaskRoute& route) {
+    if (!task.has_second_route()) return Shortfall::kUnbridged;
+    const bool is_contended =
+        reserved.contains(route.gateway) && reserved.at(route.gateway) - own[route.gateway] > kHarmlessShare;
+    return is_late && is_contended && resource.to != route.gateway ? Shortfall::kStarved : Shortfall::kBridged;
   };
-  const bool is_bridged = task.has_second_route() && !(is_late && std::ranges::any_of(routes, starves_standby));
   for (const TaskRoute& route : routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
       LaneReport& lane = report.lanes[resource];
-      lane.shortfall = std::max(lane.shortfall, is_bridged ? Shortfall::kBridged : Shortfall::kUnbridged);
+      lane.shortfall = std::max(lane.shortfall, shortfall_on(resource, route));
       const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
       const bool is_cause = is_late && !only_forwards && (has_stalled || traffic.may_be_late_by(resource));
       lane.is_blamed = lane.is_blamed || is_cause || (stays_on_standby && resource.to == route.server);
