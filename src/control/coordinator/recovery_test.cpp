@@ -44,6 +44,7 @@ struct WantedTask {
   std::string source = "gw1";
   unsigned rate_hz = 1;
   unsigned priority = 0;
+  bool is_pinned = false;  // to its source
 };
 struct Configuration {
   std::map<std::string, WantedTask> tasks;
@@ -136,8 +137,8 @@ class Simulation {
     for (const auto& [name, task] : configuration.tasks)
       tasks += fmt::format(
           "  - {{name: {0}, model: net, source: {1}, rate: {2}/s, deadline: 2s, priority: {3}, "
-          "frames: {{camera: {0}}}}}\n",
-          name, task.source, task.rate_hz, task.priority);
+          "frames: {{camera: {0}}}{4}}}\n",
+          name, task.source, task.rate_hz, task.priority, task.is_pinned ? ", node: " + task.source : "");
     Fleet fleet = fleet_with(tasks).value();
     fleet.cluster_file = fixtures_.folder.path() + "/site.yaml";
     for (const std::size_t gateway : {kGateway1, kGateway2}) {
@@ -468,6 +469,22 @@ TEST(SickServer, APlanSoonFollowsEachFadeInWhichStandbysStarve) {
     EXPECT_LT(site.first_task().rate_share, 1) << site.story();
     site.heal();
   }
+}
+
+TEST(SickServer, ALongUploadStarvesNoCamera) {
+  const Fixtures fixtures;
+  Configuration cameras = two_cameras();
+  cameras.tasks.at("b").is_pinned = true;
+  cameras.tasks.at("a").priority = 5;
+  Simulation site(fixtures, cameras);
+  site.world.upload_time = 300s;
+  site.restart();
+  site.run(200s, kRound);
+  SCOPED_TRACE(site.story());
+  expect_no_harm(fixtures, site);
+  site.run(130s);
+  EXPECT_EQ(site.first_task().routes.at(0).server, "cloud");
+  site.expect_hosts_to_follow_the_plan();
 }
 
 TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {

@@ -61,7 +61,7 @@ const TaskPlacement& usual_routes(const ManagedTask& task) {
 // The cores that the task has reserved for its model on each gateway. A reservation that only encodes frames is unused while the
 // link is full.
 void add_reserved_runs(const WantedFleet& wanted, const ManagedTask& task, std::map<std::size_t, double>& cores) {
-  if (!task.assigned.place) return;
+  if (!task.assigned.place || task.run.runs_locally() || task.run.awaits_upload()) return;
   for (const TaskRunner::SourcePlan& way : task.assigned.place->ways) {
     const auto computes = [&](const TaskRoute& route) { return route.gateway == way.path.gateway && route.blocks > 0; };
     const auto share = way.shares.find(wanted.node_name(way.path.gateway));
@@ -105,6 +105,13 @@ double SiteSpeed::slowdown_of(std::size_t node) const {
   return lane == state_.lanes.end() ? 1 : lane->second.slowdown;
 }
 
+bool SiteSpeed::is_reserved_by_others(const ManagedTask& task, std::size_t gateway) const {
+  std::map<std::size_t, double> own;
+  add_reserved_runs(wanted_, task, own);
+  const auto all = reserved_runs_.find(gateway);
+  return all != reserved_runs_.end() && all->second - own[gateway] > kHarmlessShare;
+}
+
 std::optional<std::string> SiteSpeed::update() {
   const SiteReport report = make_report();
   // Between samples only silence matters, which a fail-over must not wait for.
@@ -140,13 +147,13 @@ SiteReport SiteSpeed::make_report() {
   std::erase_if(report.silent.links,
                 [&](const SiteResource& link) { return link_between(cluster, link.from, link.to) == SitePath::kNoLink; });
   const bool takes_samples = report.now - sampled_at_ >= report.switch_interval / kSamplesPerInterval;
-  std::map<std::size_t, double> reserved;
-  for (const auto& task : wanted_.tasks()) add_reserved_runs(wanted_, *task, reserved);
+  reserved_runs_.clear();
+  for (const auto& task : wanted_.tasks()) add_reserved_runs(wanted_, *task, reserved_runs_);
   std::vector<const ManagedTask*> stalled;
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
     if (!task->assigned.place && task->state() == TaskState::kDown) report.has_stopped_tasks = true;
-    if (add_shortfall(*task, reserved, report)) stalled.push_back(task.get());
+    if (add_shortfall(*task, report)) stalled.push_back(task.get());
     if (!takes_samples) continue;
     add_samples(task->io.traffic->take_samples(), true, report);
     for (const auto& [link, time] : task->io.traffic->take_carried()) report.lanes[link].carried += time;
@@ -177,8 +184,8 @@ void SiteSpeed::add_samples(const std::vector<adapt::Sample>& samples, bool is_t
   }
 }
 
-// Returns whether one of the task's nodes may be stuck. `reserved` is from add_reserved_runs(), for all tasks.
-bool SiteSpeed::add_shortfall(const ManagedTask& task, const std::map<std::size_t, double>& reserved, SiteReport& report) {
+// Returns whether one of the task's nodes may be stuck.
+bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
   const TaskTraffic& traffic = *task.io.traffic;
   const TaskPlacement& routes = task.assigned.plan.routes;
   if (std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); }))
@@ -189,13 +196,10 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, const std::map<std::size_
   const std::optional<Millis> on_standby = task.assigned.place ? traffic.time_on_standby() : std::nullopt;
   if (!has_stalled && !is_late && !on_standby) return false;
   const bool stays_on_standby = on_standby >= std::max(report.switch_interval, kStandbyTimeMin);
-  std::map<std::size_t, double> own;
-  add_reserved_runs(wanted_, task, own);
   const auto shortfall_on = [&](const SiteResource& resource, const TaskRoute& route) {
     if (!task.has_second_route()) return Shortfall::kUnbridged;
-    const bool is_contended =
-        reserved.contains(route.gateway) && reserved.at(route.gateway) - own[route.gateway] > kHarmlessShare;
-    return is_late && is_contended && resource.to != route.gateway ? Shortfall::kStarved : Shortfall::kBridged;
+    return is_late && resource.to != route.gateway && is_reserved_by_others(task, route.gateway) ? Shortfall::kStarved
+                                                                                                 : Shortfall::kBridged;
   };
   for (const TaskRoute& route : routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {

@@ -33,12 +33,14 @@ class SiteSpeed {
   SiteFacts facts() const;
   // As measured, also if the basis ignores it.
   double slowdown_of(std::size_t node) const;
+  // Whether the task could starve there without a reservation of its own.
+  bool is_reserved_by_others(const ManagedTask& task, std::size_t gateway) const;
   const DataBudget& data_budget() const { return data_budget_; }
 
  private:
   SiteReport make_report();
   void add_samples(const std::vector<adapt::Sample>& samples, bool is_traffic, SiteReport& report) const;
-  bool add_shortfall(const ManagedTask& task, const std::map<std::size_t, double>& reserved, SiteReport& report);
+  bool add_shortfall(const ManagedTask& task, SiteReport& report);
   bool is_stalled(const ManagedTask& task) const;
   void add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, SiteReport& report) const;
   void probe(const std::set<SiteResource>& lanes);
@@ -52,7 +54,8 @@ class SiteSpeed {
   Transport& transport_;
   const SteadyTime started_at_;  // The times below count from it.
   BasisState state_;
-  std::optional<Outage> silent_;  // as last reported
+  std::optional<Outage> silent_;                 // as last reported
+  std::map<std::size_t, double> reserved_runs_;  // cores, by gateway
   bool has_switched_ = false;
   std::unique_ptr<SiteProbes> probes_;
   Millis sampled_at_ = kLongAgo;

@@ -296,6 +296,7 @@ TaskDeployer::Results TaskDeployer::take_results() {
   for (const auto& task : wanted_.tasks()) {
     if (refusals_.follow(*task)) results.has_available_node = true;
     std::optional<Error> error = uploads_.take_outcome(*task);
+    if (!error) error = refusals_.check_upload(*task);
     if (!error) error = refusals_.check_server(*task);
     if (error && task->assigned.place)
       results.failures.push_back(

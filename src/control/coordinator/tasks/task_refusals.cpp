@@ -16,6 +16,8 @@ constexpr std::chrono::hours kUploadRestMax{6};
 constexpr std::chrono::seconds kStoppedRetryMax{10};
 // Longer than the silence after which probes report an outage.
 constexpr Millis kServerCheckDelay{8000};
+// A server that has the model says so sooner.
+constexpr std::chrono::seconds kUnreservedTimeMax{2};
 
 bool is_planned_on(const TaskRunner::SourcePlan& way, std::size_t node) {
   return way.terms.share > 0 && (way.path.gateway == node || way.path.server == node);
@@ -156,6 +158,20 @@ std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
   schedule(*check);
   if (outcome || !(is_offline(outcome.error()) || failed_node(outcome.error(), wanted_.cluster()) == server)) return std::nullopt;
   return outcome.error();
+}
+
+std::optional<Error> TaskRefusals::check_upload(const ManagedTask& task) const {
+  const TaskRun& run = task.run;
+  if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local ||
+      now() - run.upload->local_at < kUnreservedTimeMax)
+    return std::nullopt;
+  // After a rehearsal the server has the model, however long it takes to say so.
+  const auto may_starve = [&](const TaskRoute& route) {
+    return !run.refusals.contains(route.server) && speed_.is_reserved_by_others(task, route.gateway);
+  };
+  if (std::ranges::none_of(task.assigned.plan.routes, may_starve)) return std::nullopt;
+  const Error cause{ErrorCode::kDeadlineExceeded, "its model is not installed there yet"};
+  return suspects(task, *task.assigned.place, cause).empty() ? std::nullopt : std::optional(cause);
 }
 
 void TaskRefusals::cancel_rehearsal(NodeRefusal& refusal) {
