@@ -11,6 +11,9 @@ from pathlib import Path
 from bundle import Unpacked, add_libraries, needed_glibc, needed_libraries
 from deb import output
 
+# The notices in the wheel have the other licences of its libraries.
+LICENCES = "Apache-2.0 AND GPL-2.0-or-later AND LGPL-2.1-or-later AND LicenseRef-third-party"
+
 
 def extract(wheel: Path, folder: Path) -> None:
     """Keeps the programs executable, which `extractall` does not."""
@@ -43,6 +46,8 @@ def stage(system: Unpacked, root: Path) -> None:
     major, minor = needed_glibc([*programs, *libraries.iterdir()])
     (tags,) = root.glob("*.dist-info/WHEEL")
     tags.write_text(tags.read_text().replace("-linux_", f"-manylinux_{major}_{minor}_"))
+    metadata = tags.with_name("METADATA")
+    metadata.write_text(metadata.read_text().replace("License-Expression: Apache-2.0", f"License-Expression: {LICENCES}", 1))
 
 
 def main() -> None:

@@ -48,6 +48,7 @@ class WheelOnDebian13(BundleTest):
         if platform.freedesktop_os_release()["VERSION_CODENAME"] == "bookworm":
             self.assertIn("-cp311-abi3-manylinux_2_35_", built("*.whl").name)
         self.install()
+        self.assertIn(" GPL-2.0-or-later", self.shell(f"grep ^License-Expression: {PREFIX}-*.dist-info/METADATA"))
         self.check_libraries(PREFIX, "lib")
         self.check_split()
         self.check_that_python_keeps_its_libraries()
