@@ -192,7 +192,7 @@ test-previous: build
 test-board: build
 	@tools/setup cases
 	@TIDELINE_BINARY=$(CURDIR)/build/release/bin/tideline build/cases-venv/bin/python -B bench/site/board.py \
-	  --model "$${YOLOX_NANO:?name its ONNX file}" --scene "$${BOARD_SCENE:?name a video; see docs/performance.md}" \
+	  --model "$${YOLOX_NANO:?name its ONNX file}" --scene "$${BOARD_SCENE:?name a video; see bench/README.md}" \
 	  --trace "$${BOARD_TRACE:-fading}"
 
 check-release:

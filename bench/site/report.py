@@ -40,10 +40,11 @@ def warm_row(cells: Cells, trace: str, side: str) -> Json:
     on_time, baseline = median(runs, "on_time"), median(cells.get((trace, BASELINE), []), "on_time")
     missed = (1 - on_time) / (1 - baseline) if on_time is not None and baseline is not None and baseline < 1 else None
     return {"Trace": trace, "Side": SIDES[side][0], "Valid runs": len(runs), "On time": shown(on_time, ".2f"),
-            "Over local runs": shown(on_time / baseline if on_time is not None and baseline else None, ".2f"),
-            "Missed, over local runs": shown(missed, ".2f"),
+            "Agreement": shown(median(runs, "agreement"), ".3f"),
+            "On time, over the script": shown(on_time / baseline if on_time is not None and baseline else None, ".2f"),
+            "Missed, over the script": shown(missed, ".2f"),
             "Longest silence, s": shown(median(runs, "silence_s"), ".1f"),
-            "Best less worst camera": shown(median(runs, "gap"), ".2f"), "Agreement": shown(median(runs, "agreement"), ".3f"),
+            "Best less worst camera": shown(median(runs, "gap"), ".2f"),
             "Link used": shown(median(runs, "link_use"), ".2f")}
 
 
