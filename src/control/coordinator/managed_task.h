@@ -72,8 +72,9 @@ struct SegmentUpload {
 // A node has failed to take a task's plan. It is unavailable to that task until a rehearsal of the plan succeeds there.
 struct NodeRefusal {
   Error cause;
-  Place place;            // the refused routes
-  bool is_active = true;  // Otherwise only the back-off remains, until the task runs there.
+  Place place;              // the refused routes
+  bool is_active = true;    // Otherwise only the back-off remains, until the task runs there.
+  bool has_passed = false;  // Its last rehearsal has, so the node has the model.
   Backoff backoff{std::chrono::seconds(2), std::chrono::minutes(2)};
   SteadyTime tried_at;
   SteadyTime retry_at;

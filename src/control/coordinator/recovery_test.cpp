@@ -471,7 +471,7 @@ TEST(SickServer, APlanSoonFollowsEachFadeInWhichStandbysStarve) {
   }
 }
 
-TEST(SickServer, ALongUploadStarvesNoCamera) {
+TEST(SickServer, ALongUploadWithAnOutageStarvesNoCamera) {
   const Fixtures fixtures;
   Configuration cameras = two_cameras();
   cameras.tasks.at("b").is_pinned = true;
@@ -479,10 +479,14 @@ TEST(SickServer, ALongUploadStarvesNoCamera) {
   Simulation site(fixtures, cameras);
   site.world.upload_time = 300s;
   site.restart();
-  site.run(200s, kRound);
+  site.run(30s, kRound);
+  site.set_up(kCloud, false);
+  site.run(10s, kRound);
+  site.set_up(kCloud, true);
+  site.run(260s, kRound);
   SCOPED_TRACE(site.story());
   expect_no_harm(fixtures, site);
-  site.run(130s);
+  site.run(70s);
   EXPECT_EQ(site.first_task().routes.at(0).server, "cloud");
   site.expect_hosts_to_follow_the_plan();
 }

@@ -51,6 +51,7 @@ void TaskTraffic::add_loss(const SiteResource& resource, Millis time) {
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
   const std::lock_guard lock(mutex_);
   heard_ = clock_.now();
+  if (latency > deadline) missed_at_ = heard_;
   Millis on_nodes{0};
   for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
   const auto has_server = [&](const auto& stages) { return std::ranges::count(stages, server_, &StageReport::node) > 0; };
@@ -138,7 +139,13 @@ void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::str
 void TaskTraffic::timed_out() {
   const std::lock_guard lock(mutex_);
   note_missed_server();
+  missed_at_ = clock_.now();
   if (!expected_.empty()) count(std::nullopt);
+}
+
+bool TaskTraffic::has_missed_within(Millis time) const {
+  const std::scoped_lock lock(mutex_);
+  return missed_at_ && clock_.now() - *missed_at_ <= time;
 }
 
 bool TaskTraffic::is_late() const {

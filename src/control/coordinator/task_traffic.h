@@ -43,6 +43,8 @@ class TaskTraffic {
 
   // Two of the last ten requests under this plan were.
   bool is_late() const;
+  // Whether a request was late or dropped in that time, also during a deployment.
+  bool has_missed_within(Millis time) const;
   // False if the timings of those requests show that they have lost their time elsewhere.
   bool may_be_late_by(const SiteResource& resource) const;
   // For how long all results have come from a standby. Nothing: the last one has not.
@@ -81,6 +83,7 @@ class TaskTraffic {
   std::map<std::string, Expected> expected_;
   SteadyTime since_{};
   SteadyTime heard_ = clock_.now();
+  std::optional<SteadyTime> missed_at_;
   std::optional<SteadyTime> on_standby_since_;
   std::string server_;
   std::optional<std::pair<SteadyTime, SteadyTime>> missed_server_;  // the first and the last time in a row

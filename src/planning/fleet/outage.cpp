@@ -76,7 +76,8 @@ Fleet without(const Fleet& whole, const Outage& outage) {
   site.cluster.links.clear();
   for (const Link& link : whole.cluster.links) {
     const SiteResource ends{static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)};
-    if (outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to) || outage.links.contains(ends))
+    const bool carries_nothing = outage.slow.contains(ends) && outage.slow.at(ends).factor >= kSlowdownMax;
+    if (outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to) || outage.links.contains(ends) || carries_nothing)
       site.down.push_back(ends);
     else
       site.cluster.links.push_back(link);

@@ -16,7 +16,7 @@
 
 namespace tideline::fleet {
 
-// The factor of a link that is too slow to be measured.
+// The factor of a link that is too slow to be measured. Plans do without it.
 inline constexpr double kSlowdownMax = 1e6;
 
 // Of a node or a link, against its profiles or the cluster file.

@@ -163,10 +163,11 @@ void note_shortfall(LaneState& lane, const SiteResource& resource, const LaneRep
   const bool is_lasting = intervals(lane.short_for) >= kLastingIntervals;
   lane.is_urgent = is_lasting || (intervals(lane.short_for) >= kUrgentIntervals &&
                                   intervals(site.now - lane.relieved_at) >= kRecentReliefIntervals);
-  const bool needs_plan =
-      report.shortfall == Shortfall::kUnbridged || (!resource.is_link() && lane.lasting_slowdown >= kPlainSlowdown);
+  const bool is_slow_node = !resource.is_link() && lane.lasting_slowdown >= kPlainSlowdown;
+  const bool needs_plan = report.shortfall >= Shortfall::kUnbridged || is_slow_node;
   // Only a plan can move the reservations, so it comes as for a silence. The measurements already span a switch interval.
-  const bool is_due = report.shortfall == Shortfall::kStarved || (needs_plan ? lane.is_urgent : is_lasting);
+  const bool cannot_wait = report.shortfall == Shortfall::kStarved && (resource.is_link() || is_slow_node);
+  const bool is_due = cannot_wait || (needs_plan ? lane.is_urgent : is_lasting);
   if (report.is_blamed && is_due) lane.failed_at = site.now;
 }
 

@@ -153,6 +153,7 @@ SiteReport SiteSpeed::make_report() {
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
     if (!task->assigned.place && task->state() == TaskState::kDown) report.has_stopped_tasks = true;
+    add_starved_links(*task, report);
     if (add_shortfall(*task, report)) stalled.push_back(task.get());
     if (!takes_samples) continue;
     add_samples(task->io.traffic->take_samples(), true, report);
@@ -211,6 +212,23 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       if (resource.is_link()) probe_sources_[resource] = task.task.sources[route.source].node;
     }
   return has_stalled || (stays_on_standby && on_standby >= kStallFactor * task.task.deadline);
+}
+
+// A deployment over a bad link takes long, and the task depends on its previous routes meanwhile.
+void SiteSpeed::add_starved_links(const ManagedTask& task, SiteReport& report) {
+  if (!task.run.runner || !task.assigned.place || task.run.life.phase == lifecycle::Phase::kRunning || !task.has_second_route() ||
+      !task.io.traffic->has_missed_within(task.result_interval()))
+    return;
+  for (const TaskRunner::SourcePlan& way : task.run.deployed.ways) {
+    const SiteResource link{way.path.gateway, way.path.server};
+    if (!link.is_link() || way.terms.share <= 0 || !is_reserved_by_others(task, link.from) ||
+        data_budget_.has_held(link.from, link.to) || link_between(wanted_.cluster(), link.from, link.to) == SitePath::kNoLink)
+      continue;
+    LaneReport& lane = report.lanes[link];
+    lane.shortfall = Shortfall::kStarved;
+    lane.is_blamed = true;
+    probe_sources_[link] = way.path.source;
+  }
 }
 
 bool SiteSpeed::is_stalled(const ManagedTask& task) const {

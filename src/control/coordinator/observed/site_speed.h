@@ -41,6 +41,7 @@ class SiteSpeed {
   SiteReport make_report();
   void add_samples(const std::vector<adapt::Sample>& samples, bool is_traffic, SiteReport& report) const;
   bool add_shortfall(const ManagedTask& task, SiteReport& report);
+  void add_starved_links(const ManagedTask& task, SiteReport& report);
   bool is_stalled(const ManagedTask& task) const;
   void add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, SiteReport& report) const;
   void probe(const std::set<SiteResource>& lanes);

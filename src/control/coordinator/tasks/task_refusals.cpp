@@ -16,8 +16,10 @@ constexpr std::chrono::hours kUploadRestMax{6};
 constexpr std::chrono::seconds kStoppedRetryMax{10};
 // Longer than the silence after which probes report an outage.
 constexpr Millis kServerCheckDelay{8000};
-// A server that has the model says so sooner.
+// A server that has the model usually confirms that sooner.
 constexpr std::chrono::seconds kUnreservedTimeMax{2};
+// After a rehearsal it gets longer, or a distant server would be refused again and again.
+constexpr std::chrono::seconds kConfirmationTimeMax{10};
 
 bool is_planned_on(const TaskRunner::SourcePlan& way, std::size_t node) {
   return way.terms.share > 0 && (way.path.gateway == node || way.path.server == node);
@@ -63,6 +65,7 @@ void TaskRefusals::add(ManagedTask& task, const Place& place, std::size_t node, 
   cancel_rehearsal(refusal);
   refusal.cause = cause;
   refusal.is_active = true;
+  refusal.has_passed = false;
   refusal.place = {.ways = {}, .nodes = {}, .cluster = place.cluster};
   for (TaskRunner::SourcePlan way : place.ways) {
     if (!is_planned_on(way, node)) continue;
@@ -92,7 +95,8 @@ void TaskRefusals::take_rehearsal(const ManagedTask& task, std::size_t node, Nod
   refusal.is_active = !outcome && (is_offline(outcome.error()) || outcome.error().message == refusal.cause.message ||
                                    (failed_node(outcome.error(), wanted_.cluster()) == node &&
                                     (!is_permanent(outcome.error()) || is_permanent(refusal.cause))));
-  if (!refusal.is_active) return;
+  refusal.has_passed = !refusal.is_active;
+  if (refusal.has_passed) return;
   const Nanos took = now() - refusal.tried_at;
   refusal.cause = outcome.error();
   schedule(refusal);
@@ -162,12 +166,12 @@ std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
 
 std::optional<Error> TaskRefusals::check_upload(const ManagedTask& task) const {
   const TaskRun& run = task.run;
-  if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local ||
-      now() - run.upload->local_at < kUnreservedTimeMax)
-    return std::nullopt;
-  // After a rehearsal the server has the model, however long it takes to say so.
+  if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local) return std::nullopt;
   const auto may_starve = [&](const TaskRoute& route) {
-    return !run.refusals.contains(route.server) && speed_.is_reserved_by_others(task, route.gateway);
+    const auto refusal = run.refusals.find(route.server);
+    const bool has_passed = refusal != run.refusals.end() && refusal->second.has_passed;
+    return now() - run.upload->local_at >= (has_passed ? kConfirmationTimeMax : kUnreservedTimeMax) &&
+           speed_.is_reserved_by_others(task, route.gateway);
   };
   if (std::ranges::none_of(task.assigned.plan.routes, may_starve)) return std::nullopt;
   const Error cause{ErrorCode::kDeadlineExceeded, "its model is not installed there yet"};
