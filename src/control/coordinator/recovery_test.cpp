@@ -491,6 +491,19 @@ TEST(SickServer, ALongUploadWithAnOutageStarvesNoCamera) {
   site.expect_hosts_to_follow_the_plan();
 }
 
+TEST(SickServer, ACameraThatCouldStarveSoonLeavesOneThatFailsRequests) {
+  const Fixtures fixtures;
+  Configuration cameras = two_cameras();
+  cameras.tasks.at("b").is_pinned = true;
+  cameras.tasks.at("a").priority = 5;
+  Simulation site(fixtures, cameras);
+  site.restart();
+  site.run(10s, kRound);
+  site.world.nodes[kCloud].fails_requests = true;
+  site.run(6s, kRound);
+  EXPECT_EQ(site.first_task().routes.at(0).server, "gw1") << site.story();
+}
+
 TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {
   const Fixtures fixtures;
   Configuration cameras = two_cameras();

@@ -76,8 +76,8 @@ Fleet without(const Fleet& whole, const Outage& outage) {
   site.cluster.links.clear();
   for (const Link& link : whole.cluster.links) {
     const SiteResource ends{static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)};
-    const bool carries_nothing = outage.slow.contains(ends) && outage.slow.at(ends).factor >= kSlowdownMax;
-    if (outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to) || outage.links.contains(ends) || carries_nothing)
+    if (outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to) || outage.links.contains(ends) ||
+        outage.is_unmeasurable(ends))
       site.down.push_back(ends);
     else
       site.cluster.links.push_back(link);

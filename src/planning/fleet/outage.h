@@ -33,6 +33,7 @@ struct Outage {
   std::set<std::size_t> sources = {};  // that the coordinator does not reach; they may still serve other nodes
   std::set<SiteResource> links = {};
   std::map<SiteResource, Slowness> slow = {};
+  bool is_unmeasurable(const SiteResource& link) const { return slow.contains(link) && slow.at(link).factor >= kSlowdownMax; }
   bool operator==(const Outage&) const = default;
 };
 

@@ -34,6 +34,8 @@ constexpr double kPauseIntervals = 2;
 constexpr double kRecentReliefIntervals = 120;
 // Probes begin after one interval without traffic, or after this part of it while a standby starves.
 constexpr double kStarvedIntervals = 0.2;
+// By then a server that fails requests has been found out.
+constexpr double kEarlyBlameIntervals = 4;
 // A link stays blamed for so long, since its measurement may take that long.
 constexpr double kBlameIntervals = 3;
 
@@ -168,12 +170,15 @@ void note_shortfall(LaneState& lane, const SiteResource& resource, const LaneRep
   // Only a plan can move the reservations, so it comes as for a silence. The measurements already span a switch interval.
   const bool cannot_wait = report.shortfall == Shortfall::kStarved && (resource.is_link() || is_slow_node);
   const bool is_due = cannot_wait || (needs_plan ? lane.is_urgent : is_lasting);
-  if (report.is_blamed && is_due) lane.failed_at = site.now;
+  if (!report.is_blamed || !is_due) return;
+  lane.failed_at = site.now;
+  lane.is_blame_early = cannot_wait && intervals(lane.short_for) < kEarlyBlameIntervals;
 }
 
 Slowness next_slowness(const Cluster& cluster, const SiteResource& resource, const LaneState& lane, Slowness planned,
                        bool may_rise) {
-  const double raised = next_factor(planned.factor, lane.lasting_slowdown, may_rise);
+  const bool may_be_noise = lane.is_blame_early && lane.lasting_slowdown < kPlainSlowdown;
+  const double raised = next_factor(planned.factor, lane.lasting_slowdown, may_rise && !may_be_noise);
   planned.factor = raised > planned.factor ? raised : next_factor(planned.factor, lane.slowdown, false);
   if (!lane.round_trip) return planned;
   const Millis stated = cluster.links[link_between(cluster, resource.from, resource.to)].rtt;

@@ -78,6 +78,7 @@ struct LaneState {
   Millis relieved_at = kLongAgo;  // A switch has last followed its shortfall then.
   bool is_urgent = false;         // The shortfall has lasted long enough for a task that nothing else can help.
   Millis failed_at = kLongAgo;    // It was last blamed then for a shortfall that needs a new plan.
+  bool is_blame_early = false;    // That was a starved standby, and the server may yet prove to be its cause.
 };
 
 struct BasisState {

@@ -88,6 +88,12 @@ TEST_F(BasisTest, ALinkThatStarvesAStandbyGuaranteesNothingUntilItIsMeasured) {
   EXPECT_THAT(run_for(1), testing::ElementsAre("the link gateway -> server has its planned speed"));
 }
 
+TEST_F(BasisTest, ASlightSlowdownOfALinkIsNotTakenForTheCauseAtOnce) {
+  measure(kUplink, 1.4, Shortfall::kStarved);
+  EXPECT_TRUE(run_for(19).empty());
+  EXPECT_EQ(run_for(2).size(), 1U);
+}
+
 TEST_F(BasisTest, PlansDoNotFollowEachChangeOfABusyHost) {
   measure(kGateway, 2, Shortfall::kUnbridged);
   EXPECT_EQ(run_for(11).size(), 1U);

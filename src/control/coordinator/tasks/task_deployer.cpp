@@ -151,6 +151,8 @@ Place TaskDeployer::ready_part(const ManagedTask& task, bool falls_back) const {
   const auto is_usable = [&](const TaskRunner::SourcePlan& way) {
     const auto is_among = [&](const auto& ways) { return std::ranges::count(ways, way.plan, &TaskRunner::SourcePlan::plan) > 0; };
     const bool is_held = speed_.data_budget().holds(way.path.gateway, way.path.server);
+    // As on a silent link, the deployment would wait, and TCP would back off until long after the link's return.
+    if (speed_.facts().basis.is_unmeasurable({way.path.gateway, way.path.server})) return false;
     return is_among(run.proven) && !crosses_outage(health_.seen(), way.path.nodes()) && (!is_held || is_among(run.deployed.ways));
   };
   for (const TaskRunner::SourcePlan& way : is_local ? place.local : place.ways) {
@@ -402,8 +404,11 @@ void TaskDeployer::follow_restarts() {
   const auto has_restarted = [&](std::size_t node) { return restarted.contains(node); };
   for (const auto& task : wanted_.tasks()) {
     TaskRun& run = task->run;
-    for (auto& [node, refusal] : run.refusals)
-      if (has_restarted(node)) refusal.retry_at = now();
+    for (auto& [node, refusal] : run.refusals) {
+      if (!has_restarted(node)) continue;
+      refusal.retry_at = now();
+      refusal.has_passed = false;
+    }
     // A restarted node may also take the video that it has refused. The next reload, such as that of a fit, offers it again.
     task->assigned.refused_video = {};
     // The segments may be lost as well, and a deployment that uploads them might leave the task without a route meanwhile.

@@ -16,10 +16,10 @@ constexpr std::chrono::hours kUploadRestMax{6};
 constexpr std::chrono::seconds kStoppedRetryMax{10};
 // Longer than the silence after which probes report an outage.
 constexpr Millis kServerCheckDelay{8000};
-// A server that has the model usually confirms that sooner.
+// For so long a task may depend on a gateway that others have reserved. A server that has the model confirms that sooner.
 constexpr std::chrono::seconds kUnreservedTimeMax{2};
-// After a rehearsal it gets longer, or a distant server would be refused again and again.
-constexpr std::chrono::seconds kConfirmationTimeMax{10};
+// In deadlines and periods. SiteSpeed ends the silence of an idle source sooner.
+constexpr double kSilentIntervals = 2.5;
 
 bool is_planned_on(const TaskRunner::SourcePlan& way, std::size_t node) {
   return way.terms.share > 0 && (way.path.gateway == node || way.path.server == node);
@@ -95,8 +95,8 @@ void TaskRefusals::take_rehearsal(const ManagedTask& task, std::size_t node, Nod
   refusal.is_active = !outcome && (is_offline(outcome.error()) || outcome.error().message == refusal.cause.message ||
                                    (failed_node(outcome.error(), wanted_.cluster()) == node &&
                                     (!is_permanent(outcome.error()) || is_permanent(refusal.cause))));
-  refusal.has_passed = !refusal.is_active;
-  if (refusal.has_passed) return;
+  refusal.has_passed = static_cast<bool>(outcome);
+  if (!refusal.is_active) return;
   const Nanos took = now() - refusal.tried_at;
   refusal.cause = outcome.error();
   schedule(refusal);
@@ -145,7 +145,11 @@ std::optional<std::size_t> TaskRefusals::sole_server(const ManagedTask& task) co
 std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
   std::optional<NodeRefusal>& check = task.run.server_check;
   const std::optional<std::size_t> server = sole_server(task);
-  if (task.io.traffic->time_without(server ? wanted_.node_name(*server) : "") < kServerCheckDelay) {
+  const Millis without = task.io.traffic->time_without(server ? wanted_.node_name(*server) : "");
+  const bool is_starved =
+      server && (without >= kUnreservedTimeMax || task.io.traffic->silence() >= kSilentIntervals * task.result_interval()) &&
+      speed_.is_reserved_by_others(task, task.assigned.plan.routes.front().gateway);
+  if (without < kServerCheckDelay && !is_starved) {
     if (check) cancel_rehearsal(*check);
     check.reset();
     return std::nullopt;
@@ -160,19 +164,18 @@ std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
   if (!check->rehearsal.valid() || check->rehearsal.wait_for(Nanos(0)) != std::future_status::ready) return std::nullopt;
   const Status outcome = check->rehearsal.get();
   schedule(*check);
-  if (outcome || !(is_offline(outcome.error()) || failed_node(outcome.error(), wanted_.cluster()) == server)) return std::nullopt;
-  return outcome.error();
+  if (outcome) return std::nullopt;
+  const bool is_refusal = is_offline(outcome.error()) ? std::max(without, task.io.traffic->silence()) >= kServerCheckDelay
+                                                      : failed_node(outcome.error(), wanted_.cluster()) == server;
+  return is_refusal ? std::optional(outcome.error()) : std::nullopt;
 }
 
 std::optional<Error> TaskRefusals::check_upload(const ManagedTask& task) const {
   const TaskRun& run = task.run;
-  if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local) return std::nullopt;
-  const auto may_starve = [&](const TaskRoute& route) {
-    const auto refusal = run.refusals.find(route.server);
-    const bool has_passed = refusal != run.refusals.end() && refusal->second.has_passed;
-    return now() - run.upload->local_at >= (has_passed ? kConfirmationTimeMax : kUnreservedTimeMax) &&
-           speed_.is_reserved_by_others(task, route.gateway);
-  };
+  if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local ||
+      now() - run.upload->local_at < kUnreservedTimeMax)
+    return std::nullopt;
+  const auto may_starve = [&](const TaskRoute& route) { return speed_.is_reserved_by_others(task, route.gateway); };
   if (std::ranges::none_of(task.assigned.plan.routes, may_starve)) return std::nullopt;
   const Error cause{ErrorCode::kDeadlineExceeded, "its model is not installed there yet"};
   return suspects(task, *task.assigned.place, cause).empty() ? std::nullopt : std::optional(cause);

@@ -52,6 +52,13 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const Fit
   return {};
 }
 
+// The task then skips the upload, and so keeps its reservation on the gateway until the new route works.
+bool is_rehearsed(const TaskRun& run, const TaskRunner::SourcePlan& way) {
+  const auto refusal = run.refusals.find(way.path.server);
+  return refusal != run.refusals.end() && refusal->second.has_passed &&
+         std::ranges::count(refusal->second.place.ways, way.plan, &TaskRunner::SourcePlan::plan) > 0;
+}
+
 }  // namespace
 
 bool TaskUploads::is_slow(const ManagedTask& task) const {
@@ -114,6 +121,7 @@ void TaskUploads::follow(ManagedTask& task) {
   for (const TaskRunner::SourcePlan& way : place->ways) {
     if (way.terms.share <= 0) continue;
     plans.push_back(way.plan);
+    if (!is_link_held && is_rehearsed(run, way)) continue;
     if (way.is_offloaded() && std::ranges::count(known, way.plan, &TaskRunner::SourcePlan::plan) == 0) is_ready = false;
   }
   if (is_ready && !(is_link_held && run.awaits_upload() && run.upload->plans == plans)) return drop(task);
