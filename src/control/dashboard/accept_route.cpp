@@ -11,6 +11,7 @@
 #include "core/platform/temp_folder.h"
 #include "core/platform/wall_time.h"
 #include "core/series/kept_readings.h"
+#include "net/transport/transport.h"
 
 namespace tideline::page {
 namespace {
