@@ -5,6 +5,7 @@ tideline_library(coordinator
           wanted/wanted_fleet.cpp
           observed/basis.cpp observed/data_budget.cpp observed/link_meter.cpp observed/month_file.cpp
           observed/fleet_costs.cpp observed/rate_monitor.cpp observed/site_facts.cpp observed/site_health.cpp observed/site_speed.cpp
+          observed/starvation.cpp
           planning/fleet_planner.cpp planning/online_admission.cpp planning/plan_log.cpp planning/plan_review.cpp
           planning/task_places.cpp planning/unavailable_nodes.cpp
           planning/important_tasks.cpp

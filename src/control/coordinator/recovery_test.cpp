@@ -504,6 +504,22 @@ TEST(SickServer, ACameraThatCouldStarveSoonLeavesOneThatFailsRequests) {
   EXPECT_EQ(site.first_task().routes.at(0).server, "gw1") << site.story();
 }
 
+TEST(SickServer, AFadeThatLeavesEachCameraMoreThanItsGatewayWouldGetsNoPlan) {
+  const Fixtures fixtures;
+  Configuration cameras = two_cameras();
+  cameras.tasks.at("a").rate_hz = 20;
+  cameras.tasks.at("b").is_pinned = true;
+  cameras.uplink_bytes_per_s = 2e6;
+  Simulation site(fixtures, cameras);
+  site.restart();
+  site.run(10s, kRound);
+  const auto before = site.nodes.hosts.at("a")->on_time;
+  site.world.uplink = [](Millis) { return 0.3; };
+  site.run(30s, kRound);
+  EXPECT_LT(site.nodes.hosts.at("a")->on_time - before, 500) << site.story();
+  EXPECT_EQ(site.view()->switch_count, 0U) << site.story();
+}
+
 TEST(SickServer, ItsHiccupsStopNoTaskThatNeedsIt) {
   const Fixtures fixtures;
   Configuration cameras = two_cameras();

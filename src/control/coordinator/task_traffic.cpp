@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::size_t kRecentRequests = 10;
 constexpr std::ptrdiff_t kLateRequestsMin = 2;
+constexpr std::size_t kRecentResults = 3;
 // Between two calls of take_samples().
 constexpr std::size_t kTaskSamplesMax = 128;
 // A cause of lateness accounts for this share of it, or of the largest loss.
@@ -51,7 +52,11 @@ void TaskTraffic::add_loss(const SiteResource& resource, Millis time) {
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
   const std::lock_guard lock(mutex_);
   heard_ = clock_.now();
-  if (latency > deadline) missed_at_ = heard_;
+  if (latency > deadline)
+    missed_at_ = heard_;
+  else
+    on_time_at_.push_back(heard_);
+  if (on_time_at_.size() > kRecentResults) on_time_at_.pop_front();
   Millis on_nodes{0};
   for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
   const auto has_server = [&](const auto& stages) { return std::ranges::count(stages, server_, &StageReport::node) > 0; };
@@ -146,6 +151,12 @@ void TaskTraffic::timed_out() {
 bool TaskTraffic::has_missed_within(Millis time) const {
   const std::scoped_lock lock(mutex_);
   return missed_at_ && clock_.now() - *missed_at_ <= time;
+}
+
+double TaskTraffic::on_time_hz() const {
+  const std::scoped_lock lock(mutex_);
+  if (on_time_at_.empty()) return 0;
+  return 1e3 * static_cast<double>(on_time_at_.size()) / std::max(1.0, Millis(clock_.now() - on_time_at_.front()).count());
 }
 
 bool TaskTraffic::is_late() const {

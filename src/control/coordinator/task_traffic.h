@@ -45,6 +45,8 @@ class TaskTraffic {
   bool is_late() const;
   // Whether a request was late or dropped in that time, also during a deployment.
   bool has_missed_within(Millis time) const;
+  // Over its last three results on time, and up to now.
+  double on_time_hz() const;
   // False if the timings of those requests show that they have lost their time elsewhere.
   bool may_be_late_by(const SiteResource& resource) const;
   // For how long all results have come from a standby. Nothing: the last one has not.
@@ -83,6 +85,7 @@ class TaskTraffic {
   std::map<std::string, Expected> expected_;
   SteadyTime since_{};
   SteadyTime heard_ = clock_.now();
+  std::deque<SteadyTime> on_time_at_;
   std::optional<SteadyTime> missed_at_;
   std::optional<SteadyTime> on_standby_since_;
   std::string server_;

@@ -8,7 +8,6 @@
 #include <fmt/ranges.h>
 
 #include "core/base/frozen_costs.h"
-#include "core/base/limits.h"
 #include "net/client/uploads.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
@@ -35,8 +34,6 @@ constexpr double kTrialRest = 20, kTrialIntervalsMin = 0.5, kTrialIntervalsMax =
 // Its recovery is noticed within this share of the time for which the basis has not changed.
 constexpr double kTrialAgeShare = 0.1;
 constexpr Millis kTrialPeriodMax = std::chrono::minutes(10);
-// Reserved runs preempt a standby's. Below this share of a core, as for a sensor's model, that costs it little.
-constexpr double kHarmlessShare = 0.05;
 
 Outage outage_of(const NodesSeen& seen) {
   Outage outage{.nodes = seen.dead};
@@ -56,18 +53,6 @@ bool is_out(const Outage& outage, const SiteResource& link) {
 // The routes to which the task returns when the site has recovered.
 const TaskPlacement& usual_routes(const ManagedTask& task) {
   return task.assigned.home ? *task.assigned.home : task.assigned.plan.routes;
-}
-
-// The cores that the task has reserved for its model on each gateway. A reservation that only encodes frames is unused while the
-// link is full.
-void add_reserved_runs(const WantedFleet& wanted, const ManagedTask& task, std::map<std::size_t, double>& cores) {
-  if (!task.assigned.place || task.run.runs_locally() || task.run.awaits_upload()) return;
-  for (const TaskRunner::SourcePlan& way : task.assigned.place->ways) {
-    const auto computes = [&](const TaskRoute& route) { return route.gateway == way.path.gateway && route.blocks > 0; };
-    const auto share = way.shares.find(wanted.node_name(way.path.gateway));
-    if (share != way.shares.end() && std::ranges::any_of(task.assigned.plan.routes, computes))
-      cores[way.path.gateway] += static_cast<double>(share->second.compute_ppm) / limits::kShareMax;
-  }
 }
 
 }  // namespace
@@ -105,13 +90,6 @@ double SiteSpeed::slowdown_of(std::size_t node) const {
   return lane == state_.lanes.end() ? 1 : lane->second.slowdown;
 }
 
-bool SiteSpeed::is_reserved_by_others(const ManagedTask& task, std::size_t gateway) const {
-  std::map<std::size_t, double> own;
-  add_reserved_runs(wanted_, task, own);
-  const auto all = reserved_runs_.find(gateway);
-  return all != reserved_runs_.end() && all->second - own[gateway] > kHarmlessShare;
-}
-
 std::optional<std::string> SiteSpeed::update() {
   const SiteReport report = make_report();
   // Between samples only silence matters, which a fail-over must not wait for.
@@ -147,8 +125,8 @@ SiteReport SiteSpeed::make_report() {
   std::erase_if(report.silent.links,
                 [&](const SiteResource& link) { return link_between(cluster, link.from, link.to) == SitePath::kNoLink; });
   const bool takes_samples = report.now - sampled_at_ >= report.switch_interval / kSamplesPerInterval;
-  reserved_runs_.clear();
-  for (const auto& task : wanted_.tasks()) add_reserved_runs(wanted_, *task, reserved_runs_);
+  starvation_ = {};
+  for (const auto& task : wanted_.tasks()) starvation_.add(*task);
   std::vector<const ManagedTask*> stalled;
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
@@ -199,8 +177,7 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
   const bool stays_on_standby = on_standby >= std::max(report.switch_interval, kStandbyTimeMin);
   const auto shortfall_on = [&](const SiteResource& resource, const TaskRoute& route) {
     if (!task.has_second_route()) return Shortfall::kUnbridged;
-    return is_late && resource.to != route.gateway && is_reserved_by_others(task, route.gateway) ? Shortfall::kStarved
-                                                                                                 : Shortfall::kBridged;
+    return is_late && resource.to != route.gateway && is_starved(task, route.gateway) ? Shortfall::kStarved : Shortfall::kBridged;
   };
   for (const TaskRoute& route : routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
@@ -221,8 +198,8 @@ void SiteSpeed::add_starved_links(const ManagedTask& task, SiteReport& report) {
     return;
   for (const TaskRunner::SourcePlan& way : task.run.deployed.ways) {
     const SiteResource link{way.path.gateway, way.path.server};
-    if (!link.is_link() || way.terms.share <= 0 || !is_reserved_by_others(task, link.from) ||
-        data_budget_.has_held(link.from, link.to) || link_between(wanted_.cluster(), link.from, link.to) == SitePath::kNoLink)
+    if (!link.is_link() || way.terms.share <= 0 || !is_starved(task, link.from) || data_budget_.has_held(link.from, link.to) ||
+        link_between(wanted_.cluster(), link.from, link.to) == SitePath::kNoLink)
       continue;
     LaneReport& lane = report.lanes[link];
     lane.shortfall = Shortfall::kStarved;

@@ -11,6 +11,7 @@
 #include "control/coordinator/observed/data_budget.h"
 #include "control/coordinator/observed/site_facts.h"
 #include "control/coordinator/observed/site_health.h"
+#include "control/coordinator/observed/starvation.h"
 #include "control/coordinator/site_probes.h"
 
 namespace tideline::fleet {
@@ -33,8 +34,7 @@ class SiteSpeed {
   SiteFacts facts() const;
   // As measured, also if the basis ignores it.
   double slowdown_of(std::size_t node) const;
-  // Whether the task could starve there without a reservation of its own.
-  bool is_reserved_by_others(const ManagedTask& task, std::size_t gateway) const;
+  bool is_starved(const ManagedTask& task, std::size_t gateway) const { return starvation_.is_starved(task, gateway); }
   const DataBudget& data_budget() const { return data_budget_; }
 
  private:
@@ -55,8 +55,8 @@ class SiteSpeed {
   Transport& transport_;
   const SteadyTime started_at_;  // The times below count from it.
   BasisState state_;
-  std::optional<Outage> silent_;                 // as last reported
-  std::map<std::size_t, double> reserved_runs_;  // cores, by gateway
+  std::optional<Outage> silent_;  // as last reported
+  Starvation starvation_;
   bool has_switched_ = false;
   std::unique_ptr<SiteProbes> probes_;
   Millis sampled_at_ = kLongAgo;

@@ -151,8 +151,6 @@ Place TaskDeployer::ready_part(const ManagedTask& task, bool falls_back) const {
   const auto is_usable = [&](const TaskRunner::SourcePlan& way) {
     const auto is_among = [&](const auto& ways) { return std::ranges::count(ways, way.plan, &TaskRunner::SourcePlan::plan) > 0; };
     const bool is_held = speed_.data_budget().holds(way.path.gateway, way.path.server);
-    // As on a silent link, the deployment would wait, and TCP would back off until long after the link's return.
-    if (speed_.facts().basis.is_unmeasurable({way.path.gateway, way.path.server})) return false;
     return is_among(run.proven) && !crosses_outage(health_.seen(), way.path.nodes()) && (!is_held || is_among(run.deployed.ways));
   };
   for (const TaskRunner::SourcePlan& way : is_local ? place.local : place.ways) {

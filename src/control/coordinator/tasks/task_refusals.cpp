@@ -148,7 +148,7 @@ std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
   const Millis without = task.io.traffic->time_without(server ? wanted_.node_name(*server) : "");
   const bool is_starved =
       server && (without >= kUnreservedTimeMax || task.io.traffic->silence() >= kSilentIntervals * task.result_interval()) &&
-      speed_.is_reserved_by_others(task, task.assigned.plan.routes.front().gateway);
+      speed_.is_starved(task, task.assigned.plan.routes.front().gateway);
   if (without < kServerCheckDelay && !is_starved) {
     if (check) cancel_rehearsal(*check);
     check.reset();
@@ -175,8 +175,8 @@ std::optional<Error> TaskRefusals::check_upload(const ManagedTask& task) const {
   if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local ||
       now() - run.upload->local_at < kUnreservedTimeMax)
     return std::nullopt;
-  const auto may_starve = [&](const TaskRoute& route) { return speed_.is_reserved_by_others(task, route.gateway); };
-  if (std::ranges::none_of(task.assigned.plan.routes, may_starve)) return std::nullopt;
+  const auto starves = [&](const TaskRoute& route) { return speed_.is_starved(task, route.gateway); };
+  if (std::ranges::none_of(task.assigned.plan.routes, starves)) return std::nullopt;
   const Error cause{ErrorCode::kDeadlineExceeded, "its model is not installed there yet"};
   return suspects(task, *task.assigned.place, cause).empty() ? std::nullopt : std::optional(cause);
 }

@@ -26,7 +26,7 @@ class TaskRefusals {
   // A server may accept a plan and then fail its requests. After a while without its results the plan is rehearsed there.
   // Returns the failure of that rehearsal.
   std::optional<Error> check_server(ManagedTask& task);
-  // A task that awaits an upload has no reservation. Where it could starve, this returns a cause to plan without the server. The
+  // A task that awaits an upload has no reservation. Where it starves, this returns a cause to plan without the server. The
   // rehearsal then continues the upload.
   std::optional<Error> check_upload(const ManagedTask& task) const;
   // The task runs there, so the back-off of its nodes ends.
