@@ -471,12 +471,16 @@ TEST(SickServer, APlanSoonFollowsEachFadeInWhichStandbysStarve) {
   }
 }
 
-TEST(SickServer, ALongUploadWithAnOutageStarvesNoCamera) {
-  const Fixtures fixtures;
+Configuration important_camera_beside_a_pinned_one() {
   Configuration cameras = two_cameras();
   cameras.tasks.at("b").is_pinned = true;
   cameras.tasks.at("a").priority = 5;
-  Simulation site(fixtures, cameras);
+  return cameras;
+}
+
+TEST(SickServer, ALongUploadWithAnOutageStarvesNoCamera) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, important_camera_beside_a_pinned_one());
   site.world.upload_time = 300s;
   site.restart();
   site.run(30s, kRound);
@@ -493,10 +497,7 @@ TEST(SickServer, ALongUploadWithAnOutageStarvesNoCamera) {
 
 TEST(SickServer, ACameraThatCouldStarveSoonLeavesOneThatFailsRequests) {
   const Fixtures fixtures;
-  Configuration cameras = two_cameras();
-  cameras.tasks.at("b").is_pinned = true;
-  cameras.tasks.at("a").priority = 5;
-  Simulation site(fixtures, cameras);
+  Simulation site(fixtures, important_camera_beside_a_pinned_one());
   site.restart();
   site.run(10s, kRound);
   site.world.nodes[kCloud].fails_requests = true;

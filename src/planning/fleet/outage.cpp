@@ -69,13 +69,15 @@ std::string slow_on_paths(const Fleet& whole, const Outage& outage, const FleetT
 
 }  // namespace
 
+SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
+
 Fleet without(const Fleet& whole, const Outage& outage) {
   Fleet site = whole;
   site.tasks.clear();
   for (const std::size_t source : outage.sources) site.down.push_back(SiteResource::engine(source));
   site.cluster.links.clear();
   for (const Link& link : whole.cluster.links) {
-    const SiteResource ends{static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)};
+    const SiteResource ends = ends_of(link);
     if (outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to) || outage.links.contains(ends) ||
         outage.is_unmeasurable(ends))
       site.down.push_back(ends);

@@ -16,6 +16,8 @@
 
 namespace tideline::fleet {
 
+SiteResource ends_of(const Link& link);
+
 // The factor of a link that is too slow to be measured. Plans do without it.
 inline constexpr double kSlowdownMax = 1e6;
 

@@ -208,8 +208,6 @@ bool may_change_now(const BasisState& state, const Outage& next, const SiteRepor
 
 }  // namespace
 
-SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
-
 BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport& report) {
   if (report.has_switched) state.switched_at = state.changed_at;
   for (const auto& [resource, lane] : report.lanes) state.lanes.try_emplace(resource);

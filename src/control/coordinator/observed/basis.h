@@ -18,8 +18,6 @@
 
 namespace tideline::fleet {
 
-SiteResource ends_of(const Link& link);
-
 // Whether a task on a lane is below its guarantee, or on its standby. Of several tasks, the highest value counts.
 enum class Shortfall : std::uint8_t {
   kNone,

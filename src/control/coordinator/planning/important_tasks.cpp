@@ -28,7 +28,7 @@ void keep_important_tasks_local(Fleet& site, const FleetProfiles& profiles, cons
                                 const std::vector<TaskHistory>& history, const FleetPlanOptions& options) {
   if (std::ranges::adjacent_find(site.tasks, std::not_equal_to<>(), &FleetTask::priority) == site.tasks.end()) return;
   for (const Link& uplink : site.cluster.links) {
-    const SiteResource link{static_cast<std::size_t>(uplink.from), static_cast<std::size_t>(uplink.to)};
+    const SiteResource link = ends_of(uplink);
     const bool is_slow = outage.slow.contains(link) || outage.slow.contains(SiteResource::engine(link.to));
     if (!is_slow || site.cluster.nodes[link.to].tier != Tier::kCloud) continue;
     const std::vector<std::size_t> users = important_users_of(site, link);
