@@ -218,6 +218,19 @@ TEST_F(ClusterTest, CancellationReachesTheLastNode) {
   EXPECT_TRUE(soon([&] { return running(2) == 0; })) << "the server still runs the cancelled request";
 }
 
+TEST_F(ClusterTest, AStatusRequestToAFrozenNodeCanBeCancelled) {
+  start(LinkEmulation::kNone);
+  ASSERT_TRUE(client_->status(0, deadline_in(kTimeout)));
+  freeze(local_->process(0));
+  const CancelToken cancel;
+  std::thread later([&] { cancel.cancel(); });
+  const auto status = client_->status(0, {deadline_in(kTimeout), cancel});
+  later.join();
+  ::kill(local_->process(0), SIGCONT);
+  ASSERT_FALSE(status);
+  EXPECT_EQ(status.error().code, ErrorCode::kCancelled) << status.error().message;
+}
+
 TEST_F(ClusterTest, AVanishedCallerEndsItsRequestEverywhere) {
   Cluster slow = three_nodes();
   slow.nodes[2].slowdown = 1e6;

@@ -165,10 +165,10 @@ class Asking {
   }
 
   Result<wire::NodeStatus> status_of(std::size_t i) {
-    const SteadyTime deadline = deadline_in(kFirstWord);
-    if (is_direct_[i] == 0) return client_.status(nodes_[i], deadline);
-    TIDELINE_TRY(const auto own, client_.peer(nodes_[i], {deadline, cancel_}));
-    return own->status(deadline);
+    const Patience patience(deadline_in(kFirstWord), cancel_);
+    if (is_direct_[i] == 0) return client_.status(nodes_[i], patience);
+    TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
+    return own->status(patience);
   }
 
   Bytes memory_of(std::size_t i) {

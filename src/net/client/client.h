@@ -136,7 +136,7 @@ class ClusterClient {
   // The caller's own way to node i of the cluster: its status, round-trip time and goodput.
   Result<std::shared_ptr<Peer>> peer(std::size_t node, const Patience& patience = kNoDeadline);
   // The status of node i, by the shortest route.
-  Result<wire::NodeStatus> status(std::size_t node, SteadyTime deadline);
+  Result<wire::NodeStatus> status(std::size_t node, const Patience& patience);
   // As Peer::watch_status(), by the same way.
   Result<wire::NodeStatus> watch_status(std::size_t node, std::chrono::milliseconds hold, const Patience& patience);
   // Models that node i measures (docs/internals/protocol.md), by the same way. Errors as of Peer.

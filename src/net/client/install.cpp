@@ -202,7 +202,7 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
   for (int attempt = 0; attempt < kDisconnectsOfAnOldNode; ++attempt) {
     const auto installed = target.install(wire::InstallProgram{deployed.epoch, part.stages}, patience, via);
     if (installed) return {};
-    if (via.empty() || installed.error().code != ErrorCode::kDisconnected || !target.status(patience.deadline, via))
+    if (via.empty() || installed.error().code != ErrorCode::kDisconnected || !target.status(patience, via))
       return explained(installed.error());
   }
   return too_old("for this plan; update it");

@@ -374,8 +374,8 @@ Result<wire::Uninstalled> Peer::uninstall(std::uint64_t epoch, SteadyTime deadli
   return ask<wire::Uninstalled>(wire::Uninstall{epoch}, {}, deadline, via);
 }
 
-Result<wire::NodeStatus> Peer::status(SteadyTime deadline, const Path& via) {
-  return ask<wire::NodeStatus>(wire::GetStatus{}, {}, deadline, via);
+Result<wire::NodeStatus> Peer::status(const Patience& patience, const Path& via) {
+  return ask<wire::NodeStatus>(wire::GetStatus{}, {}, patience, via);
 }
 
 Result<wire::NodeStatus> Peer::watch_status(std::chrono::milliseconds hold, const Patience& patience, const Path& via) {

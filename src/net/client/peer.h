@@ -90,7 +90,7 @@ class Peer {
   Result<wire::ProgramInstalled> install(const wire::InstallProgram& program, const Patience& patience, const Path& via = {});
   // Forgets the session's stages there up to and with `epoch`.
   Result<wire::Uninstalled> uninstall(std::uint64_t epoch, SteadyTime deadline, const Path& via = {});
-  Result<wire::NodeStatus> status(SteadyTime deadline, const Path& via = {});
+  Result<wire::NodeStatus> status(const Patience& patience, const Path& via = {});
   // The same as a long poll: the node responds when its status changes, or after `hold`. kUnsupported if a node is too old.
   Result<wire::NodeStatus> watch_status(std::chrono::milliseconds hold, const Patience& patience, const Path& via = {});
   // The tensors of an answer that it keeps, without their names.

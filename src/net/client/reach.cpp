@@ -172,8 +172,8 @@ bool ClusterClient::finds_old(const Way& way, const Patience& patience) {
   return false;
 }
 
-Result<wire::NodeStatus> ClusterClient::status(std::size_t node, SteadyTime deadline) {
-  return reach(ways_[node], deadline, [&](Peer& target, const Peer::Path& via) { return target.status(deadline, via); });
+Result<wire::NodeStatus> ClusterClient::status(std::size_t node, const Patience& patience) {
+  return reach(ways_[node], patience, [&](Peer& target, const Peer::Path& via) { return target.status(patience, via); });
 }
 
 Result<wire::NodeStatus> ClusterClient::watch_status(std::size_t node, std::chrono::milliseconds hold, const Patience& patience) {
