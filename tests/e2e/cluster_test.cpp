@@ -220,12 +220,12 @@ TEST_F(ClusterTest, CancellationReachesTheLastNode) {
 
 TEST_F(ClusterTest, AStatusRequestToAFrozenNodeCanBeCancelled) {
   start(LinkEmulation::kNone);
-  ASSERT_TRUE(client_->status(0, deadline_in(kTimeout)));
+  const auto camera = need(client_->peer(0), "peer");
+  ASSERT_TRUE(camera->status(deadline_in(kTimeout)));
   freeze(local_->process(0));
   const CancelToken cancel;
-  std::thread later([&] { cancel.cancel(); });
-  const auto status = client_->status(0, {deadline_in(kTimeout), cancel});
-  later.join();
+  cancel.cancel();
+  const auto status = camera->status({deadline_in(kTimeout), cancel});
   ::kill(local_->process(0), SIGCONT);
   ASSERT_FALSE(status);
   EXPECT_EQ(status.error().code, ErrorCode::kCancelled) << status.error().message;
