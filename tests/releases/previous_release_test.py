@@ -2,7 +2,7 @@
 """Today's program ($TIDELINE_BINARY) and the previous release's ($TIDELINE_PREVIOUS) work together: docs/operate/upgrade.md.
 
 What the previous release lacks is read from its node's HELLO, so the two may also be the same program. The previous release is
-1.1.0. With an earlier one (`tools/released-program COMMIT`), the same tests check that each newer feature is refused or replaced.
+1.2.0. With an earlier one (`tools/released-program COMMIT`), the same tests check that each newer feature is refused or replaced.
 """
 import contextlib
 import functools
