@@ -38,8 +38,8 @@ def moving_square(_, number):
 
 
 class BudgetSite(Site):
-    def __init__(self, folder):
-        super().__init__(folder, HOST)
+    def __init__(self, folder, host=HOST):
+        super().__init__(folder, host)
         self.enter_context(frozen_costs())
         self.enter_context(unittest.mock.patch.object(frames, "jpeg", moving_square))
         readings = {"mqtt": self.address("broker"), "topic": "pump", "gap": "never"}
