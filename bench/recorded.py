@@ -61,7 +61,7 @@ BENCHMARKS = {
     "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals."),
     "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --runs "${NEIGHBOUR_RUNS:-3}"'],
                            "Shares of the wanted results; the first table has the medians of the runs."),
-    "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with all six fleets at once."),
+    "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with three fleets at a time."),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
                         for some in ("none narrow silent one-way", "flapping fading delay loss")],
                        "Mean latency in ms (late requests of 130); one run, four faults at a time. The ratio is the mean of both "

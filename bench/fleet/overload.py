@@ -65,16 +65,18 @@ def cluster_of(slowdowns: Mapping[Node, float], mbit_s: float, rtt_ms: float) ->
 
 
 def start_fleet(work: Workspace, cluster: Json, model: Mapping[str, Path], demand: Demand) -> Service:
-    """`model` has the files of an entry of `models`. Returns the coordinator, once every admitted task has results."""
+    """`model` has the files of an entry of `models`. Returns the coordinator."""
     entry = json.dumps({"name": "model", **model}, default=str)
     tasks = [task_line({"name": name, "model": "model", "source": name, "rate": f"{demand.rate_hz}/s",
                         "deadline": f"{demand.deadline_ms}ms", "drop": "oldest", "tiles": "off",
                         "priority": str(int(name in demand.important))}) for name in demand.gateways]
     write_fleet(work.folder, [json.dumps(cluster)], [f"models: [{entry}]", "events: [{file: events.jsonl}]"], tasks)
-    coordinator = work.new_command("fleet up fleet.yaml --dashboard off", ready="control at").start()
-    wait_for(lambda: f"not all tasks run:\n{coordinator.output}",
+    return work.new_command("fleet up fleet.yaml --dashboard off", ready="control at").start()
+
+
+def wait_for_results(work: Workspace) -> None:
+    wait_for(lambda: "\n".join(["not all admitted tasks have results", *work.lines[-10:]]),
              lambda: all(task["state"] == "refused" or task["requests"] > 2 for task in fleet_tasks(work)), interval_s=1)
-    return coordinator
 
 
 def fleet_tasks(work: Workspace) -> list[Json]:
