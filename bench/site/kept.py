@@ -1,6 +1,6 @@
 """Uplink bytes of one camera with `--keep-on-source`: the same bottleneck, to a server of this release and to one of 1.0.0.
 
-    bench/site/kept.py --model yolox_nano.onnx --scene vtest.avi --previous "$(tools/released-program)/tideline"
+    bench/site/kept.py --model yolox_nano.onnx --scene vtest.avi --previous "$(tools/released-program a4bb1722)/tideline"
 
 It has the needs, the clip and the link of uplink.py. Following is off.
 """
