@@ -105,7 +105,7 @@ TEST(LoginRetry, ARefusedLoginIsTriedTwiceAndThenRarelyOrOnRequest) {
     attempts.push_back(second);
     login.refused(now);
   }
-  EXPECT_EQ(attempts, (std::vector{0, 10, 2110, 2500, 2510, 3000, 3010}));
+  EXPECT_EQ(attempts, (std::vector{0, 10, 2110, 2500, 2510, 3000, 3010, 3070, 3370}));
 }
 
 }  // namespace

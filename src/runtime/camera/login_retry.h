@@ -2,7 +2,7 @@
 // it any recorder on that host. A value.
 #pragma once
 
-#include <algorithm>
+#include <array>
 #include <chrono>
 
 #include "core/base/units.h"
@@ -17,21 +17,30 @@ class LoginRetry {
   static constexpr std::chrono::minutes kLongDelay{35};
 
   void refused(SteadyTime now) {
-    refusals_ = std::min(refusals_ + 1, 2);
+    ++refusals_;
     refused_at_ = now;
     is_requested_ = false;
   }
-  void accepted() { refusals_ = 0; }
+  void accepted() {
+    refusals_ = 0;
+    has_worked_ = true;
+  }
   // Allows one attempt after the short delay.
   void request() { is_requested_ = true; }
 
-  bool is_rare() const { return refusals_ > 1; }
-  bool is_due(SteadyTime now) const {
-    return refusals_ == 0 || now - refused_at_ >= (is_rare() && !is_requested_ ? Nanos(kLongDelay) : Nanos(kShortDelay));
-  }
+  bool is_rare() const { return delay() == kLongDelay; }
+  bool is_due(SteadyTime now) const { return refusals_ == 0 || now - refused_at_ >= (is_requested_ ? kShortDelay : delay()); }
 
  private:
-  int refusals_ = 0;  // in a row
+  std::chrono::seconds delay() const {
+    // A login that has worked is more likely refused by a restart than by a new password.
+    constexpr std::array kRestartDelays{std::chrono::minutes(1), std::chrono::minutes(5)};
+    if (refusals_ < 2) return kShortDelay;
+    return has_worked_ && refusals_ - 2 < kRestartDelays.size() ? kRestartDelays.at(refusals_ - 2) : kLongDelay;
+  }
+
+  std::size_t refusals_ = 0;  // in a row
+  bool has_worked_ = false;
   SteadyTime refused_at_{};
   bool is_requested_ = false;
 };
