@@ -212,6 +212,12 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
     names.push_back(layout.columns[column]);
   }
   const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
+  // InfluxDB numbers the tables of each export anew.
+  if (const auto table = std::ranges::find(names, "table"); table != names.end() && names.size() > std::max<std::size_t>(wanted, 1) &&
+      !columns_named(layout.columns, "result").empty() && !columns_named(layout.columns, "_time").empty()) {
+    layout.fields.erase(layout.fields.begin() + (table - names.begin()));
+    names.erase(table);
+  }
   // Unless the model needs that column.
   for (std::size_t i = 0; i < names.size() && names.size() > std::max<std::size_t>(wanted, 1); ++i) {
     if (layout.time || !format.time.empty() || !is_unix_clock(data, layout.fields[i], names[i])) continue;
@@ -298,10 +304,13 @@ namespace {
 Result<std::size_t> find_field(const CsvLayout& layout, const ReadingFormat& format, const std::string& name) {
   Result<std::size_t> found = find_column(layout, name);
   const std::vector<std::size_t> states = columns_named(layout.columns, "state");
-  if (found || format.fields.size() != 1 || states.size() != 1 || layout.columns.size() != 3 ||
-      columns_named(layout.columns, "entity_id").empty())
-    return found;
-  return states.front();
+  if (found || format.fields.size() != 1 || states.size() != 1) return found;
+  const auto is_context = [&](const std::string& column) {
+    return column == "entity_id" || column == format.sensor || column == format.time || is_time_name(column);
+  };
+  const bool is_history = layout.columns.size() == 3 && !columns_named(layout.columns, "entity_id").empty();
+  if (is_history || std::ranges::count_if(layout.columns, is_context) + 1 == std::ssize(layout.columns)) return states.front();
+  return found;
 }
 
 Result<CsvLayout> find_plain_layout(Rows rows, const ReadingFormat& format) {
