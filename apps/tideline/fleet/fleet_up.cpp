@@ -84,15 +84,15 @@ std::string socket_of(const UpArguments& arguments) {
   return arguments.socket.empty() ? arguments.file + ".sock" : arguments.socket;
 }
 
-// `running`: the cluster of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
-Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const Cluster* running,
+// `running`: the fleet of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
+Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const fleet::Fleet* running,
                                            site::Host& host, const CancelToken& stop,
                                            fleet::Profiling profiling = fleet::Profiling::kToStart) {
   TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(fleet::Fleet parsed, host.load_fleet(stop));
-  if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed));
-  if (running != nullptr) parsed = fleet::with_node_indices_of(*running, std::move(parsed));
+  if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed, running));
+  if (running != nullptr) parsed = fleet::with_node_indices_of(running->cluster, std::move(parsed));
   auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
   const std::string folder = std::filesystem::path(state).parent_path().string();
@@ -198,7 +198,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
           TIDELINE_TRY(notes, commit_staged_edit(reloading, arguments, host, *running, request));
         }
         return load_setup(
-            reloading, arguments, &running->site->cluster, host, context.interrupted,
+            reloading, arguments, running->site.get(), host, context.interrupted,
             request.stage.empty() && !has_silent_server(*running) ? fleet::Profiling::kToStart : fleet::Profiling::kToEdit);
       },
       [&](const std::string& line) { report_news({line}, page.get()); });

@@ -49,6 +49,7 @@
 #include "runtime/sinks/site_id.h"
 #include "runtime/sound/sound_input.h"
 #include "train/accept/accepted_periods.h"
+#include "planning/fleet/task_zones.h"
 
 namespace tideline::app {
 namespace {
@@ -160,6 +161,7 @@ Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string
   host->ignore_running_node();
   const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
   TIDELINE_TRY(const fleet::Fleet parsed, host->load_fleet(context.interrupted));
+  TIDELINE_CHECK_OK(fleet::check_fleet_zones(parsed));
   Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));
   for (std::string awaited;;) {
     TIDELINE_TRY(fleet::LoadedFleet loaded, load_fleet_to_run(silent, parsed, fleet::Profiling::kToStart, profile_seconds));

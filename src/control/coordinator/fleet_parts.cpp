@@ -36,7 +36,9 @@ Status restore_task(FleetParts& parts, const ListedTask& listed) {
     task->is_removed = listed.is_removed;
   }
   // The input is opened now, so that a wrong address fails the start and not only its task. The deployment retries a busy port.
-  if (!task->is_removed)
+  // A recording that a site has lost since its last run takes down only that task.
+  const bool has_lost_input = parts.wanted.setup().is_site && stored != nullptr && !missing_recording(listed.task).empty();
+  if (!task->is_removed && !has_lost_input)
     if (Status opened = parts.io.open_input(*task); !opened && opened.error().code != ErrorCode::kOverloaded) return opened;
   parts.wanted.append(std::move(task));
   return {};

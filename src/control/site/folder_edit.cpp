@@ -20,6 +20,7 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "net/authority/folder.h"
+#include "core/base/limits.h"
 
 namespace tideline::site {
 namespace {
@@ -35,6 +36,8 @@ constexpr std::string_view kStagePrefix = ".edit-staged-";
 constexpr const char* kCommittedStage = ".edit-committed-1";
 // Its parts: the view, an empty file for each removed one, and the file_stamp() of each original.
 constexpr const char *kStagedFiles = "files", *kStagedRemovals = "removed", *kStagedStamps = "stamps";
+// The view again, at its absolute path among links to the rest of the file system, so that ".." leads where it finally will.
+constexpr const char* kStagedRoot = "root";
 
 Error edit_failure(const std::string& path, const std::error_code& error) {
   return {ErrorCode::kInvalidArgument, fmt::format("cannot change {}: {}", printable(path, 400), error.message())};
@@ -88,6 +91,32 @@ Status link_entries(const fs::path& original, const fs::path& copy) {
       fs::create_symlink(each->path(), copy / name, error);
   // On a file system without links, staged() falls back to the originals.
   return error && error != std::errc::operation_not_permitted ? Status(edit_failure(original, error)) : Status();
+}
+
+// Walks `path` in both trees, and links the entries that each folder of `copy` lacks. Returns its end in `copy`.
+fs::path mirror_along(fs::path original, fs::path copy, const fs::path& path) {
+  for (const fs::path& part : path) {
+    std::error_code error, ignored;
+    if (fs::is_symlink(copy, ignored)) fs::remove(copy, ignored);
+    fs::create_directory(copy, ignored);
+    for (fs::directory_iterator each(original, error), end; !error && each != end; each.increment(error))
+      fs::create_symlink(each->path(), copy / each->path().filename(), ignored);
+    original /= part;
+    copy /= part;
+  }
+  return copy;
+}
+
+fs::path from_root(const std::string& folder) {
+  std::error_code ignored;
+  return fs::canonical(folder, ignored).relative_path();
+}
+
+// The paths in a fleet file are resolved against the folder itself.
+bool may_name_outer_files(const fs::path& file) {
+  if (file.filename() == kFleetFile || (file.extension() != ".yaml" && file.extension() != ".yml")) return false;
+  const auto text = read_file(file, limits::kYamlFileBytesMax);
+  return text && text->find("../") != std::string::npos;
 }
 
 // It never creates the stage itself, which may just have been withdrawn.
@@ -183,10 +212,11 @@ std::optional<std::string> FolderEdit::name_of(const std::string& path) const {
   if (path.empty()) return std::nullopt;
   std::error_code ignored;
   const fs::path whole = fs::absolute(path, ignored);
+  const fs::path mirror = has_changes() ? fs::path(folder_) / stage_ / kStagedRoot / from_root(folder_) : fs::path();
   // The folder may be spelled in another way, or be reached by a link.
   for (fs::path parent = whole; parent.has_relative_path();) {
     parent = parent.parent_path();
-    if (!fs::equivalent(parent, view(), ignored) && !fs::equivalent(parent, folder_, ignored)) continue;
+    if (!fs::equivalent(parent, view(), ignored) && !fs::equivalent(parent, folder_, ignored) && !fs::equivalent(parent, mirror, ignored)) continue;
     const fs::path name = whole.lexically_relative(parent).lexically_normal();
     if (!name.empty() && *name.begin() != "..") return name.string();
   }
@@ -196,11 +226,18 @@ std::optional<std::string> FolderEdit::name_of(const std::string& path) const {
 std::string FolderEdit::staged(const std::string& path) const {
   const std::optional<std::string> name = has_changes() ? name_of(path) : std::nullopt;
   if (!name) return path;
+  if (may_name_outer_files(path_in(view(), *name))) {
+    std::error_code ignored;
+    const fs::path mirror = mirror_along("/", fs::path(folder_) / stage_ / kStagedRoot, from_root(folder_));
+    if (const fs::path file = mirror_along(fs::absolute(view(), ignored), mirror, *name); fs::exists(file, ignored)) return file;
+  }
   return has(view(), *name) || has(path_in(path_in(folder_, stage_), kStagedRemovals), *name) ? path_in(view(), *name) : path;
 }
 
 Error FolderEdit::with_final_paths(Error error) const {
-  if (has_changes()) error.message = without_path_part(error.message, fmt::format("/{}/{}", stage_, kStagedFiles));
+  if (!has_changes()) return error;
+  for (const fs::path& part : {fs::path(kStagedFiles), kStagedRoot / from_root(folder_)})
+    error.message = without_path_part(error.message, fmt::format("/{}/{}", stage_, part.string()));
   return error;
 }
 

@@ -1,6 +1,7 @@
 #include "control/tasks/task_feeds.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include <fmt/format.h>
 
@@ -34,6 +35,16 @@ std::string connection_key(const FrameOrigin& origin) {
 
 bool reads_whole_video(const FleetTask& task) {
   return task.frames.every_frame && task.frames.kind == FrameOrigin::Kind::kAddress && camera::is_video_file(task.frames.text);
+}
+
+std::string missing_recording(const FleetTask& task) {
+  const FrameOrigin& frames = task.frames;
+  std::string path;
+  if (frames.kind == FrameOrigin::Kind::kReadings && frames.readings.kind == series::ReadingSource::Kind::kFile)
+    path = frames.readings.target;
+  if (frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(frames.text)) path = frames.text;
+  std::error_code ignored;
+  return std::filesystem::exists(path, ignored) ? "" : path;
 }
 
 Status check_model_takes_frames(const FleetTask& task, const LoadedModel& loaded) {

@@ -28,6 +28,8 @@ namespace tideline::fleet {
 
 // Whether this process reads every frame of a video file for the task.
 bool reads_whole_video(const FleetTask& task);
+// The path of the task's file of readings, video or sound if that does not exist; otherwise empty.
+std::string missing_recording(const FleetTask& task);
 // Refuses a model that cannot take the task's images or crops, or give those of its `then`. It opens nothing.
 Status check_model_takes_frames(const FleetTask& task, const LoadedModel& loaded);
 

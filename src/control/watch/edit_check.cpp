@@ -18,6 +18,9 @@ bool can_try_source(const fleet::FleetTask& task, const fleet::Fleet& before) {
   using Kind = fleet::FrameOrigin::Kind;
   const fleet::FrameOrigin& frames = task.frames;
   if (frames.is_on_node() || frames.kind == Kind::kCommand) return false;
+  // The edit has not caused that, and only this task is down.
+  if (const std::string file = fleet::missing_recording(task); !file.empty())
+    return std::ranges::count(before.tasks, file, fleet::missing_recording) == 0;
   if (frames.kind != Kind::kAddress && !frames.listens()) return true;
   return std::ranges::none_of(before.tasks, [&](const fleet::FleetTask& other) {
     return other.frames.text == frames.text && other.frames.hwaccel == frames.hwaccel;
@@ -43,7 +46,7 @@ Status check_sources(const fleet::LoadedFleet& loaded, const fleet::Fleet& befor
 Result<std::vector<std::string>> check_edit(const TaskCaller& caller, site::Host& host, site::FolderEdit& edit,
                                             const EditCheck& check) {
   TIDELINE_TRY(const fleet::Fleet staged, host.load_fleet(caller.control.cancel, &edit));
-  TIDELINE_CHECK_OK(fleet::check_sink_classes(staged));
+  TIDELINE_CHECK_OK(fleet::check_sink_classes(staged, &check.before));
   TIDELINE_CHECK_OK(fleet::check_sinks(staged, check.before));
   const auto fit = [&](fleet::Profiling profiling) -> Result<std::vector<std::string>> {
     TIDELINE_TRY(const fleet::LoadedFleet loaded, load_fleet_to_run(caller, staged, profiling, check.profile_seconds));

@@ -24,6 +24,7 @@
 #include "planning/fleet/second_task.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/site_id.h"
+#include "planning/fleet/task_zones.h"
 
 namespace tideline::watch {
 namespace {
@@ -469,6 +470,8 @@ class SiteEditor {
     const auto staged = [&](const std::string& path) { return edit_.staged(path); };
     // Its sinks need not fit its tasks yet.
     TIDELINE_TRY(const fleet::Fleet partial, fleet::load_partial_fleet(file, staged));
+    if (std::ranges::any_of(site_.sinks, &answers::AnswerFilter::needs_tracking, &answers::AnswerSink::filter))
+      TIDELINE_CHECK_OK(fleet::check_fleet_zones(partial));
     TIDELINE_CHECK_OK(follow_changes(partial));
     TIDELINE_TRY(const std::string text, put_secrets());
     TIDELINE_CHECK_OK(edit_.write(site::kFleetFile, text));

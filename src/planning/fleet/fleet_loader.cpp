@@ -50,6 +50,8 @@ std::vector<std::string> configured_classes(const FleetModel& model) {
   return names;
 }
 
+bool takes_signal(const FleetModel& model) { return model.features.has(Feature::kSeries) || model.features.has(Feature::kSound); }
+
 std::string config_beside(const Fleet& fleet, const FleetModel& model) {
   // The config of hf:OWNER/NAME is NAME.yaml beside the fleet file, unless that belongs to a local model.
   std::string file = model.file;
@@ -151,8 +153,13 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) { return lo
 
 Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged) {
   TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty, staged));
-  if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
+  // A site's sinks of visits outlast its last camera.
+  const auto is_sensor = [&](const FleetTask& task) { return takes_signal(fleet.models[task.model]); };
+  if (!may_be_empty || !std::ranges::all_of(fleet.tasks, is_sensor))
+    if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
   const std::set<std::string> paused(fleet.paused.begin(), fleet.paused.end());
+  for (const FleetTask& task : fleet.tasks)
+    if (paused.contains(task.name)) fleet.paused_models.push_back(task.model);
   std::erase_if(fleet.tasks, [&](const FleetTask& task) {
     return paused.contains(task.frames.kind == FrameOrigin::Kind::kCrops ? task.frames.text : task.name);
   });
@@ -171,7 +178,7 @@ std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model) {
   return configured;
 }
 
-Status check_sink_classes(const Fleet& fleet) {
+Status check_sink_classes(const Fleet& fleet, const Fleet* before) {
   // A sink may serve several models, so a class needs only one of them.
   std::map<std::string, std::set<std::size_t>> models_by_class;
   for (const FleetTask& task : fleet.tasks) {
@@ -182,8 +189,14 @@ Status check_sink_classes(const Fleet& fleet) {
   }
   std::vector<std::vector<std::string>> classes;
   for (const FleetModel& model : fleet.models) classes.push_back(configured_classes(model));
+  std::set<std::string> earlier;
+  for (const answers::AnswerSink& sink : before != nullptr ? sinks_of(*before) : std::vector<answers::AnswerSink>())
+    earlier.insert(sink.filter.classes.begin(), sink.filter.classes.end());
   ErrorList errors;
-  for (const auto& [name, models] : models_by_class) {
+  for (auto& [name, models] : models_by_class) {
+    models.insert(fleet.paused_models.begin(), fleet.paused_models.end());
+    if (earlier.contains(name) && std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
+      continue;
     std::vector<std::string_view> known;
     for (const std::size_t model : models) known.insert(known.end(), classes[model].begin(), classes[model].end());
     if (name.find_first_not_of("0123456789") == std::string::npos || std::ranges::count(known, name) > 0) continue;
