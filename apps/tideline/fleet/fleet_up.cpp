@@ -43,6 +43,7 @@
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "site_change.h"
+#include "control/site/start_options.h"
 
 namespace tideline::app {
 namespace {
@@ -163,8 +164,12 @@ struct PendingReload {
   }
 };
 
-// Sets `restarts` if it has ended for a change that a reload cannot apply.
-Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner, bool& restarts) {
+struct UpProgress {
+  bool has_started = false;
+  bool restarts = false;  // it has ended for a change that a reload cannot apply
+};
+
+Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner, UpProgress& progress) {
   TIDELINE_CHECK_OK(apply_stored_options(host.folder().value_or(""), host.settings(), arguments.page));
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
@@ -216,7 +221,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   };
   // Commands are answered from here on. Tasks may need much longer, for example to upload a model.
   report_ready();
-  bool was_short = false, is_said = false, is_complete = false;
+  bool was_short = false, is_complete = false;
   SteadyTime next_trim{};
   while (!coordinator->is_ending() && !context.interrupted.cancelled()) {
     if (const SteadyTime now = std::chrono::steady_clock::now(); now > next_trim) {
@@ -229,9 +234,9 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     if (take_hang_up()) (void)reload_file({.file = arguments.file});
     if (const std::optional<bool> is_accepted = reloads.empty() ? std::nullopt : reloads.front().pass_on()) {
       reloads.pop_front();
-      restarts = *is_accepted && host.needs_restart();
+      progress.restarts = *is_accepted && host.needs_restart();
     }
-    if (restarts) {
+    if (progress.restarts) {
       log(LogLevel::kInfo, "the site starts again, for new options of its dashboard or its node");
       // One round takes the reply, and the next sends it.
       for (int round = 0; round < 2; ++round) listener->serve(kServePeriod, answer);
@@ -250,8 +255,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       const std::string offer = view && view->site ? watch::full_size_offer(*host.folder(), *view->site) : "";
       if (!offer.empty()) report_news({offer}, page.get());
     }
-    if (!is_said && coordinator->has_started()) {
-      is_said = true;
+    if (!progress.has_started && coordinator->has_started()) {
+      progress.has_started = true;
       next_trim = {};
       const auto view = coordinator->view();
       if (!owner) fmt::print("{} of {} tasks run; control at {}\n", view->running(), view->tasks.size(), socket_of(arguments));
@@ -264,7 +269,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     if (listener->is_short() && !was_short)
       log(LogLevel::kWarning, "out of file descriptors: new connections wait until some are free (see ulimit -n)");
     was_short = listener->is_short();
-    if (!owner || !is_said) continue;
+    if (!owner || !progress.has_started) continue;
     TIDELINE_TRY(is_complete, owner(*coordinator->view()));
     if (is_complete) break;
   }
@@ -282,16 +287,27 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
 
 Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner = {}) {
   const auto own_credentials = context.credentials;
-  for (bool restarts = true; std::exchange(restarts, false);) {
+  std::optional<site::StartOptions> fallback;  // of the run that this one replaces
+  while (true) {
     context.credentials = own_credentials;
     TIDELINE_TRY(const auto host, open_host(context, arguments.file));
     host->keep_node_in_folder();
     if (arguments.is_temporary) host->ignore_running_node();
-    TIDELINE_CHECK_OK(up(context, arguments, *host, owner, restarts));
+    UpProgress progress;
+    Status ended = up(context, arguments, *host, owner, progress);
+    if (!ended && fallback && host->folder() && !progress.has_started && !context.interrupted.cancelled()) {
+      log(LogLevel::kWarning, "the site returns to its previous device and dashboard, because the new ones fail: " +
+                                  printable(ended.error().message, kMessageBytesMax));
+      TIDELINE_CHECK_OK(site::restore_start_options(*host->folder(), *fallback, context.interrupted));
+      fallback.reset();
+      continue;
+    }
+    if (!progress.restarts) return ended;
+    fallback = {.dashboard = host->settings().dashboard};
+    if (const Node* const node = host->own_node()) fallback->device = node->device;
     // `watch` has stored its options, so the later ones replace them.
     if (owner) arguments.page = {.address = arguments.page.address == "off" ? "off" : "", .edits_by_default = true};
   }
-  return {};
 }
 
 Result<UpJson> ask(const Context& context, const UpArguments& arguments, const fleet::ControlRequest& request) {

@@ -426,6 +426,15 @@ Status try_dashboard(const Context& context, const site::FolderEdit& edit, PageA
   return {};
 }
 
+// A running site checks an edit on the node that it has, so a new device is tried on a temporary one.
+Status try_node(Context context, const site::FolderEdit& edit, const watch::StoredSite& stored) {
+  TIDELINE_TRY(const watch::StoredSite staged, watch::StoredSite::open(edit));
+  if (staged.fleet.cluster == stored.fleet.cluster || !site::is_running(edit.folder())) return {};
+  TIDELINE_TRY(const auto host, open_host(context, site::path_in(edit.folder(), site::kFleetFile)));
+  const auto started = host->load_fleet(context.interrupted, &edit);
+  return started ? Status() : with_context(edit.with_final_paths(started.error()), "the site stays as it was");
+}
+
 // Returns whether a running site has taken it.
 Result<bool> commit_change(const Context& context, const WatchArguments& arguments, site::FolderEdit& edit,
                            const fleet::Fleet& before, const std::vector<std::string>& tasks) {
@@ -558,6 +567,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   bool is_taken = false;
   if (edit->has_changes()) {
     TIDELINE_CHECK_OK(try_dashboard(context, *edit, arguments.page));
+    TIDELINE_CHECK_OK(try_node(context, *edit, stored));
     TIDELINE_TRY(is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
   } else if (site::is_running(folder)) {
     return Error{ErrorCode::kOverloaded,

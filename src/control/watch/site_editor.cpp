@@ -18,7 +18,7 @@
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
-#include "core/yaml_edit/yaml_edit.h"
+#include "control/site/start_options.h"
 #include "models/model/data_files.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/second_task.h"
@@ -219,6 +219,7 @@ class SiteEditor {
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("the site in {0} has another cluster: add machines with `tideline fleet invite {0}`, or edit {1}",
                                suggested_word(stored_.folder), printable(file, 400))};
+    if (site_.device.empty() && std::ranges::count(site_.unset, "device") > 0) site_.device = "cpu";
     if (site_.device.empty()) return {};
     const std::size_t node = node_index(stored_.fleet.cluster, settings_.own_node);
     if (std::error_code ignored;
@@ -226,10 +227,8 @@ class SiteEditor {
       return Error{ErrorCode::kInvalidArgument, "--device is for the node that a site starts itself, and this site has none"};
     const std::string device = site_.device == "cpu" ? "" : site_.device;
     if (stored_.fleet.cluster.nodes[node].device == device) return {};
-    TIDELINE_TRY(std::string text, read_file(file, limits::kYamlFileBytesMax));
-    TIDELINE_TRY(text, edit_yaml(text, file, {"nodes", std::to_string(node), "device"},
-                                 device.empty() ? std::nullopt : std::optional(site::yaml_string(device))));
-    is_all_changed_ = true;
+    TIDELINE_TRY(const std::string text, site::cluster_with_device(file, node, device));
+    has_new_device_ = true;
     return edit_.write(site::kClusterFile, text);
   }
 
@@ -277,6 +276,8 @@ class SiteEditor {
                                              : remove_home_assistant(text_, settings_.reports_changes));
     } else if (flag == "changes") {
       was_set = std::exchange(settings_.reports_changes, false);
+    } else if (flag == "device") {
+      was_set = has_new_device_;
     } else if (can_unset(flag)) {
       for (const std::string& name : selected_) TIDELINE_CHECK_OK(unset_option(text_, *text_.find("tasks", name), flag, value));
       was_set = text_.text() != before;
@@ -493,7 +494,7 @@ class SiteEditor {
       }
       if (is_changed) edited.notes.push_back("changed task " + name);
       const bool has_new_files = !written_.empty() && text_of(task, "model") == site_.model_entry;
-      if (is_new || is_changed || has_new_files || is_all_changed_) edited.tasks.push_back(name);
+      if (is_new || is_changed || has_new_files || has_new_device_) edited.tasks.push_back(name);
     }
     return edited;
   }
@@ -506,7 +507,7 @@ class SiteEditor {
   Import imported_;
   std::optional<std::size_t> known_model_;
   bool names_model_ = false;
-  bool is_all_changed_ = false;
+  bool has_new_device_ = false;
   std::vector<std::string> selected_;  // tasks that the site has already
   std::set<std::string> written_;      // files of models
 };
