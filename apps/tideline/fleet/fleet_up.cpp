@@ -313,6 +313,8 @@ Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner 
 Result<UpJson> ask(const Context& context, const UpArguments& arguments, const fleet::ControlRequest& request) {
   const auto answer = ask_local(socket_of(arguments), fleet::write_control(request), limits::kControlAnswerBytesMax,
                                 deadline_in(kControlTimeout), context.interrupted);
+  if (const std::string why = answer ? "" : site::access_problem(socket_of(arguments)); !why.empty())
+    return Error{answer.error().code, why};
   if (!answer && answer.error().code == ErrorCode::kDisconnected)
     return Error{
         ErrorCode::kDisconnected,

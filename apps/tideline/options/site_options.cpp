@@ -87,6 +87,12 @@ site::Texts options_to_store(PageArguments page) {
   return options;
 }
 
+site::Texts default_history_options() {
+  const page::VisitRetention defaults;
+  return {{"history-days", std::to_string(std::chrono::duration_cast<std::chrono::days>(defaults.age).count())},
+          {"history-bytes", fmt::format("{}B", defaults.bytes)}};
+}
+
 Status apply_stored_options(const std::string& folder, const site::Settings& settings, PageArguments& page) {
   const bool has_given_bytes = page.history_bytes.has_value();
   for (const auto& [flag, value] : settings.dashboard)

@@ -19,6 +19,8 @@ Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::strin
 
 // The given options as a site stores them, with absolute paths.
 site::Texts options_to_store(PageArguments page);
+// The default limits of the visit history, in that form.
+site::Texts default_history_options();
 // Fills in those that the command line has left out.
 Status apply_stored_options(const std::string& folder, const site::Settings& settings, PageArguments& page);
 

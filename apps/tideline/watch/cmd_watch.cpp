@@ -550,6 +550,9 @@ Status change_site(Context& context, WatchArguments arguments) {
   site.pauses = arguments.pauses;
   site.device = arguments.device;
   site.dashboard = options_to_store(arguments.page);
+  // The history remembers its last limits, so it has to be given the defaults.
+  for (const auto& limit : default_history_options())
+    if (std::ranges::count(site.unset, limit.first) > 0) site.dashboard.insert(limit);
   if (arguments.has_rate) site.rate_hz = arguments.max_rate_hz;
   TIDELINE_CHECK_OK(complete_change(context, arguments, stored, site));
   // A mistyped address must not become a task.
@@ -724,6 +727,9 @@ void add_watch_command(CLI::App& app, Context& context) {
     // As from an unset shell variable.
     for (const char* flag : {"--site", "--home-assistant", "--accept", "--detector-size"})
       if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
+    if (const std::string why = site::access_problem(site::path_in(arguments->site, site::kSettingsFile));
+        !arguments->site.empty() && !why.empty())
+      CLI::refuse("--site", why);
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     if (arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept)) return run_watch(context, *arguments);
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||

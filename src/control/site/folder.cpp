@@ -1,8 +1,10 @@
 #include "control/site/folder.h"
 
 #include <filesystem>
+#include <cerrno>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include "control/site/yaml_lists.h"
 #include "core/base/limits.h"
@@ -61,6 +63,11 @@ std::string path_in(const std::string& folder, std::string_view name) { return (
 bool has(const std::string& folder, std::string_view name) {
   std::error_code ignored;
   return fs::exists(fs::symlink_status(path_in(folder, name), ignored));
+}
+
+std::string access_problem(const std::string& path) {
+  if (::access(path.c_str(), R_OK) == 0 || errno != EACCES) return "";
+  return fmt::format("permission denied for {}: run this command with sudo, or as its owner", printable(path, 400));
 }
 
 std::string fleet_file_of(const std::string& path) {

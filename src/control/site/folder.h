@@ -47,6 +47,8 @@ struct Settings {
 std::string path_in(const std::string& folder, std::string_view name);
 bool has(const std::string& folder, std::string_view name);
 inline bool is_site(const std::string& folder) { return has(folder, kSettingsFile); }
+// Empty unless this user is denied access to the file, which then looks missing.
+std::string access_problem(const std::string& path);
 // kFleetFile in a folder; any other path as it is.
 std::string fleet_file_of(const std::string& path);
 // The site whose kFleetFile this is.

@@ -27,7 +27,7 @@ h1 { font-size: 1.5rem; } h2 { font-size: 1.15rem; margin-top: 2.5rem; }
 .seen ol { flex: 1 1 14rem; margin: 0; padding-left: 1.75rem; }
 .seen small, figcaption { color: var(--muted); }
 figure { margin: 1rem 0; } .wide { overflow-x: auto; }
-.drawing svg { display: block; max-width: 100%; min-width: 56rem; height: auto; }
+.drawing svg { display: block; max-width: 100%; height: auto; }
 table { border-collapse: collapse; }
 th, td { padding: .3rem .8rem; border-bottom: 1px solid var(--line); text-align: left; } th { color: var(--muted); }
 td.number, th.number { text-align: right; white-space: nowrap; font-variant-numeric: tabular-nums; }
@@ -36,7 +36,7 @@ footer { margin-top: 2.5rem; color: var(--muted); font-size: .875rem; }
 @media print {
   :root { --ink: #000; --muted: #444; --paper: #fff; --line: #bbb; }
   body { max-width: none; padding: 0; font-size: 10pt; }
-  .drawing svg { min-width: 0; filter: none; }
+  .drawing svg { filter: none; }
   h2 { break-after: avoid; } figure, tr, .seen { break-inside: avoid; }
 }
 )";
