@@ -558,7 +558,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   if (report.deadline) print_deadline(context, report);
   for (const auto& [variant, count] : report.variants)
     fmt::print("variant {} computed {} of {} results\n", variant, count, report.answered);
-  for (const MeasuredAgreement& option : report.agreement) fmt::print("{}\n", option.text());
+  for (const MeasuredAgreement& option : report.agreement) fmt::print("{}\n", option.report());
   if (report.adaptation) print_switches(report);
   if (!replay.compared.empty()) {
     fmt::print("\n");

@@ -11,8 +11,6 @@ namespace tideline::budget {
 namespace {
 
 constexpr std::size_t kReportedChecks = 60;
-// Among fewer, one flickering box puts the agreement below the budget.
-constexpr std::size_t kTellingChecks = 15;
 // Checks that are saved for doubtful results. Any result with motion gets those beyond.
 constexpr double kSavedChecks = 2;
 // Video starts with so many, to find its quality soon.
@@ -74,6 +72,7 @@ AccuracyBudget::AccuracyBudget(Terms terms, const Settings& settings)
     : terms_(std::move(terms)),
       settings_(settings),
       quantiser_(start_of(settings.quantiser, relative_budget(terms_, settings))),
+      congested_(std::max(quantiser_, settings.ceiling)),
       following_(std::max(0.0, start_of(settings.following, relative_budget(terms_, settings)))),
       drift_(terms_.parts, terms_.threshold, terms_.max_loss),
       byte_credit_(static_cast<double>(terms_.check_bytes)),
@@ -81,6 +80,10 @@ AccuracyBudget::AccuracyBudget(Terms terms, const Settings& settings)
 
 std::uint8_t AccuracyBudget::quantiser() const {
   return terms_.steers_video ? static_cast<std::uint8_t>(std::lround(std::min(quantiser_, ceiling()))) : 0;
+}
+
+std::uint8_t AccuracyBudget::congested_quantiser() const {
+  return terms_.steers_video ? static_cast<std::uint8_t>(std::lround(std::min(congested_, ceiling()))) : 0;
 }
 
 bool AccuracyBudget::may_follow(const Option& option) const {
@@ -105,7 +108,7 @@ bool AccuracyBudget::is_steered(const Option& option) const { return terms_.stee
 
 double AccuracyBudget::ceiling() const {
   const Settings::Dial& dial = settings_.quantiser;
-  const double of_budget = dial.start + dial.down * std::log2(relative_budget(terms_, settings_));
+  const double of_budget = settings_.ceiling + dial.down * std::log2(relative_budget(terms_, settings_));
   return limited(dial, of_budget + kStepsPerBox * std::max(0.0, clear_lead_ - 1));
 }
 
@@ -222,13 +225,15 @@ void AccuracyBudget::steer(const Check& check, double loss, const Record& record
   // brings its next trial closer.
   if (option.follows || (following_ < 1 && loss == 0)) turn(settings_.following, following_, following_debt_, followed);
   if (!is_steered(option) || (option.follows && loss > 0)) return;
-  // A fall counts from the quality in use.
-  if (loss > terms_.max_loss) quantiser_ = std::min(quantiser_, ceiling());
   Settings::Dial dial = settings_.quantiser;
-  dial.most = std::max(quantiser_, ceiling());
   // A busy scene takes the most bytes and gives the most evidence, so each box counts as a check.
   if (is_within_budget && loss == 0) dial.up *= std::max(1.0, clear_lead_);
-  turn(dial, quantiser_, quantiser_debt_, 1);
+  for (const auto& [value, debt] : {std::pair{&quantiser_, &quantiser_debt_}, {&congested_, &congested_debt_}}) {
+    // A fall counts from the quality in use.
+    if (loss > terms_.max_loss) *value = std::min(*value, ceiling());
+    dial.most = std::max(*value, ceiling());
+    turn(dial, *value, *debt, 1);
+  }
 }
 
 void AccuracyBudget::judge(const Check& check, std::span<const Tensor> reference, std::span<const Tensor> outputs) {

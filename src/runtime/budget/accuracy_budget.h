@@ -57,6 +57,8 @@ class AccuracyBudget {
 
   // For the next frame of video. 0: that of its plan.
   std::uint8_t quantiser() const;
+  // From which frames that wait for their link are lowered. The same checks steer it, but it has no cautious start.
+  std::uint8_t congested_quantiser() const;
   // As BoxFollower::Limit, for the results of that option.
   std::optional<std::uint32_t> following_limit(const Option& option) const;
   bool may_follow(const Option& option) const;
@@ -99,8 +101,9 @@ class AccuracyBudget {
 
   Terms terms_;
   Settings settings_;
-  double quantiser_, following_;
-  double quantiser_debt_ = 0, following_debt_ = 0;  // the part of a fall beyond Dial::down, which later rises pay first
+  double quantiser_, congested_, following_;
+  // The part of a fall beyond Dial::down, which later rises pay first.
+  double quantiser_debt_ = 0, congested_debt_ = 0, following_debt_ = 0;
   std::vector<Option> followable_;
   std::map<Option, Record> records_;                   // by option, without following
   std::map<Option, std::optional<Millis>> withdrawn_;  // with the end of its pause; nothing: until the next fit

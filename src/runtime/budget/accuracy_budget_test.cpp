@@ -61,6 +61,14 @@ TEST_F(SteeredCamera, AnEmptySceneIsNoEvidence) {
   EXPECT_EQ(budget.records().at(option).agreement.frames(), 0U);
 }
 
+TEST_F(SteeredCamera, OnlyALossKeepsACongestedLinkFromLoweringTheCautiousStart) {
+  EXPECT_EQ(budget.quantiser(), 18);
+  EXPECT_EQ(budget.congested_quantiser(), 28);
+  visible_up_to = 17;
+  run(45);
+  EXPECT_LT(budget.congested_quantiser(), 24);
+}
+
 TEST_F(SteeredCamera, AParkedCarDoesNotRaiseTheQuantiser) {
   has_person = false;
   cars = 1;

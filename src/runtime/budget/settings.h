@@ -17,6 +17,8 @@ struct Settings {
     double down = 0;  // after a disagreement, at most
   };
   Dial quantiser;
+  // The coarsest quantiser for a lone visitor.
+  double ceiling = 0;
   // Followed frames in a row while anything moves. Below 1 only still frames are followed, and below 0 none.
   Dial following;
   // The budget that the dials are meant for. A smaller one starts finer and rises more slowly.
@@ -31,6 +33,9 @@ struct Settings {
   // For benchmarks: a recording gets the outcome of each check so many results late.
   double check_delay = 0;
 };
+
+// Among fewer, one flickering box puts the agreement below the budget.
+inline constexpr std::size_t kTellingChecks = 15;
 
 inline constexpr const char* kSettingsVariable = "TIDELINE_BUDGET_SETTINGS";
 

@@ -51,6 +51,7 @@ class LossCheck::Watched final : public Executor {
     InferRequest steered = request;
     MutexLock lock(check_->mutex_);
     if (takes_quantiser_) steered.quantiser = check_->budget_.quantiser();
+    steered.congested_quantiser = check_->budget_.congested_quantiser();
     const bool follows = following_ && request.frame.arrived != SteadyTime() && !check_->orders_.following.empty();
     lock.unlock();
     TIDELINE_TRY(auto pending, follows ? following_->start(routes_, steered) : routes_->start(steered));

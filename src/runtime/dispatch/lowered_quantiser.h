@@ -12,10 +12,12 @@ namespace tideline::dispatch {
 inline constexpr int kNominalQuantiser = 24;
 
 // `steered`: the request's own quantiser; 0: it has none. Video that the checks have made finer than nominal is not lowered.
-constexpr std::uint8_t at_level(std::uint8_t steered, std::uint8_t level) {
+// `congested`: what it would be without the cautious start.
+constexpr std::uint8_t at_level(std::uint8_t steered, std::uint8_t level, std::uint8_t congested = 0) {
   if (steered == 0) return level;
-  if (steered < kNominalQuantiser) return steered;
-  return static_cast<std::uint8_t>(std::clamp<int>(steered + level - kNominalQuantiser, steered, kQuantiserMax));
+  const int base = std::max(steered, congested);
+  if (base < kNominalQuantiser) return steered;
+  return static_cast<std::uint8_t>(std::clamp<int>(base + level - kNominalQuantiser, steered, kQuantiserMax));
 }
 
 }  // namespace tideline::dispatch

@@ -22,6 +22,8 @@ struct MeasuredAgreement {
   // With following, the option's following_name().
   std::string name() const;
   std::string text() const;
+  // text(), but without a figure while there are too few checks for one.
+  std::string report() const;
 };
 
 // The key `agreement` of `run` and `fleet status`.

@@ -60,6 +60,8 @@ struct InferRequest {
   CancelToken cancel = CancelToken::none();
   std::uint16_t spare_rank = 0;  // as in wire::Run
   std::uint8_t quantiser = 0;    // the same
+  // As in AccuracyBudget; 0: `quantiser`.
+  std::uint8_t congested_quantiser = 0;
 };
 
 // What a gate at the source has done with a request.
