@@ -106,7 +106,7 @@ void SensorBoard::see_notice(const answers::Event& notice, SteadyTime now) {
   const std::lock_guard lock(mutex_);
   if (unchecked.empty()) {
     // The row of a task without any result gives way to those of its named sensors.
-    if (const auto row = sensors_.find(key); row != sensors_.end() && row->second.values.empty()) sensors_.erase(row);
+    if (const auto row = sensors_.find(key); row != sensors_.end() && (notice.is_forgotten || row->second.values.empty())) sensors_.erase(row);
     return;
   }
   if (!sensors_.contains(key)) {

@@ -49,6 +49,8 @@ struct AlarmStep::Source : SourceState {
   std::map<std::string, SteadyTime> missing_since = {};  // the fields that its latest reading lacked
   SteadyTime last_incomplete = {};                       // when that reading arrived
   milliseconds saved_pause{0};
+  std::string model = {};  // of its last result
+  bool has_alarmed = false;  // so a filter may hold something back
 
   // Cooldowns compare it with the times of results.
   std::int64_t time_ms(SteadyTime now) const {
@@ -99,7 +101,7 @@ struct AlarmStep::Source : SourceState {
     unchecked.push_back(
         {.kind = Alarm::Kind::kSilent,
          .start_ms = time_ms(now),
-         .text = fmt::format("not checked: {}silent for over {}", has_result ? "" : "no result yet, and ", pause_text(timeout))});
+         .text = last.is_of_readings ? fmt::format("not checked: {}silent for over {}", has_result ? "" : "no result yet, and ", pause_text(timeout)) : "offline: no result for over " + pause_text(timeout)});
     missing_since.clear();
     return true;
   }
@@ -144,15 +146,11 @@ Status AlarmStep::start() {
 }
 
 void AlarmStep::stop() {
-  // Without a file no later run sends the updates that filters still hold.
-  if (const SteadyTime now = std::chrono::steady_clock::now(); file_.empty() && !stopped_.cancelled())
+  // Without a file, or after a recording, no later run sends the updates that filters still hold.
+  if (const SteadyTime now = std::chrono::steady_clock::now(); !stopped_.cancelled())
     for (const std::shared_ptr<Task>& task : running_tasks(now)) {
       const std::lock_guard lock(task->mutex);
-      for (auto& [key, source] : task->sources) {
-        if (!source.last.is_of_readings || (source.unchecked.empty() && source.latch.standing().empty())) continue;
-        source.last.silence_timeout = answers::kSourceHasEnded;
-        send_notice(source, task->rules.is_recording ? source.last_arrival : now);
-      }
+      if (file_.empty() || task->rules.is_recording) end_sources(*task, now);
     }
   stopped_.cancel();
   if (thread_.joinable()) thread_.join();
@@ -196,6 +194,9 @@ void AlarmStep::see(answers::Event& event, const Context& context, const Publish
   source.sequence = context.sequence;
 
   event.alarms = source.latch.alarms();
+  source.has_alarmed = source.has_alarmed || !event.alarms.empty();
+  event.has_new_model = !source.model.empty() && source.model != context.scoring.model;
+  source.model = context.scoring.model;
   event.is_of_readings = context.scoring.window_results > 0;
   // Until a camera has shown its pace, the rate of its task says more.
   if (event.is_of_readings || !event.sensor.empty() || pause > milliseconds(0)) event.silence_timeout = task->timeout_of(source);
@@ -298,6 +299,29 @@ void AlarmStep::send_notice(Source& source, SteadyTime now) {
   notify_(notice);
 }
 
+void AlarmStep::end_sources(Task& task, SteadyTime now) {
+  for (auto& [key, source] : task.sources) {
+    if (!source.last.is_of_readings || (source.unchecked.empty() && !source.has_alarmed)) continue;
+    if (std::exchange(source.last.silence_timeout, answers::kSourceHasEnded) != answers::kSourceHasEnded)
+      send_notice(source, task.rules.is_recording ? source.last_arrival : now);
+  }
+}
+
+bool AlarmStep::forget(const std::string& task, const std::optional<std::string>& sensor, SteadyTime now) {
+  const std::shared_ptr<Task> state = task_of(task, now);
+  const std::lock_guard lock(state->mutex);
+  const auto is_forgotten = [&](const auto& entry) {
+    if (sensor && entry.first.first != *sensor) return false;
+    Source blank;
+    blank.start(entry.second.last, now);
+    blank.last.is_forgotten = true;
+    send_notice(blank, now);
+    is_changed_ = true;
+    return true;
+  };
+  return std::erase_if(state->sources, is_forgotten) > 0;
+}
+
 void AlarmStep::set_running(std::set<std::string> tasks) {
   const std::lock_guard lock(mutex_);
   running_ = std::move(tasks);
@@ -314,6 +338,7 @@ std::vector<std::shared_ptr<AlarmStep::Task>> AlarmStep::running_tasks(SteadyTim
     }
     const std::lock_guard own(task->mutex);
     for (auto& [key, source] : task->sources) source.expected = now + kStartTime;
+    if (task->rules.is_recording) end_sources(*task, now);
   }
   if (std::erase_if(tasks_, [&](const auto& entry) { return now - entry.second->ran > kTaskMemory; }) > 0) is_changed_ = true;
   return running;
@@ -344,6 +369,7 @@ void AlarmStep::load(SteadyTime now) {
     if (!stored) continue;
     Source& source = task_of(stored->last.task, now)->sources[{stored->last.sensor, stored->last.source}];
     static_cast<SourceState&>(source) = std::move(*stored);
+    if (!source.latch.standing().empty()) source.model = source.latch.standing().back().model;
     source.last.taken_ms = wall_ms();
     source.last_arrival = source.published = now;
     source.expected = now + kStartTime;

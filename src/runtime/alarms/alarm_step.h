@@ -55,6 +55,8 @@ class AlarmStep {
                      SteadyTime now = std::chrono::steady_clock::now());
   // The tasks that can still have results. Others raise no alarm, and are forgotten after a while.
   void set_running(std::set<std::string> tasks);
+  // Drops the sensor, or all sources of the task, and has filters and the dashboard do so. Returns whether it was known.
+  bool forget(const std::string& task, const std::optional<std::string>& sensor, SteadyTime now = std::chrono::steady_clock::now());
 
   // Finds silent sources, repeats standing alarms for filters whose cooldown or quiet hours may have ended, and saves.
   void tick(SteadyTime now = std::chrono::steady_clock::now());
@@ -65,11 +67,12 @@ class AlarmStep {
 
   std::shared_ptr<Task> task_of(const std::string& name, SteadyTime now);
   std::vector<std::shared_ptr<Task>> running_tasks(SteadyTime now);
-  // These four require the task's mutex.
+  // These five require the task's mutex.
   void remove_placeholder(Task& task, const std::string& node, bool has_result, SteadyTime now);
   void raise_overdue(Task& task, Source& source, SteadyTime now);
   void check_silence(const Task& task, Source& source, SteadyTime now);
   void send_notice(Source& source, SteadyTime now);
+  void end_sources(Task& task, SteadyTime now);
   void load(SteadyTime now);
   void save(SteadyTime now);
 

@@ -81,6 +81,8 @@ class EventPublisher {
   Status reconfigure(std::vector<answers::AnswerSink> sinks, answers::OutletOptions options, const SinksByTask& tasks);
   // Undoes reconfigure() for a task name that is used anew.
   void forget_task(const std::string& task);
+  // See AlarmStep::forget().
+  bool forget_sensor(const std::string& task, const std::optional<std::string>& sensor);
   // The zones of these tasks from now on, whatever their EventSource says. Tracks and visits continue.
   void set_zones(std::map<std::string, std::vector<Zone>> tasks);
   // See TrackingStep::set_running().

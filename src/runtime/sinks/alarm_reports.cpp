@@ -12,25 +12,6 @@ namespace {
 constexpr const char* kFloodKey = "flood";
 constexpr int kSeverityMax = 3;
 
-// The name of a value has no space.
-std::string alarm_key(const Alarm& alarm) {
-  return fmt::format("{} {} {}", kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind)), alarm.value, alarm.field);
-}
-
-Alarm alarm_of_key(std::string_view key, std::int64_t start_ms) {
-  const auto take_word = [&] {
-    const std::string_view word = key.substr(0, key.find(' '));
-    key.remove_prefix(std::min(key.size(), word.size() + 1));
-    return word;
-  };
-  Alarm alarm{.start_ms = start_ms};
-  if (const auto* const kind = std::ranges::find(kAlarmKindNames, take_word()); kind != kAlarmKindNames.end())
-    alarm.kind = static_cast<Alarm::Kind>(kind - kAlarmKindNames.begin());
-  alarm.value = take_word();
-  alarm.field = key;
-  return alarm;
-}
-
 // Each is twice as far from normal as the one before.
 int severity_of(const Alarm& alarm) {
   if (!alarm.reason || alarm.reason->check != "level") return 0;
@@ -45,8 +26,6 @@ std::string cooldown_key(const Alarm& alarm) {
   if (!alarm.reason) return "- " + alarm_key(alarm);
   return fmt::format("{}{} {}", symptom_of(*alarm.reason).first, severity_of(alarm), alarm_key(alarm));
 }
-
-bool is_value(const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; }
 
 const Alarm* find_alarm(const std::vector<Alarm>& standing, const std::string& key) {
   const auto found = std::ranges::find(standing, key, alarm_key);
@@ -69,10 +48,14 @@ struct Update {
   AlarmReports& state;
   const std::vector<Alarm>& standing;
   const AnswerFilter& filter;
+  bool notifies, is_of_readings;
   std::int64_t now_ms;
   std::vector<AlarmReport> due = {};
 
   bool has_cooldown() const { return filter.cooldown_ms > 0; }
+
+  // A person is told of silence once, and of its end.
+  bool reminds_of(const Alarm& alarm) const { return has_cooldown() && !(notifies && alarm.kind == Alarm::Kind::kSilent); }
 
   void expire_cooldowns() const {
     const std::int64_t summary_ms = kSummaryInterval.count();
@@ -99,8 +82,9 @@ struct Update {
     std::erase_if(state.told, [&](const auto& entry) {
       // A field with a newer alarm is not normal again.
       if (const Alarm* const present = find_alarm(standing, entry.first)) return present->start_ms != entry.second;
-      if (!has_cooldown())
-        due.push_back({AlarmReport::Type::kEnd, ended_alarm(entry.first, entry.second, std::ranges::all_of(standing, is_value))});
+      Alarm ended = ended_alarm(entry.first, entry.second, std::ranges::all_of(standing, is_value));
+      if (ended.kind == Alarm::Kind::kSilent && !is_of_readings) ended.text = "online again";
+      if (!reminds_of(ended)) due.push_back({AlarmReport::Type::kEnd, std::move(ended)});
       return true;
     });
   }
@@ -133,7 +117,7 @@ struct Update {
       const std::string cooldown = cooldown_key(alarm);
       if (state.sent.contains(cooldown)) continue;
       const bool is_new = state.told.emplace(alarm_key(alarm), alarm.start_ms).second;
-      if (!is_new && (filter.changes || !has_cooldown())) continue;
+      if (!is_new && (filter.changes || !reminds_of(alarm))) continue;
       due.push_back({is_new ? AlarmReport::Type::kStart : AlarmReport::Type::kReminder, alarm});
       state.held.erase(cooldown + '\0' + alarm.text);
       if (has_cooldown()) state.sent[cooldown] = now_ms;
@@ -142,6 +126,25 @@ struct Update {
 };
 
 }  // namespace
+
+// The name of a value has no space.
+std::string alarm_key(const Alarm& alarm) {
+  return fmt::format("{} {} {}", kAlarmKindNames.at(static_cast<std::size_t>(alarm.kind)), alarm.value, alarm.field);
+}
+
+Alarm alarm_of_key(std::string_view key, std::int64_t start_ms) {
+  const auto take_word = [&] {
+    const std::string_view word = key.substr(0, key.find(' '));
+    key.remove_prefix(std::min(key.size(), word.size() + 1));
+    return word;
+  };
+  Alarm alarm{.start_ms = start_ms};
+  if (const auto* const kind = std::ranges::find(kAlarmKindNames, take_word()); kind != kAlarmKindNames.end())
+    alarm.kind = static_cast<Alarm::Kind>(kind - kAlarmKindNames.begin());
+  alarm.value = take_word();
+  alarm.field = key;
+  return alarm;
+}
 
 bool is_relation(const std::optional<AlertReason>& reason) { return reason && reason->check.ends_with("relation"); }
 
@@ -155,8 +158,8 @@ std::pair<std::string, double> symptom_of(const AlertReason& reason) {
 }
 
 std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter,
-                                                const Event& event) {
-  Update update{*this, standing, filter, event.taken_ms};
+                                                bool notifies, const Event& event) {
+  Update update{*this, standing, filter, notifies, event.is_of_readings, event.taken_ms};
   update.expire_cooldowns();
   const bool may_summarise = event.is_of_readings && event.silence_timeout != kSourceHasEnded &&
                              standing.size() >= kFloodAlarms && std::ranges::all_of(standing, is_value);

@@ -19,6 +19,11 @@ namespace tideline::answers {
 // In milliseconds since 1970.
 using TimesByName = std::map<std::string, std::int64_t>;
 
+// Its kind, value and field, as stored; and an alarm with only these.
+std::string alarm_key(const Alarm& alarm);
+Alarm alarm_of_key(std::string_view key, std::int64_t start_ms);
+
+inline bool is_value(const Alarm& alarm) { return alarm.kind == Alarm::Kind::kValue; }
 bool is_relation(const std::optional<AlertReason>& reason);
 
 // How a field is wrong (high, low, stuck, variation or relation), and how far it is from the middle of its normal range.
@@ -37,8 +42,8 @@ struct AlarmReports {
   TimesByName sent = {};  // when each running cooldown began
   TimesByName held = {};  // the start of each alarm that waits, and is sent even if it ends meanwhile
 
-  // `standing`: those of the event that the sink wants.
-  std::vector<AlarmReport> take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter, const Event& event);
+  // `standing`: those of the event that the sink wants. `notifies`: a person reads it.
+  std::vector<AlarmReport> take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter, bool notifies, const Event& event);
   bool operator==(const AlarmReports&) const = default;
 };
 

@@ -1,5 +1,8 @@
 #include "runtime/sinks/event.h"
 
+#include <algorithm>
+#include <cmath>
+
 #include <fmt/format.h>
 
 #include "core/base/check.h"
@@ -30,6 +33,20 @@ Json visit_json(const Visit& visit) {
   return json;
 }
 
+// Of its field, or else of its value. Nothing if it has ended, or the sensor is not checked.
+std::optional<double> present_reading(const Event& event, const Alarm& alarm) {
+  const auto* const numbers = std::get_if<OutputArrays>(event.result.get());
+  const auto is_unchecked = [](const Alarm& each) { return each.kind != Alarm::Kind::kValue; };
+  const auto is_it = [&](const Alarm& each) { return each.field == alarm.field && each.start_ms == alarm.start_ms; };
+  if (numbers == nullptr || std::ranges::any_of(event.alarms, is_unchecked) || std::ranges::none_of(event.alarms, is_it))
+    return std::nullopt;
+  for (const FieldReading& reading : numbers->readings)
+    if (reading.field == alarm.field) return reading.value;
+  for (const NamedValue& value : numbers->named)
+    if (alarm.field.empty() && value.name == alarm.value) return value.value;
+  return std::nullopt;
+}
+
 Json alarm_json(const Event& event, const AlarmReport& report) {
   constexpr std::array kTypes{"start", "reminder", "end"};
   const Alarm& alarm = report.alarm;
@@ -43,6 +60,9 @@ Json alarm_json(const Event& event, const AlarmReport& report) {
   if (!alarm.field.empty()) json["field"] = alarm.field;
   json["start"] = time_text(alarm.start_ms);
   json["text"] = alarm.text;
+  const bool has_waited = event.incident != Event::Update::kNone && alarm.start_ms < event.taken_ms;
+  if (report.type == AlarmReport::Type::kReminder || has_waited)
+    if (const auto reading = present_reading(event, alarm); reading && std::isfinite(*reading)) json["reading"] = *reading;
   return json;
 }
 
@@ -72,6 +92,8 @@ std::string event_json(const Event& event) {
     json["missing"].push_back({{"node", missing.node}, {"why", without_tags(missing.why)}});
   if (event.visit) json["visit"] = visit_json(*event.visit);
   for (const AlarmReport& report : event.reports) json["alarms"].push_back(alarm_json(event, report));
+  constexpr std::array kUpdates{"", "news", "digest", "end"};
+  if (event.incident != Event::Update::kNone) json["incident"] = kUpdates.at(static_cast<std::size_t>(event.incident));
   if (event.has_zones)
     for (const ZoneObjects& zone : event.zones) json["zones"][zone.zone] = counts_of(zone);
   json["answer"] = result_json(*event.result);

@@ -57,6 +57,11 @@ struct Event {
   // It has no new result and no line, and only brings `alarms` to the filters. `result` is the source's last one.
   bool is_notice = false;
   bool is_filtered = false;  // a task's own filter for a node's sink has passed it
+  bool has_new_model = false;  // its sensor's previous result came from another one
+  bool is_forgotten = false;   // of a notice: the owner has retired its sensor
+  // What `reports` say of the sensor's incident (incident.h); set by a notification's filter.
+  enum class Update : std::uint8_t { kNone, kNews, kDigest, kEnd };
+  Update incident = Update::kNone;
 };
 
 // One line of JSON without its newline (docs/formats/event.schema.json). The only writer of events. REQUIRES: event.result.

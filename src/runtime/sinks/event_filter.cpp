@@ -11,6 +11,8 @@ namespace tideline::answers {
 namespace {
 
 constexpr std::int64_t kGoneAfterMs = 3'000;
+// With the version of its entries.
+constexpr std::string_view kIncidentPart = "incident 1";
 
 bool is_wanted(const AnswerFilter& filter, const ScoredClass& entry) {
   // An argmax has no score, and passes every threshold.
@@ -120,29 +122,49 @@ bool EventFilter::wants_alarm(const Event& event, const Alarm& alarm) const {
          std::ranges::any_of(numbers->named, [&](const NamedValue& value) { return is_wanted(filter_, {.label = value.name}); });
 }
 
-std::vector<AlarmReport> EventFilter::due_reports(const Event& event) {
+EventFilter::KnownAlarms& EventFilter::known_alarms(const Event& event) {
   const std::string stream = stream_of(event);
   const auto [entry, is_new] = alarms_.try_emplace(stream);
-  AlarmReports& reports = entry->second;
-  if (is_new)
-    reports = {.told = load_times(stream, "alarms"),
-               .sent = load_times(stream, "alarm cooldowns"),
-               .held = load_times(stream, "held alarms")};
+  KnownAlarms& known = entry->second;
+  if (!is_new) return known;
+  known.reports = {.told = load_times(stream, "alarms"),
+                   .sent = load_times(stream, "alarm cooldowns"),
+                   .held = load_times(stream, "held alarms")};
   // Up to 1.1.0 alerts were stored as changes. One that has ended during the upgrade still gets its end.
-  if (is_new && memory_ && !event.is_notice && std::holds_alternative<OutputArrays>(*event.result)) {
+  if (memory_ && !event.is_notice && std::holds_alternative<OutputArrays>(*event.result)) {
     for (const auto& [name, count] : memory_->load(stream))
-      if (std::ranges::count(event.alarms, name, &Alarm::value) == 0) reports.told["value " + name] = event.taken_ms;
+      if (std::ranges::count(event.alarms, name, &Alarm::value) == 0) known.reports.told["value " + name] = event.taken_ms;
     memory_->store(stream, {});
   }
-  if (event.alarms.empty() && reports == AlarmReports()) return {};
-  std::vector<Alarm> wanted = event.alarms;
-  std::erase_if(wanted, [&](const Alarm& alarm) { return !wants_alarm(event, alarm); });
-  const AlarmReports before = reports;
-  std::vector<AlarmReport> due = reports.take_due(wanted, written_, event);
-  if (reports == before) return due;
-  store_times(stream, "alarms", reports.told);
-  store_times(stream, "alarm cooldowns", reports.sent);
-  store_times(stream, "held alarms", reports.held);
+  if (!reports_incidents(event)) return known;
+  known.incident = Incident(load_times(stream, kIncidentPart));
+  known.incident.adopt(known.reports, event.taken_ms);
+  return known;
+}
+
+void EventFilter::store_alarms(const Event& event, const KnownAlarms& known) const {
+  const std::string stream = stream_of(event);
+  store_times(stream, "alarms", known.reports.told);
+  store_times(stream, "alarm cooldowns", known.reports.sent);
+  store_times(stream, "held alarms", known.reports.held);
+  store_times(stream, kIncidentPart, known.incident.stored());
+}
+
+Incident::Message EventFilter::due_reports(const Event& event, bool is_open) {
+  KnownAlarms& known = known_alarms(event);
+  if (event.alarms.empty() && known == KnownAlarms()) return {};
+  std::vector<Alarm> of_incident, single;
+  for (const Alarm& alarm : event.alarms)
+    if (wants_alarm(event, alarm)) (reports_incidents(event) && is_value(alarm) ? of_incident : single).push_back(alarm);
+  const KnownAlarms before = known;
+  if (event.is_forgotten) known = {};
+  known.incident.follow(of_incident, event);
+  Incident::Message due;
+  if (is_open) {
+    due = known.incident.take_due(of_incident, event);
+    for (AlarmReport& report : known.reports.take_due(single, written_, notifies_, event)) due.reports.push_back(std::move(report));
+  }
+  if (known != before) store_alarms(event, known);
   return due;
 }
 
@@ -221,16 +243,17 @@ bool EventFilter::is_alert_due(const Event& event) {
 
 std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
   if (event.is_filtered || ((event.visit ? written_ : filter_) == AnswerFilter{} && !event.is_notice)) return event;
-  if (!event.visit && !is_within(filter_.hours, event.taken_ms)) {
-    if (filter_.changes) forget_changes(event);
-    return std::nullopt;
-  }
+  const bool is_open = event.visit || is_within(filter_.hours, event.taken_ms);
+  if (!is_open && filter_.changes) forget_changes(event);
   if (has_state() && !event.visit && event.result) {
-    if (std::vector<AlarmReport> due = due_reports(event); !due.empty()) return with_reports(std::move(event), std::move(due));
+    if (Incident::Message due = due_reports(event, is_open); !due.reports.empty()) {
+      event.incident = due.update;
+      return with_reports(std::move(event), std::move(due.reports));
+    }
     const bool wants_only_alarms = notifies_ && written_.cooldown_ms == 0;
     if (std::holds_alternative<OutputArrays>(*event.result) && (wants_only_alarms || counts_of(event))) return std::nullopt;
   }
-  if (event.is_notice) return std::nullopt;
+  if (event.is_notice || !is_open) return std::nullopt;
   std::optional<Event> selected = select(std::move(event), arrived);
   if (selected && filter_.cooldown_ms > 0 && !is_alert_due(*selected)) return std::nullopt;
   return selected;

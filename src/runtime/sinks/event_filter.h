@@ -15,6 +15,7 @@
 #include "core/endpoints/answer_sink.h"
 #include "runtime/sinks/alarm_reports.h"
 #include "runtime/sinks/event.h"
+#include "runtime/sinks/incident.h"
 
 namespace tideline::answers {
 
@@ -83,7 +84,17 @@ class EventFilter {
   // times, so a backlog that arrives in a burst gives the alerts that it would have given live.
   bool admit(const std::string& stream, const Counts& seen, std::int64_t taken_ms);
   bool wants_alarm(const Event& event, const Alarm& alarm) const;
-  std::vector<AlarmReport> due_reports(const Event& event);
+  // What the sink knows of one source.
+  struct KnownAlarms {
+    AlarmReports reports = {};
+    Incident incident = {};
+    bool operator==(const KnownAlarms&) const = default;
+  };
+  bool reports_incidents(const Event& event) const { return notifies_ && written_.cooldown_ms == 0 && event.is_of_readings; }
+  KnownAlarms& known_alarms(const Event& event);
+  void store_alarms(const Event& event, const KnownAlarms& known) const;
+  // Nothing is due unless the sink `is_open`, which is within its hours.
+  Incident::Message due_reports(const Event& event, bool is_open);
   std::string memory_key(const std::string& stream, std::string_view part) const;
   TimesByName load_times(const std::string& stream, std::string_view part) const;
   void store_times(const std::string& stream, std::string_view part, const TimesByName& times) const;
@@ -94,7 +105,7 @@ class EventFilter {
   std::optional<Memory> memory_;
   std::map<std::string, Changes> changes_;        // by "TASK/SOURCE"
   std::map<std::string, TimesByName> cooldowns_;  // the same; when each class was last reported
-  std::map<std::string, AlarmReports> alarms_;    // the same
+  std::map<std::string, KnownAlarms> alarms_;    // the same
 };
 
 // The prefix of a filter's keys in a FilterState. Entries of one `sink` may watch different classes, zones or hours of one task.

@@ -97,18 +97,31 @@ std::optional<AlarmPhase> phase_of(const nlohmann::json& alarm, const nlohmann::
   return is_past ? std::nullopt : std::optional(AlarmPhase::kEnded);
 }
 
-// An alarm that is sent late, or again, says when it started.
+// An alarm that is sent late, or again, says when it started and what its reading is now.
 std::string alarm_clause(const nlohmann::json& alarm, AlarmPhase phase, const std::string& time) {
   const std::string text = printable(word_of(member_of(alarm, "text")), kFindingsBytesMax);
   const std::string start = word_of(member_of(alarm, "start"));
   // A result that a node stored during an outage is older than the silence which it ends.
   if (phase == AlarmPhase::kEnded) return text + (seconds_of(time) < seconds_of(start) ? "" : time_words(time));
   if (phase == AlarmPhase::kPast) return fmt::format("earlier: {} (at {})", text, start_words(start, time));
-  return fmt::format("{}{} (since {})", word_of(member_of(alarm, "type")) == "reminder" ? "still in alarm: " : "", text,
-                     start_words(start, time));
+  const bool is_reminder = word_of(member_of(alarm, "type")) == "reminder";
+  if (const nlohmann::json& reading = member_of(alarm, "reading"); reading.is_number())
+    return fmt::format("{}{} is now {:.7g} (at {}: {})", is_reminder ? "still in alarm: " : "",
+                       printable(word_of(member_of(alarm, alarm.contains("field") ? "field" : "value")), kFindingsBytesMax),
+                       reading.get<double>(), start_words(start, time), text);
+  if (is_reminder) return fmt::format("still in alarm (at {}: {})", start_words(start, time), text);
+  return fmt::format("{} (since {})", text, start_words(start, time));
 }
 
-std::string alarm_words(const nlohmann::json& alarms, const std::string& time, bool is_in_alarm) {
+bool is_of_value(const nlohmann::json& alarm) { return word_of(member_of(alarm, "kind")) == "value"; }
+
+std::string alarm_words(const nlohmann::json& line) {
+  const nlohmann::json& alarms = member_of(line, "alarms");
+  const bool is_in_alarm = !member_of(member_of(line, "answer"), "alerts").empty();
+  // An incident's end is sent long after the calm began, which is its `start`.
+  const auto time_of = [&](const nlohmann::json& alarm) {
+    return word_of(word_of(member_of(line, "incident")) == "end" && is_of_value(alarm) ? member_of(alarm, "start") : member_of(line, "time"));
+  };
   constexpr std::size_t kAlarmsNamedMax = 2;
   constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"), std::pair(AlarmPhase::kPast, "Also earlier"),
                                  std::pair(AlarmPhase::kEnded, "Also ended")};
@@ -120,7 +133,7 @@ std::string alarm_words(const nlohmann::json& alarms, const std::string& time, b
     for (auto each = alarms.rbegin(); each != alarms.rend(); ++each) {
       if (phase_of(*each, alarms) != phase) continue;
       if (words.size() < kAlarmsNamedMax)
-        words.push_back(alarm_clause(*each, phase, time));
+        words.push_back(alarm_clause(*each, phase, time_of(*each)));
       else if (each->contains("field"))
         fields.push_back(word_of(member_of(*each, "field")));
       else
@@ -137,6 +150,25 @@ std::string alarm_words(const nlohmann::json& alarms, const std::string& time, b
   return fmt::format("{}", fmt::join(words, ". "));
 }
 
+struct Notification {
+  std::string text;
+  bool is_quiet = false;  // it calls for no response, so the phone need not ring
+};
+
+Notification notification_of(const Event& event, std::int64_t now_ms) {
+  constexpr std::time_t kLateSeconds = 300;
+  const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
+  const nlohmann::json& alarms = member_of(line, "alarms");
+  const auto is_quiet = [&](const nlohmann::json& alarm) {
+    return word_of(member_of(alarm, "type")) == "end" || (is_of_value(alarm) && word_of(member_of(line, "incident")) == "digest");
+  };
+  Notification notification{event_sentence(event), !alarms.empty() && std::all_of(alarms.begin(), alarms.end(), is_quiet)};
+  const std::optional<std::time_t> time = seconds_of(word_of(member_of(line, "time")));
+  if (std::tm day{}; time && (now_ms / 1000) - *time > kLateSeconds && ::localtime_r(&*time, &day) != nullptr)
+    notification.text += fmt::format(" (as of {}-{:02}-{:02} {})", 1900 + day.tm_year, 1 + day.tm_mon, day.tm_mday, clock_words(*time));
+  return notification;
+}
+
 }  // namespace
 
 std::string event_sentence(const Event& event) {
@@ -145,25 +177,29 @@ std::string event_sentence(const Event& event) {
   const std::string subject = event.task + (sensor.empty() ? "" : " " + printable(sensor, kFindingsBytesMax));
   const std::string time = word_of(member_of(line, "time"));
   if (line.contains("alarms"))
-    return subject + ": " + alarm_words(member_of(line, "alarms"), time, !member_of(member_of(line, "answer"), "alerts").empty());
+    return subject + ": " + alarm_words(line);
   const nlohmann::json& visit = member_of(line, "visit");
   const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
   return subject + ": " + printable(findings, kFindingsBytesMax) + time_words(time);
 }
 
-PostContent chat_content(const Event& event) {
+PostContent chat_content(const Event& event, std::int64_t now_ms) {
+  const auto [sentence, is_quiet] = notification_of(event, now_ms);
   // Slack and Telegram share `text`, and only Slack decodes entities, so what could mention somebody becomes its full-width form.
   std::string text, markdown;
-  for (const char each : event_sentence(event)) text += each == '@' ? "\uff20" : each == '<' ? "\uff1c" : std::string(1, each);
+  for (const char each : sentence) text += each == '@' ? "\uff20" : each == '<' ? "\uff1c" : std::string(1, each);
   for (const char each : text) {
     if (std::string_view("\\*_~`|[]").find(each) != std::string_view::npos) markdown += '\\';
     markdown += each;
   }
-  const nlohmann::json body{{"text", text},
+  nlohmann::json body{{"text", text},
                             {"mrkdwn", false},
                             {"content", markdown},
                             {"allowed_mentions", {{"parse", nlohmann::json::array()}}},
                             {"message", text}};
+  // For Telegram, Pushover and Discord. Slack has no such key.
+  constexpr int kSuppressNotifications = 1 << 12;
+  if (is_quiet) body.update({{"disable_notification", true}, {"priority", -1}, {"flags", kSuppressNotifications}});
   return {.headers = {"Content-Type: application/json"},
           .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)};
 }
@@ -175,13 +211,17 @@ PostContent json_content(const Event& event, std::string_view jpeg) {
   return content;
 }
 
-PostContent ntfy_content(const Event& event, std::string_view jpeg) {
-  const std::string sentence = event_sentence(event);
-  if (jpeg.empty()) return {.headers = {"Content-Type: text/plain; charset=utf-8"}, .body = sentence};
+PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t now_ms) {
+  const auto [sentence, is_quiet] = notification_of(event, now_ms);
+  PostContent content{.headers = {"Content-Type: text/plain; charset=utf-8"}, .body = sentence};
   // The encoding of RFC 2047 takes any label through a header.
-  return {.headers = {"Content-Type: image/jpeg", "X-Filename: snapshot.jpg",
+  if (!jpeg.empty())
+    content = {.headers = {"Content-Type: image/jpeg", "X-Filename: snapshot.jpg",
                       fmt::format("X-Message: =?UTF-8?B?{}?=", to_base64(sentence))},
           .body = std::string(jpeg)};
+  // It overrides a priority in the address.
+  if (is_quiet) content.headers.emplace_back("X-Priority: low");
+  return content;
 }
 
 }  // namespace tideline::answers

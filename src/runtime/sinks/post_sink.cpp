@@ -12,6 +12,8 @@
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/post_content.h"
 #include "runtime/sinks/sink.h"
+#include "core/platform/wall_time.h"
+#include "runtime/sinks/delivery.h"
 
 namespace tideline::answers {
 namespace {
@@ -56,7 +58,7 @@ class PostSink : public Sink {
   PostSink(AnswerSink config, SinkHealth& health)
       : config_(std::move(config)),
         health_(health),
-        name_(shown(config_)),
+        name_(sink_name(config_)),
         client_({.authority = {.file = config_.ca_file}, .uses_proxy = true}) {}
 
   Status open() {
@@ -105,8 +107,8 @@ class PostSink : public Sink {
   }
 
   PostContent content_of(const Event& event, std::string_view jpeg) const {
-    if (config_.format == AnswerSink::Format::kChat) return chat_content(event);
-    return config_.notifies() ? ntfy_content(event, jpeg) : json_content(event, jpeg);
+    if (config_.format == AnswerSink::Format::kChat) return chat_content(event, wall_ms());
+    return config_.notifies() ? ntfy_content(event, jpeg, wall_ms()) : json_content(event, jpeg);
   }
 
   // A server may repeat the request in its reply, and any long part of the address may be a secret.
@@ -126,6 +128,12 @@ class PostSink : public Sink {
         body, [](char each) { return each == '\n' || each == '\r'; }, ' ');
     const std::string_view text = trim_blanks(body);
     return text.empty() || text.starts_with('<') ? "" : fmt::format(" ({})", printable(text, kShownBytesMax));
+  }
+
+  // A late notification is worth little, and Discord may give the delay in milliseconds.
+  std::chrono::milliseconds retry_after() {
+    const std::chrono::milliseconds asked = client_.retry_after();
+    return config_.notifies() ? std::min(asked, DeliverySettings().longest_retry) : asked;
   }
 
   Reply post(const Event& event, std::string_view jpeg, const CancelToken& cancel) {
@@ -154,7 +162,7 @@ class PostSink : public Sink {
       return {.kind = kind,
               .reason = fmt::format("[events] {} replied with HTTP status {}{}{}", name_, http,
                                     http / 100 == 4 ? shown_reply(std::move(body)) : "", status_hint(http)),
-              .retry_after = client_.retry_after()};
+              .retry_after = retry_after()};
     }
     const http_client::Failure failure = client_.failure();
     if (failure == http_client::Failure::kTimeout && client_.was_sent()) timeout_ = std::min(2 * timeout_, kLongestTimeout);
