@@ -227,6 +227,7 @@ Validated validated(const fleet::Fleet& fleet) {
     for (const std::string& layer : task.allowed_layers) tasks.back()["allowed_cuts"].push_back(layer);
     for (const std::uint32_t blocks : task.allowed_cuts)
       tasks.back()["allowed_cuts"].push_back(blocks == fleet::kAllBlocks ? Json("all") : Json(blocks));
+    if (!task.classes.empty()) tasks.back()["classes"] = task.classes.items();
     if (!task.may_follow) tasks.back()["following"] = "off";
     if (task.forced_tiling || !task.allows_tiles)
       tasks.back()["tiles"] = task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "off";

@@ -67,6 +67,7 @@ struct WatchArguments {
   std::string home_assistant;
   bool reports_changes = false;
   bool pauses = false;
+  std::vector<std::string> classes;
   std::vector<std::string> unset;
   std::string accept;
   std::string detector_size;
@@ -272,6 +273,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
                watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant, stored_secrets));
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
   watch::store_secrets(site.secrets);
+  site.classes = arguments.classes;
   site.handed_files = arguments.handed.copies;
   site.reports_changes = arguments.reports_changes;
   site.config = absolute_path_of(arguments.config);
@@ -532,13 +534,28 @@ Status complete_change(const Context& context, const WatchArguments& arguments, 
   return complete_draft(context, arguments, site, draft.path());
 }
 
+// The first word may name both a task and a model's folder. For a sink or a pause of bare names, it means the task.
+void take_task_name(const watch::StoredSite& stored, WatchArguments& arguments) {
+  std::string word = arguments.model;
+  for (const auto& [original, copy] : arguments.handed.copies)
+    if (copy == arguments.model && stored.task(original) != nullptr) word = original;
+  if (stored.task(word) == nullptr) return;
+  const auto selects = [](const std::string& flag) { return flag == "pause" || flag == "home-assistant" || flag.starts_with("events"); };
+  const auto is_other_task = [&](const std::string& name) { return name != word && stored.task(name) != nullptr; };
+  const bool selects_tasks = arguments.pauses || !arguments.task.events.empty() || !arguments.home_assistant.empty() ||
+                             std::ranges::any_of(arguments.unset, selects);
+  if (std::error_code ignored; std::filesystem::exists(arguments.model, ignored) && !(selects_tasks && std::ranges::all_of(arguments.sources, is_other_task)))
+    return;
+  arguments.model.clear();
+  arguments.sources.insert(arguments.sources.begin(), word);
+}
+
 // Applies the command line to the existing site of --site, and runs that unless it runs already.
 Status change_site(Context& context, WatchArguments arguments) {
   const std::string& folder = arguments.site;
   TIDELINE_TRY(auto edit, begin_site_edit(context, folder));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
-  if (std::error_code ignored; stored.task(arguments.model) != nullptr && !std::filesystem::exists(arguments.model, ignored))
-    arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
+  take_task_name(stored, arguments);
   std::vector<std::string> named_tasks;
   TIDELINE_TRY(arguments.sources, stored.name_sources(arguments.sources, named_tasks));
   // Their variables are about to get new values.
@@ -573,6 +590,7 @@ Status change_site(Context& context, WatchArguments arguments) {
     TIDELINE_CHECK_OK(try_node(context, *edit, stored));
     TIDELINE_TRY(is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
   } else if (site::is_running(folder)) {
+    TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
                              suggested_word(folder))};
@@ -672,6 +690,10 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_flag(
       "--pause", arguments->pauses,
       "Disconnect the named cameras of the site, or all, and keep their zones and options. --unset pause resumes them");
+  command.add_option("--classes", arguments->classes, "Report only objects of these classes, such as person,car (default: all)")
+      ->delimiter(',')
+      ->further([](const std::string&) { return false; })
+      ->type_name("NAME,...");
   command
       .add_option("--unset", arguments->unset,
                   "Remove an option from the site (repeatable), such as max-loss, home-assistant, zone=NAME or events=SINK")
@@ -699,6 +721,9 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.get_option("--unset")->further([](const std::string&) { return false; });
   for (const char* list : {"--zone", "--limit"})
     command.get_option(list)->further([](const std::string& word) { return CLI::has_equals(word) && !watch::is_source(word); });
+  command.get_option("--events")->description(
+      "Publish events to this sink (repeatable): a file, - for standard output, mqtt://HOST:PORT/TOPIC, http://.., or a sink as in "
+      "fleet.yaml, such as '{post: URL, format: ntfy}' for a phone. It serves the tasks given by NAME alone, or else all");
   command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
   command
       .add_option("--tolerance", arguments->tolerance,
@@ -735,7 +760,7 @@ void add_watch_command(CLI::App& app, Context& context) {
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
     for (const char* flag : {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate",
-                             "--device", "--detector-size", "--pause"})
+                             "--device", "--detector-size", "--pause", "--classes"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
     if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");

@@ -19,7 +19,8 @@ std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answ
     return static_cast<std::size_t>(std::find(sinks.begin(), sinks.end(), sink) - sinks.begin());
   };
   std::vector<answers::Route> routes;
-  for (const answers::AnswerSink& sink : fleet.answers) routes.push_back({.sink = index_of(sink)});
+  for (std::size_t i = 0; i < fleet.answers.size(); ++i)
+    if (fleet.sink_scopes.empty() || fleet.sink_scopes[i].names.empty()) routes.push_back({.sink = index_of(fleet.answers[i])});
   for (const FleetTask& task : fleet.tasks)
     for (const FleetSource& source : task.sources)
       for (const answers::AnswerSink& sink : task.answers)
@@ -87,7 +88,8 @@ EventSource event_source_of(const FleetTask& task, std::string node, ModelSignat
           .sinks = task.answers.items(),
           .has_whole_frames = has_whole_frames,
           .zones = task.zones.items(),
-          .is_camera = kind == kAddress || kind == kCamera || kind == kCommand};
+          .is_camera = kind == kAddress || kind == kCamera || kind == kCommand,
+.classes = task.classes.items()};
 }
 
 }  // namespace tideline::fleet

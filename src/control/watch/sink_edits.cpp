@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "runtime/sinks/destination.h"
+#include "core/base/text.h"
 
 namespace tideline::watch {
 namespace {
@@ -16,7 +17,7 @@ using answers::AnswerSink;
 
 // Nothing for a `node_sink`.
 std::optional<AnswerSink> sink_of(const Keys& entry) {
-  const auto sink = answers::parse_answer_sink(map_yaml(entry));
+  const auto sink = answers::parse_answer_sink(map_yaml(without_scope(entry)));
   return sink ? std::optional(*sink) : std::nullopt;
 }
 
@@ -59,16 +60,23 @@ std::optional<std::size_t> changes_entry(const std::vector<Keys>& entries, const
   return std::nullopt;
 }
 
-// `claimed`: the entries that other sinks of the command line stand for.
-Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& sink, std::set<std::size_t>& claimed) {
-  const std::string list = text.sinks_key();
-  const std::vector<Keys> entries = text.entries(list);
+// An entry with the destination of a given sink.
+struct SinkMatch {
+  std::size_t index = 0;
+  Keys keys = {};  // without its scope
+  answers::SinkScope scope = {};
+  bool has_all_keys = false;   // and perhaps more that the user has written
+  bool selects_alike = false;  // so the given sink means this entry
+};
+
+std::vector<SinkMatch> matches_of(const FleetText& text, const std::string& folder, const AnswerSink& sink) {
+  const std::vector<Keys> entries = text.entries(text.sinks_key());
   const Keys given = keys_of(sink_yaml(sink));
   const std::string kind = answers::kind_name(sink.kind);
-  std::optional<std::size_t> match;
+  std::vector<SinkMatch> matches;
   for (std::size_t i = 0; i < entries.size(); ++i) {
     const std::optional<AnswerSink> present = sink_of(entries[i]);
-    if (claimed.contains(i) || !present || !is_same_destination(*present, sink, folder)) continue;
+    if (!present || !is_same_destination(*present, sink, folder)) continue;
     const auto has_key = [&](const auto& key) {
       // Of a webhook, only the login and the options of ntfy can differ.
       if (key.first == kind && sink.kind == AnswerSink::Kind::kPost) {
@@ -77,23 +85,91 @@ Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& si
       }
       return key.first == kind || key.first == "topic" || value_of(entries[i], key.first) == key.second;
     };
-    // It has this already, and perhaps more that the user has written.
-    if (std::ranges::all_of(given, has_key)) {
-      claimed.insert(i);
-      return {};
-    }
     const answers::AnswerFilter &was = present->filter, &is = sink.filter;
-    if (!match && was.classes == is.classes && was.zones == is.zones && was.visits == is.visits &&
-        (was.hours == is.hours || is.hours.empty() || destination_key(*present, folder) == destination_key(sink, folder)))
-      match = i;
+    const bool selects_alike = was.classes == is.classes && was.zones == is.zones && was.visits == is.visits &&
+        (was.hours == is.hours || is.hours.empty() || destination_key(*present, folder) == destination_key(sink, folder));
+    matches.push_back({i, without_scope(entries[i]), scope_of(entries[i]), std::ranges::all_of(given, has_key), selects_alike});
   }
-  claimed.insert(match.value_or(entries.size()));
-  if (!match) return text.append(list, fmt::format("  - {}\n", sink_yaml(sink)));
-  for (const auto& [key, value] : given) TIDELINE_CHECK_OK(text.set(list, *match, {key}, value));
+  return matches;
+}
+
+Status set_sink_keys(FleetText& text, std::size_t entry, const Keys& keys) {
+  for (const auto& [key, value] : keys) TIDELINE_CHECK_OK(text.set(text.sinks_key(), entry, {key}, value));
   return {};
 }
 
-Status put_home_assistant(FleetText& text, const AnswerSink& sink, const std::set<std::size_t>& claimed) {
+// Both return the entry that stands for the sink.
+Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::vector<SinkMatch> matches) {
+  std::erase_if(matches, [](const SinkMatch& each) { return !each.selects_alike && (!each.has_all_keys || each.scope.is_only); });
+  if (matches.empty()) {
+    TIDELINE_CHECK_OK(append_sink(text, sink_yaml(sink), {}));
+    return text.entries(text.sinks_key()).size() - 1;
+  }
+  const SinkMatch& best = *std::ranges::min_element(matches, {}, [](const SinkMatch& each) { return std::pair(each.scope.is_only, !each.has_all_keys); });
+  if (!best.has_all_keys) TIDELINE_CHECK_OK(set_sink_keys(text, best.index, keys_of(sink_yaml(sink))));
+  if (!best.scope.is_only) return best.index;
+  // Tasks with their own form of this sink must not get it twice.
+  answers::SinkScope rest;
+  for (const SinkMatch& other : matches)
+    if (&other != &best) rest.names.insert(other.scope.names.begin(), other.scope.names.end());
+  TIDELINE_CHECK_OK(set_scope(text, best.index, rest));
+  return best.index;
+}
+
+Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const std::vector<SinkMatch>& matches, const std::string& task) {
+  for (const SinkMatch& each : matches)
+    if (each.scope.covers(task) && each.has_all_keys && (each.selects_alike || each.scope.is_only)) return each.index;
+  const answers::SinkScope alone{.is_only = true, .names = {task}};
+  const Keys given = keys_of(sink_yaml(sink));
+  Keys kept;  // of the entry that the task leaves
+  const auto own = std::ranges::find_if(matches, [&](const SinkMatch& each) { return each.scope.covers(task) && each.selects_alike; });
+  if (own != matches.end() && own->scope == alone) {
+    TIDELINE_CHECK_OK(set_sink_keys(text, own->index, given));
+    return own->index;
+  }
+  const auto other_keys = [&](Keys keys) {
+    std::erase_if(keys, [&](const auto& key) { return given.contains(key.first); });
+    return keys;
+  };
+  if (own != matches.end()) {
+    kept = other_keys(own->keys);
+    TIDELINE_CHECK_OK(set_covered(text, own->index, {task}, false));
+  }
+  for (const SinkMatch& each : matches)
+    if (each.has_all_keys && other_keys(each.keys) == kept) {
+      TIDELINE_CHECK_OK(set_covered(text, each.index, {task}, true));
+      return each.index;
+    }
+  const std::size_t added = text.entries(text.sinks_key()).size();
+  TIDELINE_CHECK_OK(append_sink(text, sink_yaml(sink), alone));
+  TIDELINE_CHECK_OK(set_sink_keys(text, added, kept));
+  return added;
+}
+
+// `claimed`: the entries that other sinks of the command line stand for.
+Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& sink, const TaskNames& tasks, std::set<std::size_t>& claimed) {
+  std::set<std::size_t> own;
+  for (const std::string& task : tasks.empty() ? TaskNames{""} : tasks) {
+    std::vector<SinkMatch> matches = matches_of(text, folder, sink);
+    std::erase_if(matches, [&](const SinkMatch& each) { return claimed.contains(each.index); });
+    TIDELINE_TRY(const std::size_t entry, task.empty() ? put_site_sink(text, sink, matches) : put_task_sink(text, sink, matches, task));
+    own.insert(entry);
+  }
+  claimed.merge(own);
+  return {};
+}
+
+// All entries of the sink's destination, since an older one keeps sending.
+std::string coverage_of(const FleetText& text, const std::string& folder, const AnswerSink& sink) {
+  std::vector<std::string> parts;
+  for (const SinkMatch& each : matches_of(text, folder, sink)) {
+    const std::vector<std::string> filter = answers::filter_keys(sink_of(each.keys).value_or(sink).filter);
+    parts.push_back(scope_words(text, each.scope) + (filter.empty() ? "" : fmt::format(" with {{{}}}", fmt::join(filter, ", "))));
+  }
+  return parts.empty() ? "" : printable(fmt::format("; it covers {}", fmt::join(parts, ", and in another entry ")), 2000);
+}
+
+Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNames& tasks, const std::set<std::size_t>& claimed) {
   const std::string list = text.sinks_key();
   const std::vector<Keys> entries = text.entries(list);
   const Keys given = keys_of(sink_yaml(sink));
@@ -102,7 +178,10 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const std::se
     if (is_home_assistant(entries[i]) && !claimed.contains(i) &&
         (previous == nullptr || value_of(entries[i], "mqtt") == value_of(given, "mqtt")))
       previous = &entries[i];
-  if (previous == nullptr) return text.append(list, fmt::format("  - {}\n", sink_yaml(sink)));
+  if (previous == nullptr) return append_sink(text, sink_yaml(sink), {!tasks.empty(), {tasks.begin(), tasks.end()}});
+  for (std::size_t i = 0; i < entries.size(); ++i)
+    if (&entries[i] == previous || (i == changes_entry(entries, *previous) && scope_of(entries[i]) == scope_of(*previous)))
+      TIDELINE_CHECK_OK(tasks.empty() && scope_of(entries[i]).is_only ? set_scope(text, i, {}) : set_covered(text, i, tasks, true));
   // The same broker keeps its login.
   if (sink.user.empty() && value_of(*previous, "mqtt") == value_of(given, "mqtt")) return {};
   for (std::size_t i = 0; i < entries.size(); ++i) {
@@ -113,27 +192,23 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const std::se
   return {};
 }
 
-Result<bool> remove_sink_entries(FleetText& text, const std::set<std::size_t>& indices) {
-  for (const std::size_t index : std::views::reverse(indices)) TIDELINE_CHECK_OK(text.remove(text.sinks_key(), index));
-  return !indices.empty();
-}
-
 }  // namespace
 
-Status put_sinks(FleetText& text, const std::string& folder, const Site& site, std::vector<std::string>& notes) {
+Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks, std::vector<std::string>& notes) {
   std::set<std::size_t> claimed;
   for (const AnswerSink& sink : site.sinks) {
     const std::vector<Keys> before = text.entries(text.sinks_key());
-    TIDELINE_CHECK_OK(site.has_home_assistant && &sink == &site.sinks.back() ? put_home_assistant(text, sink, claimed)
-                                                                             : put_sink(text, folder, sink, claimed));
-    if (const std::vector<Keys> after = text.entries(text.sinks_key()); after != before)
-      notes.push_back(
-          fmt::format("{} the sink {}", after.size() > before.size() ? "added" : "changed", answers::sink_name(sink)));
+    TIDELINE_CHECK_OK(site.has_home_assistant && &sink == &site.sinks.back() ? put_home_assistant(text, sink, tasks, claimed)
+                                                                             : put_sink(text, folder, sink, tasks, claimed));
+    const std::vector<Keys> after = text.entries(text.sinks_key());
+    const char* const change = after.size() > before.size() ? "added" : "changed";
+    if (after != before || !tasks.empty())
+      notes.push_back(fmt::format("{} the sink {}{}", after == before ? "kept" : change, answers::sink_name(sink), coverage_of(text, folder, sink)));
   }
   return {};
 }
 
-Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word) {
+Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word, const TaskNames& tasks, std::vector<std::string>& notes) {
   const auto named = site_of({}, {word});
   const std::vector<Keys> entries = text.entries(text.sinks_key());
   std::set<std::size_t> indices;
@@ -148,10 +223,19 @@ Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std:
                                   (named && std::ranges::any_of(named->sinks, is_named)))))
       indices.insert(i);
   }
-  return remove_sink_entries(text, indices);
+  TIDELINE_TRY(const bool has_changed, withdraw_sinks(text, indices, tasks));
+  for (const std::size_t index : indices) {
+    const std::optional<AnswerSink> sink = sink_of(entries[index]);
+    const auto was_covered = [&](const std::string& task) { return scope_of(entries[index]).covers(task); };
+    // By its name, because an address may hold a secret.
+    if (sink && (tasks.empty() || std::ranges::any_of(tasks, was_covered)))
+      notes.push_back(fmt::format("removed the sink {}{}{}{}", answers::sink_name(*sink), tasks.empty() ? "" : " from ",
+                                  fmt::join(tasks, ", "), coverage_of(text, folder, *sink)));
+  }
+  return has_changed;
 }
 
-Result<bool> remove_home_assistant(FleetText& text, bool has_changes) {
+Result<bool> remove_home_assistant(FleetText& text, bool has_changes, const TaskNames& tasks) {
   const std::vector<Keys> entries = text.entries(text.sinks_key());
   std::set<std::size_t> indices;
   for (std::size_t i = 0; i < entries.size(); ++i) {
@@ -159,7 +243,7 @@ Result<bool> remove_home_assistant(FleetText& text, bool has_changes) {
     indices.insert(i);
     if (const auto changes = changes_entry(entries, entries[i]); changes && has_changes) indices.insert(*changes);
   }
-  return remove_sink_entries(text, indices);
+  return withdraw_sinks(text, indices, tasks);
 }
 
 bool has_home_assistant(const FleetText& text) { return std::ranges::any_of(text.entries(text.sinks_key()), is_home_assistant); }
@@ -185,9 +269,9 @@ Status set_home_assistant_events(FleetText& text, const HomeAssistantEvents& bef
     if (!changes) continue;
     changes->home_assistant = changes->picture = changes->filter.visits = false;
     changes->filter.changes = true;
-    TIDELINE_CHECK_OK(text.append(list, fmt::format("  - {}\n", sink_yaml(*changes))));
+    TIDELINE_CHECK_OK(append_sink(text, sink_yaml(*changes), scope_of(entries[i])));
   }
-  TIDELINE_CHECK_OK(remove_sink_entries(text, unused));
+  TIDELINE_CHECK_OK(withdraw_sinks(text, unused, {}));
   return {};
 }
 

@@ -1,4 +1,4 @@
-// Changes of the default sinks in a site's fleet file. Stateless.
+// Changes of the default sinks in a site's fleet file. With `tasks`, nothing changes for any other task. Stateless.
 #pragma once
 
 #include <string>
@@ -6,17 +6,18 @@
 
 #include "control/watch/fleet_text.h"
 #include "control/watch/site.h"
+#include "control/watch/sink_tasks.h"
 
 namespace tideline::watch {
 
 // Adds the site's sinks, whose paths are relative to `folder`. One with the destination, classes, zones and `visits` of an entry
 // sets its keys in that entry instead. The broker of Home Assistant replaces the previous one.
-Status put_sinks(FleetText& text, const std::string& folder, const Site& site, std::vector<std::string>& notes);
+Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks, std::vector<std::string>& notes);
 // Removes the entries with the destination of `word`, which is written as for --events or as `fleet status` shows it; all if it
 // is empty. Returns whether there was one.
-Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word);
+Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word, const TaskNames& tasks, std::vector<std::string>& notes);
 // `has_changes`: with the entries that --changes has added for it.
-Result<bool> remove_home_assistant(FleetText& text, bool has_changes);
+Result<bool> remove_home_assistant(FleetText& text, bool has_changes, const TaskNames& tasks);
 
 // What an entry with `home_assistant` publishes beside the states. Without any of it, that is every result.
 struct HomeAssistantEvents {

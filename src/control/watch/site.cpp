@@ -315,6 +315,7 @@ site::Texts option_keys(const Site& site) {
   for (auto& [key, text] : keys)
     if (key != "private" && text.find_first_not_of("0123456789.") != std::string::npos) text = yaml_text(text);
   if (!site.task.then.model.empty()) keys["then"] = then_yaml(site);
+  if (!site.classes.empty()) keys["classes"] = yaml_text(site.classes);
   if (site.tolerance > 0) keys["tolerance"] = fmt::format("{}", site.tolerance);
   return keys;
 }

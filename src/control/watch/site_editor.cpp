@@ -61,7 +61,7 @@ class SiteEditor {
     for (const std::string& option : site_.unset) TIDELINE_CHECK_OK(unset(option));
     TIDELINE_CHECK_OK(put_tasks());
     if (site_.pauses) TIDELINE_CHECK_OK(pause_tasks());
-    TIDELINE_CHECK_OK(put_sinks(text_, stored_.folder, site_, imported_.notes));
+    TIDELINE_CHECK_OK(put_sinks(text_, stored_.folder, site_, sink_tasks(), imported_.notes));
     for (auto [flag, value] : site_.dashboard) {
       // Not copied: a renewed certificate or a removed login must take effect.
       imported_.refer_to(value);
@@ -78,6 +78,7 @@ class SiteEditor {
     const auto task = text_.find("tasks", name);
     if (!task || text_.entries("tasks")[*task].contains("count")) return false;
     TIDELINE_CHECK_OK(text_.remove("tasks", *task));
+    TIDELINE_CHECK_OK(remove_from_scopes(text_, name));
     TIDELINE_CHECK_OK(finish());
     return true;
   }
@@ -267,13 +268,12 @@ class SiteEditor {
   Status unset(const std::string& option) {
     const std::string flag = option.substr(0, option.find('=')), value = option.substr(std::min(option.size(), flag.size() + 1));
     const std::string before = text_.text();
-    const std::vector<Keys> sinks = text_.entries(text_.sinks_key());
     bool was_set = false;
     if (!value.empty() && flag != "events" && flag != "zone")
       return Error{ErrorCode::kInvalidArgument, "--unset takes a value only in events=SINK and zone=NAME"};
     if (flag == "events" || flag == "home-assistant") {
-      TIDELINE_TRY(was_set, flag == "events" ? remove_sinks(text_, stored_.folder, value)
-                                             : remove_home_assistant(text_, settings_.reports_changes));
+      TIDELINE_TRY(was_set, flag == "events" ? remove_sinks(text_, stored_.folder, value, sink_tasks(), imported_.notes)
+                                             : remove_home_assistant(text_, settings_.reports_changes, sink_tasks()));
     } else if (flag == "changes") {
       was_set = std::exchange(settings_.reports_changes, false);
     } else if (flag == "device") {
@@ -287,22 +287,16 @@ class SiteEditor {
     if (!was_set)
       return Error{ErrorCode::kInvalidArgument, fmt::format("--unset: the site has no {}--{} that could be removed",
                                                             value.empty() ? "" : "such ", printable(flag))};
+    const TaskNames from = flag == "events" || flag == "home-assistant" ? sink_tasks() : TaskNames();
     if (value.empty())
-      imported_.notes.push_back("removed --" + printable(flag));
+      imported_.notes.push_back(fmt::format("removed --{}{}{}", printable(flag), from.empty() ? "" : " from ", fmt::join(from, ", ")));
     else if (flag == "zone")
       imported_.notes.push_back("removed the zone " + printable(value));
-    else
-      note_removed_sinks(sinks);
     return {};
   }
 
-  // By their names, because an address may hold a secret.
-  void note_removed_sinks(const std::vector<Keys>& before) {
-    const std::vector<Keys> after = text_.entries(text_.sinks_key());
-    for (const Keys& entry : before)
-      if (const auto sink = answers::parse_answer_sink(map_yaml(entry)); sink && std::ranges::count(after, entry) == 0)
-        imported_.notes.push_back("removed the sink " + answers::sink_name(*sink));
-  }
+  // Only bare names limit a sink, so that the command which has created a site can be repeated.
+  TaskNames sink_tasks() const { return names_model_ || !site_.sources.empty() ? TaskNames() : site_.named_tasks; }
 
   // What all tasks of its model have of these holds for a new one too: a camera must not leave the site by an omission.
   Status inherit_options(std::size_t task) {
@@ -352,7 +346,7 @@ class SiteEditor {
   }
 
   Status put_tasks() {
-    const bool changes_tasks = names_model_ || !site_.sources.empty() || !site_.task.texts.empty() || site_.tolerance > 0;
+    const bool changes_tasks = names_model_ || !site_.sources.empty() || !site_.task.texts.empty() || site_.tolerance > 0 || !site_.classes.empty();
     for (std::size_t i = 0; changes_tasks && i < selected_.size(); ++i) TIDELINE_CHECK_OK(change_task(selected_[i]));
     for (const Source& source : site_.sources)
       if (stored_.task(source.task) == nullptr) TIDELINE_CHECK_OK(add_task(source));
@@ -423,11 +417,11 @@ class SiteEditor {
       if (const fleet::FleetModel& model = fleet.models[m]; input_kind(model) == InputKind::kImages && !model.config.empty())
         TIDELINE_CHECK_OK(put_motion_filter(model));
     const bool had_sink =
-        has_home_assistant(FleetText(stored_.text, "")) && std::ranges::count(site_.unset, "home-assistant") == 0;
+        has_home_assistant(FleetText(stored_.text, "")) && (std::ranges::count(site_.unset, "home-assistant") == 0 || !site_.has_home_assistant);
     const HomeAssistantEvents before = home_assistant_events(stored_.fleet, had_sink && stored_.settings.reports_changes),
                               after = home_assistant_events(fleet, settings_.reports_changes);
     TIDELINE_CHECK_OK(set_home_assistant_events(text_, before, after));
-    if (had_sink && before.picture && !after.picture) imported_.notes.emplace_back("Home Assistant gets no picture any more");
+    if (has_home_assistant(text_) && before.picture && !after.picture) imported_.notes.emplace_back("Home Assistant gets no picture any more");
     if (settings_.reports_changes == stored_.settings.reports_changes) return {};
     TIDELINE_TRY(answers::SiteId id, answers::read_site_id(stored_.folder));
     id.is_sparse = settings_.reports_changes;

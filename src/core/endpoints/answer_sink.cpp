@@ -292,7 +292,7 @@ void resolve_paths(AnswerSink& sink, const std::string& folder) {
     resolve(*file);
 }
 
-Result<AnswerSink> read_answer_sink(const YamlNode& node) {
+Result<AnswerSink> read_answer_sink(const YamlNode& node, SinkScope* scope) {
   TIDELINE_TRY(YamlMap map, node.map());
   if (map.optional("node_sink").present())
     return node.error("`node_sink` works only in a fleet file, for a camera that a node reads; here expected one of " +
@@ -321,6 +321,9 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node) {
   if (sink.kind == AnswerSink::Kind::kPictures) TIDELINE_CHECK_OK(read_pictures(map, sink));
   TIDELINE_CHECK_OK(read_filter(map, sink.filter));
   TIDELINE_CHECK_OK(read_alert_times(map, sink.filter));
+  if (scope != nullptr) {
+    TIDELINE_TRY(*scope, read_sink_scope(map));
+  }
   TIDELINE_CHECK_OK(map.finish());
   return sink;
 }

@@ -10,6 +10,7 @@
 #include "core/base/units.h"
 #include "core/base/yaml.h"
 #include "core/endpoints/hours.h"
+#include "core/endpoints/sink_scope.h"
 
 namespace tideline::answers {
 
@@ -93,7 +94,8 @@ void resolve_paths(AnswerSink& sink, const std::string& folder);
 
 // {file: answers.jsonl}, {command: "./notify"}, {mqtt: "127.0.0.1:1883", topic: "home/{task}"}, {post: "http://127.0.0.1/door"},
 // {pictures: seen, classes: [person], score: 0.5, changes: true}.
-Result<AnswerSink> read_answer_sink(const YamlNode& node);
+// `scope`: if given, the entry may name its tasks.
+Result<AnswerSink> read_answer_sink(const YamlNode& node, SinkScope* scope = nullptr);
 
 // A place as a command line names it: "seen.jsonl", "-" (standard output), "mqtt://HOST:PORT/TOPIC", "http://..", or an entry as
 // above.

@@ -175,6 +175,7 @@ struct FleetTask {
   // Names in `keep_on_source` and `allowed_cuts`, until resolve_layer_names() has turned them into numbers.
   std::string kept_layer = {};
   std::vector<std::string> allowed_layers = {};
+  SharedList<std::string> classes = {};  // of the boxes that it reports; empty: all
 
   // Whether only features may leave the source. The inputs behind a group's devices are features already.
   bool keeps_raw_input() const { return keep_on_source > 0 && !keeps_only_for_noise && devices.empty(); }
@@ -222,6 +223,7 @@ struct Fleet {
   // Names of tasks with `paused`. load_fleet() checks them like the others, and then leaves them out of `tasks`.
   std::vector<std::string> paused = {};
   std::vector<std::size_t> paused_models = {};  // of the tasks that it has left out
+  std::vector<answers::SinkScope> sink_scopes = {};  // for each of `answers`; empty: all serve every task
   bool operator==(const Fleet&) const = default;
 };
 
@@ -237,6 +239,8 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
 // Relative names in the file are relative to it.
 Result<Fleet> load_fleet(const std::string& path, bool may_be_empty = false);
 
+// Those of the fleet that serve a task without a list of its own.
+SharedList<answers::AnswerSink> inherited_sinks(const Fleet& fleet, const std::string& task);
 // Of the fleet and of all its tasks, each once.
 std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet);
 

@@ -50,6 +50,21 @@ std::vector<std::string> configured_classes(const FleetModel& model) {
   return names;
 }
 
+Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
+  if (task.classes.empty()) return {};
+  const FleetModel& model = fleet.models[task.model];
+  if (!model.untrackable.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("task '{}': `classes` needs boxes, but the model '{}' {}", task.name, model.name, model.untrackable)};
+  const std::vector<std::string> labels = configured_classes(model);
+  const std::vector<std::string_view> known(labels.begin(), labels.end());
+  for (const std::string& name : task.classes)
+    if ((name.empty() || name.find_first_not_of("0123456789") != std::string::npos) && std::ranges::count(known, name) == 0)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': the `labels` of its model lack the class '{}'{}", task.name,
+                                                            printable(name), known.empty() ? "" : instead_of(name, known))};
+  return {};
+}
+
 bool takes_signal(const FleetModel& model) { return model.features.has(Feature::kSeries) || model.features.has(Feature::kSound); }
 
 std::string config_beside(const Fleet& fleet, const FleetModel& model) {
@@ -129,6 +144,7 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path, const StagedPa
   };
   resolve(fleet.answers);
   for (FleetTask& task : fleet.tasks) {
+    if (const Status known = check_task_classes(fleet, task); !known) return with_context(known.error(), path);
     resolve(task.answers);
     task.leakage_file = beside(task.leakage_file);
     if (task.frames.kind == FrameOrigin::Kind::kReadings) series::resolve_paths(task.frames.readings, fleet.folder);
@@ -153,6 +169,7 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) { return lo
 
 Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged) {
   TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty, staged));
+  if (const Status fits = check_sink_scopes(fleet); !fits) return with_context(fits.error(), path);
   // A site's sinks of visits outlast its last camera.
   const auto is_sensor = [&](const FleetTask& task) { return takes_signal(fleet.models[task.model]); };
   if (!may_be_empty || !std::ranges::all_of(fleet.tasks, is_sensor))

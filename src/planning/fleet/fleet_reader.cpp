@@ -161,7 +161,7 @@ Result<YamlNode> sinks_node(YamlMap& map) {
 
 // Replaces the sinks of a task, or the default sinks of a fleet.
 template <class Owner>
-Status read_answers(const YamlNode& yaml, Owner& owner) {
+Status read_answers(const YamlNode& yaml, Owner& owner, std::vector<answers::SinkScope>* scopes = nullptr) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
   if (list.size() > limits::kAnswerSinksMax)
     return yaml.error(fmt::format("at most {} sinks, found {}", limits::kAnswerSinksMax, list.size()));
@@ -170,7 +170,7 @@ Status read_answers(const YamlNode& yaml, Owner& owner) {
   for (const YamlNode& entry : list) {
     TIDELINE_TRY(std::optional<answers::NodeSink> on_node, answers::read_node_sink(entry));
     if (!on_node) {
-      TIDELINE_TRY(sinks.emplace_back(), answers::read_answer_sink(entry));
+      TIDELINE_TRY(sinks.emplace_back(), answers::read_answer_sink(entry, scopes != nullptr ? &scopes->emplace_back() : nullptr));
     } else if (std::find(node_sinks.begin(), node_sinks.end(), *on_node) == node_sinks.end()) {
       node_sinks.push_back(std::move(*on_node));
     }
@@ -495,6 +495,20 @@ Result<std::optional<FleetTask>> read_then(const YamlNode& yaml, const Fleet& fl
   return std::optional(std::move(task));
 }
 
+// REQUIRES: the task's sinks are read.
+Status read_task_classes(const YamlNode& yaml, FleetTask& task) {
+  if (!yaml.present()) return {};
+  const auto list = yaml.list();
+  if (!list || list->empty() || list->size() > limits::kLabelsMax) return yaml.error("expected a list of classes such as [person, car]");
+  if (!task.node_sinks.empty()) return yaml.error("`classes` cannot be used with `node_sink`: give each sink its `classes`");
+  std::vector<std::string> names;
+  for (const YamlNode& name : *list) {
+    TIDELINE_TRY(names.emplace_back(), name.text());
+  }
+  task.classes = SharedList(std::move(names));
+  return {};
+}
+
 Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   FleetTask task{.sources = {{}}, .answers = fleet.answers, .node_sinks = fleet.node_sinks};
   ErrorList errors;
@@ -515,6 +529,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   if (const YamlNode zones = map.optional("zones"); zones.present())
     if (auto polygons = read_zones(zones); errors.add(polygons)) task.zones = SharedList(std::move(*polygons));
   if (const auto sinks = sinks_node(map); errors.add(sinks) && sinks->present()) errors.add(read_answers(*sinks, task));
+  errors.add(read_task_classes(map.optional("classes"), task));
   errors.add(map.finish());
   TIDELINE_CHECK_OK(errors.status());
   if (frames.present() && fleet.models[task.model].is_live)
@@ -530,6 +545,15 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   TIDELINE_CHECK_OK(read_work_stealing(map.optional("work_stealing"), fleet.cluster, task));
   TIDELINE_CHECK_OK(read_allowed_cuts(map.optional("allowed_cuts"), task));
   return task;
+}
+
+Status apply_sink_scopes(YamlMap& map, const Fleet& fleet, FleetTask& task) {
+  TIDELINE_TRY(const YamlNode own, sinks_node(map));
+  if (!own.present())
+    task.answers = inherited_sinks(fleet, task.name);
+  else if (std::ranges::any_of(fleet.sink_scopes, [&](const auto& scope) { return scope.names.contains(task.name); }))
+    return own.error(fmt::format("task '{}' has its own list of sinks, so those of the fleet cannot name it: edit this list", task.name));
+  return {};
 }
 
 // A task, or a group of them, behind those that are there.
@@ -574,6 +598,7 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
   for (std::int64_t n = 1; n <= number; ++n) {
     FleetTask each = task;
     if (count.present()) each.name = fmt::format("{}-{}", task.name, n);
+    TIDELINE_CHECK_OK(apply_sink_scopes(map, fleet, each));
     TIDELINE_CHECK_OK(add(std::move(each)));
     if (is_paused) paused.push_back(tasks.back().name);
     if (!second) continue;
@@ -643,8 +668,19 @@ Status check_client_ids(const Fleet& fleet, const YamlNode& yaml) {
 
 }  // namespace
 
+SharedList<answers::AnswerSink> inherited_sinks(const Fleet& fleet, const std::string& task) {
+  if (fleet.sink_scopes.empty()) return fleet.answers;
+  std::vector<answers::AnswerSink> sinks;
+  for (std::size_t i = 0; i < fleet.answers.size(); ++i)
+    if (fleet.sink_scopes[i].covers(task)) sinks.push_back(fleet.answers[i]);
+  return SharedList(std::move(sinks));
+}
+
 std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet) {
-  std::vector<answers::AnswerSink> places = fleet.answers.items();
+  std::vector<answers::AnswerSink> places;
+  // Entries that differ only in their tasks are one sink.
+  for (const answers::AnswerSink& sink : fleet.answers)
+    if (fleet.sink_scopes.empty() || std::ranges::count(places, sink) == 0) places.push_back(sink);
   std::set<const void*> seen;
   for (const FleetTask& task : fleet.tasks) {
     if (!seen.insert(&task.answers.items()).second) continue;
@@ -712,7 +748,8 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
     return models.error(fmt::format("expected 1 to {} models, found {}", limits::kFleetModelsMax, model_list.size()));
   for (const YamlNode& entry : model_list)
     if (auto model = read_model(entry, fleet.models, fleet.cluster); errors.add(model)) fleet.models.push_back(std::move(*model));
-  if (answers.present()) errors.add(read_answers(answers, fleet));
+  if (answers.present()) errors.add(read_answers(answers, fleet, &fleet.sink_scopes));
+  if (std::ranges::all_of(fleet.sink_scopes, [](const auto& scope) { return scope.names.empty(); })) fleet.sink_scopes.clear();
   // The tasks of a wrong model would only repeat that it is missing.
   if (fleet.models.size() == model_list.size()) errors.add(read_tasks(tasks, fleet, may_be_empty));
   TIDELINE_CHECK_OK(errors.status());
@@ -740,6 +777,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
         return root.error("a submitted task uses the sinks of the fleet file: remove `events`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
+    if (!task.classes.empty()) return root.error("add a task with `classes` to the fleet file, and run `tideline fleet reload`");
     if (!task.leakage_file.empty())
       return root.error("add a task with `leakage_file` to the fleet file, and run `tideline fleet reload`");
     // The file says who is trusted with each role, and its links have been checked for encryption.

@@ -41,7 +41,7 @@ Status leave_out_image_sinks(const Fleet& fleet, FleetTask& task, bool may_add_s
   const bool takes_sound = fleet.models[task.model].features.has(Feature::kSound);
   if (!takes_sound && !task.frames.has_readings()) return {};
   if (std::ranges::none_of(task.answers, &AnswerSink::wants_pictures)) return {};
-  if (task.answers != fleet.answers)
+  if (task.answers != inherited_sinks(fleet, task.name))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("it reads {}, so it has no images: remove `pictures` and `picture` from its sinks",
                              takes_sound ? "sound" : "sensors")};

@@ -4,14 +4,17 @@
 
 #include <fmt/format.h>
 
+#include "core/base/text.h"
+
 namespace tideline::fleet {
 namespace {
 
 bool uses_fleet_sinks(const Fleet& fleet, const FleetTask& task) {
   if (task.node_sinks != fleet.node_sinks) return false;
-  if (task.answers == fleet.answers) return true;
+  const SharedList<answers::AnswerSink> of_fleet = inherited_sinks(fleet, task.name);
+  if (task.answers == of_fleet) return true;
   // A task without images inherits them without their pictures.
-  std::vector<answers::AnswerSink> inherited = fleet.answers.items();
+  std::vector<answers::AnswerSink> inherited = of_fleet.items();
   std::erase_if(inherited, [](const answers::AnswerSink& sink) { return sink.kind == answers::AnswerSink::Kind::kPictures; });
   for (answers::AnswerSink& sink : inherited) sink.picture = false;
   const bool has_images = !task.frames.has_readings() && !fleet.models[task.model].features.has(Feature::kSound);
@@ -45,6 +48,24 @@ Status check_task_zones(const Fleet& fleet, std::span<const FleetTask> tasks) {
       if (const Status known = check_zone_names(filter->zones, task.zones.items()); !known)
         return with_context(known.error(), fmt::format("task '{}'", task.name));
     }
+  }
+  return {};
+}
+
+Status check_sink_scopes(const Fleet& fleet) {
+  for (std::size_t i = 0; i < fleet.sink_scopes.size(); ++i) {
+    const answers::AnswerFilter& filter = fleet.answers[i].filter;
+    std::vector<Zone> zones;
+    for (const std::string& name : fleet.sink_scopes[i].names) {
+      const auto task = std::ranges::find(fleet.tasks, name, &FleetTask::name);
+      if (task == fleet.tasks.end())
+        return Error{ErrorCode::kInvalidArgument, fmt::format("a sink names the task '{}', which is not in the file", printable(name))};
+      if (!fleet.sink_scopes[i].is_only || !filter.needs_tracking()) continue;
+      TIDELINE_CHECK_OK(check_boxes(fleet, *task));
+      if (task->zones.empty()) zones.push_back({.name = std::string(kWholeFrameZone)});
+      zones.insert(zones.end(), task->zones.begin(), task->zones.end());
+    }
+    if (!zones.empty()) TIDELINE_CHECK_OK(check_zone_names(filter.zones, zones));
   }
   return {};
 }

@@ -355,6 +355,7 @@ Rows fleet_rows() {
       {"--name", kAtFleet}, {"--model", kTask | kAtThen}, {"--source", kTask}, {"--frames", kTask}, {"--count", kTask},
       {"--priority", kTask | kAtThen}, {"--tolerance", kTask | kAtThen}, {"--node", kTask | kAtThen}, {"--via", kTask | kAtThen},
       {"--devices", kTask}, {"--work-stealing", kTask}, {"--allowed-cuts", kTask}, {"--paused", kAtFleet},
+      {"--classes", kAtFleet},
   };
 }
 // clang-format on

@@ -28,6 +28,7 @@ struct EventSource {
   bool is_camera = false;
   // On a node, a task may add a filter to a sink that has none. By position in `sinks`: that filter, with its state.
   std::vector<std::shared_ptr<answers::EventFilter>> added_filters = {};
+  std::vector<std::string> classes = {};  // of the boxes that events keep; empty: all
 };
 
 // The images of a request, at the size that the camera took them.

@@ -295,6 +295,8 @@ std::string memory_prefix(const std::string& sink, const AnswerFilter& filter) {
   return prefix;
 }
 
+void keep_classes(const std::vector<std::string>& classes, ModelResult& result) { remove_unwanted({.classes = classes}, false, result); }
+
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones) {
   std::erase_if(zones, [&](const ZoneObjects& zone) { return !wants_zone(filter, zone.zone); });
   for (ZoneObjects& zone : zones)

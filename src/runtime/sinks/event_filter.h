@@ -115,6 +115,8 @@ std::string memory_prefix(const std::string& sink, const AnswerFilter& filter);
 std::optional<Counts> counts_of(const Event& event);
 Counts counts_of(const ZoneObjects& zone);
 
+// Removes what a filter with these `classes` would.
+void keep_classes(const std::vector<std::string>& classes, ModelResult& result);
 // The zones and objects that the filter selects.
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones);
 // Whether the filter selects the visit as it is known so far. Its start decides about `hours`, so an enter keeps its leave.
