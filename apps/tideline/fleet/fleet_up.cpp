@@ -320,8 +320,11 @@ Result<UpJson> ask(const Context& context, const UpArguments& arguments, const f
         ErrorCode::kDisconnected,
         fmt::format("no coordinator is running for {0}: start one with `tideline fleet up {0}`", suggested_word(arguments.file))};
   if (!answer) return answer.error();
-  TIDELINE_TRY(const std::string result, fleet::parse_answer(*answer));
-  return UpJson::parse(result, nullptr, false);
+  const auto result = fleet::parse_answer(*answer);
+  if (!result && result.error().reason == ErrorReason::kUnknownReload)
+    return Error{ErrorCode::kUnsupported, fmt::format("the running coordinator is too old for this: restart `tideline fleet up` ({})", result.error().message)};
+  if (!result) return result.error();
+  return UpJson::parse(*result, nullptr, false);
 }
 
 Status status(Context& context, const UpArguments& arguments) {
@@ -437,9 +440,6 @@ Status reload(Context& context, const UpArguments& arguments) {
   std::error_code unknown;
   const std::string file = std::filesystem::absolute(arguments.file, unknown).string();
   const auto reply = ask(context, arguments, {.command = fleet::ControlCommand::kReload, .file = file});
-  if (!reply && reply.error().reason == ErrorReason::kUnknownReload)
-    return Error{ErrorCode::kUnsupported,
-                 "the running coordinator is older than 0.3.0 and cannot reload: restart `tideline fleet up` to apply the edit"};
   if (!reply) return reply.error();
   if (context.output == Output::kJson)
     fmt::print("{}\n", reply->dump());
@@ -461,6 +461,8 @@ Status simple(Context& context, const UpArguments& arguments, const fleet::Contr
 
 Status remove_task(Context& context, const UpArguments& arguments) {
   const std::string said = arguments.name + " removed";
+  if (const std::size_t slash = arguments.name.find('/'); slash != std::string::npos && slash + 1 < arguments.name.size())
+    return simple(context, arguments, {.command = fleet::ControlCommand::kRemove, .name = arguments.name.substr(0, slash), .sensor = arguments.name.substr(slash + 1)}, printable(said, 400));
   if (const auto folder = site::folder_of(arguments.file)) {
     TIDELINE_TRY(const bool is_removed, remove_site_task(context, *folder, arguments.name, socket_of(arguments)));
     if (is_removed) {
@@ -630,7 +632,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
 
   CLI::App* remove_command =
       add("remove", "Stop a task and release its capacity; of a site folder, also delete it from the file");
-  remove_command->add_option("NAME", arguments->name, "Task name")->required();
+  remove_command->add_option("NAME", arguments->name, "Task name, or TASK/SENSOR to forget a retired sensor")->required();
   remove_command->footer("Example:\n  tideline fleet remove site/fleet.yaml gate");
   on_run(*remove_command, context, [arguments, &context] { return remove_task(context, *arguments); });
 

@@ -45,6 +45,8 @@ Result<ControlRequest> parse_control(std::string_view line) {
   if (request.command == ControlCommand::kRemove) {
     TIDELINE_TRY(request.name, map.text("name"));
     if (!is_name(request.name)) return map.error("name", fmt::format("a name must be {}", kNameRule));
+    TIDELINE_TRY(request.sensor, map.text_or("sensor", ""));
+    if (request.sensor.empty() && document.contains("sensor")) return map.error("sensor", "expected a name");
   }
   if (request.command == ControlCommand::kReload) {
     TIDELINE_TRY(request.file, map.text("file"));
@@ -71,6 +73,7 @@ std::string write_control(const ControlRequest& request) {
   }
   if (request.command == ControlCommand::kRemove) json["name"] = request.name;
   if (request.command == ControlCommand::kReload) json["file"] = request.file;
+  if (!request.sensor.empty()) json["sensor"] = request.sensor;
   if (!request.stage.empty()) json.update({{"stage", request.stage}, {"tasks", request.tasks}});
   return json.dump(-1, ' ', true, nlohmann::ordered_json::error_handler_t::replace);
 }

@@ -64,7 +64,6 @@ struct Site {
   site::Texts handed_files = {};  // as in HandedFiles
   std::vector<std::string> classes = {};
   // Only for a site that exists:
-  bool opens_to_phone = false;
   std::optional<double> rate_hz = {};  // the user's
   bool pauses = false;
   std::vector<std::string> named_tasks = {};  // by their name alone

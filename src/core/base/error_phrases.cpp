@@ -49,6 +49,11 @@ constexpr auto kReasonPhrases = std::to_array<ReasonPhrase>({
     // A coordinator before 0.3.0 lists the commands that it knows.
     {ErrorReason::kUnknownReload, {}, "down, found 'reload'"},
     {ErrorReason::kUnknownReload, {}, "the request: top level: unknown key 'stage'"},
+    // The keys that 1.2.0 lacks.
+    {ErrorReason::kUnknownReload, {}, "the request: top level: unknown key 'sensor'"},
+    {ErrorReason::kUnknownReload, {}, ": events[", "]: unknown key 'tasks'"},
+    {ErrorReason::kUnknownReload, {}, ": events[", "]: unknown key 'except_tasks'"},
+    {ErrorReason::kUnknownReload, {}, ": tasks[", "]: unknown key 'classes'"},
 
     {ErrorReason::kNodeTooOld, {}, kTooOldPhrase},
 });

@@ -263,6 +263,8 @@ Result<std::optional<NodeSink>> read_node_sink(const YamlNode& node) {
   TIDELINE_TRY(sink.name, name.text());
   if (!is_name(sink.name))
     return name.error(fmt::format("expected a name from the node's file of sinks (`tideline node --sinks`): {}", kNameRule));
+  if (map.optional(kOnlyTasksKey).present() || map.optional(kExceptTasksKey).present())
+    return node.error("a `node_sink` cannot name tasks: list it under the `events` of those tasks");
   for (const char* key : {"hours", "cooldown", "picture"})
     if (const YamlNode own = map.optional(key); own.present())
       return own.error(fmt::format(

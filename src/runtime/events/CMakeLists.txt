@@ -6,7 +6,7 @@ tideline_library(events
   DEPENDS tideline_base tideline_camera tideline_choose tideline_client tideline_dispatch tideline_executors tideline_image tideline_input
           tideline_load tideline_output tideline_pipeline tideline_platform tideline_results tideline_sinks
           tideline_alarms tideline_tensor tideline_tracking tideline_wire
-  PRIVATE tideline_multiview fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_budget tideline_multiview fmt::fmt nlohmann_json::nlohmann_json)
 tideline_proto(events task)
 tideline_test(events_test
   SOURCES decode_result_test.cpp event_publisher_test.cpp named_values_test.cpp saved_answers_test.cpp task_program_test.cpp

@@ -29,7 +29,8 @@ class FleetRequest {
 // Admits the tasks for which there is capacity, and replies when they run.
 std::unique_ptr<FleetRequest> make_submission(ControlRequest request);
 // Removes a task, with its second task.
-std::unique_ptr<FleetRequest> make_removal(std::string name);
+// With `sensor` the task stays, and forgets that sensor.
+std::unique_ptr<FleetRequest> make_removal(std::string name, std::string sensor = {});
 // Applies an edited fleet, and replies with the changes when the tasks that it starts run. `models` are those of `next`.
 std::unique_ptr<FleetRequest> make_reload(CoordinatorSetup next, HeldModels models);
 

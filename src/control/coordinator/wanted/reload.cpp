@@ -135,6 +135,8 @@ void replace_tasks(FleetParts& parts, std::vector<EditedTask> edited, const Held
     TaskIo::end_cameras(*task);
     parts.deployer.stop(*task, {.cause = {ErrorCode::kCancelled, "an edit has replaced or removed it"}},
                         TaskDeployer::Requests::kDrain);
+    if (parts.wanted.setup().is_site && parts.wanted.find(task->name()) == nullptr)
+      parts.io.publisher().forget_sensor(task->name(), std::nullopt);
   }
 }
 

@@ -7,6 +7,7 @@
 #include "control/coordinator/fleet_parts.h"
 #include "control/coordinator/wanted/fleet_request.h"
 #include "planning/fleet/second_task.h"
+#include "core/base/text.h"
 
 namespace tideline::fleet {
 namespace {
@@ -24,24 +25,31 @@ Result<std::string> remove_task(FleetParts& parts, const std::string& name) {
   if (!task) return reply.dump();
   TaskIo::end_cameras(*task);
   parts.deployer.stop(*task, {.cause = {ErrorCode::kCancelled, "it was removed"}});
+  parts.io.publisher().forget_sensor(name, std::nullopt);
   // The second task may have been removed by itself.
   if (task->task.then) (void)remove_task(parts, second_task_name(name));
   parts.planner.replan();
   return with_warnings(reply, parts.io.streams().unstoppable(name), "The coordinator stops it when the node is back");
 }
 
+Result<std::string> remove_sensor(FleetParts& parts, const std::string& task, const std::string& sensor) {
+  if (!parts.io.publisher().forget_sensor(task, sensor))
+    return Error{ErrorCode::kNotFound, fmt::format("[fleet] no task '{}' has a sensor '{}'; under an MQTT wildcard, a sensor's name is its whole topic", task, printable(sensor, 400))};
+  return nlohmann::json{{"removed", task + "/" + sensor}}.dump();
+}
+
 class Removal final : public FleetRequest {
  public:
-  explicit Removal(std::string name) : name_(std::move(name)) {}
-  Reply poll(FleetParts& parts) override { return remove_task(parts, name_); }
+  Removal(std::string name, std::string sensor) : name_(std::move(name)), sensor_(std::move(sensor)) {}
+  Reply poll(FleetParts& parts) override { return sensor_.empty() ? remove_task(parts, name_) : remove_sensor(parts, name_, sensor_); }
 
  private:
-  const std::string name_;
+  const std::string name_, sensor_;
 };
 
 }  // namespace
 
-std::unique_ptr<FleetRequest> make_removal(std::string name) { return std::make_unique<Removal>(std::move(name)); }
+std::unique_ptr<FleetRequest> make_removal(std::string name, std::string sensor) { return std::make_unique<Removal>(std::move(name), std::move(sensor)); }
 
 std::string with_warnings(nlohmann::json reply, const std::vector<std::string>& warnings, std::string_view remedy) {
   for (const std::string& warning : warnings) reply["warnings"].push_back(fmt::format("{}. {}", warning, remedy));
