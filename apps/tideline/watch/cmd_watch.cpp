@@ -701,8 +701,8 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->take_all();
   command
       .add_option("--accept", arguments->accept,
-                  "Fit the site's anomaly model again, with the period of this alarm as normal: TASK[/SENSOR][@START], by "
-                  "default the latest. --unset accept[=ALARM] undoes it")
+                  "Fit the site's anomaly model again, with the latest incident of TASK[/SENSOR] as normal. Append @START for one "
+"alarm, or @START+ for its incident. --unset accept[=ALARM] undoes it")
       ->type_name("ALARM");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <functional>
+#include <cmath>
 #include <set>
 #include <utility>
 
@@ -10,8 +10,9 @@
 
 #include "control/site/folder.h"
 #include "core/base/text.h"
-#include "core/platform/wall_time.h"
-#include "runtime/alarms/reading_archive.h"
+#include "core/platform/command_folder.h"
+#include "core/platform/files.h"
+#include "train/accept/kept_alarms.h"
 #include "train/accept/refit.h"
 
 namespace tideline::accepted {
@@ -20,21 +21,8 @@ namespace {
 namespace fs = std::filesystem;
 using series::KeptBatch;
 
-struct Period {
-  std::string task;
-  std::vector<std::string> fields;
-  KeptBatch batch;
-
-  std::string subject() const { return batch.sensor.empty() ? task : task + "/" + batch.sensor; }
-  std::string name() const { return subject() + "@" + time_text(batch.alarm_ms); }
-  std::string file() const { return series::accepted_file(task, batch.sensor, batch.alarm_ms); }
-  // The start may be shortened, as to its day.
-  bool is_named(const std::string& word) const {
-    return word == subject() || (word.size() > subject().size() && name().starts_with(word));
-  }
-};
-
-Error not_among(const std::vector<Period>& periods, const std::string& problem) {
+template <class Named>
+Error not_among(const std::vector<Named>& periods, const std::string& problem) {
   constexpr std::size_t kListedMax = 10;
   std::vector<std::string> names;
   for (const Period& period : std::span(periods).last(std::min(kListedMax, periods.size())))
@@ -58,72 +46,58 @@ Result<std::vector<Period>> accepted_periods(const std::string& site) {
   return periods;
 }
 
-// The site may be writing one file and deleting another, so what cannot be read is skipped.
-void for_each_kept_batch(const std::string& site, const Period& of, const std::function<void(const KeptBatch&)>& visit) {
-  for (const std::string& file : alarms::kept_files(site, of.task))
-    if (const Result<series::KeptReadings> kept = read_kept_file(file); kept && kept->fields == of.fields)
-      std::ranges::for_each(kept->batches, visit);
+// The name of an alarm, without the + that stands for its incident.
+std::string alarm_in(const std::string& word) {
+  return word.ends_with('+') && word.find('@') != std::string::npos ? word.substr(0, word.size() - 1) : word;
 }
 
-// The owner may not have been notified of the latest alarm yet, and mean the one before it.
-Status check_unambiguous(const std::string& site, std::vector<Period> alarms, const Period& latest, const std::string& word) {
-  constexpr std::int64_t kRecentMs = 86'400'000;
-  std::erase_if(alarms, [&](const Period& each) {
-    std::error_code ignored;
-    return !each.is_named(word) || each.batch.alarm_ms < latest.batch.alarm_ms - kRecentMs ||
-           fs::exists(fs::path(site) / each.file(), ignored);
-  });
-  if (alarms.size() < 2) return {};
-  return not_among(alarms, fmt::format("'{}' matches several recent alarms: name one with its start", printable(word, 400)));
-}
-
-// With the window that raised the alarm, and without a newer alarm and the window that raised that one.
-Result<Period> kept_period(const std::string& site, const std::string& task, const SignalSection& input,
+// The alarm or the incident that the word names, with its readings.
+Result<std::vector<KeptAlarm>> kept_periods(const std::string& site, const std::string& task, const SignalSection& input,
                            const std::string& word) {
-  const Period any{task, input.field_names, {}};
-  std::vector<Period> alarms;
-  std::set<std::pair<std::string, std::int64_t>> seen;
-  for_each_kept_batch(site, any, [&](const KeptBatch& batch) {
-    if (batch.alarm_ms != 0 && seen.emplace(batch.sensor, batch.alarm_ms).second)
-      alarms.push_back({task, any.fields, {batch.sensor, batch.alarm_ms}});
-  });
-  const auto found = std::find_if(alarms.rbegin(), alarms.rend(), [&](const Period& each) { return each.is_named(word); });
-  if (found == alarms.rend())
+  constexpr std::int64_t kRecentMs = 86'400'000;
+  const std::vector<KeptAlarm> alarms = kept_alarms(site, task, input.field_names);
+  const std::string name = alarm_in(word);
+  const auto latest = std::find_if(alarms.rbegin(), alarms.rend(), [&](const Period& each) { return each.is_named(name); });
+  if (latest == alarms.rend())
     return not_among(alarms,
                      fmt::format("the site has no readings of an alarm '{}' (they are written every 5 s, and kept within {})",
                                  printable(word, 400), series::kKeptQuotaFile));
-  Period period = *found;
-  std::vector<float>& values = period.batch.values;
-  const auto lead = static_cast<std::ptrdiff_t>((input.length - 1) * any.fields.size());
-  const std::ptrdiff_t window = lead + std::ssize(any.fields);
-  bool has_lead = false, has_begun = false, was_own = false;
-  Period previous{task, {}, {period.batch.sensor}};
-  for_each_kept_batch(site, any, [&](const KeptBatch& batch) {
-    if (batch.sensor != period.batch.sensor) return;
-    const bool is_own = batch.alarm_ms == period.batch.alarm_ms;
-    // A mild fault begins up to a window before its alarm.
-    if (std::exchange(was_own, is_own) && batch.alarm_ms > period.batch.alarm_ms)
-      values.erase(values.end() - std::clamp<std::ptrdiff_t>(std::ssize(values) - window, 0, lead), values.end());
-    if (has_begun && !is_own) return;
-    values.insert(values.end(), batch.values.begin(), batch.values.end());
-    has_begun = is_own;
-    if (has_begun) return;
-    has_lead = true;
-    previous.batch.alarm_ms = batch.alarm_ms;
-    values.erase(values.begin(), values.end() - std::min(lead, std::ssize(values)));
-  });
-  if (!has_lead || !has_begun)
+  const bool is_incident = name != word || word == latest->subject();
+  std::vector<KeptAlarm> chosen, others;
+  for (const KeptAlarm& each : alarms) {
+    const bool is_accepted = site::has(site, each.file());
+    if (is_incident ? each.incident == latest->incident : &each == &*latest) {
+      if (each.has_start || !is_accepted || &each == &*latest) chosen.push_back(each);
+    } else if (each.is_named(name) && each.batch.alarm_ms >= latest->batch.alarm_ms - kRecentMs && !is_accepted) {
+      others.push_back(each);
+    }
+  }
+  read_periods(site, input.length, chosen);
+  if (std::ranges::any_of(chosen, [](const KeptAlarm& each) { return !each.has_start || each.batch.values.empty(); }))
     return Error{ErrorCode::kNotFound,
                  fmt::format("the start of this alarm is no longer kept within {}, so its readings may include an earlier fault; "
                              "add the period to the recording and train the model again",
                              series::kKeptQuotaFile)};
-  if (std::error_code ignored; previous.batch.alarm_ms != 0 && !fs::exists(fs::path(site) / previous.file(), ignored))
+  if (const Period previous{task, {}, {latest->batch.sensor, chosen.front().during_ms}};
+      previous.batch.alarm_ms != 0 && !site::has(site, previous.file()))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("this alarm began during the alarm {}, whose fault the model would learn too; "
-                             "if that was also normal, accept it first",
+                             "if that was also normal, append + to accept the whole incident",
                              printable(previous.name(), 400))};
-  TIDELINE_CHECK_OK(check_unambiguous(site, std::move(alarms), period, word));
-  return period;
+  // The owner may not have been notified of the latest alarm yet, and mean the one before it.
+  if (!site::has(site, latest->file())) others.push_back(*latest);
+  if (others.size() < 2) return chosen;
+  return not_among(others, fmt::format("'{}' matches several recent alarms: name one with its start, and append + for its incident", printable(word, 400)));
+}
+
+// The files of all alarms that share an incident with this one.
+std::set<std::string> files_of_incident(const std::string& site, const Period& period) {
+  const std::vector<KeptAlarm> alarms = kept_alarms(site, period.task, period.fields);
+  const auto own = std::ranges::find(alarms, period.file(), &Period::file);
+  std::set<std::string> files;
+  for (const KeptAlarm& each : alarms)
+    if (own != alarms.end() && each.incident == own->incident) files.insert(each.file());
+  return files;
 }
 
 const fleet::FleetModel* model_of(const fleet::Fleet& fleet, const std::string& task) {
@@ -131,35 +105,42 @@ const fleet::FleetModel* model_of(const fleet::Fleet& fleet, const std::string& 
   return found == fleet.tasks.end() ? nullptr : &fleet.models[found->model];
 }
 
-// Returns a note.
-Result<std::string> fit_again(site::FolderEdit& edit, const fleet::Fleet& fleet, const fleet::FleetModel& model,
-                              const Refit& refit) {
-  const std::string name = edit.name_of(model.file).value_or("");
-  if (name.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model {} is outside the site: `tideline watch MODEL --site DIR` copies it", model.name)};
-  TIDELINE_TRY(std::vector<Period> all, accepted_periods(edit.view()));
+Result<std::vector<KeptBatch>> periods_of(const std::string& site, const fleet::Fleet& fleet, const fleet::FleetModel& model, const Refit& refit) {
+  TIDELINE_TRY(std::vector<Period> all, accepted_periods(site));
   std::vector<KeptBatch> periods;
   for (Period& period : all)
     if (model_of(fleet, period.task) == &model && period.fields == refit.input.field_names)
       periods.push_back(std::move(period.batch));
-  TIDELINE_TRY(const std::string onnx, refit.onnx_with(periods));
-  TIDELINE_CHECK_OK(edit.write(name, onnx));
-  return fmt::format("the model {} is fitted to its recording and {} accepted period{}", model.name, periods.size(),
-                     periods.size() == 1 ? "" : "s");
+  return periods;
 }
 
-// A task may since have been removed, or have got another kind of model.
-Result<Notes> fit_models_of(site::FolderEdit& edit, const fleet::Fleet& fleet, const std::vector<Period>& periods) {
-  Notes notes;
-  for (const fleet::FleetModel& model : fleet.models) {
-    if (std::ranges::none_of(periods, [&](const Period& period) { return model_of(fleet, period.task) == &model; })) continue;
-    const Result<Refit> refit = Refit::open(model.file, model.config);
-    if (!refit && refit.error().code == ErrorCode::kUnsupported) continue;
-    if (!refit) return refit.error();
-    TIDELINE_TRY(notes.emplace_back(), fit_again(edit, fleet, model, *refit));
-  }
-  return notes;
+// With enough digits for a narrow range far from zero.
+std::string range_text(const std::pair<double, double>& range) {
+  const auto [low, high] = range;
+  const double size = std::max(std::abs(low), std::abs(high));
+  const double ratio = std::max({size / (high - low), size / 100, 1.0});
+  const int digits = static_cast<int>(std::min(7.0, 2 + std::ceil(std::log10(ratio))));
+  return fmt::format("{:.{}g} to {:.{}g}", low, digits, high, digits);
+}
+
+Status fit_again(site::FolderEdit& edit, const fleet::Fleet& fleet, const fleet::FleetModel& model, const Refit& refit, Notes& notes) {
+  TIDELINE_TRY(const std::vector<KeptBatch> periods, periods_of(edit.view(), fleet, model, refit));
+  TIDELINE_TRY(const FittedModel fitted, refit.fit_with(periods));
+  if (const auto present = read_file(model.file, fitted.onnx.size()); periods.empty() && present && *present == fitted.onnx) return {};
+  const std::string name = edit.name_of(model.file).value_or("");
+  if (name.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the model {} is outside the site: `tideline watch MODEL --site DIR` copies it", model.name)};
+  TIDELINE_CHECK_OK(edit.write(name, fitted.onnx));
+  notes.push_back(fmt::format("the model {} is fitted to its recording and {} accepted period{}", model.name, periods.size(),
+                     periods.size() == 1 ? "" : "s"));
+  TIDELINE_TRY(const std::vector<KeptBatch> earlier, periods_of(edit.folder(), fleet, model, refit));
+  if (earlier == periods) return {};
+  const Result<FittedModel> before = refit.fit_with(earlier);
+  for (std::size_t i = 0; before && i < fitted.ranges.size(); ++i)
+    notes.push_back(fmt::format("{}: a normal average was {}, and is now {}", printable(refit.input.field_names[i], 200),
+                                range_text(before->ranges[i]), range_text(fitted.ranges[i])));
+  return {};
 }
 
 }  // namespace
@@ -177,26 +158,48 @@ Result<Notes> accept_period(site::FolderEdit& edit, const fleet::Fleet& fleet, c
                              task)};
   const Result<Refit> refit = Refit::open(model->file, model->config);
   if (!refit) return with_context(refit.error(), "task " + task);
-  TIDELINE_TRY(const Period period, kept_period(edit.folder(), task, refit->input, alarm));
-  TIDELINE_CHECK_OK(edit.write(period.file(), series::write_kept_readings({.fields = period.fields, .batches = {period.batch}})));
-  TIDELINE_TRY(const std::string fitted, fit_again(edit, fleet, *model, *refit));
-  return Notes{fmt::format("accepted {} readings of {} as normal; --unset accept=ALARM undoes it",
-                           period.batch.values.size() / period.fields.size(), printable(period.name(), 400)),
-               fitted};
+  TIDELINE_TRY(const std::vector<KeptAlarm> periods, kept_periods(edit.folder(), task, refit->input, alarm));
+  std::size_t readings = 0;
+  for (const Period& period : periods) {
+    TIDELINE_CHECK_OK(edit.write(period.file(), series::write_kept_readings({.fields = period.fields, .batches = {period.batch}})));
+    readings += period.batch.values.size() / period.fields.size();
+  }
+  const std::string name = printable(periods.front().name(), 400) + (periods.size() > 1 ? "+" : "");
+  Notes notes{fmt::format("accepted {} readings of {} alarm{} as normal; --unset accept={} undoes it", readings, periods.size(),
+                          periods.size() == 1 ? "" : "s", suggested_word(name))};
+  TIDELINE_CHECK_OK(fit_again(edit, fleet, *model, *refit, notes));
+  return notes;
 }
 
 Result<Notes> withdraw_periods(site::FolderEdit& edit, const fleet::Fleet& fleet, const std::string& alarm) {
-  TIDELINE_TRY(std::vector<Period> periods, accepted_periods(edit.folder()));
-  const auto stays = [&](const Period& period) { return !alarm.empty() && alarm != period.task && !period.is_named(alarm); };
-  if (std::ranges::all_of(periods, stays)) return not_among(periods, "the site has no such accepted period");
-  std::erase_if(periods, stays);
-  for (const Period& period : periods) TIDELINE_CHECK_OK(edit.remove(period.file()));
-  return fit_models_of(edit, fleet, periods);
+  TIDELINE_TRY(const std::vector<Period> periods, accepted_periods(edit.folder()));
+  std::set<std::string> files;
+  for (const Period& period : periods) {
+    if (!alarm.empty() && alarm != period.task && !period.is_named(alarm_in(alarm))) continue;
+    if (files.insert(period.file()).second && alarm_in(alarm) != alarm) files.merge(files_of_incident(edit.folder(), period));
+  }
+  for (const std::string& file : files) TIDELINE_CHECK_OK(edit.remove(file));
+  // 1.2.0 may have deleted a period and left its fit.
+  Result<Notes> notes = alarm.empty() || !files.empty() ? apply_periods(edit, fleet) : Notes();
+  if (notes && !edit.has_changes()) return not_among(periods, "the site has no such accepted period");
+  return notes;
 }
 
+// A model's file may still have the fit of a task that has left it, so once a site has accepted anything, all are derived anew.
 Result<Notes> apply_periods(site::FolderEdit& edit, const fleet::Fleet& fleet) {
+  Notes notes;
+  if (!site::has(edit.folder(), series::kAcceptedFolder)) return notes;
   TIDELINE_TRY(const std::vector<Period> periods, accepted_periods(edit.folder()));
-  return fit_models_of(edit, fleet, periods);
+  for (const fleet::FleetModel& model : fleet.models) {
+    const bool has_periods = std::ranges::any_of(periods, [&](const Period& period) { return model_of(fleet, period.task) == &model; });
+    if (!has_periods && (!edit.name_of(model.file) || !model.variant.empty())) continue;
+    const Result<Refit> refit = Refit::open(model.file, model.config);
+    if (refit)
+      TIDELINE_CHECK_OK(fit_again(edit, fleet, model, *refit, notes));
+    else if (has_periods && refit.error().code != ErrorCode::kUnsupported)
+      return refit.error();
+  }
+  return notes;
 }
 
 }  // namespace tideline::accepted

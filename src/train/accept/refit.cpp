@@ -9,6 +9,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "train/anomaly/anomaly_model.h"
+#include "train/anomaly/anomaly_page.h"
 
 namespace tideline::accepted {
 
@@ -40,7 +41,7 @@ Result<Refit> Refit::open(const std::string& file, const std::string& config) {
   return refit;
 }
 
-Result<std::string> Refit::onnx_with(const std::vector<series::KeptBatch>& periods) const {
+Result<FittedModel> Refit::fit_with(const std::vector<series::KeptBatch>& periods) const {
   train::FieldColumns normal{.columns = std::vector<train::Column>(training.fields.size()), .interval_ms = training.interval_ms};
   std::map<std::pair<std::string, std::int64_t>, std::size_t> sensors;
   for (const auto* batches : {&training.batches, &periods})
@@ -49,7 +50,13 @@ Result<std::string> Refit::onnx_with(const std::vector<series::KeptBatch>& perio
         return Error{ErrorCode::kInvalidArgument, "a reading is too large to be normal"};
       normal.append(batch.values, sensors.try_emplace({batch.sensor, batch.alarm_ms}, sensors.size()).first->second, false);
     }
-  return train::anomaly_onnx(train::fit_anomaly_model(normal, input.length), input.mean, input.std);
+  const train::AnomalyModel model = train::fit_anomaly_model(normal, input.length);
+  FittedModel fitted{train::anomaly_onnx(model, input.mean, input.std)};
+  for (std::size_t field = 0; field < training.fields.size(); ++field) {
+    const train::FieldSummary summary = train::summarise_field(model, field);
+    fitted.ranges.emplace_back(summary.low, summary.high);
+  }
+  return fitted;
 }
 
 }  // namespace tideline::accepted

@@ -3,6 +3,7 @@
 
 #include <string>
 #include <vector>
+#include <utility>
 
 #include "core/base/result.h"
 #include "core/series/kept_readings.h"
@@ -12,12 +13,17 @@ namespace tideline::accepted {
 
 Result<series::KeptReadings> read_kept_file(const std::string& path);
 
+struct FittedModel {
+  std::string onnx;
+  std::vector<std::pair<double, double>> ranges = {};  // of each field's average, in its own unit
+};
+
 struct Refit {
   // The paths of the model and of its model.yaml. kUnsupported if it has no readings beside it.
   static Result<Refit> open(const std::string& file, const std::string& config);
   // A model for the unchanged model.yaml, so the owner's edits stay. Without periods it is the model as it was trained.
   // REQUIRES: they have the model's fields.
-  Result<std::string> onnx_with(const std::vector<series::KeptBatch>& periods) const;
+  Result<FittedModel> fit_with(const std::vector<series::KeptBatch>& periods) const;
 
   SignalSection input;
   series::KeptReadings training;
