@@ -180,6 +180,11 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
   TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, host, context.interrupted));
   setup.http_security = security;
+  // Sensors and recorders that post to the site do not know that login.
+  if (http::SecurityFiles files = arguments.page.http; host.folder() && files.logins == site::path_in(*host.folder(), site::kPhoneLoginFile)) {
+    files.logins.clear();
+    TIDELINE_TRY(setup.http_security, http::open_security(files));
+  }
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
                                                                                .callers_max = limits::kControlCallersMax}));

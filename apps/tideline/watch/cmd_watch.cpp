@@ -67,6 +67,7 @@ struct WatchArguments {
   std::string home_assistant;
   bool reports_changes = false;
   bool pauses = false;
+  bool opens_to_phone = false;
   std::vector<std::string> classes;
   std::vector<std::string> unset;
   std::string accept;
@@ -274,6 +275,10 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
   watch::store_secrets(site.secrets);
   site.classes = arguments.classes;
+  if (arguments.opens_to_phone) {
+    if (arguments.site.empty() || arguments.page.address == "off") CLI::refuse("--phone", "it needs --site, and the dashboard");
+    site.phone = {.port = page::kDefaultPort, .keeps_address = !arguments.page.address.empty()};
+  }
   site.handed_files = arguments.handed.copies;
   site.reports_changes = arguments.reports_changes;
   site.config = absolute_path_of(arguments.config);
@@ -422,6 +427,7 @@ Status try_dashboard(const Context& context, const site::FolderEdit& edit, PageA
     address->port = 0;
     options.address = to_string(*address);
   }
+  options.http.logins = edit.staged(options.http.logins);
   TIDELINE_TRY(const http::Security security, http::open_security(options.http));
   const Context silent{.quiet = true, .interrupted = context.interrupted};
   TIDELINE_CHECK_OK(open_page(silent, options, site::path_in(edit.folder(), site::kFleetFile), staged.fleet, security));
@@ -499,7 +505,7 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
     site::Texts dashboard = options_to_store(arguments.page);
     // With --save, the dashboard's address and login concern this run only.
     if (arguments.site.empty()) std::erase_if(dashboard, [](const auto& option) { return !option.first.starts_with("history"); });
-    TIDELINE_TRY(const auto options, amend_site(context, lasting, {.dashboard = dashboard}));
+    TIDELINE_TRY(const auto options, amend_site(context, lasting, {.dashboard = dashboard, .phone = site.phone}));
     TIDELINE_CHECK_OK(try_dashboard(context, *options, arguments.page));
     TIDELINE_CHECK_OK(options->commit());
   }
@@ -737,6 +743,7 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("DIR")
       ->excludes("--site");
   add_device_option(command, arguments->device)->excludes("--cluster");
+  command.add_flag("--phone", arguments->opens_to_phone, "Open the site's dashboard to the local network, with a login that it prints. --unset phone closes it");
   add_page_option(command, arguments->page);
   add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
                      "Approximate time of the background profiling");
@@ -760,7 +767,7 @@ void add_watch_command(CLI::App& app, Context& context) {
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
     for (const char* flag : {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate",
-                             "--device", "--detector-size", "--pause", "--classes"})
+                             "--device", "--detector-size", "--pause", "--classes", "--phone"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
     if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");

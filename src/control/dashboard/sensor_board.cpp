@@ -211,6 +211,8 @@ nlohmann::json SensorBoard::row_json(const Row& row, bool with_history) {
   if (!with_history) return json;
   for (const Value& field : sensor.fields)
     if (field.latest.name == sensor.named_field) json["reading"] = field.json(true);
+  constexpr std::size_t kReadingsShownMax = 16;
+  for (std::size_t i = 0; i < std::min(sensor.fields.size(), kReadingsShownMax); ++i) json["readings"].push_back(sensor.fields[i].json(false));
   for (const Alert& alert : sensor.alerts) {
     nlohmann::json& each = json["alerts"].emplace_back() = {{"value", alert.value}, {"start_ms", alert.start_ms}};
     if (std::isfinite(alert.peak)) each["peak"] = alert.peak;

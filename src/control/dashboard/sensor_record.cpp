@@ -93,7 +93,7 @@ std::string SensorBoard::record(const Key& key, SteadyTime now, std::int64_t now
   lock.unlock();
   const answers::Liveness& liveness = entry.second.liveness;
   nlohmann::json json = row_json({State::kNormal, false, &entry}, true);
-  for (const char* derived : {"task", "source", "sensor", "state"}) json.erase(derived);
+  for (const char* derived : {"task", "source", "sensor", "state", "readings"}) json.erase(derived);
   json["heard_ms"] = now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(now - liveness.last_arrival).count();
   json["patience_ms"] = liveness.timeout.count();
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

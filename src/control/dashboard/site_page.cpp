@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "control/dashboard/accept_route.h"
+#include "control/dashboard/command_routes.h"
 #include "control/dashboard/files.h"
 #include "control/dashboard/fleet_metrics.h"
 #include "control/dashboard/guard.h"
@@ -126,7 +126,7 @@ void SitePage::tell(const std::vector<std::string>& events) {
 
 Status SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
   if (!security_.authenticator && !(is_loopback(address()) && exposure_.proxy.origin.empty()))
-    return Error{ErrorCode::kInvalidArgument, "editing zones beyond loopback or through a proxy needs a login: add --login-file"};
+    return Error{ErrorCode::kInvalidArgument, "editing zones beyond loopback or through a proxy needs a login: add --login-file, or use `watch --phone`"};
   const std::lock_guard lock(mutex_);
   editor_ = std::move(editor);
   return {};
@@ -188,6 +188,7 @@ nlohmann::json SitePage::state_now() {
   if (auto sensors = sensors_->summary(std::chrono::steady_clock::now()); !sensors.is_null())
     state["sensors"] = std::move(sensors);
   if (!editor_.expired()) state["editable"] = true;
+  if (view->site && takes_commands(*view->site)) state["commands"] = true;
   if (!history_) return state;
   const VisitHistory::Summary visits = history_->summary();
   state["visits"] = {{"revision", visits.revision}, {"lost", visits.lost}};
@@ -244,14 +245,14 @@ Response SitePage::answer_below_path(const http::Request& request) {
 
 Response SitePage::answer_known(const http::Request& request) {
   const std::string_view path = request.path == "/" ? "/index.html" : std::string_view(request.path);
-  const bool is_post = path == "/what-if" || path == "/zones" || path == "/accept";
+  const bool is_post = path == "/what-if" || path == "/zones" || is_command_route(path);
   if (request.method != (is_post ? "POST" : "GET") && (is_post || request.method != "HEAD")) {
     Response response = refuse(405, is_post ? "method not allowed: use POST" : "method not allowed: this path is read-only");
     response.headers.emplace_back("Allow", is_post ? "POST" : "GET, HEAD");
     return response;
   }
   if (path == "/what-if") return what_if(request.body);
-  if (is_post) return edit(request, path == "/zones");
+  if (is_post) return edit(request, path);
   if (path == "/sensors") {
     const auto find = http::find_field("application/x-www-form-urlencoded", request.query, true, "find");
     nlohmann::json list = sensors_->list(find.value_or(""), kSensorsListed, std::chrono::steady_clock::now());
@@ -311,7 +312,7 @@ std::shared_ptr<const fleet::Fleet> SitePage::shown_fleet() {
   return view ? view->site : nullptr;
 }
 
-Response SitePage::edit(const http::Request& request, bool is_of_zone) {
+Response SitePage::edit(const http::Request& request, std::string_view path) {
   std::unique_lock lock(mutex_);
   auto editor = editor_.lock();
   lock.unlock();
@@ -319,13 +320,17 @@ Response SitePage::edit(const http::Request& request, bool is_of_zone) {
     return refuse(403, "this dashboard is read-only: start it with --dashboard-edit, and beyond loopback with --login-file");
   // No form of another site can send this type, even through a proxy that drops `Origin`.
   if (!request.header("content-type").starts_with("application/json")) return refuse(415, "expected application/json");
-  const auto site = shown_fleet();
-  if (!is_of_zone && !site) return refuse(503, "the fleet is starting; retry shortly");
-  std::future<Status> done = is_of_zone ? editor->submit(request.body) : std::future<Status>();
+  std::future<Status> done = path == "/zones" ? editor->submit(request.body) : std::future<Status>();
   editor.reset();  // its destructor ends the wait
-  const Status saved = is_of_zone ? done.get() : run_accept(*site, request.body);
-  if (!saved) return refuse(status_of(saved.error().code), saved.error().message);
-  return {.body = "{}"};
+  if (done.valid()) {
+    const Status saved = done.get();
+    return saved ? Response{.body = "{}"} : refuse(status_of(saved.error().code), saved.error().message);
+  }
+  const auto site = shown_fleet();
+  if (!site) return refuse(503, "the fleet is starting; retry shortly");
+  const auto notes = run_command(*site, path, request.body);
+  if (!notes) return refuse(status_of(notes.error().code), notes.error().message);
+  return {.body = text_of({{"notes", *notes}})};
 }
 
 Response SitePage::what_if(const std::string& question) {

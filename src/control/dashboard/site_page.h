@@ -88,7 +88,7 @@ class SitePage {
   http::Response scrape();
   http::Response follow();
   http::Response what_if(const std::string& question);
-  http::Response edit(const http::Request& request, bool is_of_zone);
+  http::Response edit(const http::Request& request, std::string_view path);
   // Null while nothing is shown.
   std::shared_ptr<const fleet::Fleet> shown_fleet();
 

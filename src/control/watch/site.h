@@ -14,6 +14,7 @@
 #include "core/endpoints/reading_source.h"
 #include "core/endpoints/zone.h"
 #include "planning/task/task_spec.h"
+#include "control/watch/phone_access.h"
 
 namespace tideline::watch {
 
@@ -69,6 +70,7 @@ struct Site {
   std::vector<std::string> named_tasks = {};  // by their name alone
   std::vector<std::string> unset = {};        // OPTION or OPTION=VALUE
   site::Texts dashboard = {};                 // as in site::Settings, with absolute paths
+  std::optional<PhoneAccess> phone = {};
 };
 
 // Whether the word is meant as a source, which need not exist or be valid.

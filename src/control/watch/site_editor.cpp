@@ -67,6 +67,8 @@ class SiteEditor {
       imported_.refer_to(value);
       settings_.dashboard[flag] = value;
     }
+    if (site_.phone) TIDELINE_CHECK_OK(open_to_phone(edit_, *site_.phone, settings_.dashboard, imported_.notes));
+    TIDELINE_CHECK_OK(check_phone_login(stored_.settings.dashboard, settings_.dashboard));
     if (site_.reports_changes) {
       settings_.version = site::Settings().version;
       settings_.reports_changes = settings_.records_all_visits = true;
@@ -276,6 +278,8 @@ class SiteEditor {
                                              : remove_home_assistant(text_, settings_.reports_changes, sink_tasks()));
     } else if (flag == "changes") {
       was_set = std::exchange(settings_.reports_changes, false);
+    } else if (flag == "phone") {
+      TIDELINE_TRY(was_set, close_to_phone(edit_, settings_.dashboard));
     } else if (flag == "device") {
       was_set = has_new_device_;
     } else if (can_unset(flag)) {

@@ -1,6 +1,7 @@
 # HTTP for recorders, pages and scripts: the server, its authentication and HTTPS, forms, and DeepStack's interface.
 tideline_library(http
   SOURCES admission.cpp authenticator.cpp beast_server.cpp credential.cpp deepstack.cpp feed.cpp form.cpp host_guard.cpp
+          new_login.cpp
           password_checker.cpp security.cpp server_certificate.cpp stream.cpp watched_files.cpp
   DEPENDS tideline_base tideline_platform tideline_results
   PRIVATE tideline_trust OpenSSL::SSL libcrypt beast fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)

@@ -1,5 +1,6 @@
 // The newest answers: pictures as cameras made them, with boxes and names drawn over them.
 import { adviceFor } from './advice.js';
+import { runCommand } from './commands.js';
 import { byId, clock, duration, el, keep, plain, say, set, svg } from './dom.js';
 import { stateName } from './state.js';
 import { editZones } from './zones.js';
@@ -96,6 +97,14 @@ function mark(marks, answer, zones) {
   marks.replaceChildren(...drawn);
 }
 
+/** @param {string} task @param {boolean} paused @returns {Element} */
+function pauseButton(task, paused) {
+  const action = paused ? 'Pause' : 'Resume';
+  const button = el('button', { type: 'button', class: 'pause', 'aria-label': `${action} ${task}` }, action);
+  button.addEventListener('click', () => void runCommand('pause', { task, paused }, byId('pause-status'), () => ''));
+  return button;
+}
+
 /** @param {Tile} tile @param {string} key @returns {Element} */
 function make({ name }, key) {
   const marks = svg('svg', { 'aria-hidden': 'true' });
@@ -106,14 +115,15 @@ function make({ name }, key) {
     const image = /** @type {HTMLImageElement} */ (frame.firstElementChild);
     if (answer?.answer.picture) editZones(name, task?.zones ?? {}, image, answer.answer.picture);
   });
-  const caption = el('figcaption', {}, edit, el('strong', {}, name), el('span'), el('ul'), el('p', { class: 'advice' }));
+  const buttons = [edit, pauseButton(name, true)];
+  const caption = el('figcaption', {}, ...buttons, el('strong', {}, name), el('span'), el('ul'), el('p', { class: 'advice' }));
   return el('figure', { class: 'camera' }, frame, caption);
 }
 
 /** @param {string} name @returns {Element} */
 function makePaused(name) {
-  const text = el('p', { class: 'trouble' }, `paused\nTo resume it: tideline watch ${name} --site DIR --unset pause`);
-  return el('figure', { class: 'camera' }, el('div', { class: 'picture' }, text), el('figcaption', {}, el('strong', {}, name)));
+  const caption = el('figcaption', {}, pauseButton(name, false), el('strong', {}, name));
+  return el('figure', { class: 'camera' }, el('div', { class: 'picture' }, el('p', { class: 'trouble' })), caption);
 }
 
 /**
@@ -191,10 +201,16 @@ export function showAnswers(site) {
   const shown = [...tiles].filter(([, tile]) => !isOfSensor(tile.answer));
   for (const name of site.paused ?? []) shown.push([name, name]);
   shown.sort(([a], [b]) => a.localeCompare(b, [], { numeric: true }));
+  byId('read-only').hidden = !site.commands || Boolean(site.editable);
   byId('no-answers').hidden = shown.length > 0;
   byId('answers-section').hidden = shown.length === 0 && Boolean(site.sensors);
   keep(byId('answers'), shown, (tile, key) => (typeof tile === 'string' ? makePaused(tile) : make(tile, key)), (figure, tile) => {
-    if (typeof tile === 'string') return;
+    const canPause = site.editable && site.commands && (typeof tile === 'string' || tile.task.camera);
+    set(/** @type {Element} */ (figure.querySelector('.pause')), { hidden: !canPause });
+    if (typeof tile === 'string') {
+      const hint = canPause ? '' : `\nTo resume it: tideline watch ${tile} --site DIR --unset pause`;
+      return say(/** @type {Element} */ (figure.querySelector('.trouble')), `paused${hint}`);
+    }
     const { task, answer } = tile;
     const advice = task.camera ? adviceFor(site, task) : undefined;
     say(/** @type {Element} */ (figure.querySelector('.advice')), advice ? `${advice.cause} ${advice.remedy}` : '');

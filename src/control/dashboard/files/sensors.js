@@ -1,5 +1,6 @@
 // A row for each sensor, with its curves, thresholds and past alerts. The server puts those that need attention first.
-import { byId, el, endpoint, keep, many, moment, plain, say, set, stay, svg } from './dom.js';
+import { runCommand } from './commands.js';
+import { byId, el, endpoint, keep, many, moment, say, set, stay, svg } from './dom.js';
 
 /**
  * @typedef {import('./state.js').Sensor} Sensor
@@ -16,7 +17,7 @@ let requests = 0;
 let nextLoad = 0;
 let showsAll = false;
 let isEditable = false;
-let isFitting = false;
+let takesCommands = false;
 
 /** @param {Sensor} sensor @returns {string} */
 export function sensorName(sensor) {
@@ -92,6 +93,11 @@ function readingLine(reading) {
   return el('div', { class: 'value' }, text, ...plot(reading, false));
 }
 
+/** @param {SensorValue} reading @returns {Element} */
+function latestReading({ name, value }) {
+  return el('span', {}, `${name} `, el('b', {}, amount(value)));
+}
+
 /** The present reason, and those of the other standing alarms. @param {Sensor} sensor @returns {string[]} */
 function reasonsOf({ values, alerts = [], unchecked }) {
   const standing = [...alerts.filter(({ end_ms }) => end_ms === undefined), ...values];
@@ -101,7 +107,7 @@ function reasonsOf({ values, alerts = [], unchecked }) {
 
 /** @param {Element} row @param {Sensor} sensor */
 function update(row, sensor) {
-  const [head, values, history] = row.children;
+  const [head, values, history, forget] = row.children;
   row.className = sensor.state;
   const isEmpty = sensor.silent && sensor.values.length === 0 && !sensor.label;
   const latest = isEmpty ? 'no result' : `last result ${moment(sensor.time_ms)}`;
@@ -113,9 +119,12 @@ function update(row, sensor) {
   values.replaceChildren(
     sensor.label ?? '',
     ...reasonsOf(sensor).map((text) => el('p', { class: 'reason' }, text)),
+    ...(sensor.readings ? [el('p', { class: 'readings' }, ...sensor.readings.map(latestReading))] : []),
     ...sensor.values.map(valueLine),
     ...(sensor.reading ? [readingLine(sensor.reading)] : []),
   );
+  set(forget, { hidden: !(isEditable && takesCommands && sensor.silent && sensor.sensor) });
+  /** @type {HTMLElement} */ (forget).onclick = () => void forgetSensor(sensor);
   const alerts = [...(sensor.alerts ?? [])].reverse();
   set(history, { hidden: alerts.length === 0 });
   say(history.children[0], many(alerts.length, 'recent alert'));
@@ -140,21 +149,18 @@ function updateAlert(item, sensor, { value, start_ms, end_ms, peak, reason, acce
 
 /** @param {Sensor} row @param {number} start_ms @param {boolean} accepted */
 async function accept({ task, sensor }, start_ms, accepted) {
-  if (isFitting || (accepted && !confirm('Such readings will no longer raise an alarm, for any sensor of this model.'))) return;
-  isFitting = true;
-  const status = byId('accept-status');
-  say(status, 'Fitting the model again.');
-  try {
-    const response = await fetch(endpoint('accept'), {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify({ task, sensor, start_ms, accepted }),
-    });
-    say(status, response.ok ? 'The new model is running.' : `Not changed: ${plain((await response.json()).error)}`);
-  } catch {
-    say(status, 'The site did not confirm the change. Try again.');
-  }
-  isFitting = false;
+  const warning = 'This accepts all alarms of the incident. Such readings will no longer raise an alarm, for any sensor of this model.';
+  if (accepted && !confirm(warning)) return;
+  await runCommand('accept', { task, sensor, start_ms, accepted, incident: true }, byId('accept-status'), (notes) =>
+    ['The new model is running.', ...notes].join('\n'),
+  );
+  await load();
+}
+
+/** @param {Sensor} row @returns {Promise<void>} */
+async function forgetSensor({ task, sensor }) {
+  if (!confirm(`Forget ${sensor} and its history? It returns with its next reading.`)) return;
+  await runCommand('forget', { task, sensor }, byId('accept-status'), () => `${sensor} is forgotten.`);
   await load();
 }
 
@@ -175,7 +181,7 @@ async function load() {
   keep(
     byId('sensors'),
     rows.map((sensor) => /** @type {[string, Sensor]} */ ([`${sensor.source} ${sensorName(sensor)}`, sensor])),
-    () => el('li', {}, el('div'), el('div'), el('details', {}, el('summary'), el('ol'))),
+    () => el('li', {}, el('div'), el('div'), el('details', {}, el('summary'), el('ol')), el('button', { type: 'button' }, 'Forget')),
     update,
   );
 }
@@ -183,6 +189,7 @@ async function load() {
 /** @param {import('./state.js').Site} site */
 export function showSensors(site) {
   isEditable = site.editable ?? false;
+  takesCommands = site.commands ?? false;
   byId('sensors-section').hidden = !site.sensors;
   if (site.sensors && performance.now() >= nextLoad) void load();
 }

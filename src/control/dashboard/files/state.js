@@ -61,7 +61,7 @@
  * @typedef {{name: string, value?: number, unit?: string, above?: number, below?: number, alert?: boolean,
  *   reason?: {field: string, text: string}, curve?: [time_ms: number, low: number, high: number][]}} SensorValue
  * @typedef {{task: string, source: string, sensor?: string, state: 'alert' | 'silent' | 'normal' | 'ended', silent?: boolean,
- *   time_ms: number, label?: string, values: SensorValue[], reading?: SensorValue,
+ *   time_ms: number, label?: string, values: SensorValue[], reading?: SensorValue, readings?: SensorValue[],
  *   unchecked?: string,
  *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number, accepted?: boolean,
  *   reason?: {field: string, text: string}}[]}} Sensor
@@ -80,6 +80,7 @@
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
+ * @property {boolean} [commands] it is a site folder, which can pause cameras and forget sensors
  * @property {string[]} [paused] cameras, which are not among the tasks
  * @property {boolean} [editable] zones can be saved, and alarms accepted
  * @property {Record<string, SiteNode>} nodes

@@ -1,0 +1,25 @@
+// `watch --phone`: a site's dashboard on the local network, behind a login. `dashboard` is as in site::Settings. Stateless.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "control/site/folder.h"
+#include "control/site/folder_edit.h"
+
+namespace tideline::watch {
+
+struct PhoneAccess {
+  std::uint16_t port = 0;      // unless the dashboard has one
+  bool keeps_address = false;  // it is given in the same command
+};
+
+// A login that the site has already stays.
+Status open_to_phone(site::FolderEdit& edit, const PhoneAccess& access, site::Texts& dashboard, std::vector<std::string>& notes);
+// Returns to loopback, and deletes a generated login. Returns whether the dashboard was open.
+Result<bool> close_to_phone(site::FolderEdit& edit, site::Texts& dashboard);
+// Refuses a change that removes the generated login from a dashboard that stays open.
+Status check_phone_login(const site::Texts& before, const site::Texts& after);
+
+}  // namespace tideline::watch
