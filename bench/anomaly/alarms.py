@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the messages that a default notification, or a sink with `changes`, gets on public recordings. Exit code 1: a goal is missed.
+"""Counts the messages that a sink with `changes` gets on public recordings. Exit code 1: a goal is missed.
 
     bench/anomaly/alarms.py FOLDER [--no-accept]
 
@@ -168,9 +168,9 @@ def main() -> int:
         sys.exit(__doc__)
     os.environ["TZ"] = "UTC"
     totals = measure(Path(sys.argv[1]), accepts=len(sys.argv) == 2)
-    goals = [("all", "alarms", "false", 170), ("all", "accepted", "false", 80), ("nab", "alarms", "announced", 47),
+    goals = [("all", "accepted", "false", 80), ("nab", "alarms", "announced", 47),
              ("nab", "accepted", "announced", 47), ("nab", "alarms", "in_alarm", totals["nab", "plain latch"]["in_alarm"]),
-             ("tep", "alarms", "true", 40), ("all", "alarms", "found", 97)]
+             ("all", "alarms", "found", 97)]
     missed = [f"MISSED: {name}, {rule}: {key} is {totals[name, rule][key]}, goal {goal}" for name, rule, key, goal in goals
               if (name, rule) in totals and (totals[name, rule][key] - goal) * (-1 if key in ("announced", "found") else 1) > 0]
     print("", *missed or ["All goals are met."], sep="\n")

@@ -267,7 +267,7 @@ class FleetReload(unittest.TestCase):
         threading.Thread(target=refuse, daemon=True).start()
         done = tideline("fleet reload fleet.yaml", exit_code=None, cwd=self.folder)
         self.assertEqual(done.returncode, 3)
-        self.assertIn("older than 0.3.0", done.stderr)
+        self.assertIn("too old for this: restart", done.stderr)
 
 
 if __name__ == "__main__":

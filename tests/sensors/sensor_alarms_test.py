@@ -100,7 +100,7 @@ class Recordings(Pump):
         self.train(self.pump(1000))
         done = self.replay(self.pump(40) + self.pump(40, heat=30) + self.pump(90),
                            f"{{post: 'http://127.0.0.1:{server.server_port}/secret-token', format: chat}}", exit_code=None)
-        self.assertRegex("\n".join(body["text"] for body in bodies), r"^model: heat is .*\nmodel: heat is normal again at \S+$")
+        self.assertRegex("\n".join(body["text"] for body in bodies), r"^model: heat is .*\nmodel: heat is normal again at \S+ \(as of 2026-03-0.*\)$")
         self.assertIn("400 (chat not found at /***)", done.output)
 
     def test_training_names_codes_and_dropouts_but_no_mode_or_drift(self):
@@ -169,13 +169,13 @@ class Site(Pump):
         self.assertEqual(self.request("accept", alarm, "text/plain")[0], 415)
         status, reply = self.request("accept", alarm | {"start_ms": 1})
         self.assertRegex(f"{status} {reply['error']}", "^400 the site has no readings")
-        self.assertEqual(self.request("accept", alarm), (200, {}))
+        self.assertIn("flow: a normal average was 4", "".join(self.request("accept", alarm | {"incident": True})[1]["notes"]))
         self.assertIs(self.request("sensors")[1]["sensors"][0]["alerts"][0]["accepted"], True)
         self.send(raised + self.pump(40))
         self.expect("start value flow", "end value flow")
         self.assertEqual(config.read_text(), edited)
 
-        self.assertEqual(self.request("accept", alarm | {"accepted": False}), (200, {}))
+        self.assertEqual(self.request("accept", alarm | {"accepted": False})[0], 200)
         self.assertEqual(model.read_bytes(), (self.folder / "pump/model.onnx").read_bytes())
         self.send(raised)
         self.expect("start value flow", "end value flow", "start value flow")
@@ -191,13 +191,16 @@ class Site(Pump):
         site.stop()
 
         # The period of the heat has the faulty flow too.
-        refusal = self.tideline("watch --site plant --accept pumps/north", exit_code=None).stderr
+        refusal = self.tideline("watch --site plant --accept pumps/north@2", exit_code=None).stderr
         self.assertIn("began during the alarm", refusal)
         # With the window that raised the flow's alarm, and without the one that raised the heat's.
         self.assertIn("accepted 40 readings", self.tideline("watch --site plant --accept", re.search(r"pumps/north@\S+Z", refusal)[0]).output)
-        several = self.tideline("watch --site plant --accept pumps/north", exit_code=3).stderr
+        several = self.tideline("watch --site plant --accept pumps/north@2", exit_code=3).stderr
         self.assertIn("matches several recent alarms", several)
         self.tideline("watch --site plant --accept", re.findall(r"pumps/north@\S+Z", several)[-1])
+        whole = self.tideline("watch --site plant --accept pumps/north").stderr
+        self.assertIn("of 4 alarms", whole)
+        self.assertIn("and 1 accepted period", self.tideline("watch --site plant --unset", "accept=" + re.search(r"pumps/north@\S+Z\+", whole)[0]).stderr)
 
         # The quota deletes the oldest file first, which has the start of the first alarm.
         first = re.search(r"pumps/north@\S+Z", self.tideline("watch --site plant --accept pumps", exit_code=3).stderr)[0]

@@ -21,6 +21,7 @@
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
 #include "control/site/reception.h"
+#include "control/site/start_options.h"
 #include "control/watch/detector_size.h"
 #include "core/base/error_reason.h"
 #include "core/base/hash.h"
@@ -43,7 +44,6 @@
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "site_change.h"
-#include "control/site/start_options.h"
 
 namespace tideline::app {
 namespace {
@@ -181,7 +181,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, host, context.interrupted));
   setup.http_security = security;
   // Sensors and recorders that post to the site do not know that login.
-  if (http::SecurityFiles files = arguments.page.http; host.folder() && files.logins == site::path_in(*host.folder(), site::kPhoneLoginFile)) {
+  if (http::SecurityFiles files = arguments.page.http;
+      host.folder() && files.logins == site::path_in(*host.folder(), site::kPhoneLoginFile)) {
     files.logins.clear();
     TIDELINE_TRY(setup.http_security, http::open_security(files));
   }
@@ -327,7 +328,9 @@ Result<UpJson> ask(const Context& context, const UpArguments& arguments, const f
   if (!answer) return answer.error();
   const auto result = fleet::parse_answer(*answer);
   if (!result && result.error().reason == ErrorReason::kUnknownReload)
-    return Error{ErrorCode::kUnsupported, fmt::format("the running coordinator is too old for this: restart `tideline fleet up` ({})", result.error().message)};
+    return Error{
+        ErrorCode::kUnsupported,
+        fmt::format("the running coordinator is too old for this: restart `tideline fleet up` ({})", result.error().message)};
   if (!result) return result.error();
   return UpJson::parse(*result, nullptr, false);
 }
@@ -467,7 +470,11 @@ Status simple(Context& context, const UpArguments& arguments, const fleet::Contr
 Status remove_task(Context& context, const UpArguments& arguments) {
   const std::string said = arguments.name + " removed";
   if (const std::size_t slash = arguments.name.find('/'); slash != std::string::npos && slash + 1 < arguments.name.size())
-    return simple(context, arguments, {.command = fleet::ControlCommand::kRemove, .name = arguments.name.substr(0, slash), .sensor = arguments.name.substr(slash + 1)}, printable(said, 400));
+    return simple(context, arguments,
+                  {.command = fleet::ControlCommand::kRemove,
+                   .name = arguments.name.substr(0, slash),
+                   .sensor = arguments.name.substr(slash + 1)},
+                  printable(said, 400));
   if (const auto folder = site::folder_of(arguments.file)) {
     TIDELINE_TRY(const bool is_removed, remove_site_task(context, *folder, arguments.name, socket_of(arguments)));
     if (is_removed) {

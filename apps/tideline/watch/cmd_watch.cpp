@@ -44,12 +44,12 @@
 #include "options/task_options.h"
 #include "options/trust_option.h"
 #include "planning/fleet/task_check.h"
+#include "planning/fleet/task_zones.h"
 #include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/sinks/site_id.h"
 #include "runtime/sound/sound_input.h"
 #include "train/accept/accepted_periods.h"
-#include "planning/fleet/task_zones.h"
 
 namespace tideline::app {
 namespace {
@@ -546,11 +546,14 @@ void take_task_name(const watch::StoredSite& stored, WatchArguments& arguments) 
   for (const auto& [original, copy] : arguments.handed.copies)
     if (copy == arguments.model && stored.task(original) != nullptr) word = original;
   if (stored.task(word) == nullptr) return;
-  const auto selects = [](const std::string& flag) { return flag == "pause" || flag == "home-assistant" || flag.starts_with("events"); };
+  const auto selects = [](const std::string& flag) {
+    return flag == "pause" || flag == "home-assistant" || flag.starts_with("events");
+  };
   const auto is_other_task = [&](const std::string& name) { return name != word && stored.task(name) != nullptr; };
   const bool selects_tasks = arguments.pauses || !arguments.task.events.empty() || !arguments.home_assistant.empty() ||
                              std::ranges::any_of(arguments.unset, selects);
-  if (std::error_code ignored; std::filesystem::exists(arguments.model, ignored) && !(selects_tasks && std::ranges::all_of(arguments.sources, is_other_task)))
+  if (std::error_code ignored; std::filesystem::exists(arguments.model, ignored) &&
+                               !(selects_tasks && std::ranges::all_of(arguments.sources, is_other_task)))
     return;
   arguments.model.clear();
   arguments.sources.insert(arguments.sources.begin(), word);
@@ -706,9 +709,10 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("OPTION")
       ->take_all();
   command
-      .add_option("--accept", arguments->accept,
-                  "Fit the site's anomaly model again, with the latest incident of TASK[/SENSOR] as normal. Append @START for one "
-"alarm, or @START+ for its incident. --unset accept[=ALARM] undoes it")
+      .add_option(
+          "--accept", arguments->accept,
+          "Fit the site's anomaly model again, with the latest incident of TASK[/SENSOR] as normal. Append @START for one "
+          "alarm, or @START+ for its incident. --unset accept[=ALARM] undoes it")
       ->type_name("ALARM");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
@@ -727,9 +731,11 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.get_option("--unset")->further([](const std::string&) { return false; });
   for (const char* list : {"--zone", "--limit"})
     command.get_option(list)->further([](const std::string& word) { return CLI::has_equals(word) && !watch::is_source(word); });
-  command.get_option("--events")->description(
-      "Publish events to this sink (repeatable): a file, - for standard output, mqtt://HOST:PORT/TOPIC, http://.., or a sink as in "
-      "fleet.yaml, such as '{post: URL, format: ntfy}' for a phone. It serves the tasks given by NAME alone, or else all");
+  command.get_option("--events")
+      ->description(
+          "Publish events to this sink (repeatable): a file, - for standard output, mqtt://HOST:PORT/TOPIC, http://.., or a sink "
+          "as in "
+          "fleet.yaml, such as '{post: URL, format: ntfy}' for a phone. It serves the tasks given by NAME alone, or else all");
   command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
   command
       .add_option("--tolerance", arguments->tolerance,
@@ -743,7 +749,8 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("DIR")
       ->excludes("--site");
   add_device_option(command, arguments->device)->excludes("--cluster");
-  command.add_flag("--phone", arguments->opens_to_phone, "Open the site's dashboard to the local network, with a login that it prints. --unset phone closes it");
+  command.add_flag("--phone", arguments->opens_to_phone,
+                   "Open the site's dashboard to the local network, with a login that it prints. --unset phone closes it");
   add_page_option(command, arguments->page);
   add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
                      "Approximate time of the background profiling");

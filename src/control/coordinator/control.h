@@ -32,7 +32,7 @@ struct ControlRequest {
   std::string file = {};                // of reload: the fleet file that the caller means
   std::string stage = {};               // of reload: an edit to check and commit first (control/site/folder_edit.h)
   std::vector<std::string> tasks = {};  // that this edit adds or changes
-  std::string sensor = {};  // of remove: only this sensor of the task is forgotten
+  std::string sensor = {};              // of remove: only this sensor of the task is forgotten
   bool operator==(const ControlRequest&) const = default;
 };
 

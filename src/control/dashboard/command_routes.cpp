@@ -1,11 +1,12 @@
 #include "control/dashboard/command_routes.h"
 
-#include <filesystem>
 #include <algorithm>
+#include <filesystem>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/site/folder.h"
 #include "core/base/json.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -14,7 +15,6 @@
 #include "core/platform/wall_time.h"
 #include "core/series/kept_readings.h"
 #include "net/transport/transport.h"
-#include "control/site/folder.h"
 
 namespace tideline::page {
 namespace {
@@ -33,7 +33,8 @@ Result<CommandWords> command_of(const fleet::Fleet& site, std::string_view path,
   const std::string site_option = "--site=" + folder_word(site);
   TIDELINE_TRY(const std::string task, map.text("task"));
   // Any other word could be taken for an option, a source or a model.
-  if (std::ranges::count(site.tasks, task, &fleet::FleetTask::name) + std::ranges::count(site.paused, task) == 0 && path != "/accept")
+  if (std::ranges::count(site.tasks, task, &fleet::FleetTask::name) + std::ranges::count(site.paused, task) == 0 &&
+      path != "/accept")
     return map.error("task", "the site has no such task");
   if (path == "/pause") {
     TIDELINE_TRY(const bool is_paused, map.boolean_or("paused", true));
@@ -50,7 +51,9 @@ Result<CommandWords> command_of(const fleet::Fleet& site, std::string_view path,
   TIDELINE_TRY(const std::int64_t start_ms, map.integer("start_ms", 0, kYear10000Ms));
   TIDELINE_TRY(const bool is_accepted, map.boolean_or("accepted", true));
   TIDELINE_TRY(const bool is_incident, map.boolean_or("incident", false));
-  return CommandWords{"watch", site_option, fmt::format("--{}accept={}@{}{}", is_accepted ? "" : "unset=", subject, time_text(start_ms), is_incident ? "+" : "")};
+  return CommandWords{
+      "watch", site_option,
+      fmt::format("--{}accept={}@{}{}", is_accepted ? "" : "unset=", subject, time_text(start_ms), is_incident ? "+" : "")};
 }
 
 }  // namespace
@@ -100,7 +103,8 @@ Result<std::vector<std::string>> run_command(const fleet::Fleet& site, std::stri
       errors.push_back(line.substr(line.starts_with(kProgram) ? kProgram.size() : 0));
   }
   if (end.good()) return notes;
-  return Error{ErrorCode::kInvalidArgument, errors.empty() ? to_string(end) : printable(fmt::format("{}", fmt::join(errors, " ")), 1000)};
+  return Error{ErrorCode::kInvalidArgument,
+               errors.empty() ? to_string(end) : printable(fmt::format("{}", fmt::join(errors, " ")), 1000)};
 }
 
 }  // namespace tideline::page

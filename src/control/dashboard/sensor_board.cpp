@@ -106,7 +106,8 @@ void SensorBoard::see_notice(const answers::Event& notice, SteadyTime now) {
   const std::lock_guard lock(mutex_);
   if (unchecked.empty()) {
     // The row of a task without any result gives way to those of its named sensors.
-    if (const auto row = sensors_.find(key); row != sensors_.end() && (notice.is_forgotten || row->second.values.empty())) sensors_.erase(row);
+    if (const auto row = sensors_.find(key); row != sensors_.end() && (notice.is_forgotten || row->second.values.empty()))
+      sensors_.erase(row);
     return;
   }
   if (!sensors_.contains(key)) {
@@ -212,7 +213,8 @@ nlohmann::json SensorBoard::row_json(const Row& row, bool with_history) {
   for (const Value& field : sensor.fields)
     if (field.latest.name == sensor.named_field) json["reading"] = field.json(true);
   constexpr std::size_t kReadingsShownMax = 16;
-  for (std::size_t i = 0; i < std::min(sensor.fields.size(), kReadingsShownMax); ++i) json["readings"].push_back(sensor.fields[i].json(false));
+  for (std::size_t i = 0; i < std::min(sensor.fields.size(), kReadingsShownMax); ++i)
+    json["readings"].push_back(sensor.fields[i].json(false));
   for (const Alert& alert : sensor.alerts) {
     nlohmann::json& each = json["alerts"].emplace_back() = {{"value", alert.value}, {"start_ms", alert.start_ms}};
     if (std::isfinite(alert.peak)) each["peak"] = alert.peak;

@@ -126,7 +126,8 @@ void SitePage::tell(const std::vector<std::string>& events) {
 
 Status SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
   if (!security_.authenticator && !(is_loopback(address()) && exposure_.proxy.origin.empty()))
-    return Error{ErrorCode::kInvalidArgument, "editing zones beyond loopback or through a proxy needs a login: add --login-file, or use `watch --phone`"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "editing zones beyond loopback or through a proxy needs a login: add --login-file, or use `watch --phone`"};
   const std::lock_guard lock(mutex_);
   editor_ = std::move(editor);
   return {};

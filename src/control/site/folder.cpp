@@ -1,7 +1,7 @@
 #include "control/site/folder.h"
 
-#include <filesystem>
 #include <cerrno>
+#include <filesystem>
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -14,13 +14,13 @@
 #include <unistd.h>
 
 #include "control/site/folder.h"
+#include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
 #include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "net/authority/folder.h"
-#include "core/base/limits.h"
 
 namespace tideline::site {
 namespace {
@@ -216,7 +216,9 @@ std::optional<std::string> FolderEdit::name_of(const std::string& path) const {
   // The folder may be spelled in another way, or be reached by a link.
   for (fs::path parent = whole; parent.has_relative_path();) {
     parent = parent.parent_path();
-    if (!fs::equivalent(parent, view(), ignored) && !fs::equivalent(parent, folder_, ignored) && !fs::equivalent(parent, mirror, ignored)) continue;
+    if (!fs::equivalent(parent, view(), ignored) && !fs::equivalent(parent, folder_, ignored) &&
+        !fs::equivalent(parent, mirror, ignored))
+      continue;
     const fs::path name = whole.lexically_relative(parent).lexically_normal();
     if (!name.empty() && *name.begin() != "..") return name.string();
   }

@@ -89,7 +89,7 @@ EventSource event_source_of(const FleetTask& task, std::string node, ModelSignat
           .has_whole_frames = has_whole_frames,
           .zones = task.zones.items(),
           .is_camera = kind == kAddress || kind == kCamera || kind == kCommand,
-.classes = task.classes.items()};
+          .classes = task.classes.items()};
 }
 
 }  // namespace tideline::fleet

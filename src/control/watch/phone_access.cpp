@@ -32,7 +32,8 @@ Status open_to_phone(site::FolderEdit& edit, const PhoneAccess& access, site::Te
   const bool is_everywhere = address.host == kAllInterfaces;
   if (is_everywhere) address.host = split(host_name(), '.').front() + ".local";
   notes.push_back(fmt::format("on the phone, open {}://{}/{}", dashboard.contains("https-certificate") ? "https" : "http",
-                              printable(to_string(address), 400), is_everywhere ? ", or that port of this machine's IP address" : ""));
+                              printable(to_string(address), 400),
+                              is_everywhere ? ", or that port of this machine's IP address" : ""));
   const std::string file = printable(site::path_in(edit.folder(), dashboard.at("login-file")), 400);
   if (!has_phone_login(dashboard) || site::has(edit.view(), site::kPhoneLoginFile)) {
     notes.push_back("the login is in " + file);

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "runtime/sinks/destination.h"
 #include "core/base/text.h"
+#include "runtime/sinks/destination.h"
 
 namespace tideline::watch {
 namespace {
@@ -86,7 +86,8 @@ std::vector<SinkMatch> matches_of(const FleetText& text, const std::string& fold
       return key.first == kind || key.first == "topic" || value_of(entries[i], key.first) == key.second;
     };
     const answers::AnswerFilter &was = present->filter, &is = sink.filter;
-    const bool selects_alike = was.classes == is.classes && was.zones == is.zones && was.visits == is.visits &&
+    const bool selects_alike =
+        was.classes == is.classes && was.zones == is.zones && was.visits == is.visits &&
         (was.hours == is.hours || is.hours.empty() || destination_key(*present, folder) == destination_key(sink, folder));
     matches.push_back({i, without_scope(entries[i]), scope_of(entries[i]), std::ranges::all_of(given, has_key), selects_alike});
   }
@@ -105,7 +106,8 @@ Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::
     TIDELINE_CHECK_OK(append_sink(text, sink_yaml(sink), {}));
     return text.entries(text.sinks_key()).size() - 1;
   }
-  const SinkMatch& best = *std::ranges::min_element(matches, {}, [](const SinkMatch& each) { return std::pair(each.scope.is_only, !each.has_all_keys); });
+  const SinkMatch& best = *std::ranges::min_element(
+      matches, {}, [](const SinkMatch& each) { return std::pair(each.scope.is_only, !each.has_all_keys); });
   if (!best.has_all_keys) TIDELINE_CHECK_OK(set_sink_keys(text, best.index, keys_of(sink_yaml(sink))));
   if (!best.scope.is_only) return best.index;
   // Tasks with their own form of this sink must not get it twice.
@@ -116,13 +118,15 @@ Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::
   return best.index;
 }
 
-Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const std::vector<SinkMatch>& matches, const std::string& task) {
+Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const std::vector<SinkMatch>& matches,
+                                  const std::string& task) {
   for (const SinkMatch& each : matches)
     if (each.scope.covers(task) && each.has_all_keys && (each.selects_alike || each.scope.is_only)) return each.index;
   const answers::SinkScope alone{.is_only = true, .names = {task}};
   const Keys given = keys_of(sink_yaml(sink));
   Keys kept;  // of the entry that the task leaves
-  const auto own = std::ranges::find_if(matches, [&](const SinkMatch& each) { return each.scope.covers(task) && each.selects_alike; });
+  const auto own =
+      std::ranges::find_if(matches, [&](const SinkMatch& each) { return each.scope.covers(task) && each.selects_alike; });
   if (own != matches.end() && own->scope == alone) {
     TIDELINE_CHECK_OK(set_sink_keys(text, own->index, given));
     return own->index;
@@ -147,12 +151,14 @@ Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const
 }
 
 // `claimed`: the entries that other sinks of the command line stand for.
-Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& sink, const TaskNames& tasks, std::set<std::size_t>& claimed) {
+Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& sink, const TaskNames& tasks,
+                std::set<std::size_t>& claimed) {
   std::set<std::size_t> own;
   for (const std::string& task : tasks.empty() ? TaskNames{""} : tasks) {
     std::vector<SinkMatch> matches = matches_of(text, folder, sink);
     std::erase_if(matches, [&](const SinkMatch& each) { return claimed.contains(each.index); });
-    TIDELINE_TRY(const std::size_t entry, task.empty() ? put_site_sink(text, sink, matches) : put_task_sink(text, sink, matches, task));
+    TIDELINE_TRY(const std::size_t entry,
+                 task.empty() ? put_site_sink(text, sink, matches) : put_task_sink(text, sink, matches, task));
     own.insert(entry);
   }
   claimed.merge(own);
@@ -181,7 +187,8 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNam
   if (previous == nullptr) return append_sink(text, sink_yaml(sink), {!tasks.empty(), {tasks.begin(), tasks.end()}});
   for (std::size_t i = 0; i < entries.size(); ++i)
     if (&entries[i] == previous || (i == changes_entry(entries, *previous) && scope_of(entries[i]) == scope_of(*previous)))
-      TIDELINE_CHECK_OK(tasks.empty() && scope_of(entries[i]).is_only ? set_scope(text, i, {}) : set_covered(text, i, tasks, true));
+      TIDELINE_CHECK_OK(tasks.empty() && scope_of(entries[i]).is_only ? set_scope(text, i, {})
+                                                                      : set_covered(text, i, tasks, true));
   // The same broker keeps its login.
   if (sink.user.empty() && value_of(*previous, "mqtt") == value_of(given, "mqtt")) return {};
   for (std::size_t i = 0; i < entries.size(); ++i) {
@@ -194,7 +201,8 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNam
 
 }  // namespace
 
-Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks, std::vector<std::string>& notes) {
+Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks,
+                 std::vector<std::string>& notes) {
   std::set<std::size_t> claimed;
   for (const AnswerSink& sink : site.sinks) {
     const std::vector<Keys> before = text.entries(text.sinks_key());
@@ -203,12 +211,14 @@ Status put_sinks(FleetText& text, const std::string& folder, const Site& site, c
     const std::vector<Keys> after = text.entries(text.sinks_key());
     const char* const change = after.size() > before.size() ? "added" : "changed";
     if (after != before || !tasks.empty())
-      notes.push_back(fmt::format("{} the sink {}{}", after == before ? "kept" : change, answers::sink_name(sink), coverage_of(text, folder, sink)));
+      notes.push_back(fmt::format("{} the sink {}{}", after == before ? "kept" : change, answers::sink_name(sink),
+                                  coverage_of(text, folder, sink)));
   }
   return {};
 }
 
-Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word, const TaskNames& tasks, std::vector<std::string>& notes) {
+Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word, const TaskNames& tasks,
+                          std::vector<std::string>& notes) {
   const auto named = site_of({}, {word});
   const std::vector<Keys> entries = text.entries(text.sinks_key());
   std::set<std::size_t> indices;

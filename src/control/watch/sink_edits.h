@@ -5,17 +5,19 @@
 #include <vector>
 
 #include "control/watch/fleet_text.h"
-#include "control/watch/site.h"
 #include "control/watch/sink_tasks.h"
+#include "control/watch/site.h"
 
 namespace tideline::watch {
 
 // Adds the site's sinks, whose paths are relative to `folder`. One with the destination, classes, zones and `visits` of an entry
 // sets its keys in that entry instead. The broker of Home Assistant replaces the previous one.
-Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks, std::vector<std::string>& notes);
+Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks,
+                 std::vector<std::string>& notes);
 // Removes the entries with the destination of `word`, which is written as for --events or as `fleet status` shows it; all if it
 // is empty. Returns whether there was one.
-Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word, const TaskNames& tasks, std::vector<std::string>& notes);
+Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std::string& word, const TaskNames& tasks,
+                          std::vector<std::string>& notes);
 // `has_changes`: with the entries that --changes has added for it.
 Result<bool> remove_home_assistant(FleetText& text, bool has_changes, const TaskNames& tasks);
 

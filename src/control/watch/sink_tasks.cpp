@@ -69,7 +69,8 @@ Result<bool> withdraw_sinks(FleetText& text, const std::set<std::size_t>& entrie
 Status remove_from_scopes(FleetText& text, const std::string& task) {
   const std::vector<Keys> entries = text.entries(text.sinks_key());
   for (std::size_t i = entries.size(); i-- > 0;)
-    if (answers::SinkScope scope = scope_of(entries[i]); scope.names.erase(task) > 0) TIDELINE_CHECK_OK(set_scope(text, i, scope));
+    if (answers::SinkScope scope = scope_of(entries[i]); scope.names.erase(task) > 0)
+      TIDELINE_CHECK_OK(set_scope(text, i, scope));
   return {};
 }
 

@@ -9,12 +9,12 @@
 
 #include "control/site/folder.h"
 #include "control/watch/pace.h"
+#include "control/watch/phone_access.h"
 #include "control/watch/secrets.h"
 #include "core/endpoints/answer_sink.h"
 #include "core/endpoints/reading_source.h"
 #include "core/endpoints/zone.h"
 #include "planning/task/task_spec.h"
-#include "control/watch/phone_access.h"
 
 namespace tideline::watch {
 

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/site/start_options.h"
 #include "control/site/yaml_lists.h"
 #include "control/watch/change_reports.h"
 #include "control/watch/site_import.h"
@@ -18,13 +19,12 @@
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
-#include "control/site/start_options.h"
 #include "models/model/data_files.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/second_task.h"
+#include "planning/fleet/task_zones.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/site_id.h"
-#include "planning/fleet/task_zones.h"
 
 namespace tideline::watch {
 namespace {
@@ -293,7 +293,8 @@ class SiteEditor {
                                                             value.empty() ? "" : "such ", printable(flag))};
     const TaskNames from = flag == "events" || flag == "home-assistant" ? sink_tasks() : TaskNames();
     if (value.empty())
-      imported_.notes.push_back(fmt::format("removed --{}{}{}", printable(flag), from.empty() ? "" : " from ", fmt::join(from, ", ")));
+      imported_.notes.push_back(
+          fmt::format("removed --{}{}{}", printable(flag), from.empty() ? "" : " from ", fmt::join(from, ", ")));
     else if (flag == "zone")
       imported_.notes.push_back("removed the zone " + printable(value));
     return {};
@@ -350,7 +351,8 @@ class SiteEditor {
   }
 
   Status put_tasks() {
-    const bool changes_tasks = names_model_ || !site_.sources.empty() || !site_.task.texts.empty() || site_.tolerance > 0 || !site_.classes.empty();
+    const bool changes_tasks =
+        names_model_ || !site_.sources.empty() || !site_.task.texts.empty() || site_.tolerance > 0 || !site_.classes.empty();
     for (std::size_t i = 0; changes_tasks && i < selected_.size(); ++i) TIDELINE_CHECK_OK(change_task(selected_[i]));
     for (const Source& source : site_.sources)
       if (stored_.task(source.task) == nullptr) TIDELINE_CHECK_OK(add_task(source));
@@ -420,12 +422,13 @@ class SiteEditor {
     for (const std::size_t m : models)
       if (const fleet::FleetModel& model = fleet.models[m]; input_kind(model) == InputKind::kImages && !model.config.empty())
         TIDELINE_CHECK_OK(put_motion_filter(model));
-    const bool had_sink =
-        has_home_assistant(FleetText(stored_.text, "")) && (std::ranges::count(site_.unset, "home-assistant") == 0 || !site_.has_home_assistant);
+    const bool had_sink = has_home_assistant(FleetText(stored_.text, "")) &&
+                          (std::ranges::count(site_.unset, "home-assistant") == 0 || !site_.has_home_assistant);
     const HomeAssistantEvents before = home_assistant_events(stored_.fleet, had_sink && stored_.settings.reports_changes),
                               after = home_assistant_events(fleet, settings_.reports_changes);
     TIDELINE_CHECK_OK(set_home_assistant_events(text_, before, after));
-    if (has_home_assistant(text_) && before.picture && !after.picture) imported_.notes.emplace_back("Home Assistant gets no picture any more");
+    if (has_home_assistant(text_) && before.picture && !after.picture)
+      imported_.notes.emplace_back("Home Assistant gets no picture any more");
     if (settings_.reports_changes == stored_.settings.reports_changes) return {};
     TIDELINE_TRY(answers::SiteId id, answers::read_site_id(stored_.folder));
     id.is_sparse = settings_.reports_changes;

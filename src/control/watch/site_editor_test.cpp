@@ -294,5 +294,49 @@ TEST_F(SiteEdits, ARateThatTheFirstReleaseHasLoweredReturns) {
   EXPECT_THAT(read("tideline-site.yaml"), HasSubstr("version: 1\n"));
 }
 
+TEST_F(SiteEdits, ASinkOfNamedTasksChangesNothingForTheOthers) {
+  // The last letter of each address, with * for a cooldown.
+  const auto sinks = [&] {
+    std::string text;
+    for (const fleet::Fleet site = fleet(); const fleet::FleetTask& task : site.tasks) {
+      text += " " + task.name + ":";
+      for (const auto& sink : task.answers) text += sink.target.back() + std::string(sink.filter.cooldown_ms > 0 ? "*" : "");
+    }
+    return text.substr(1);
+  };
+  const auto after = [&](const Command& command) {
+    const std::string error = watch(command);
+    return error.empty() ? sinks() : error;
+  };
+  const std::string a = "http://127.0.0.1/a", b = "http://127.0.0.1/b", c = "http://127.0.0.1/c";
+  EXPECT_EQ(after({.model = "net", .sources = {kDoor, "yard=rtsp://192.0.2.32/"}, .sinks = {a}}), "door:a yard:a");
+  EXPECT_EQ(after({.sources = {"door"}, .sinks = {b}}), "door:ab yard:a");
+  EXPECT_EQ(after({.sources = {"yard"}, .unset = {"events=" + a}}), "door:ab yard:");
+  EXPECT_THAT(after({.sources = {"yard"}, .unset = {"events=" + b}}), HasSubstr("no such"));
+  EXPECT_EQ(after({.sources = {"shed=rtsp://192.0.2.33/"}, .sinks = {a, c}}), "door:abc yard:c shed:ac");
+  EXPECT_EQ(after({.sources = {"yard", "shed"}, .sinks = {"{post: '" + c + "', cooldown: 1min}"}}), "door:abc yard:c* shed:ac*");
+  EXPECT_EQ(after({.sources = {"yard"}, .sinks = {a}}), "door:abc yard:ac* shed:ac*");
+  EXPECT_EQ(fleet().answers.size(), 4U);
+  EXPECT_EQ(remove("door"), "");
+  EXPECT_EQ(after({.sources = {kDoor}}), "yard:ac* shed:ac* door:ac");
+  EXPECT_EQ(after({.sources = {"door"}, .unset = {"events"}}), "yard:ac* shed:ac* door:");
+  EXPECT_EQ(after({.sources = {"door"}, .home_assistant = "192.0.2.40", .changes = true}), "yard:ac* shed:ac* door:33");
+  EXPECT_EQ(after({.sources = {"door"}, .sinks = {b}, .unset = {"home-assistant"}}), "yard:ac* shed:ac* door:b");
+  EXPECT_EQ(after({.sinks = {b}}), "yard:ac*b shed:ac*b door:b");
+}
+
+TEST_F(SiteEdits, AStagedConfigurationFindsFilesOutsideTheFolder) {
+  ASSERT_EQ(watch({.model = "net", .sources = {kDoor}}), "");
+  write("labels.txt", "person");
+  const auto edit = site::FolderEdit::begin(path("home")).value();
+  ASSERT_TRUE(edit->write("models/net.yaml", "output: {labels: ../../labels.txt}"));
+  const std::filesystem::path staged = edit->staged(path("home/models/net.yaml"));
+  EXPECT_EQ(read_file(staged.parent_path() / "../../labels.txt", 100).value(), "person");
+  EXPECT_EQ(edit->name_of(staged), "models/net.yaml");
+  EXPECT_EQ(edit->with_final_paths({ErrorCode::kNotFound, staged}).message, path("home/models/net.yaml"));
+  ASSERT_TRUE(edit->commit());
+  EXPECT_EQ(read("../labels.txt"), "person");
+}
+
 }  // namespace
 }  // namespace tideline::watch

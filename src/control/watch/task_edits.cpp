@@ -107,7 +107,9 @@ Status set_deadline(FleetText& text, std::size_t task, Millis deadline) {
 }
 
 bool can_unset(const std::string& flag) {
-  if (flag == "zone" || flag == "camera-timeout" || flag == "hwaccel" || flag == "tolerance" || flag == "pause" || flag == "classes") return true;
+  if (flag == "zone" || flag == "camera-timeout" || flag == "hwaccel" || flag == "tolerance" || flag == "pause" ||
+      flag == "classes")
+    return true;
   const TaskOption* const option = find_option("--" + flag, kAtWatch);
   if (option != nullptr && crop_key(*option)) return true;
   return option != nullptr && (option->where & kAtFleet) != 0 && option->form != OptionForm::kRepeated &&

@@ -45,8 +45,9 @@ Result<std::string> value_of_variable(const std::string& name) {
   std::string value = user_variable(name);
   if (value.empty()) value = stored_variable(name);
   if (value.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("an address uses the environment variable {0}, which is not set (export {0}=..); a running site reads it from its secrets.env", printable(name))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("an address uses the environment variable {0}, which is not set "
+                                                          "(export {0}=..); a running site reads it from its secrets.env",
+                                                          printable(name))};
   if (value.find_first_of("\r\n") != std::string_view::npos)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the variable {}, used in an address, contains a line break: was its file saved on Windows?",

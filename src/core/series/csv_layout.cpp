@@ -213,7 +213,8 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
   }
   const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
   // InfluxDB numbers the tables of each export anew.
-  if (const auto table = std::ranges::find(names, "table"); table != names.end() && names.size() > std::max<std::size_t>(wanted, 1) &&
+  if (const auto table = std::ranges::find(names, "table");
+      table != names.end() && names.size() > std::max<std::size_t>(wanted, 1) &&
       !columns_named(layout.columns, "result").empty() && !columns_named(layout.columns, "_time").empty()) {
     layout.fields.erase(layout.fields.begin() + (table - names.begin()));
     names.erase(table);

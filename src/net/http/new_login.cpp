@@ -14,7 +14,8 @@ Result<NewPassword> new_password() {
   const Error failure{ErrorCode::kUnsupported, "cannot generate a password on this system: give --login-file"};
   std::array<unsigned char, 16> random{};
   std::array<char, CRYPT_GENSALT_OUTPUT_SIZE> salt{};
-  if (RAND_bytes(random.data(), random.size()) != 1 || ::crypt_gensalt_rn("$2b$", 0, nullptr, 0, salt.data(), salt.size()) == nullptr)
+  if (RAND_bytes(random.data(), random.size()) != 1 ||
+      ::crypt_gensalt_rn("$2b$", 0, nullptr, 0, salt.data(), salt.size()) == nullptr)
     return failure;
   std::string text;
   for (const unsigned char each : random) {

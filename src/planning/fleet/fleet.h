@@ -222,7 +222,7 @@ struct Fleet {
   std::shared_ptr<const schedule::Instance> past_tasks = nullptr;  // of that file; set by load_fleet()
   // Names of tasks with `paused`. load_fleet() checks them like the others, and then leaves them out of `tasks`.
   std::vector<std::string> paused = {};
-  std::vector<std::size_t> paused_models = {};  // of the tasks that it has left out
+  std::vector<std::size_t> paused_models = {};       // of the tasks that it has left out
   std::vector<answers::SinkScope> sink_scopes = {};  // for each of `answers`; empty: all serve every task
   bool operator==(const Fleet&) const = default;
 };

@@ -54,14 +54,15 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
   if (task.classes.empty()) return {};
   const FleetModel& model = fleet.models[task.model];
   if (!model.untrackable.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("task '{}': `classes` needs boxes, but the model '{}' {}", task.name, model.name, model.untrackable)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': `classes` needs boxes, but the model '{}' {}", task.name,
+                                                          model.name, model.untrackable)};
   const std::vector<std::string> labels = configured_classes(model);
   const std::vector<std::string_view> known(labels.begin(), labels.end());
   for (const std::string& name : task.classes)
     if ((name.empty() || name.find_first_not_of("0123456789") != std::string::npos) && std::ranges::count(known, name) == 0)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': the `labels` of its model lack the class '{}'{}", task.name,
-                                                            printable(name), known.empty() ? "" : instead_of(name, known))};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("task '{}': the `labels` of its model lack the class '{}'{}", task.name, printable(name),
+                               known.empty() ? "" : instead_of(name, known))};
   return {};
 }
 
@@ -212,7 +213,8 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before) {
   ErrorList errors;
   for (auto& [name, models] : models_by_class) {
     models.insert(fleet.paused_models.begin(), fleet.paused_models.end());
-    if (earlier.contains(name) && std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
+    if (earlier.contains(name) &&
+        std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
       continue;
     std::vector<std::string_view> known;
     for (const std::size_t model : models) known.insert(known.end(), classes[model].begin(), classes[model].end());

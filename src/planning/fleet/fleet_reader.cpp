@@ -499,7 +499,8 @@ Result<std::optional<FleetTask>> read_then(const YamlNode& yaml, const Fleet& fl
 Status read_task_classes(const YamlNode& yaml, FleetTask& task) {
   if (!yaml.present()) return {};
   const auto list = yaml.list();
-  if (!list || list->empty() || list->size() > limits::kLabelsMax) return yaml.error("expected a list of classes such as [person, car]");
+  if (!list || list->empty() || list->size() > limits::kLabelsMax)
+    return yaml.error("expected a list of classes such as [person, car]");
   if (!task.node_sinks.empty()) return yaml.error("`classes` cannot be used with `node_sink`: give each sink its `classes`");
   std::vector<std::string> names;
   for (const YamlNode& name : *list) {
@@ -552,7 +553,8 @@ Status apply_sink_scopes(YamlMap& map, const Fleet& fleet, FleetTask& task) {
   if (!own.present())
     task.answers = inherited_sinks(fleet, task.name);
   else if (std::ranges::any_of(fleet.sink_scopes, [&](const auto& scope) { return scope.names.contains(task.name); }))
-    return own.error(fmt::format("task '{}' has its own list of sinks, so those of the fleet cannot name it: edit this list", task.name));
+    return own.error(
+        fmt::format("task '{}' has its own list of sinks, so those of the fleet cannot name it: edit this list", task.name));
   return {};
 }
 

@@ -59,7 +59,8 @@ Status check_sink_scopes(const Fleet& fleet) {
     for (const std::string& name : fleet.sink_scopes[i].names) {
       const auto task = std::ranges::find(fleet.tasks, name, &FleetTask::name);
       if (task == fleet.tasks.end())
-        return Error{ErrorCode::kInvalidArgument, fmt::format("a sink names the task '{}', which is not in the file", printable(name))};
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("a sink names the task '{}', which is not in the file", printable(name))};
       if (!fleet.sink_scopes[i].is_only || !filter.needs_tracking()) continue;
       TIDELINE_CHECK_OK(check_boxes(fleet, *task));
       if (task->zones.empty()) zones.push_back({.name = std::string(kWholeFrameZone)});

@@ -49,7 +49,7 @@ struct AlarmStep::Source : SourceState {
   std::map<std::string, SteadyTime> missing_since = {};  // the fields that its latest reading lacked
   SteadyTime last_incomplete = {};                       // when that reading arrived
   milliseconds saved_pause{0};
-  std::string model = {};  // of its last result
+  std::string model = {};    // of its last result
   bool has_alarmed = false;  // so a filter may hold something back
 
   // Cooldowns compare it with the times of results.
@@ -98,10 +98,11 @@ struct AlarmStep::Source : SourceState {
     if (!missing.empty() && now - last_incomplete <= timeout) return set_dead_fields(dead, missing, now);
     // A device that sends `unavailable` once and then nothing has only one fault.
     if (!unchecked.empty() && (dead.empty() || unchecked.back().kind == Alarm::Kind::kSilent)) return false;
-    unchecked.push_back(
-        {.kind = Alarm::Kind::kSilent,
-         .start_ms = time_ms(now),
-         .text = last.is_of_readings ? fmt::format("not checked: {}silent for over {}", has_result ? "" : "no result yet, and ", pause_text(timeout)) : "offline: no result for over " + pause_text(timeout)});
+    unchecked.push_back({.kind = Alarm::Kind::kSilent,
+                         .start_ms = time_ms(now),
+                         .text = last.is_of_readings ? fmt::format("not checked: {}silent for over {}",
+                                                                   has_result ? "" : "no result yet, and ", pause_text(timeout))
+                                                     : "offline: no result for over " + pause_text(timeout)});
     missing_since.clear();
     return true;
   }

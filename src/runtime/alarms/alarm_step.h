@@ -56,7 +56,8 @@ class AlarmStep {
   // The tasks that can still have results. Others raise no alarm, and are forgotten after a while.
   void set_running(std::set<std::string> tasks);
   // Drops the sensor, or all sources of the task, and has filters and the dashboard do so. Returns whether it was known.
-  bool forget(const std::string& task, const std::optional<std::string>& sensor, SteadyTime now = std::chrono::steady_clock::now());
+  bool forget(const std::string& task, const std::optional<std::string>& sensor,
+              SteadyTime now = std::chrono::steady_clock::now());
 
   // Finds silent sources, repeats standing alarms for filters whose cooldown or quiet hours may have ended, and saves.
   void tick(SteadyTime now = std::chrono::steady_clock::now());

@@ -57,8 +57,9 @@ class Alarms : public testing::Test {
     const double score = std::ranges::max(scores, {}, &FieldScore::score).score;
     const FieldScore worst = std::ranges::max(
         scores, {}, [](const FieldScore& each) { return std::pair(each.score > 1 && !is_relation(each.reason), each.score); });
-    Event event =
-        event_of(OutputArrays{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1, .reason = worst.reason}}});
+    OutputArrays numbers{.named = {{.name = "anomaly", .value = score, .is_alert = score > 1, .reason = worst.reason}}};
+    for (const FieldScore& each : scores) numbers.readings.push_back({each.reason.field, each.reason.value});
+    Event event = event_of(std::move(numbers));
     scores.resize(listed);
     step_->see(event, {{values_, 32, scores, model_}, true, ++sequence_}, publish_, now());
   }
@@ -79,6 +80,11 @@ class Alarms : public testing::Test {
   }
   SteadyTime now() const { return SteadyTime(minutes(minute_)); }
   std::vector<std::string> messages() { return std::exchange(messages_, {}); }
+  bool rings() const {
+    const bool is_quiet = answers::ntfy_content(last_, "", 0).headers.back() == "X-Priority: low";
+    EXPECT_EQ(nlohmann::json::parse(answers::chat_content(last_, 0).body).contains("disable_notification"), is_quiet);
+    return !is_quiet;
+  }
   nlohmann::json last() const { return nlohmann::json::parse(last_.line); }
 
   const TempFolder folder_ = TempFolder::make("tideline-test").value();
@@ -256,7 +262,7 @@ TEST_F(Alarms, AFloodIsSummarisedAcrossRestartsAndSilenceDoesNotWait) {
   for (const char* field : {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"})
     scores.push_back({0.3, {field, "level", 2, -1, 1}});
   for (; minute_ < 100; wait(1)) {
-    if (minute_ % 40 == 0) start("format: chat");
+    if (minute_ % 40 == 0) start("changes: true");
     if (minute_ < 9) scores[static_cast<std::size_t>(minute_)].score = 2;
     scores.back().score = minute_ == 10 ? 2 : 0.3;
     see(scores, scores.size());
@@ -383,7 +389,7 @@ TEST_F(Alarms, UpdatesNameEveryFieldAndConvergeToTheTrueState) {
     notice.is_notice = notice.is_of_readings = true;
     for (int step = 0; step < 1200; ++step, notice.taken_ms += 300'000) {
       if (step == 0 || random() % 50 == 0)
-        filter_.emplace(answers::AnswerFilter(), true)
+        filter_.emplace(answers::AnswerFilter{.changes = true})
             .remember_in({[&](const std::string& key) { return stored[key]; },
                           [&](const std::string& key, const answers::Counts& counts) { stored[key] = counts; }});
       if (step < 900 && random() % (1 + seed) == 0) {
@@ -511,6 +517,91 @@ TEST_F(Alarms, ACooldownAloneReminds) {
   report(130, 2);
   report(100, 0.5);
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "60 reminder value flow", "120 reminder value flow"));
+}
+
+TEST_F(Alarms, AReminderGivesThePresentReading) {
+  start("format: chat, cooldown: 1h");
+  report(30, 1.1);
+  report(40, 2);
+  EXPECT_EQ(answers::event_sentence(last_),
+            "pumps north: still in alarm: flow is now -41 (at 00:00: flow is 0; normal is 40 to 60)");
+}
+
+TEST_F(Alarms, AFieldThatFailsAgainWaitsForTheDigestUnlessTheScoreDoubles) {
+  for (int round = 0; round < 8; ++round) {
+    start("format: ntfy");
+    report(5, 2, 1.5);
+    report(195, 2);
+  }
+  EXPECT_THAT(messages(),
+              ElementsAre("0 start value heat", "0 start value flow", "1440 start value heat", "1440 end value heat"));
+  EXPECT_FALSE(rings());
+  report(1, 2, 4);
+  EXPECT_THAT(messages(), ElementsAre("1600 start value heat"));
+  EXPECT_TRUE(rings());
+  report(200, 0.3);
+  EXPECT_THAT(messages(), ElementsAre("1676 end value flow"));
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: all is normal again at 02:56");
+  EXPECT_FALSE(rings());
+  report(1, 1.1);
+  EXPECT_THAT(messages(), ElementsAre("1801 start value flow"));
+}
+
+TEST_F(Alarms, NewFieldsAreHourlyAfterThreeMessagesAndSilenceDoesNotWait) {
+  start("format: chat");
+  std::vector<FieldScore> scores;
+  for (const char* field : {"a", "b", "c", "d", "e"}) {
+    scores.push_back({2, {field, "level", 2, -1, 1}});
+    see(scores, scores.size());
+    wait(1);
+  }
+  start("format: chat");
+  wait(200);
+  EXPECT_THAT(messages(), ElementsAre("0 start value a", "1 start value b", "2 start value c", "11 start silent -",
+                                      "62 start value d", "62 start value e"));
+  EXPECT_TRUE(rings());
+}
+
+TEST_F(Alarms, AnIncidentEndsWithANewModelOrOutsideTheHours) {
+  start("format: chat, hours: [00:00-01:00, 08:00-09:00]");
+  report(10, 2);
+  model_ = "second";
+  report(5, 0.3);
+  report(60, 2);
+  report(300, 0.3);
+  report(120, 2);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "10 end value flow", "15 start value flow", "480 start value flow"));
+}
+
+TEST_F(Alarms, AnIncidentContinuesAlarmsThatWereToldOneByOne) {
+  start("changes: true");
+  report(10, 2);
+  start("changes: true, format: chat");
+  report(10, 2);
+  report(100, 0.3);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "95 end value flow"));
+}
+
+TEST_F(Alarms, ACameraThatIsOfflineAllNightSendsTwoMessages) {
+  start("format: ntfy, classes: [person], visits: true, cooldown: 5min");
+  for (const int pause : {1, 1, 1, 480, 1}) {
+    Event frame = event_of(answers::one_frame({}));
+    step_->see(frame, {.is_watched = true}, publish_, now());
+    wait(pause);
+  }
+  EXPECT_THAT(messages(), ElementsAre("9 start silent -", "483 end silent -"));
+  EXPECT_EQ(answers::event_sentence(last_), "pumps north: online again at 08:03");
+}
+
+TEST_F(Alarms, AForgottenSensorIsNeitherSilentNorInItsOldIncident) {
+  start("format: chat");
+  report(10, 2);
+  EXPECT_FALSE(step_->forget("pumps", "south", now()));
+  EXPECT_TRUE(step_->forget("pumps", "north", now()));
+  start("format: chat");
+  wait(20);
+  report(1, 2);
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "30 start value flow"));
 }
 
 TEST_F(Alarms, WhatStandsAfterQuietHoursIsSentThen) {
@@ -676,7 +767,7 @@ TEST(Pace, IsLearnedFromSlowSensorsAndNotFromAnOutageOrABatch) {
 
 TEST(Chat, NamesMentionNobody) {
   const Event event = answers::with_result({.task = "pumps", .sensor = "<!channel> @everyone *a*"}, OutputArrays());
-  const nlohmann::json body = nlohmann::json::parse(answers::chat_content(event).body);
+  const nlohmann::json body = nlohmann::json::parse(answers::chat_content(event, 0).body);
   for (const char* key : {"text", "content", "message"}) EXPECT_EQ(body.value(key, "@").find_first_of("<@"), std::string::npos);
   EXPECT_THAT(body.value("content", ""), HasSubstr("\\*a\\*"));
   EXPECT_FALSE(answers::parse_answer_sink("{post: 'http://127.0.0.1/', format: chat, picture: true}"));

@@ -14,7 +14,7 @@ namespace tideline::budget {
 
 Settings default_settings() {
   return {.quantiser = {.start = 18, .least = 16, .most = 42, .up = 0.5, .down = 6},
-.ceiling = 28,
+          .ceiling = 28,
           .following = {.start = 1.75, .least = -1, .most = 4.5, .up = 0.125, .down = 0.5},
           .usual_loss = 0.03,
           .random_share = 0.04,
@@ -26,12 +26,9 @@ Settings default_settings() {
 Result<Settings> parse_settings(std::string_view changes) {
   constexpr double kValueMax = 1e6;
   Settings settings = default_settings();
-  std::map<std::string, double*> fields{{"random_share", &settings.random_share},
-                                        {"chosen_share", &settings.chosen_share},
-                                        {"ceiling", &settings.ceiling},
-{"doubt", &settings.doubt},
-                                        {"pause_s", &settings.pause_s},
-                                        {"check_delay", &settings.check_delay}};
+  std::map<std::string, double*> fields{{"random_share", &settings.random_share}, {"chosen_share", &settings.chosen_share},
+                                        {"ceiling", &settings.ceiling},           {"doubt", &settings.doubt},
+                                        {"pause_s", &settings.pause_s},           {"check_delay", &settings.check_delay}};
   const auto add_dial = [&](const std::string& name, Settings::Dial& dial) {
     fields.insert({{name + ".start", &dial.start}, {name + ".up", &dial.up}, {name + ".down", &dial.down}});
   };

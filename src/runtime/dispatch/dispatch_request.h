@@ -175,7 +175,8 @@ class DispatchHub::Request final : public Executor::Pending {
     if (action.is_standby && may_be_spare && owner_.contract_.may_duplicate && !owner_.options_.choose)
       attempt->queued_on = action.route;
     attempt->request = request_;
-    if (action.quantiser != 0) attempt->request.quantiser = at_level(request_.quantiser, action.quantiser, request_.congested_quantiser);
+    if (action.quantiser != 0)
+      attempt->request.quantiser = at_level(request_.quantiser, action.quantiser, request_.congested_quantiser);
     if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
     const Contract& contract = owner_.contract_;
     // The deadline may have grown since the task's stream began.

@@ -84,7 +84,9 @@ void EventPublisher::expect(const EventSource& from, FrameFeed* feed) {
   if (is_watched(from)) alarms_->expect(from.task, from.source, from.signature.window > 0);
 }
 
-bool EventPublisher::forget_sensor(const std::string& task, const std::optional<std::string>& sensor) { return alarms_->forget(task, sensor); }
+bool EventPublisher::forget_sensor(const std::string& task, const std::optional<std::string>& sensor) {
+  return alarms_->forget(task, sensor);
+}
 
 bool EventPublisher::is_watched(const EventSource& from) const {
   // The callers of `serve` and of the library may pause as they like.

@@ -40,7 +40,8 @@ answers::Event make_event(const EventSource& from, const InferRequest& request, 
   for (const MissingNode& missing : response.missing)
     event.missing.push_back({missing.node, printable(missing.why, kWhyBytesMax)});
   // Filters then see the scores that consumers read: 0.7 as a float is below a threshold of 0.7.
-  ModelResult result = with_second_results(rounded(decode_result(from.signature, response.outputs, pictures)), response.second.get());
+  ModelResult result =
+      with_second_results(rounded(decode_result(from.signature, response.outputs, pictures)), response.second.get());
   if (!from.classes.empty()) answers::keep_classes(from.classes, result);
   event.result = std::make_shared<const ModelResult>(std::move(result));
   event.line = answers::event_json(event);

@@ -157,8 +157,8 @@ std::pair<std::string, double> symptom_of(const AlertReason& reason) {
   return {offset > 0 ? "high" : "low", std::abs(offset)};
 }
 
-std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter,
-                                                bool notifies, const Event& event) {
+std::vector<AlarmReport> AlarmReports::take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter, bool notifies,
+                                                const Event& event) {
   Update update{*this, standing, filter, notifies, event.is_of_readings, event.taken_ms};
   update.expire_cooldowns();
   const bool may_summarise = event.is_of_readings && event.silence_timeout != kSourceHasEnded &&

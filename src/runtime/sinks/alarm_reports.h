@@ -43,7 +43,8 @@ struct AlarmReports {
   TimesByName held = {};  // the start of each alarm that waits, and is sent even if it ends meanwhile
 
   // `standing`: those of the event that the sink wants. `notifies`: a person reads it.
-  std::vector<AlarmReport> take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter, bool notifies, const Event& event);
+  std::vector<AlarmReport> take_due(const std::vector<Alarm>& standing, const AnswerFilter& filter, bool notifies,
+                                    const Event& event);
   bool operator==(const AlarmReports&) const = default;
 };
 

@@ -178,6 +178,12 @@ TEST_F(AlertsTest, ASentenceSaysWhatAndWhen) {
     EXPECT_THAT(event_sentence({.task = "door", .line = line}), testing::StartsWith("door: ")) << line;
 }
 
+TEST_F(AlertsTest, ALateNotificationHasItsDate) {
+  const std::int64_t time = utc("07-15 22:41:07");
+  EXPECT_EQ(ntfy_content(frame({"person"}, time), "", time + 60'000).body, "door: person at 00:41");
+  EXPECT_EQ(ntfy_content(frame({"person"}, time), "", time + 600'000).body, "door: person at 00:41 (as of 2026-07-16 00:41)");
+}
+
 TEST_F(AlertsTest, APictureIsAddedToTheJson) {
   const Event event = frame({"person"}, 0);
   EXPECT_EQ(json_content(event, "").body, event.line);

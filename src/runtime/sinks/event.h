@@ -56,7 +56,7 @@ struct Event {
   bool is_of_readings = false;
   // It has no new result and no line, and only brings `alarms` to the filters. `result` is the source's last one.
   bool is_notice = false;
-  bool is_filtered = false;  // a task's own filter for a node's sink has passed it
+  bool is_filtered = false;    // a task's own filter for a node's sink has passed it
   bool has_new_model = false;  // its sensor's previous result came from another one
   bool is_forgotten = false;   // of a notice: the owner has retired its sensor
   // What `reports` say of the sensor's incident (incident.h); set by a notification's filter.

@@ -162,7 +162,8 @@ Incident::Message EventFilter::due_reports(const Event& event, bool is_open) {
   Incident::Message due;
   if (is_open) {
     due = known.incident.take_due(of_incident, event);
-    for (AlarmReport& report : known.reports.take_due(single, written_, notifies_, event)) due.reports.push_back(std::move(report));
+    for (AlarmReport& report : known.reports.take_due(single, written_, notifies_, event))
+      due.reports.push_back(std::move(report));
   }
   if (known != before) store_alarms(event, known);
   return due;
@@ -295,7 +296,9 @@ std::string memory_prefix(const std::string& sink, const AnswerFilter& filter) {
   return prefix;
 }
 
-void keep_classes(const std::vector<std::string>& classes, ModelResult& result) { remove_unwanted({.classes = classes}, false, result); }
+void keep_classes(const std::vector<std::string>& classes, ModelResult& result) {
+  remove_unwanted({.classes = classes}, false, result);
+}
 
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones) {
   std::erase_if(zones, [&](const ZoneObjects& zone) { return !wants_zone(filter, zone.zone); });

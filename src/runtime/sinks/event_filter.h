@@ -105,7 +105,7 @@ class EventFilter {
   std::optional<Memory> memory_;
   std::map<std::string, Changes> changes_;        // by "TASK/SOURCE"
   std::map<std::string, TimesByName> cooldowns_;  // the same; when each class was last reported
-  std::map<std::string, KnownAlarms> alarms_;    // the same
+  std::map<std::string, KnownAlarms> alarms_;     // the same
 };
 
 // The prefix of a filter's keys in a FilterState. Entries of one `sink` may watch different classes, zones or hours of one task.

@@ -46,8 +46,8 @@ Incident::Incident(const TimesByName& stored) {
 }
 
 TimesByName Incident::stored() const {
-  TimesByName all{{"messages", messages_}, {"sent", sent_ms_}, {"calm", calm_ms_}, {"score", score_},
-                  {"news", has_news_ ? 1 : 0}, {"over", is_over_ ? 1 : 0}};
+  TimesByName all{{"messages", messages_}, {"sent", sent_ms_},          {"calm", calm_ms_},
+                  {"score", score_},       {"news", has_news_ ? 1 : 0}, {"over", is_over_ ? 1 : 0}};
   std::erase_if(all, [](const auto& entry) { return entry.second == 0; });
   all.insert(starts_.begin(), starts_.end());
   all.insert(waiting_.begin(), waiting_.end());

@@ -39,8 +39,8 @@ class Incident {
   std::vector<AlarmReport> take_waiting(const std::vector<Alarm>& standing);
   Message take_end();
 
-  TimesByName starts_;   // the latest of each field, by alarm_key(); empty: there is no incident
-  TimesByName waiting_;  // by alarm_key(), a zero byte and the text
+  TimesByName starts_;         // the latest of each field, by alarm_key(); empty: there is no incident
+  TimesByName waiting_;        // by alarm_key(), a zero byte and the text
   std::int64_t messages_ = 0;  // without digests
   std::int64_t sent_ms_ = 0;
   std::int64_t calm_ms_ = 0;  // since when no alarm stands; 0: one does

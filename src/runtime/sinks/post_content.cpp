@@ -120,7 +120,8 @@ std::string alarm_words(const nlohmann::json& line) {
   const bool is_in_alarm = !member_of(member_of(line, "answer"), "alerts").empty();
   // An incident's end is sent long after the calm began, which is its `start`.
   const auto time_of = [&](const nlohmann::json& alarm) {
-    return word_of(word_of(member_of(line, "incident")) == "end" && is_of_value(alarm) ? member_of(alarm, "start") : member_of(line, "time"));
+    return word_of(word_of(member_of(line, "incident")) == "end" && is_of_value(alarm) ? member_of(alarm, "start")
+                                                                                       : member_of(line, "time"));
   };
   constexpr std::size_t kAlarmsNamedMax = 2;
   constexpr std::array kHeadings{std::pair(AlarmPhase::kStanding, "Also in alarm"), std::pair(AlarmPhase::kPast, "Also earlier"),
@@ -165,7 +166,8 @@ Notification notification_of(const Event& event, std::int64_t now_ms) {
   Notification notification{event_sentence(event), !alarms.empty() && std::all_of(alarms.begin(), alarms.end(), is_quiet)};
   const std::optional<std::time_t> time = seconds_of(word_of(member_of(line, "time")));
   if (std::tm day{}; time && (now_ms / 1000) - *time > kLateSeconds && ::localtime_r(&*time, &day) != nullptr)
-    notification.text += fmt::format(" (as of {}-{:02}-{:02} {})", 1900 + day.tm_year, 1 + day.tm_mon, day.tm_mday, clock_words(*time));
+    notification.text +=
+        fmt::format(" (as of {}-{:02}-{:02} {})", 1900 + day.tm_year, 1 + day.tm_mon, day.tm_mday, clock_words(*time));
   return notification;
 }
 
@@ -176,8 +178,7 @@ std::string event_sentence(const Event& event) {
   const std::string sensor = word_of(member_of(line, "sensor"));
   const std::string subject = event.task + (sensor.empty() ? "" : " " + printable(sensor, kFindingsBytesMax));
   const std::string time = word_of(member_of(line, "time"));
-  if (line.contains("alarms"))
-    return subject + ": " + alarm_words(line);
+  if (line.contains("alarms")) return subject + ": " + alarm_words(line);
   const nlohmann::json& visit = member_of(line, "visit");
   const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
   return subject + ": " + printable(findings, kFindingsBytesMax) + time_words(time);
@@ -193,10 +194,10 @@ PostContent chat_content(const Event& event, std::int64_t now_ms) {
     markdown += each;
   }
   nlohmann::json body{{"text", text},
-                            {"mrkdwn", false},
-                            {"content", markdown},
-                            {"allowed_mentions", {{"parse", nlohmann::json::array()}}},
-                            {"message", text}};
+                      {"mrkdwn", false},
+                      {"content", markdown},
+                      {"allowed_mentions", {{"parse", nlohmann::json::array()}}},
+                      {"message", text}};
   // For Telegram, Pushover and Discord. Slack has no such key.
   constexpr int kSuppressNotifications = 1 << 12;
   if (is_quiet) body.update({{"disable_notification", true}, {"priority", -1}, {"flags", kSuppressNotifications}});
@@ -217,8 +218,8 @@ PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t
   // The encoding of RFC 2047 takes any label through a header.
   if (!jpeg.empty())
     content = {.headers = {"Content-Type: image/jpeg", "X-Filename: snapshot.jpg",
-                      fmt::format("X-Message: =?UTF-8?B?{}?=", to_base64(sentence))},
-          .body = std::string(jpeg)};
+                           fmt::format("X-Message: =?UTF-8?B?{}?=", to_base64(sentence))},
+               .body = std::string(jpeg)};
   // It overrides a priority in the address.
   if (is_quiet) content.headers.emplace_back("X-Priority: low");
   return content;

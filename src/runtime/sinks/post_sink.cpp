@@ -8,12 +8,12 @@
 #include "core/base/text.h"
 #include "core/http_client/client.h"
 #include "core/http_client/retry.h"
+#include "core/platform/wall_time.h"
+#include "runtime/sinks/delivery.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/post_content.h"
 #include "runtime/sinks/sink.h"
-#include "core/platform/wall_time.h"
-#include "runtime/sinks/delivery.h"
 
 namespace tideline::answers {
 namespace {

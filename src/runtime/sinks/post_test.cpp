@@ -34,7 +34,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if body not in refused:
             with open(folder + "/got", "a") as got: got.write(body + "\n")
         with open(folder + "/heads", "a") as heads: heads.write(self.path + "\n" + str(self.headers))
-        self.send_response(int(refused.get(body, 200)))
+        self.send_response(429 if self.path == "/later" else int(refused.get(body, 200)))
         if is_throttled: self.send_header("Retry-After", "1")
         if self.path == "/later": self.send_header("Retry-After", "120")
         if self.path == "/quota": self.send_header("RateLimit", '"day";r=9;t=800, "minute"; r=0; t=40')
@@ -145,6 +145,16 @@ TEST_F(PostTest, RepliesAreClassified) {
   EXPECT_EQ(post("/later", "429").retry_after, std::chrono::seconds(120));
   EXPECT_EQ(post("/quota", "429").retry_after, std::chrono::seconds(40));
   EXPECT_EQ(post("/quota", "503").retry_after, std::chrono::seconds(0));
+}
+
+TEST_F(PostTest, ANotificationWaitsNoLongerThanTheBackOff) {
+  start_server();
+  AnswerSink phone = sink("/later");
+  phone.format = AnswerSink::Format::kNtfy;
+  SinkHealth health("phone", "post");
+  const Event event{.task = "door"};
+  EXPECT_EQ(open_post_sink(phone, health).value()->send(std::vector{&event}, CancelToken::none()).at(0).retry_after,
+            std::chrono::seconds(10));
 }
 
 TEST_F(PostTest, CredentialsGoToTheServerAlone) {

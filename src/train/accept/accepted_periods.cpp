@@ -1,8 +1,8 @@
 #include "train/accept/accepted_periods.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <cmath>
+#include <filesystem>
 #include <set>
 #include <utility>
 
@@ -53,7 +53,7 @@ std::string alarm_in(const std::string& word) {
 
 // The alarm or the incident that the word names, with its readings.
 Result<std::vector<KeptAlarm>> kept_periods(const std::string& site, const std::string& task, const SignalSection& input,
-                           const std::string& word) {
+                                            const std::string& word) {
   constexpr std::int64_t kRecentMs = 86'400'000;
   const std::vector<KeptAlarm> alarms = kept_alarms(site, task, input.field_names);
   const std::string name = alarm_in(word);
@@ -87,7 +87,9 @@ Result<std::vector<KeptAlarm>> kept_periods(const std::string& site, const std::
   // The owner may not have been notified of the latest alarm yet, and mean the one before it.
   if (!site::has(site, latest->file())) others.push_back(*latest);
   if (others.size() < 2) return chosen;
-  return not_among(others, fmt::format("'{}' matches several recent alarms: name one with its start, and append + for its incident", printable(word, 400)));
+  return not_among(others,
+                   fmt::format("'{}' matches several recent alarms: name one with its start, and append + for its incident",
+                               printable(word, 400)));
 }
 
 // The files of all alarms that share an incident with this one.
@@ -105,7 +107,8 @@ const fleet::FleetModel* model_of(const fleet::Fleet& fleet, const std::string& 
   return found == fleet.tasks.end() ? nullptr : &fleet.models[found->model];
 }
 
-Result<std::vector<KeptBatch>> periods_of(const std::string& site, const fleet::Fleet& fleet, const fleet::FleetModel& model, const Refit& refit) {
+Result<std::vector<KeptBatch>> periods_of(const std::string& site, const fleet::Fleet& fleet, const fleet::FleetModel& model,
+                                          const Refit& refit) {
   TIDELINE_TRY(std::vector<Period> all, accepted_periods(site));
   std::vector<KeptBatch> periods;
   for (Period& period : all)
@@ -123,17 +126,19 @@ std::string range_text(const std::pair<double, double>& range) {
   return fmt::format("{:.{}g} to {:.{}g}", low, digits, high, digits);
 }
 
-Status fit_again(site::FolderEdit& edit, const fleet::Fleet& fleet, const fleet::FleetModel& model, const Refit& refit, Notes& notes) {
+Status fit_again(site::FolderEdit& edit, const fleet::Fleet& fleet, const fleet::FleetModel& model, const Refit& refit,
+                 Notes& notes) {
   TIDELINE_TRY(const std::vector<KeptBatch> periods, periods_of(edit.view(), fleet, model, refit));
   TIDELINE_TRY(const FittedModel fitted, refit.fit_with(periods));
-  if (const auto present = read_file(model.file, fitted.onnx.size()); periods.empty() && present && *present == fitted.onnx) return {};
+  if (const auto present = read_file(model.file, fitted.onnx.size()); periods.empty() && present && *present == fitted.onnx)
+    return {};
   const std::string name = edit.name_of(model.file).value_or("");
   if (name.empty())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the model {} is outside the site: `tideline watch MODEL --site DIR` copies it", model.name)};
   TIDELINE_CHECK_OK(edit.write(name, fitted.onnx));
   notes.push_back(fmt::format("the model {} is fitted to its recording and {} accepted period{}", model.name, periods.size(),
-                     periods.size() == 1 ? "" : "s"));
+                              periods.size() == 1 ? "" : "s"));
   TIDELINE_TRY(const std::vector<KeptBatch> earlier, periods_of(edit.folder(), fleet, model, refit));
   if (earlier == periods) return {};
   const Result<FittedModel> before = refit.fit_with(earlier);
@@ -161,7 +166,8 @@ Result<Notes> accept_period(site::FolderEdit& edit, const fleet::Fleet& fleet, c
   TIDELINE_TRY(const std::vector<KeptAlarm> periods, kept_periods(edit.folder(), task, refit->input, alarm));
   std::size_t readings = 0;
   for (const Period& period : periods) {
-    TIDELINE_CHECK_OK(edit.write(period.file(), series::write_kept_readings({.fields = period.fields, .batches = {period.batch}})));
+    TIDELINE_CHECK_OK(
+        edit.write(period.file(), series::write_kept_readings({.fields = period.fields, .batches = {period.batch}})));
     readings += period.batch.values.size() / period.fields.size();
   }
   const std::string name = printable(periods.front().name(), 400) + (periods.size() > 1 ? "+" : "");
@@ -191,7 +197,8 @@ Result<Notes> apply_periods(site::FolderEdit& edit, const fleet::Fleet& fleet) {
   if (!site::has(edit.folder(), series::kAcceptedFolder)) return notes;
   TIDELINE_TRY(const std::vector<Period> periods, accepted_periods(edit.folder()));
   for (const fleet::FleetModel& model : fleet.models) {
-    const bool has_periods = std::ranges::any_of(periods, [&](const Period& period) { return model_of(fleet, period.task) == &model; });
+    const bool has_periods =
+        std::ranges::any_of(periods, [&](const Period& period) { return model_of(fleet, period.task) == &model; });
     if (!has_periods && (!edit.name_of(model.file) || !model.variant.empty())) continue;
     const Result<Refit> refit = Refit::open(model.file, model.config);
     if (refit)

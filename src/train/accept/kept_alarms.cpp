@@ -34,7 +34,8 @@ struct SensorPast {
   // Only starts have a time, so the readings between two of them count as evenly spaced.
   bool continues_until(std::int64_t start_ms) const {
     const std::int64_t between_ms = std::abs(start_ms - latest_ms);
-    return latest_ms != 0 && Millis(static_cast<double>(between_ms) * calm_values / std::max(values, 1.0)) < answers::kIncidentCalm;
+    return latest_ms != 0 &&
+           Millis(static_cast<double>(between_ms) * calm_values / std::max(values, 1.0)) < answers::kIncidentCalm;
   }
 };
 

@@ -62,7 +62,7 @@ void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view
   }
   for (const std::string& option : options) {
     if (const auto found = std::ranges::find(measured, option, &MeasuredAgreement::option); found != measured.end())
-      clauses.push_back(view.agreement.emplace_back(*found).text());
+      clauses.push_back(view.agreement.emplace_back(*found).report());
     else if (const bool follows = check->may_follow(option); follows || !option.empty())
       clauses.push_back(fmt::format("the agreement of {} is not yet measured", follows ? following_name(option) : option));
     else

@@ -64,7 +64,8 @@ Result<std::vector<EditedTask>> prepare_tasks(FleetParts& parts, const FleetEdit
                      can_continue(parts.wanted, parts.costs.profiles(), *task.present, next, edit);
     if (task.continues) continue;
     // Its deployment reports a recording that was missing before this edit.
-    if (edit.setup.is_site && task.present != nullptr && task.present->task.frames == next.frames && !missing_recording(next).empty())
+    if (edit.setup.is_site && task.present != nullptr && task.present->task.frames == next.frames &&
+        !missing_recording(next).empty())
       continue;
     if (auto feed = parts.io.prepare_input(edit.setup.fleet, next, *edit.models[next.model]))
       task.feed = std::move(*feed);

@@ -6,8 +6,8 @@
 
 #include "control/coordinator/fleet_parts.h"
 #include "control/coordinator/wanted/fleet_request.h"
-#include "planning/fleet/second_task.h"
 #include "core/base/text.h"
+#include "planning/fleet/second_task.h"
 
 namespace tideline::fleet {
 namespace {
@@ -34,14 +34,18 @@ Result<std::string> remove_task(FleetParts& parts, const std::string& name) {
 
 Result<std::string> remove_sensor(FleetParts& parts, const std::string& task, const std::string& sensor) {
   if (!parts.io.publisher().forget_sensor(task, sensor))
-    return Error{ErrorCode::kNotFound, fmt::format("[fleet] no task '{}' has a sensor '{}'; under an MQTT wildcard, a sensor's name is its whole topic", task, printable(sensor, 400))};
+    return Error{ErrorCode::kNotFound,
+                 fmt::format("[fleet] no task '{}' has a sensor '{}'; under an MQTT wildcard, a sensor's name is its whole topic",
+                             task, printable(sensor, 400))};
   return nlohmann::json{{"removed", task + "/" + sensor}}.dump();
 }
 
 class Removal final : public FleetRequest {
  public:
   Removal(std::string name, std::string sensor) : name_(std::move(name)), sensor_(std::move(sensor)) {}
-  Reply poll(FleetParts& parts) override { return sensor_.empty() ? remove_task(parts, name_) : remove_sensor(parts, name_, sensor_); }
+  Reply poll(FleetParts& parts) override {
+    return sensor_.empty() ? remove_task(parts, name_) : remove_sensor(parts, name_, sensor_);
+  }
 
  private:
   const std::string name_, sensor_;
@@ -49,7 +53,9 @@ class Removal final : public FleetRequest {
 
 }  // namespace
 
-std::unique_ptr<FleetRequest> make_removal(std::string name, std::string sensor) { return std::make_unique<Removal>(std::move(name), std::move(sensor)); }
+std::unique_ptr<FleetRequest> make_removal(std::string name, std::string sensor) {
+  return std::make_unique<Removal>(std::move(name), std::move(sensor));
+}
 
 std::string with_warnings(nlohmann::json reply, const std::vector<std::string>& warnings, std::string_view remedy) {
   for (const std::string& warning : warnings) reply["warnings"].push_back(fmt::format("{}. {}", warning, remedy));

@@ -1,0 +1,157 @@
+"""The rows of docs/guides/sites.md on one running site with cameras, a sensor and a phone alert."""
+import base64
+import http.server
+import json
+import random
+import re
+import shutil
+import signal
+import threading
+import unittest
+import urllib.error
+import urllib.request
+
+from harness import BINARY, free_port, own_loopback_address
+from watch_test import QUICK, TIMEOUT_S, Commands
+
+
+class Phone(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.server.messages.append((self.path, self.rfile.read(int(self.headers["Content-Length"])).decode()))
+        self.send_response(200)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+class MixedSite(Commands):
+    def setUp(self):
+        super().setUp()
+        self.phone = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Phone))
+        self.phone.messages, self.login, self.noise = [], {}, random.Random(1)
+        threading.Thread(target=self.phone.serve_forever, args=[0.05], daemon=True).start()
+        self.addCleanup(self.phone.shutdown)
+        self.hook, host = f"http://127.0.0.1:{self.phone.server_port}", own_loopback_address()
+        self.dashboard, self.readings = f"{host}:{free_port(host)}", f"{host}:{free_port(host)}"
+        (self.folder / "pump.csv").write_text("flow\n" + "".join(f"{self.noise.gauss(48, 1):.2f}\n" for _ in range(300)))
+        self.tideline("train --anomaly pump.csv --window 8 --out pump")
+        self.stream = self.camera() + "/mjpeg"
+        self.run_site("yolov8n.onnx", "door=" + self.stream, "--rate", "2", "--dashboard", self.dashboard, "--events", "all.jsonl",
+                      "--events", f"{{post: '{self.hook}/people', format: ntfy, classes: [person], visits: true, cooldown: 5min}}")
+        self.change("pump", f"pump={{listen: '{self.readings}', fields: [flow]}}")
+
+    def run_site(self, *words):
+        self.site = self.start(BINARY, "watch", *words, "--site", "home", *QUICK)
+        self.next_result("door")
+
+    def change(self, *words, **options):
+        return self.tideline("watch", *words, "--site", "home", *QUICK, **options).stderr
+
+    def restart(self, action):
+        count = self.log.read_text().count("dashboard page at")
+        result = action()
+        self.wait_until(self.site, lambda: self.log.read_text().count("dashboard page at") > count)
+        self.next_result("door")
+        return result
+
+    def ask(self, path, body=None):
+        address, login = (self.readings, {}) if path.startswith("v1/") else (self.dashboard, self.login)
+        request = urllib.request.Request(f"http://{address}/{path}", body and json.dumps(body).encode(),
+                                         {"Content-Type": "application/json"} | login)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_S) as reply:
+            return json.load(reply)
+
+    def results(self, task):
+        return [event["answer"] for event in self.events("all.jsonl") if event["task"] == task]
+
+    def next_result(self, task):
+        count = len(self.results(task))
+        return self.wait_until(self.site, lambda: self.results(task)[count:])[-1]
+
+    def feed(self, sensor, *flows):
+        """Of a new sensor."""
+        count = len(self.results("pump")) + 12 * len(flows) - 7
+        self.ask(f"v1/readings/pump/{sensor}", [{"flow": self.noise.gauss(flow, 0.8)} for flow in flows for _ in range(12)])
+        self.wait_until(self.site, lambda: len(self.results("pump")) >= count)
+
+    def senders(self, path):
+        return {text.split(":")[0] for at, text in self.phone.messages if at == path}
+
+    def status(self):
+        return self.tideline("fleet status home -o json").json()
+
+    def test_every_change_of_the_guide(self):
+        self.assertIn("covers only door", self.change("door", "--events", "door.jsonl"))
+        # The model's folder has this name too.
+        self.assertIn("covers only pump", self.change("pump", "--events", f"{{post: '{self.hook}/pump', format: ntfy}}"))
+        self.change("yard=" + self.stream)
+        self.feed("old", 48, 0)
+        self.wait_until(self.site, lambda: self.senders("/people") == {"door", "yard"} and self.senders("/pump"))
+
+        self.assertIn("did you mean 'person'", self.change("yard", "--classes", "persn", exit_code=3))
+        self.assertIn("needs boxes", self.change("pump", "--classes", "person", exit_code=3))
+        self.change("yard", "--classes", "car,dog")
+        self.wait_until(self.site, lambda: not self.next_result("yard")["boxes"])
+        self.assertTrue(self.next_result("door")["boxes"])
+
+        printed = self.restart(lambda: self.change("--phone", "--dashboard", self.dashboard))
+        with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
+            self.ask("pause", {"task": "door"})
+        password = re.search(r"password (\S+)", printed)[1]
+        self.login = {"Authorization": "Basic " + base64.b64encode(f"owner:{password}".encode()).decode()}
+        self.feed("new", 48)
+        self.ask("forget", {"task": "pump", "sensor": "old"})
+        (row,) = self.ask("sensors")["sensors"]
+        self.assertEqual((row["sensor"], row["readings"][0]["name"]), ("new", "flow"))
+        self.tideline("fleet remove home pump/old", exit_code=3)
+
+        self.change("yard", "--pause")
+        self.ask("pause", {"task": "door"})
+        self.assertEqual(self.status()["paused"], ["door", "yard"])
+        with self.assertRaisesRegex(urllib.error.HTTPError, "400"):
+            self.ask("pause", {"task": "--changes"})
+        self.ask("pause", {"task": "door", "paused": False})
+        self.change("yard", "--unset", "pause", "--unset", "classes")
+        self.wait_until(self.site, lambda: self.next_result("yard")["boxes"])
+
+        shutil.copy(self.folder / "yolov8n.onnx", self.folder / "better.onnx")
+        self.change("better.onnx")
+        self.change("--max-loss", "3%")
+        self.change("door", "--keep-on-source", "input")
+        self.change("--home-assistant", self.new_broker().start().address)
+        self.change("--unset", "max-loss", "--unset", f"events={self.hook}/pump")
+        self.next_result("yard")
+        self.assertEqual({event["task"] for event in self.events("door.jsonl")}, {"door"})
+        self.assertLessEqual(self.senders("/pump"), {"pump old", "pump new"})
+        for camera in "yard", "door":
+            self.tideline("fleet remove home", camera)
+        self.feed("last", 48)
+
+    def test_mistakes_neither_stop_nor_blind_it(self):
+        cluster = self.folder / "home/cluster.yaml"
+        working = cluster.read_text()
+        self.assertIn("stays as it was", self.change("--device", "cuda:99", exit_code=None))
+        cluster.write_text(working.replace("tier: edge", 'tier: edge, device: "cuda:99"'))
+        self.restart(lambda: self.tideline("fleet reload home"))
+        self.assertEqual(cluster.read_text(), working)
+
+        self.change("replay=pump.csv", "--rate", "50")
+        self.feed("north", 48, 60, 100)
+        self.site.send_signal(signal.SIGINT)
+        self.finish(self.site)
+        (self.folder / "pump.csv").unlink()
+        self.assertRegex(self.change("--accept", "pump/north"), r"(?s)of \d alarms.*flow: a normal average was 4\d.* is now .* to 1\d\d")
+        self.run_site("--history-days", "1")
+        self.change("door", "--zone", "porch=0,0,1,0,1,1")
+        self.wait_until(self.site, lambda: any("pump.csv" in (task.get("why") or "") for task in self.status()["tasks"]))
+
+        self.tideline("fleet remove home pump")
+        self.change("--unset", "accept")
+        self.assertEqual((self.folder / "home/models/pump/model.onnx").read_bytes(), (self.folder / "pump/model.onnx").read_bytes())
+        self.change("--unset", "history-days")
+        self.assertRegex((self.folder / "home/tideline-site.yaml").read_text(), r"history-days\W+14")
+
+
+if __name__ == "__main__":
+    unittest.main()
