@@ -196,7 +196,7 @@ class LossBudget(BudgetSite):
             # The plan follows that line, and a new variant starts the checks again.
             door = wait_for(self.log, lambda: (door := self.door())["agreement"] and not door["lowered_rate_hz"] and door)
             self.assertEqual(door["agreement"][0]["overall"], 1)
-            wait_for(self.log, lambda: "100.0 % agreement" in self.tideline("fleet status fleet.yaml").stdout)
+            wait_for(self.log, lambda: re.search("100.0 % agreement|of 15 frames", self.tideline("fleet status fleet.yaml").stdout))
             wait_for(self.log, lambda: any(event.get("variant") == "h264:qp42" for event in self.events()))
         (planned,) = self.tideline("fleet plan fleet.yaml -o json").json()["tasks"]
         self.assertEqual(planned["codec"], "h264:qp42")

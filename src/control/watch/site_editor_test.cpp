@@ -325,6 +325,17 @@ TEST_F(SiteEdits, ASinkOfNamedTasksChangesNothingForTheOthers) {
   EXPECT_EQ(after({.sinks = {b}}), "yard:ac*b shed:ac*b door:b");
 }
 
+TEST_F(SiteEdits, StoredScopesAndClassesStillOpen) {
+  const std::string file = std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/incident-1/fleet.yaml";
+  const auto cluster = [](const std::string& name) { return parse_cluster(cluster_yaml({}, site::kOwnNodeAddress), name); };
+  const fleet::Fleet stored = fleet::parse_fleet(read_file(file, 100'000).value(), file, cluster).value();
+  std::vector<std::string> routes;
+  for (const fleet::FleetTask& task : stored.tasks)
+    for (const auto& sink : task.answers) routes.push_back(task.name + " " + sink.target);
+  EXPECT_THAT(routes, testing::ElementsAre("door all.jsonl", "pumps all.jsonl", "pumps http://127.0.0.1:7600/pumps"));
+  EXPECT_THAT(stored.tasks.at(0).classes, testing::ElementsAre("person"));
+}
+
 TEST_F(SiteEdits, AStagedConfigurationFindsFilesOutsideTheFolder) {
   ASSERT_EQ(watch({.model = "net", .sources = {kDoor}}), "");
   write("labels.txt", "person");

@@ -742,6 +742,19 @@ TEST_F(Alarms, Version1StillOpensAndADamagedLineCostsOnlyItself) {
   EXPECT_THAT(messages(), testing::Contains("1 start value flow"));
 }
 
+TEST_F(Alarms, AStoredIncidentSendsWhatWaitedWithItsEnd) {
+  const std::string path =
+      std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/incident-1/fleet.yaml.state.answers.changes";
+  const nlohmann::json sample = nlohmann::json::parse(read_file(path, 1 << 20).value());
+  start("format: ntfy");
+  for (const auto& entry : sample["reported"].items())
+    if (const std::size_t at = entry.key().find("pumps/gateway/north"); at != std::string::npos)
+      memory_->set("sink " + entry.key().substr(at), entry.value().get<answers::Counts>());
+  report(130, 0.3);
+  EXPECT_THAT(messages(), ElementsAre(HasSubstr("start value flow"), HasSubstr("end value flow")));
+  EXPECT_FALSE(rings());
+}
+
 TEST_F(Alarms, StoredSymptomsAreNotAnnouncedAgain) {
   std::filesystem::copy_file(std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/alarms-1/symptoms.alarms", file_);
   start("changes: true");

@@ -298,6 +298,20 @@ spec:
                       description: A sink of the node that reads the task's camera.
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                       type: string
+                    tasks:
+                      description: 'In the fleet''s own list: the sink serves only these tasks.'
+                      minItems: 1
+                      type: array
+                      items:
+                        pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
+                        type: string
+                    except_tasks:
+                      description: 'In the fleet''s own list: the sink serves all other tasks.'
+                      minItems: 1
+                      type: array
+                      items:
+                        pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
+                        type: string
                     mqtt:
                       description: The broker's host:port, or mqtts://host:port.
                       type: string
@@ -400,6 +414,20 @@ spec:
                       description: A sink of the node that reads the task's camera.
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                       type: string
+                    tasks:
+                      description: 'In the fleet''s own list: the sink serves only these tasks.'
+                      minItems: 1
+                      type: array
+                      items:
+                        pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
+                        type: string
+                    except_tasks:
+                      description: 'In the fleet''s own list: the sink serves all other tasks.'
+                      minItems: 1
+                      type: array
+                      items:
+                        pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
+                        type: string
                     mqtt:
                       description: The broker's host:port, or mqtts://host:port.
                       type: string
