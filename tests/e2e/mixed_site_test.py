@@ -91,7 +91,7 @@ class MixedSite(Commands):
 
         self.assertIn("did you mean 'person'", self.change("yard", "--classes", "persn", exit_code=3))
         self.assertIn("needs boxes", self.change("pump", "--classes", "person", exit_code=3))
-        self.change("yard", "--classes", "car,dog")
+        self.change("yard", "--classes", "car,bicycle")
         self.wait_until(self.site, lambda: not self.next_result("yard")["boxes"])
         self.assertTrue(self.next_result("door")["boxes"])
 

@@ -96,7 +96,9 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   }
   // Refused before any task starts.
   if (arguments.edits) TIDELINE_CHECK_OK((*page)->allow_edits({}));
-  warn_if_exposed("the dashboard", (*page)->address(), security);
+  Address shown = (*page)->address();
+  if (arguments.final_port != 0) shown.port = arguments.final_port;
+  warn_if_exposed("the dashboard", shown, security);
   if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
   return page;
 }

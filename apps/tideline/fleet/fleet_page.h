@@ -24,6 +24,7 @@ struct PageArguments {
   std::optional<std::string> history_bytes = {};
   bool edits_by_default = false;
   bool records_all_visits = false;  // as in site::Settings
+  std::uint16_t final_port = 0;     // for messages, while the options are tried on another port
 };
 
 void add_page_option(CLI::App& command, PageArguments& arguments);

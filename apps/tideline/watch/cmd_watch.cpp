@@ -424,7 +424,7 @@ Status try_dashboard(const Context& context, const site::FolderEdit& edit, PageA
   // The site has that port itself.
   if (auto address = parse_address(options.address);
       is_running && address && address->port == (before ? before->port : page::kDefaultPort)) {
-    address->port = 0;
+    options.final_port = std::exchange(address->port, 0);
     options.address = to_string(*address);
   }
   options.http.logins = edit.staged(options.http.logins);

@@ -20,7 +20,7 @@ SteadyTime at_second(std::int64_t second) { return SteadyTime(std::chrono::secon
 
 // A board behind the alarms, as in a site.
 struct Board : SensorBoard {
-  alarms::AlarmStep step{nullptr, ""};
+  alarms::AlarmStep step{[](const answers::Event&) {}, ""};
   void report(answers::Event event, const std::vector<ValueSection>& sections, SteadyTime now) {
     step.see(
         event, {.scoring = {sections, 4}}, [&](const answers::Event& seen) { see(seen, sections, now); }, now);
@@ -76,7 +76,8 @@ TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
   };
   EXPECT_FALSE(report(0.5, 25, 1).contains("reading"));
   report(3, 50, 2);
-  const nlohmann::json row = report(2, 40, 3);
+  nlohmann::json row = report(2, 40, 3);
+  EXPECT_EQ(row["readings"].size(), 2U);
   EXPECT_EQ(row["values"][0]["reason"]["text"], "heat is 40; normal is 10 to 30");
   EXPECT_EQ(row["alerts"][0]["reason"]["value"], 50);
   EXPECT_EQ(row["reading"].dump(), R"({"above":30.0,"below":10.0,"curve":[[1000,25.0,25.0],[2000,50.0,50.0],[3000,40.0,40.0]],)"
@@ -84,6 +85,8 @@ TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
   const SensorBoard::Key key{"pumps", "", ""};
   SensorBoard restored;
   ASSERT_TRUE(restored.restore(key, board.record(key, at_second(3), 3000), at_second(3), 3000));
+  // Only the plotted field is stored.
+  row["readings"].erase(0);
   EXPECT_EQ(restored.list("", 1, at_second(3))["sensors"][0], row);
   EXPECT_EQ(report(0.5, 25, 4)["state"], "alert");
   const nlohmann::json calm = report(0.5, 25, 5);

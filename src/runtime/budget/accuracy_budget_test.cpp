@@ -193,7 +193,7 @@ TEST(AccuracyBudget, ChecksOnTheServerTakeAtMostAFifthOfTheBytesAlsoWhileTheyDis
 
 TEST(AccuracyBudget, ASmallerBudgetStartsFiner) {
   const auto start = [](double max_loss) { return AccuracyBudget(detector_terms(max_loss), default_settings()).quantiser(); };
-  EXPECT_EQ(start(0.015), start(0.03) - 6);
+  EXPECT_EQ(start(0.026), start(0.03) - 1);
   EXPECT_EQ(start(0.5), start(0.03));
   EXPECT_EQ(start(0), 16);
 }
