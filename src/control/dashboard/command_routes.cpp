@@ -28,13 +28,14 @@ using CommandWords = std::vector<std::string>;
 
 std::string folder_word(const fleet::Fleet& site) { return std::filesystem::path(".") / site.folder; }
 
-Result<CommandWords> command_of(const fleet::Fleet& site, std::string_view path, JsonMap& map) {
+Result<CommandWords> command_of(const fleet::FleetView& view, std::string_view path, JsonMap& map) {
   constexpr std::int64_t kYear10000Ms = 253'402'300'800'000;
+  const fleet::Fleet& site = *view.site;
   const std::string site_option = "--site=" + folder_word(site);
   TIDELINE_TRY(const std::string task, map.text("task"));
   // Any other word could be taken for an option, a source or a model.
-  if (std::ranges::count(site.tasks, task, &fleet::FleetTask::name) + std::ranges::count(site.paused, task) == 0 &&
-      path != "/accept")
+  const auto is_it = [&](const fleet::TaskView& each) { return each.task.name == task; };
+  if (path != "/accept" && std::ranges::none_of(view.tasks, is_it) && std::ranges::count(site.paused, task) == 0)
     return map.error("task", "the site has no such task");
   if (path == "/pause") {
     TIDELINE_TRY(const bool is_paused, map.boolean_or("paused", true));
@@ -74,15 +75,15 @@ bool takes_commands(const fleet::Fleet& site) {
 
 bool is_command_route(std::string_view path) { return path == "/accept" || path == "/pause" || path == "/forget"; }
 
-Result<std::vector<std::string>> run_command(const fleet::Fleet& site, std::string_view path, const std::string& request) {
+Result<std::vector<std::string>> run_command(const fleet::FleetView& view, std::string_view path, const std::string& request) {
   // The command itself waits so long for the reload.
   constexpr std::chrono::minutes kTimeMax{10};
   TIDELINE_TRY(const nlohmann::json json, parse_json(request, "the request"));
   JsonMap map(json, "the request", "");
-  TIDELINE_TRY(const CommandWords words, command_of(site, path, map));
+  TIDELINE_TRY(const CommandWords words, command_of(view, path, map));
   TIDELINE_CHECK_OK(map.finish());
   // Otherwise `watch` would start a second coordinator.
-  if (path != "/accept" && !(takes_commands(site) && site::is_running(folder_word(site))))
+  if (path != "/accept" && !(takes_commands(*view.site) && site::is_running(folder_word(*view.site))))
     return Error{ErrorCode::kUnsupported, "this needs a site folder that runs with its default control socket"};
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-edit"));
   ProcessOptions options;
@@ -90,6 +91,7 @@ Result<std::vector<std::string>> run_command(const fleet::Fleet& site, std::stri
   options.words.insert(options.words.end(), words.begin(), words.end());
   options.error_file = folder.path() + "/errors";
   options.input = "";
+  options.pipe_output = true;  // ours may be a sink
   TIDELINE_TRY(Process command, Process::start(options));
   const std::optional<ProcessEnd> ended = command.wait(deadline_in(kTimeMax));
   const ProcessEnd end = ended ? *ended : command.end(std::chrono::seconds(10));

@@ -8,8 +8,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "control/coordinator/fleet_view.h"
 #include "core/base/result.h"
-#include "planning/fleet/fleet.h"
 
 namespace tideline::page {
 
@@ -18,7 +18,7 @@ void mark_accepted(const fleet::Fleet& site, nlohmann::json& rows);
 // Whether the commands can reach this fleet: it is a site, with its default control socket.
 bool takes_commands(const fleet::Fleet& site);
 bool is_command_route(std::string_view path);
-// A POST to such a path (docs/reference/apis.md). Returns the command's notes when it has ended.
-Result<std::vector<std::string>> run_command(const fleet::Fleet& site, std::string_view path, const std::string& request);
+// A POST to such a path (docs/reference/apis.md). Returns the command's notes when it has ended. REQUIRES: view.site.
+Result<std::vector<std::string>> run_command(const fleet::FleetView& view, std::string_view path, const std::string& request);
 
 }  // namespace tideline::page

@@ -257,7 +257,7 @@ Response SitePage::answer_known(const http::Request& request) {
   if (path == "/sensors") {
     const auto find = http::find_field("application/x-www-form-urlencoded", request.query, true, "find");
     nlohmann::json list = sensors_->list(find.value_or(""), kSensorsListed, std::chrono::steady_clock::now());
-    if (const auto site = shown_fleet()) mark_accepted(*site, list["sensors"]);
+    if (const auto view = shown_view()) mark_accepted(*view->site, list["sensors"]);
     return {.body = text_of(list)};
   }
   if (path == "/events") return follow();
@@ -307,10 +307,10 @@ Response SitePage::follow() {
   return {.type = "text/event-stream", .body = "", .headers = {{"X-Accel-Buffering", "no"}}, .feed = page};
 }
 
-std::shared_ptr<const fleet::Fleet> SitePage::shown_fleet() {
+std::shared_ptr<const fleet::FleetView> SitePage::shown_view() {
   const std::lock_guard lock(mutex_);
   const auto view = view_ ? view_() : last_view_;
-  return view ? view->site : nullptr;
+  return view && view->site ? view : nullptr;
 }
 
 Response SitePage::edit(const http::Request& request, std::string_view path) {
@@ -327,9 +327,9 @@ Response SitePage::edit(const http::Request& request, std::string_view path) {
     const Status saved = done.get();
     return saved ? Response{.body = "{}"} : refuse(status_of(saved.error().code), saved.error().message);
   }
-  const auto site = shown_fleet();
-  if (!site) return refuse(503, "the fleet is starting; retry shortly");
-  const auto notes = run_command(*site, path, request.body);
+  const auto view = shown_view();
+  if (!view) return refuse(503, "the fleet is starting; retry shortly");
+  const auto notes = run_command(*view, path, request.body);
   if (!notes) return refuse(status_of(notes.error().code), notes.error().message);
   return {.body = text_of({{"notes", *notes}})};
 }

@@ -90,7 +90,7 @@ class SitePage {
   http::Response what_if(const std::string& question);
   http::Response edit(const http::Request& request, std::string_view path);
   // Null while nothing is shown.
-  std::shared_ptr<const fleet::Fleet> shown_fleet();
+  std::shared_ptr<const fleet::FleetView> shown_view();
 
   ShownSite site_;  // guarded by mutex_
   const Exposure exposure_;

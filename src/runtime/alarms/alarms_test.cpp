@@ -547,6 +547,19 @@ TEST_F(Alarms, AFieldThatFailsAgainWaitsForTheDigestUnlessTheScoreDoubles) {
   EXPECT_THAT(messages(), ElementsAre("1801 start value flow"));
 }
 
+TEST_F(Alarms, APauseInARecordingDelaysOnlyOneDigest) {
+  rules_.is_recording = true;
+  start("format: chat");
+  for (const int pause : {0, 3000, 0}) {
+    report(100, 2);
+    report(1, 2, 1.5);
+    report(20, 2);
+    wait(pause);
+  }
+  EXPECT_THAT(messages(), ElementsAre("0 start value flow", "100 start value heat", "3242 start value heat",
+                                      "3242 end value heat", "3342 start value heat"));
+}
+
 TEST_F(Alarms, NewFieldsAreHourlyAfterThreeMessagesAndSilenceDoesNotWait) {
   std::vector<FieldScore> scores;
   for (const char* field : {"a", "b", "c", "d", "e"}) {

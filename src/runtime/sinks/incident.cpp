@@ -135,7 +135,9 @@ Incident::Message Incident::take_due(const std::vector<Alarm>& standing, const E
   if (waiting_.empty() || !is_due) return {};
   const bool is_news = std::exchange(has_news_, false) || has_doubled;
   if (is_news) ++messages_;
-  sent_ms_ = event.taken_ms;
+  // A digest that a pause in the events has delayed counts from when it was due, or the pause would delay the next one too.
+  const std::int64_t first_ms = std::ranges::min_element(waiting_, {}, &TimesByName::value_type::second)->second;
+  sent_ms_ = is_news ? event.taken_ms : std::min(event.taken_ms, std::max(first_ms, sent_ms_ + kDigestInterval.count()));
   return {is_news ? Event::Update::kNews : Event::Update::kDigest, take_waiting(standing)};
 }
 
