@@ -152,6 +152,13 @@ class MixedSite(Commands):
         self.change("--unset", "history-days")
         self.assertRegex((self.folder / "home/tideline-site.yaml").read_text(), r"history-days\W+14")
 
+    def test_a_state_is_no_reading_of_another_field(self):
+        strays = [{"state": 1}, {"state": "0"}, {"state": 1, "info": {"rssi": -60}}, {"entity_id": "sensor.humidity", "state": "55"}]
+        (self.folder / "mixed.jsonl").write_text("".join(json.dumps(each) + "\n" for each in [{"flow": 48}] * 40 + strays))
+        self.assertEqual(self.tideline("run pump/model.onnx --input mixed.jsonl -o json").json()["readings"]["used"], 40)
+        (self.folder / "relay.csv").write_text("state\n" + "1\n" * 40)
+        self.assertIn("flow", self.tideline("run pump/model.onnx --input relay.csv", exit_code=3).stderr)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -305,13 +305,10 @@ namespace {
 Result<std::size_t> find_field(const CsvLayout& layout, const ReadingFormat& format, const std::string& name) {
   Result<std::size_t> found = find_column(layout, name);
   const std::vector<std::size_t> states = columns_named(layout.columns, "state");
-  if (found || format.fields.size() != 1 || states.size() != 1) return found;
-  const auto is_context = [&](const std::string& column) {
-    return column == "entity_id" || column == format.sensor || column == format.time || is_time_name(column);
-  };
-  const bool is_history = layout.columns.size() == 3 && !columns_named(layout.columns, "entity_id").empty();
-  if (is_history || std::ranges::count_if(layout.columns, is_context) + 1 == std::ssize(layout.columns)) return states.front();
-  return found;
+  if (found || format.fields.size() != 1 || states.size() != 1 || layout.columns.size() != 3 ||
+      columns_named(layout.columns, "entity_id").empty())
+    return found;
+  return states.front();
 }
 
 Result<CsvLayout> find_plain_layout(Rows rows, const ReadingFormat& format) {

@@ -238,16 +238,6 @@ class JsonWalker {
     return complete_all(std::move(names), keys);
   }
 
-  // Training names Home Assistant's `state` after its entity. Beside another number, or as a word, it is a switch's position.
-  const ReadingJson* lone_state(const ReadingJson& object) const {
-    for (auto entry = object.begin(); entry != object.end(); ++entry) {
-      const std::string& key = entry.key();
-      if (key == format_.time || key == format_.sensor || is_time_name(key)) continue;
-      if (is_number_cell(text_of_value(&*entry)) != (key == "state")) return nullptr;
-    }
-    return format_.sensor == "state" ? nullptr : child_of(object, "state");
-  }
-
   bool read_object(const ReadingJson& object) const {
     const std::vector<KeyText> keys = find_time_keys(object);
     const std::vector<TimePiece> pieces = find_time(object, keys);
@@ -258,7 +248,6 @@ class JsonWalker {
     const ReadingJson* const sensor = format_.sensor.empty() ? nullptr : value_at(object, format_.sensor);
     std::vector<const ReadingJson*> values;
     for (const std::string& name : format_.fields) values.push_back(value_at(object, name));
-    if (values.size() == 1 && values[0] == nullptr) values[0] = lone_state(object);
     if (format_.fields.empty()) {
       for (const ReadingJson& value : object)
         if (value.is_number() && std::ranges::count(times, &value) == 0 && &value != sensor) values.push_back(&value);

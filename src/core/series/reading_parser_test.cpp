@@ -147,17 +147,6 @@ TEST_F(ReadingParser, EveryUnusableRowIsAReadingWithItsFault) {
   EXPECT_THAT(file_of("n (s) x y z\n1 2 3 4\n").faults(), ElementsAre(kMalformed));
 }
 
-TEST_F(ReadingParser, ALoneStateStandsForTheOnlyField) {
-  const ReadingFormat power{.fields = {"plug_power"}};
-  for (const char* text :
-       {R"({"state": 80})", R"({"entity_id": "sensor.plug_power", "state": "80"})", R"({"state": 1, "plug_power": 80})"})
-    EXPECT_EQ(message_of(text, power).values(), (Table{{80}})) << text;
-  for (const char* text : {R"({"state": "ON"})", R"({"state": true})", R"({"state": 1, "voltage": 230})"})
-    EXPECT_THAT(message_of(text, power).faults(), ElementsAre(ReadingFault::kMissing)) << text;
-  EXPECT_EQ(file_of("time,state\n1707818400,80\n1707818460,81\n", power).values(), (Table{{80}, {81}}));
-  EXPECT_THAT(file_of("voltage,state\n230,1\n", power).error, HasSubstr("plug_power"));
-}
-
 TEST_F(ReadingParser, TheNumberOfAnInfluxTableIsNoField) {
   EXPECT_EQ(file_of(",result,table,_time,_value\n,,0,2024-02-13T10:00:00Z,4.5\n", {}).values(), (Table{{4.5}}));
 }
