@@ -159,6 +159,15 @@ class MixedSite(Commands):
         (self.folder / "relay.csv").write_text("state\n" + "1\n" * 40)
         self.assertIn("flow", self.tideline("run pump/model.onnx --input relay.csv", exit_code=3).stderr)
 
+    def test_a_new_broker_gets_no_task_that_was_not_named(self):
+        first, second = self.new_broker().start().address, self.new_broker().start().address
+        self.change("pump", "--home-assistant", first)
+        before = (self.folder / "home/fleet.yaml").read_text()
+        self.assertIn("also get the events of pump", self.change("door", "--home-assistant", second, exit_code=3))
+        self.assertEqual((self.folder / "home/fleet.yaml").read_text(), before)
+        self.assertIn("covers only pump\n", self.change("pump", "--home-assistant", second))
+        self.assertIn("covers only door\n", self.change("door", "--events", f"{{mqtt: '{first}', home_assistant: true}}"))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -175,6 +175,24 @@ std::string coverage_of(const FleetText& text, const std::string& folder, const 
   return parts.empty() ? "" : printable(fmt::format("; it covers {}", fmt::join(parts, ", and in another entry ")), 2000);
 }
 
+// A new broker replaces that of `previous` in all entries, so these may serve only the named tasks.
+Status check_broker_change(const FleetText& text, const Keys& previous, const TaskNames& tasks,
+                           const std::set<std::size_t>& claimed) {
+  const std::vector<Keys> entries = text.entries(text.sinks_key());
+  std::set<std::string> others;
+  for (const Keys& task : text.entries("tasks")) {
+    const std::string name = text_of(task, "name");
+    if (std::ranges::count(tasks, name) > 0 || task.contains("events") || task.contains("answers")) continue;
+    for (std::size_t i = 0; i < entries.size(); ++i)
+      if (!claimed.contains(i) && share_broker(entries[i], previous) && scope_of(entries[i]).covers(name)) others.insert(name);
+  }
+  if (others.empty()) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("--home-assistant: the new broker would also get the events of {}. Name those tasks too, or add a "
+                           "second broker with --events '{{mqtt: BROKER, home_assistant: true}}'",
+                           printable(fmt::format("{}", fmt::join(others, ", ")), 400))};
+}
+
 Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNames& tasks, const std::set<std::size_t>& claimed) {
   const std::string list = text.sinks_key();
   const std::vector<Keys> entries = text.entries(list);
@@ -185,6 +203,8 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNam
         (previous == nullptr || value_of(entries[i], "mqtt") == value_of(given, "mqtt")))
       previous = &entries[i];
   if (previous == nullptr) return append_sink(text, sink_yaml(sink), {!tasks.empty(), {tasks.begin(), tasks.end()}});
+  if (!tasks.empty() && value_of(*previous, "mqtt") != value_of(given, "mqtt"))
+    TIDELINE_CHECK_OK(check_broker_change(text, *previous, tasks, claimed));
   for (std::size_t i = 0; i < entries.size(); ++i)
     if (&entries[i] == previous || (i == changes_entry(entries, *previous) && scope_of(entries[i]) == scope_of(*previous)))
       TIDELINE_CHECK_OK(tasks.empty() && scope_of(entries[i]).is_only ? set_scope(text, i, {})
