@@ -168,6 +168,12 @@ class MixedSite(Commands):
         self.assertIn("covers only pump\n", self.change("pump", "--home-assistant", second))
         self.assertIn("covers only door\n", self.change("door", "--events", f"{{mqtt: '{first}', home_assistant: true}}"))
 
+    def test_an_edit_waits_for_a_restart(self):
+        for words in ["--phone", "--dashboard", self.dashboard], ["--history-days", "20"], ["--unset", "phone"], ["door", "--pause"]:
+            self.assertIn("the running site has taken the change", self.change(*words))
+        self.assertEqual(self.status()["paused"], ["door"])
+        self.assertIn("sensors", self.ask("sensors"))
+
 
 if __name__ == "__main__":
     unittest.main()

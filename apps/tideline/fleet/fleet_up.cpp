@@ -10,6 +10,7 @@
 #include <map>
 #include <utility>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 #include <nlohmann/json.hpp>
@@ -30,6 +31,7 @@
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
+#include "core/platform/descriptor.h"
 #include "core/platform/files.h"
 #include "core/platform/heap.h"
 #include "core/platform/local_socket.h"
@@ -164,7 +166,19 @@ struct PendingReload {
   }
 };
 
+// Makes begin_site_edit() wait until the result is closed. The control socket and its lock are gone during a restart.
+// This is a record lock on the folder, which is independent of the flock() that edits hold.
+Descriptor announce_restart(const std::string& folder) {
+  Descriptor held(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  struct flock lock {};
+  lock.l_type = F_RDLCK;
+  if (!held || ::fcntl(held.get(), F_OFD_SETLK, &lock) != 0)
+    log(LogLevel::kWarning, "cannot lock the site's folder: an edit during this restart may need `tideline fleet reload`");
+  return held;
+}
+
 struct UpProgress {
+  std::optional<Descriptor> restart_lock;  // from the end of one run until the next answers commands
   bool has_started = false;
   bool restarts = false;  // it has ended for a change that a reload cannot apply
 };
@@ -227,6 +241,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   };
   // Commands are answered from here on. Tasks may need much longer, for example to upload a model.
   report_ready();
+  progress.restart_lock.reset();
   bool was_short = false, is_complete = false;
   SteadyTime next_trim{};
   while (!coordinator->is_ending() && !context.interrupted.cancelled()) {
@@ -243,6 +258,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       progress.restarts = *is_accepted && host.needs_restart();
     }
     if (progress.restarts) {
+      progress.restart_lock.emplace(announce_restart(host.folder().value_or("")));
       log(LogLevel::kInfo, "the site starts again, for new options of its dashboard or its node");
       // One round takes the reply, and the next sends it.
       for (int round = 0; round < 2; ++round) listener->serve(kServePeriod, answer);
@@ -294,12 +310,13 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
 Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner = {}) {
   const auto own_credentials = context.credentials;
   std::optional<site::StartOptions> fallback;  // of the run that this one replaces
+  UpProgress progress;
   while (true) {
     context.credentials = own_credentials;
     TIDELINE_TRY(const auto host, open_host(context, arguments.file));
     host->keep_node_in_folder();
     if (arguments.is_temporary) host->ignore_running_node();
-    UpProgress progress;
+    progress.has_started = progress.restarts = false;
     Status ended = up(context, arguments, *host, owner, progress);
     if (!ended && fallback && host->folder() && !progress.has_started && !context.interrupted.cancelled()) {
       log(LogLevel::kWarning, "the site returns to its previous device and dashboard, because the new ones fail: " +

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <poll.h>
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/control.h"
@@ -10,6 +12,7 @@
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/platform/descriptor.h"
 #include "core/platform/local_socket.h"
 #include "fleet_print.h"
 #include "options/model_options.h"
@@ -21,6 +24,16 @@ namespace {
 // A reload may have to profile a model.
 constexpr std::chrono::minutes kEditReloadTimeout{10};
 constexpr std::chrono::seconds kSilentWaitMax{3};
+constexpr std::chrono::minutes kSiteRestartWaitMax{2};
+constexpr int kSiteRestartPollMs = 50;
+
+// Whether a site holds the lock of announce_restart() in fleet_up.cpp.
+bool is_site_restarting(const std::string& folder) {
+  const Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  return opened && ::fcntl(opened.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
 
 // Both return notes.
 Result<std::vector<std::string>> commit_to_stopped_site(Context context, site::FolderEdit& edit, const watch::EditCheck& check) {
@@ -62,7 +75,19 @@ WaitNote::WaitNote(const Context& context, std::string text) {
 
 Result<std::unique_ptr<site::FolderEdit>> begin_site_edit(const Context& context, const std::string& folder) {
   const WaitNote note(context, fmt::format("waiting for another edit of {} to end", printable(folder, 400)));
-  return site::FolderEdit::begin(folder, context.interrupted);
+  while (true) {
+    TIDELINE_TRY(auto edit, site::FolderEdit::begin(folder, context.interrupted));
+    if (!is_site_restarting(folder)) return edit;
+    // A restart that fails edits the folder to fall back.
+    edit.reset();
+    const SteadyTime deadline = deadline_in(kSiteRestartWaitMax);
+    while (is_site_restarting(folder)) {
+      if (context.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "the site stays as it was: interrupted"};
+      if (std::chrono::steady_clock::now() > deadline)
+        return Error{ErrorCode::kOverloaded, "the site is still restarting, and stays as it was: repeat the command later"};
+      ::poll(nullptr, 0, kSiteRestartPollMs);
+    }
+  }
 }
 
 Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, const watch::EditCheck& check,
