@@ -174,6 +174,12 @@ class MixedSite(Commands):
         self.assertEqual(self.status()["paused"], ["door"])
         self.assertIn("sensors", self.ask("sensors"))
 
+    def test_a_folder_of_pictures_does_not_hide_its_camera(self):
+        (self.folder / "door").mkdir()
+        shutil.copy(self.folder / "photo.jpg", self.folder / "door")
+        self.change("door", "--classes", "car")
+        self.wait_until(self.site, lambda: not self.next_result("door")["boxes"])
+
 
 if __name__ == "__main__":
     unittest.main()

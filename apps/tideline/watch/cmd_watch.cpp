@@ -23,6 +23,7 @@
 #include "control/watch/site_editor.h"
 #include "control/watch/site_store.h"
 #include "core/base/backoff.h"
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/sink_options.h"
@@ -540,6 +541,15 @@ Status complete_change(const Context& context, const WatchArguments& arguments, 
   return complete_draft(context, arguments, site, draft.path());
 }
 
+// False for a folder of other files, such as a camera's pictures.
+bool may_hold_model(const std::string& path) {
+  std::error_code error;
+  if (!std::filesystem::is_directory(path, error)) return std::filesystem::exists(path, error);
+  for (std::filesystem::directory_iterator each(path, error), end; !error && each != end; each.increment(error))
+    if (lower_case(each->path().string()).ends_with(".onnx")) return true;
+  return false;
+}
+
 // The first word may name both a task and a model's folder. For a sink or a pause of bare names, it means the task.
 void take_task_name(const watch::StoredSite& stored, WatchArguments& arguments) {
   std::string word = arguments.model;
@@ -552,9 +562,7 @@ void take_task_name(const watch::StoredSite& stored, WatchArguments& arguments) 
   const auto is_other_task = [&](const std::string& name) { return name != word && stored.task(name) != nullptr; };
   const bool selects_tasks = arguments.pauses || !arguments.task.events.empty() || !arguments.home_assistant.empty() ||
                              std::ranges::any_of(arguments.unset, selects);
-  if (std::error_code ignored; std::filesystem::exists(arguments.model, ignored) &&
-                               !(selects_tasks && std::ranges::all_of(arguments.sources, is_other_task)))
-    return;
+  if (may_hold_model(arguments.model) && !(selects_tasks && std::ranges::all_of(arguments.sources, is_other_task))) return;
   arguments.model.clear();
   arguments.sources.insert(arguments.sources.begin(), word);
 }
