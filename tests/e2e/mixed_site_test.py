@@ -180,6 +180,10 @@ class MixedSite(Commands):
         self.change("door", "--classes", "car")
         self.wait_until(self.site, lambda: not self.next_result("door")["boxes"])
 
+    def test_changes_say_that_they_apply_to_all_cameras(self):
+        self.assertIn("applies to all cameras", self.change("door", "--changes"))
+        self.assertIn("applies to all cameras", self.change("door", "--unset", "changes"))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -73,6 +73,11 @@ class SiteEditor {
       settings_.version = site::Settings().version;
       settings_.reports_changes = settings_.records_all_visits = true;
     }
+    if (settings_.reports_changes != stored_.settings.reports_changes && (!site_.named_tasks.empty() || !site_.sources.empty()))
+      imported_.notes.emplace_back(
+          settings_.reports_changes
+              ? "--changes applies to all cameras of the site; Home Assistant can get a picture from each one that it covers"
+              : "--unset changes applies to all cameras of the site");
     return finish();
   }
 
