@@ -134,7 +134,7 @@ TEST_F(Mixes, AnOldNodeOnTheRouteMeansWholeSegments) {
 }
 
 TEST_F(Mixes, CallersAndNodesOfTheLastReleaseRunASplitInEveryMixWithTodays) {
-  for (const Kind release : {&kA4bb1722, &kA1518c54})
+  for (const Kind release : {&kA4bb1722, &kA1518c54, &k0a27a75a})
     for (unsigned bits = 1; bits < 16; ++bits) {
       const auto kind = [&](unsigned place) { return (bits >> place & 1U) != 0 ? release : kToday; };
       SCOPED_TRACE(describe({kind(0), kind(1), kind(2)}) + (kind(3) == kToday ? "" : " and an old caller"));

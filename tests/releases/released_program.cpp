@@ -270,6 +270,11 @@ bool knows_a1518c54(Seat seat, std::uint16_t type, Fields& fields, std::uint64_t
   return type == 27 || type == 28 || knows_a4bb1722(seat, type, fields, payload_bytes);
 }
 
+bool knows_0a27a75a(Seat seat, std::uint16_t type, Fields& fields, std::uint64_t payload_bytes) {
+  // The two frames of fetching a model.
+  return type == 29 || type == 30 || knows_a1518c54(seat, type, fields, payload_bytes);
+}
+
 }  // namespace
 
 // Payload checksums; then also credits, programs and forwarding, codecs, shares, kept answers.
@@ -278,6 +283,7 @@ const Release k107fa32{"107fa32", 0b11111, &knows_107fa32};
 const Release kA4bb1722{"a4bb1722", 0x3371f1003f13ffff, &knows_a4bb1722};
 // Without compact frames (bit 63), which the guard cannot read.
 const Release kA1518c54{"a1518c54", 0x73f1f1903f13ffff, &knows_a1518c54};
+const Release k0a27a75a{"0a27a75a", 0x77f1f3903f13ffff, &knows_0a27a75a};
 
 class Released::Guarded final : public WrappedConnection {
  public:

@@ -40,9 +40,10 @@ struct Release {
 extern const Release k443ff72;
 extern const Release k107fa32;
 extern const Release k9ef209c;
-// 1.0.0 and 1.1.0. Of them only the types of frames are written down; `make test-previous` runs the real program.
+// 1.0.0 to 1.2.0. Of them only the types of frames are written down; `make test-previous` runs the real program.
 extern const Release kA4bb1722;
 extern const Release kA1518c54;
+extern const Release k0a27a75a;
 
 class Released {
  public:
