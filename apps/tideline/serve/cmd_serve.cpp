@@ -127,7 +127,9 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
                                    .body_bytes_max = options.request_bytes_max,
                                    .drain = drain,
                                    .error_reply = kserve::error_response,
-                                   .security = security},
+                                   .security = security,
+                                   // An event is published also if its client has gone.
+                                   .watches_clients = options.publisher == nullptr || options.publisher->sinks().empty()},
                                   [&service](const http::Request& request) { return service.handle(request); }));
   warn_if_exposed("the inference server", server->address(), security);
   if (Status loaded = service.reconcile(repository, {.cancel = context.interrupted}); !loaded && !context.interrupted.cancelled())

@@ -246,6 +246,8 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
     ++deadlines_missed_;
     return refuse(dropped_, 503, "the model is overloaded: the request would not finish before its timeout");
   };
+  const auto abandon = [&] { return refuse(dropped_, 503, "the client has closed its connection"); };
+  if (request.abandoned.cancelled()) return abandon();
   if (is_too_late(options_.task.timeout - (started - arrived))) return shed();
   std::string_view body = request.body;
   Result<std::string> plain = std::string();
@@ -267,7 +269,8 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   if (!decoded) return refuse(invalid_, 400, decoded.error().message);
   if (decoded->timeout && is_too_late(*decoded->timeout - (started - arrived))) return shed();
   const SteadyTime decoded_at = std::chrono::steady_clock::now();
-  Result<http::Response> response = run(*loaded, std::move(*decoded), arrived);
+  Result<http::Response> response = run(*loaded, std::move(*decoded), arrived, request.abandoned);
+  if (!response && request.abandoned.cancelled()) return abandon();
   if (response) statistics_.add_phases(started - arrived, decoded_at - started, std::chrono::steady_clock::now() - decoded_at);
   if (response || response.error().code == ErrorCode::kDeadlineExceeded)
     note_run_time(std::chrono::steady_clock::now() - started, !response);
@@ -313,7 +316,8 @@ Result<kserve::InferRequest> ServedModel::decode(const Loaded& loaded, const htt
   return decoded;
 }
 
-Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived) {
+Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived,
+                                        const CancelToken& cancel) {
   bool has_image = false;
   for (Tensor& input : request.inputs) {
     if (!loaded.images || input.spec.dtype != DType::kString || takes_strings(loaded.images->deployment, input.spec.name))
@@ -343,7 +347,7 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   const Millis timeout = std::min(options_.task.timeout, request.timeout.value_or(Millis::max()));
   const Millis left = timeout - (std::chrono::steady_clock::now() - arrived);
   if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "the request timed out before it could run"};
-  Result<Deployment::Answer> answer = deployment.run(inputs, left, CancelToken::none());
+  Result<Deployment::Answer> answer = deployment.run(inputs, left, cancel);
   // Decoders report a damaged file so.
   if (!answer && entrance.file_input && answer.error().code == ErrorCode::kCorrupt) return bad_request(answer.error().message);
   // It has waited for a route until its timeout. The status stays 503, because the cause is that nodes are down.

@@ -84,7 +84,7 @@ class ServedModel {
   bool is_too_late(Millis left) const;
   void note_run_time(Millis time, bool has_timed_out);
   static Result<kserve::InferRequest> decode(const Loaded& loaded, const http::Request& request, std::string_view body);
-  Result<http::Response> run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived);
+  Result<http::Response> run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived, const CancelToken& cancel);
 
   const std::string name_;
   const std::uint64_t number_;

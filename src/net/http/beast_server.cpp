@@ -50,6 +50,8 @@ constexpr std::chrono::milliseconds kHandshake{10'000};
 constexpr std::chrono::milliseconds kHashPoll{20};
 // How often a closing connection asks whether its response has arrived.
 constexpr std::chrono::milliseconds kDeliveryPoll{20};
+// How often a request that is being handled asks whether its client is still there.
+constexpr std::chrono::milliseconds kClientPoll{25};
 // Of all bodies whose key has not arrived yet. A budget of their own, so that they cannot displace authenticated requests.
 constexpr std::uint64_t kUnauthenticatedBytesMax = 8 * kBytesBeforeKeyMax;
 // What is read at once; heads fit too.
@@ -61,6 +63,7 @@ struct Shared {
   const ServerSettings settings;
   const Handler handler;
   ThreadPool workers{settings.connections_max};
+  ThreadPool cancellations{1};
   std::atomic<std::uint64_t> body_bytes = 0;  // of requests under way
   std::atomic<std::uint64_t> unauthenticated_bytes = 0;
   LogLimit refusals = {};
@@ -249,15 +252,53 @@ class Session : public std::enable_shared_from_this<Session> {
     stream_.expires_never();
     auto request = std::move(request_);
     request->body = std::move(message.body());
+    if (shared_.settings.watches_clients) request->abandoned = CancelToken();
     // Nothing is under way on the connection meanwhile, so the thread must be told to stay.
     auto stays = asio::make_work_guard(stream_.get_executor());
     const bool runs = shared_.workers.post([self = shared_from_this(), request, stays]() mutable {
       auto response = std::make_shared<Response>(call(self->shared_, *request));
       request.reset();
       const auto executor = stays.get_executor();
-      asio::post(executor, [self = std::move(self), response] { self->write(std::move(*response), self->keeps_alive_); });
+      asio::post(executor, [self = std::move(self), response] { self->respond(std::move(*response)); });
     });
-    if (!runs) fail(503, "no worker thread is free; try again");
+    if (!runs) return fail(503, "no worker thread is free; try again");
+    if (!shared_.settings.watches_clients) return;
+    abandoned_ = request->abandoned;
+    watch_client();
+  }
+
+  // A client that has finished sending may still be reading. Every response begins with the same byte, so that is sent early: a
+  // closed socket answers it with a reset.
+  void watch_client() {
+    client_poll_.expires_after(kClientPoll);
+    client_poll_.async_wait([weak = weak_from_this()](Failure cancelled) {
+      const auto self = weak.lock();
+      if (cancelled || !self || !self->abandoned_ || self->is_writing_ahead_) return;
+      Stream& stream = self->stream_;
+      const Stream::Peer peer = stream.peer();
+      if (peer == Stream::Peer::kGone) return self->abandon();
+      // With an empty send queue, the write cannot block.
+      if (peer == Stream::Peer::kOpen || stream.has_written_ahead() || !stream.is_delivered()) return self->watch_client();
+      self->is_writing_ahead_ = true;
+      stream.write_ahead('H', [self] {
+        self->is_writing_ahead_ = false;
+        if (auto response = std::exchange(self->held_response_, std::nullopt)) return self->respond(std::move(*response));
+        self->watch_client();
+      });
+    });
+  }
+
+  // The token's callbacks may write to a node, which must not hold up the other connections.
+  void abandon() {
+    if (!shared_.cancellations.post([token = *abandoned_] { token.cancel(); })) watch_client();
+  }
+
+  void respond(Response response) {
+    abandoned_.reset();
+    if (is_writing_ahead_)
+      held_response_ = std::move(response);
+    else
+      write(std::move(response), keeps_alive_);
   }
 
   // What the caller did wrong, if it is still there to hear it.
@@ -387,6 +428,10 @@ class Session : public std::enable_shared_from_this<Session> {
   Stream stream_;
   asio::steady_timer hash_poll_{stream_.get_executor()};
   asio::steady_timer delivery_poll_{stream_.get_executor()};
+  asio::steady_timer client_poll_{stream_.get_executor()};
+  std::optional<CancelToken> abandoned_;   // of the request that is being handled
+  std::optional<Response> held_response_;  // until its first byte has been written
+  bool is_writing_ahead_ = false;
   Shared& shared_;
   beast::flat_buffer buffer_{kBufferBytesMax};
   std::optional<bhttp::request_parser<bhttp::string_body>> parser_;

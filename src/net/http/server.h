@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "core/base/address.h"
+#include "core/base/cancel.h"
 #include "core/base/limits.h"
 #include "core/base/result.h"
 #include "net/http/feed.h"
@@ -38,6 +39,8 @@ struct Request {
   Headers headers;
   std::string body;
   bool is_https = false;
+  // Cancelled when the client has closed its connection, with ServerSettings::watches_clients.
+  CancelToken abandoned = CancelToken::none();
   // The first of that name, in whatever case; empty: there is none.
   std::string_view header(std::string_view name) const;
   std::size_t header_count(std::string_view name) const;
@@ -72,6 +75,7 @@ struct ServerSettings {
   // Formats the errors that the server reports itself, such as a body that is too large.
   Response (*error_reply)(int status, std::string_view message) = plain_error;
   Security security = {};
+  bool watches_clients = false;
 };
 
 class Server {

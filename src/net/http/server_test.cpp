@@ -42,6 +42,7 @@ class Caller {
       bytes.remove_prefix(static_cast<std::size_t>(sent));
     }
   }
+  void finish_sending() const { ::shutdown(socket_.get(), SHUT_WR); }
   bool has_reply(int wait_ms) const {
     pollfd wait{socket_.get(), POLLIN, 0};
     return ::poll(&wait, 1, wait_ms) == 1;
@@ -94,6 +95,25 @@ TEST(HttpServer, AnswersOneRequestAfterTheOtherOnAConnection) {
   EXPECT_EQ(exception_count(), exceptions + 1);
   caller.send("HEAD /h HTTP/1.1\r\nConnection: close\r\n\r\n");
   EXPECT_THAT(caller.hear(), AllOf(HasSubstr("Content-Length: 12\r\n"), testing::EndsWith("\r\n\r\n(closed)")));
+}
+
+TEST(HttpServer, OnlyAClientThatHasStoppedReadingAbandonsItsRequest) {
+  const std::chrono::milliseconds patience(kPatienceMs);
+  const CancelToken may_respond, was_abandoned;
+  const auto server = serve({.listen = {}, .watches_clients = true}, [&](const Request& request) {
+    const auto watch = request.abandoned.watch([&] { was_abandoned.cancel(); });
+    (request.path == "/gone" ? was_abandoned : may_respond).wait_for(patience);
+    return echo(request);
+  });
+  const Caller reading(*server);
+  reading.send("GET /a HTTP/1.1\r\n\r\n");
+  reading.finish_sending();
+  EXPECT_TRUE(reading.has_reply(kPatienceMs));
+  EXPECT_FALSE(was_abandoned.wait_for(std::chrono::milliseconds(100)));
+  may_respond.cancel();
+  EXPECT_THAT(reading.hear(), AllOf(StartsWith("HTTP/1.1 200 OK\r\n"), HasSubstr("GET /a")));
+  Caller(*server).send("GET /gone HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(was_abandoned.wait_for(patience));
 }
 
 TEST(HttpServer, WhoAsksFirstIsToldToGoOn) {

@@ -4,7 +4,9 @@
 #include <optional>
 
 #include <linux/sockios.h>
+#include <poll.h>
 #include <sys/ioctl.h>
+#include <boost/asio/post.hpp>
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -79,6 +81,8 @@ struct Stream::State : std::enable_shared_from_this<State> {
   std::int64_t moved = 0;  // bytes read and written
   bool is_encrypting = false;
   unsigned char first_byte = 0;
+  char ahead = 0;
+  bool has_written_ahead = false;
   std::vector<char> record;  // the plaintext being written
 };
 
@@ -133,6 +137,22 @@ bool Stream::is_open() const { return state_->socket.is_open(); }
 
 bool Stream::is_delivered() const { return state_->unacknowledged() == 0; }
 
+Stream::Peer Stream::peer() const {
+  pollfd asked{.fd = state_->socket.native_handle(), .events = POLLRDHUP, .revents = 0};
+  if (::poll(&asked, 1, 0) <= 0) return Peer::kOpen;
+  return asked.revents == POLLRDHUP ? Peer::kDoneSending : Peer::kGone;
+}
+
+void Stream::write_ahead(char byte, std::function<void()> done) {
+  state_->ahead = byte;
+  write_some({asio::const_buffer(&state_->ahead, 1)}, [&state = *state_, done = std::move(done)](Failure, std::size_t bytes) {
+    state.has_written_ahead = bytes > 0;
+    done();
+  });
+}
+
+bool Stream::has_written_ahead() const { return state_->has_written_ahead; }
+
 void Stream::expires_after(std::chrono::milliseconds time) { state_->after(time, &State::expire); }
 
 void Stream::expires_without_progress(std::chrono::milliseconds time) {
@@ -148,6 +168,8 @@ void Stream::read_some(asio::mutable_buffer buffer, Completion done) {
 }
 
 void Stream::write_some(const std::vector<asio::const_buffer>& buffers, Completion done) {
+  if (std::exchange(state_->has_written_ahead, false))
+    return asio::post(get_executor(), [done = std::move(done)] { done({}, 1); });
   done = state_->counting(std::move(done));
   if (!state_->is_encrypting) return state_->socket.async_write_some(buffers, std::move(done));
   // Asio would send each buffer, and so each header line, as a record of its own.

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -40,6 +41,13 @@ class Stream {
 
   // Whether the peer has acknowledged all that was written. The rest is lost if the process ends with its container.
   bool is_delivered() const;
+
+  enum class Peer : std::uint8_t { kOpen, kDoneSending, kGone };
+  // A peer that has closed its socket counts only as done until something is written to it.
+  Peer peer() const;
+  // Sends the first byte of the next write now, and leaves it out there. REQUIRES: no other write until `done`.
+  void write_ahead(char byte, std::function<void()> done);
+  bool has_written_ahead() const;
 
   // Each of these replaces the deadline. At the deadline, pending operations fail with operation_aborted, and the stream is
   // closed soon after unless it gets a new one.
