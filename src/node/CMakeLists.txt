@@ -1,2 +1,3 @@
+add_subdirectory(queue)
 add_subdirectory(daemon)
 add_subdirectory(streams)

@@ -42,6 +42,8 @@ Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, const Change
 Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Change& change,
                                  const CancelToken& cancel) {
   const Cluster& cluster = *change.cluster;
+  dispatch::Contract contract = ways.front().contract;
+  contract.fleet = setup_.fleet;
   if (setup_.cameras) {
     const SourcePlan& first = ways.front();
     CameraRoutes routes{.plan = first.plan, .rate_share = first.rate_share, .terms = first.terms};
@@ -49,12 +51,12 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
     routes.fitted = change.fitted;
     routes.is_own_gateway = first.path.source == first.path.gateway;
     if (setup_.with_shares) routes.shares = first.shares;
-    if (setup_.fails_over) routes.contract = first.contract;
+    if (setup_.fails_over) routes.contract = contract;
     if (ways.size() > 1) routes.previous = {.plan = ways[1].plan, .terms = ways[1].terms};
     return setup_.cameras->deploy(source, routes, cluster, cancel);
   }
   std::vector<PlanRoute> plans;
-  DispatchTerms terms{.contract = ways.front().contract};
+  DispatchTerms terms{.contract = contract};
   for (const SourcePlan& way : ways) {
     PlanRoute& route = plans.emplace_back(way.plan, setup_.with_shares ? way.shares : NodeShares{});
     if (way.terms.share <= 0 && plans.size() > 1) route.stands_in_for = ways.front().plan;

@@ -54,6 +54,7 @@ class TaskRunner {
     std::shared_ptr<CropFeed> crops = nullptr;        // as TaskSource has it
     std::shared_ptr<TilePool> tile_pool = nullptr;    // the same
     std::shared_ptr<LossCheck> loss_check = nullptr;  // of a task with `max_loss`
+    std::uint64_t fleet = 0;                          // as in wire::Urgency
   };
   struct Change {
     std::vector<SourcePlan> ways;

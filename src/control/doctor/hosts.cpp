@@ -40,7 +40,8 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapQuietPolls, "quiet polls while idle"},
+    std::to_array<Feature>({{wire::kCapUrgency, "deadlines and priorities in its queue"},
+                            {wire::kCapQuietPolls, "quiet polls while idle"},
                             {wire::kCapFetch, "fetching models from the hub"},
                             {wire::kCapCodeStreams, "streams of a bottleneck's codes"},
                             {wire::kCapQuantiser, "encoding the video of `max_loss`"},

@@ -21,6 +21,7 @@ enum class ErrorReason : std::uint16_t {
   kNextNotAllowed,   // The node may not call the next node at the given address.
   kFilterRefused,    // The node cannot run the task's filter model.
   kNodeTooOld,       // A node lacks a feature; too_old_among() says which node.
+  kDroppedFrame,     // The frame has given way to others, which does not count as a failure.
 
   // These reasons are refusals by earlier releases, which lack a feature.
   kUnknownJpegCodec,
@@ -38,7 +39,6 @@ enum class ErrorReason : std::uint16_t {
   kPeerFailed,        // The connection to a node has failed, and the message already names that node.
   kWrongCertificate,  // The certificate is valid, but belongs to another node.
   kOpenFileLimit,     // This process has reached its limit of open files.
-  kDroppedFrame,      // The frame was dropped in favour of a newer one, which does not count as a failure.
   kSampleMissing,     // The model cannot be loaded without a sample image.
   kModelUnusable,     // A model of a fleet cannot be loaded, whichever task uses it.
   kBrokerSilent,      // The MQTT broker has not responded in time.

@@ -78,7 +78,7 @@ TEST(ErrorPhrases, OtherMessagesHaveNoReason) {
   EXPECT_EQ(received_error(ErrorCode::kOverloaded, "[node] the queue is full").reason, ErrorReason::kNone);
   EXPECT_EQ(received_error(ErrorCode::kInvalidArgument, "[node] this node is shutting down").reason, ErrorReason::kNone);
   EXPECT_EQ(received_error(ErrorCode::kCorrupt, "[segment] damaged").reason, ErrorReason::kNone);
-  EXPECT_EQ(message_to_send({ErrorCode::kCancelled, "dropped", ErrorReason::kDroppedFrame}), "dropped");
+  EXPECT_EQ(message_to_send({ErrorCode::kDisconnected, "silent", ErrorReason::kBrokerSilent}), "silent");
 }
 
 TEST(ErrorPhrases, TheOldNodeIsTheLastOneNamed) {

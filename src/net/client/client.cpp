@@ -128,6 +128,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   TIDELINE_TRY(ticket->peer_, peer(static_cast<std::size_t>(cluster_.source), deadline));
   if (ticket->peer_->knows(wire::kCapHedges)) run.spare_rank = request.spare_rank;
   if (ticket->peer_->knows(wire::kCapQuantiser)) run.quantiser = request.quantiser;
+  if (ticket->peer_->knows(wire::kCapUrgency)) run.urgency = request.urgency;
   const auto buffer_for = [raw = ticket.get()](std::size_t position, const wire::WireTensor& tensor) {
     return raw->buffer_for(position, tensor);
   };

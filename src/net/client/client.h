@@ -61,6 +61,7 @@ struct RunRequest {
   std::uint64_t geometry = 0;    // picture_geometry() of a frame that travels as video; 0: read from the inputs where needed
   std::uint16_t spare_rank = 0;  // as in wire::Run
   std::uint8_t quantiser = 0;    // the same
+  wire::Urgency urgency = {};    // the same
 };
 
 // Tensors that stay on the node of a plan with one segment, from one request to a later one by another plan of the same client.

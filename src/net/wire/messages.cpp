@@ -148,24 +148,36 @@ void visit_coding(Codec& codec, Ref<Codec, StageCoding> coding) {
 }
 
 template <class Codec>
+void visit(Codec& codec, Ref<Codec, Urgency> urgency) {
+  codec.flag(urgency.has_deadline);
+  codec.flag(urgency.may_drop);
+  codec.flag(urgency.is_guaranteed);
+  codec.number(urgency.grace_ms);
+  codec.number(urgency.transit_ms);
+  codec.number(urgency.priority);
+  codec.number(urgency.fleet);
+  codec.require(urgency != Urgency(), "has an empty urgency");
+  codec.require(urgency.has_deadline || (!urgency.may_drop && urgency.grace_ms == 0), "has an urgency that needs a deadline");
+}
+
+template <class Codec>
 void visit(Codec& codec, Ref<Codec, Run> message) {
   codec.number(message.epoch);
   codec.number(message.stage);
   codec.require(message.stage < limits::kPlanStagesMax, "has an invalid stage number");
   codec.number(message.deadline_us);
   visit_tensors(codec, message.tensors);
-  if constexpr (Codec::kReading) {
-    if (codec.at_end()) return;
-  } else {
-    if (message.geometry == 0 && message.spare_rank == 0 && message.quantiser == 0) return;
-  }
+  const bool has_urgency = message.urgency != Urgency();
+  const bool has_quantiser = has_urgency || message.quantiser != 0, has_rank = has_quantiser || message.spare_rank != 0;
+  if (!has_trailer(codec, has_rank || message.geometry != 0)) return;
   codec.number(message.geometry);
-  if (!has_trailer(codec, message.spare_rank != 0 || message.quantiser != 0))
-    return codec.require(message.geometry != 0, "has an empty geometry");
+  if (!has_trailer(codec, has_rank)) return codec.require(message.geometry != 0, "has an empty geometry");
   codec.number(message.spare_rank);
-  if (!has_trailer(codec, message.quantiser != 0)) return codec.require(message.spare_rank != 0, "has an empty rank");
+  if (!has_trailer(codec, has_quantiser)) return codec.require(message.spare_rank != 0, "has an empty rank");
   codec.number(message.quantiser);
-  codec.require(is_quantiser(message.quantiser), "has an invalid quantiser");
+  const bool goes_on = has_trailer(codec, has_urgency);
+  codec.require(is_quantiser(message.quantiser) || (goes_on && message.quantiser == 0), "has an invalid quantiser");
+  if (goes_on) visit(codec, message.urgency);
 }
 
 template <class Codec>

@@ -23,6 +23,7 @@
 #include "core/base/result.h"
 #include "core/codec/codec.h"
 #include "core/tensor/tensor.h"
+#include "net/wire/urgency.h"
 
 namespace tideline::wire {
 
@@ -493,6 +494,7 @@ struct Run {
   std::uint16_t spare_rank = 0;
   // Above 0: the first stage that encodes "h264:qpN" codes this frame with it instead of N. Only to a peer with kCapQuantiser.
   std::uint8_t quantiser = 0;
+  Urgency urgency = {};  // only to a peer with kCapUrgency
   bool operator==(const Run&) const = default;
 };
 

@@ -384,6 +384,23 @@ TEST(Video, AQuantiserFollowsTheRank) {
   }
 }
 
+TEST(Urgency, FollowsTheQuantiserAndNeedsADeadlineToDrop) {
+  const wire::Urgency full{.has_deadline = true,
+                           .may_drop = true,
+                           .is_guaranteed = true,
+                           .grace_ms = 5000,
+                           .transit_ms = 40,
+                           .priority = -3,
+                           .fleet = 77};
+  expect_round_trip(wire::Run{.urgency = full});
+  expect_round_trip(wire::Run{.spare_rank = 3, .quantiser = 30, .urgency = {.transit_ms = 1}});
+  std::vector<std::byte> bytes;
+  EXPECT_FALSE(encode(wire::Run{.urgency = {.may_drop = true}}, bytes));
+  bytes = encoded(wire::Run{.urgency = {.fleet = std::uint64_t{1} << 56U}});
+  bytes.back() = std::byte{0};
+  EXPECT_FALSE(decode<wire::Run>(bytes, 0));
+}
+
 TEST(Expiry, AgesAndGeometryTravelOnlyWhereThereAreAny) {
   ProgramStage stage = gated_stage();
   stage.gates.insert(stage.gates.begin(), StageGate{.ending = 0, .tensors = {"y"}, .cache = StageCache{.eviction = 1}});

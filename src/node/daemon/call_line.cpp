@@ -62,7 +62,13 @@ class OutgoingCall final : public Outgoing {
         quantiser_(request.quantiser),
         tensors_(std::move(tensors)) {
     if (stage_->relays_ages()) run.geometry = request.geometry;
-    if (line_.peer_->knows(wire::kCapHedges)) run.spare_rank = request.spare_rank;
+    if (line_.peer_->knows(wire::kCapHedges)) run.spare_rank = request.terms.spare_rank;
+    if (line_.peer_->knows(wire::kCapUrgency)) {
+      run.urgency = request.terms.urgency;
+      const std::int64_t transit_ms = stage_->transit_times().estimate().typical / std::chrono::milliseconds(1);
+      run.urgency.transit_ms =
+          static_cast<std::uint16_t>(std::min<std::int64_t>(run.urgency.transit_ms + transit_ms, UINT16_MAX));
+    }
     if (line_.peer_->knows(wire::kCapQuantiser)) run.quantiser = quantiser_;
   }
 
@@ -480,6 +486,9 @@ Status CallLine::handle_result(const Frame& frame, Entry entry, SteadyTime arriv
   if (entry.sent != SteadyTime{}) {
     timing.send_ns = nanoseconds(entry.sent - entry.began);
     timing.wait_ns = nanoseconds(arrived - entry.sent);
+    const std::uint64_t call_ns = nanoseconds(now - entry.began);
+    if (!result->stages.empty())
+      request->stage->transit_times().add(Nanos(call_ns - std::min(call_ns, result->stages.back().total_ns)));
   }
   timing.return_ns = nanoseconds(now - arrived);
   timing.total_ns = nanoseconds(now - request->fired);

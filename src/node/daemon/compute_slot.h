@@ -1,25 +1,20 @@
-// ComputeSlot: a node's workers, and the queue in front of them. Of the requests that wait, those within their share go before
-// the others (node/daemon/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline
-// are, the one that came first. A run within its share is never preempted. One beyond it is when a request within its share finds
-// no free worker: it then gives its turn back, and its work is lost. A request that waits beyond its share is within it once that
-// has caught up. Hedges are beyond any share for good, and wait behind all others, by rank. A hedge is preempted for any
-// request that stands before it. Thread-safe.
+// ComputeSlot: a node's workers, for threads that wait for them. A RunQueue (node/queue) decides who runs, who is given up, and
+// who is preempted; a preempted run gives its turn back, and its work is lost. A request that waits beyond its share
+// (node/daemon/shares.h) is within it once that has caught up. Thread-safe.
 #pragma once
 
-#include <compare>
-#include <condition_variable>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "node/daemon/load_meter.h"
 #include "node/daemon/shares.h"
+#include "node/queue/run_queue.h"
 
 namespace tideline {
 
@@ -34,31 +29,23 @@ class ComputeSlot {
   // Holds its workers until it ends or is destroyed.
   class Turn {
    public:
-    explicit Turn(std::shared_ptr<Shared> shared) : shared_(std::move(shared)) {}
     Turn(Turn&&) = default;
     Turn& operator=(Turn&&) = delete;
     ~Turn();
-    // It ended at `now`, at the latest now: for who has just looked at the clock. Once.
-    void end(SteadyTime now);
-    // Cancelled when somebody within their share wants the engine; only of turns beyond theirs. The run ends then.
-    // Nothing: the turn is within its share, which has been asked for it if it was not at first.
+    // It ended at `now`, at the latest now: for who has just looked at the clock. `is_complete`: with a result. Once.
+    void end(SteadyTime now, bool is_complete = true);
+    // Cancelled when the run must stop for another request. Nothing: it is never preempted.
     const std::optional<CancelToken>& wanted() const { return wanted_; }
+    // If it was not at first, its share has been charged meanwhile.
+    bool is_within_share() const { return is_within_share_; }
 
    private:
     friend class ComputeSlot;
+    Turn() = default;
     std::shared_ptr<Shared> shared_;
     std::optional<CancelToken> wanted_;
-    std::uint64_t number_ = 0;
-    int workers_ = 1;
-  };
-  // Where a request stands among those that wait: the least goes first.
-  struct QueuePosition {
-    bool beyond_share = false;
-    std::uint32_t spare_order = 0;  // above 0 for a hedge; less for a higher rank
-    SteadyTime deadline;
-    std::uint64_t ticket = 0;
-    int workers = 1;  // that it needs
-    auto operator<=>(const QueuePosition&) const = default;
+    queue::RunQueue::Ticket ticket_;
+    bool is_within_share_ = true;
   };
   // A request that its share did not have room for: which share, and for how much of the engine.
   struct Beyond {
@@ -66,11 +53,12 @@ class ComputeSlot {
     double amount = 0;
     std::uint16_t spare_rank = 0;
     RateShare::Precedence precedence = nullptr;
+    bool is_guaranteed = false;  // as queue::Standing::kGuaranteed
   };
-  // Waits for the turn. kDeadlineExceeded, kCancelled, or kOverloaded when `waiting_max` wait already. An exclusive turn
-  // takes all workers.
+  // Waits for the turn. kDeadlineExceeded, kCancelled (also for a dropped frame), or kOverloaded when `waiting_max` wait already.
+  // An exclusive turn takes all workers. The other arguments set the standing, order and workers of `demand`.
   Result<Turn> acquire(SteadyTime deadline, const CancelToken& cancel, std::size_t waiting_max,
-                       const std::optional<Beyond>& beyond = std::nullopt, bool is_exclusive = false);
+                       const std::optional<Beyond>& beyond = std::nullopt, bool is_exclusive = false, queue::Demand demand = {});
   // The utilisation of all workers together over the last seconds, 0 to 1.
   double load() const;
   std::size_t waiting() const;
@@ -78,35 +66,28 @@ class ComputeSlot {
   bool is_free() const;
 
  private:
-  // Both with the mutex.
-  static Turn give(const std::shared_ptr<Shared>& shared, const QueuePosition& position);
-  // The runs that must stop for waiting requests: the lowest ranks first, then the newest, which lose least.
-  static std::vector<CancelToken> choose_preempted(Shared& shared);
+  class Waiter;
+  using Lock = std::unique_lock<std::mutex>;
 
-  struct Preemptible {
-    CancelToken wanted;
-    int workers = 1;
-    std::uint32_t spare_order = 0;
-    bool is_preempted = false;
-  };
+  // These two release the lock meanwhile.
+  // Until the queue has decided, the deadline has passed or the request is cancelled.
+  void await(Lock& lock, Waiter& waiter, Turn& turn, SteadyTime deadline, const CancelToken& cancel,
+             const std::optional<Beyond>& beyond);
+  void preempt(Lock& lock);
+
   struct Shared {
-    explicit Shared(int count) : workers(count), free(count) {}
+    explicit Shared(int count) : workers(count), queue(count) {}
     const int workers;
     std::mutex mutex;
     // Guarded by mutex:
-    int free;
+    queue::RunQueue queue;
     LoadMeter load;
-    std::map<std::uint64_t, Preemptible> preemptible;  // the turns beyond their share, by number
-    std::uint64_t next_ticket = 0;
-    // Each request has its own condition: waking all would make every turn cost more as the queue grows.
-    std::map<QueuePosition, std::condition_variable*> waiting;
+    std::map<std::uint64_t, CancelToken> wanted;  // of the turns that may be preempted, by ticket
 
     // With the mutex.
-    void wake_first() const {
-      if (!waiting.empty() && free >= waiting.begin()->first.workers) waiting.begin()->second->notify_one();
-    }
+    void step(SteadyTime now);
   };
-  // Shared with cancellation callbacks, which may fire after the slot is gone.
+  // Shared with turns, which may end after the slot is gone.
   const std::shared_ptr<Shared> shared_;
 };
 

@@ -1,6 +1,7 @@
 // What comes over a DATA connection: requests, segments and programs to install, questions, and frames for the nodes behind.
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <functional>
 #include <new>
 #include <optional>
@@ -368,6 +369,8 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
   stage_options.waiting_max = core_.options.connections_max * core_.options.connection_turns();
   stage_options.input_slot = core_.input_slot.get();
   stage_options.shares = &core_.shares;
+  std::memcpy(&stage_options.session_key, caller_->session().bytes.data(), sizeof(stage_options.session_key));
+  stage_options.principal = caller_->principal().name;
   std::map<std::uint32_t, std::shared_ptr<Stage>> made;
   for (const wire::ProgramStage& program : stages) {
     if ((program.segment || !program.gates.empty()) && is_of_camera(program.codec_in))
@@ -501,7 +504,7 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   Request& ready = **request;
   ready.fired = arrived;
   ready.geometry = run->geometry;
-  ready.spare_rank = run->spare_rank;
+  ready.terms = {.spare_rank = run->spare_rank, .urgency = run->urgency};
   ready.quantiser = run->quantiser;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);

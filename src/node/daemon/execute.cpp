@@ -100,10 +100,10 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
 // What leaves the request's stage. `is_answer`: there and then, whatever would come behind it.
 Result<TensorSet> compute(Request& request, Stage& stage, BufferPool& buffers, bool& is_answer) {
   if (stage.gates() == nullptr)
-    return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel, request.spare_rank,
+    return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel, request.terms,
                          std::move(request.batched));
   TIDELINE_TRY(StageGates::Outcome outcome, stage.gates()->compute(request.tensors, request.geometry, request.timing, buffers,
-                                                                   request.deadline, request.cancel, request.spare_rank));
+                                                                   request.deadline, request.cancel, request.terms));
   request.ending = outcome.ending;
   is_answer = outcome.is_answer;
   if (outcome.cache) request.caches.push_back(*outcome.cache);
@@ -124,7 +124,7 @@ void compute_together(std::span<const std::unique_ptr<Request>> requests) {
       deadline = std::min(deadline, request->deadline);
     }
     wire::StageTiming timing;
-    auto rows = requests.front()->stage->compute_batch(windows, timing, deadline);
+    auto rows = requests.front()->stage->compute_batch(windows, timing, deadline, requests.front()->terms);
     for (std::size_t i = 0; rows && i < requests.size(); ++i) {
       requests[i]->batched = std::move((*rows)[i]);
       requests[i]->timing.compute_ns = timing.compute_ns;
@@ -145,7 +145,7 @@ void execute(std::unique_ptr<Request> request, std::uint64_t turn) {
       if (const Status recalled = recall(*request, stage, core); !recalled)
         return Request::fail(std::move(request), recalled.error());
     // Up to here, and again after computing, the requests of a connection keep their order.
-    if (turn != 0 && stage.may_overlap()) request->from()->allow_next(turn);
+    if (turn != 0 && request->from()->may_overlap(*request)) request->from()->allow_next(turn);
     bool is_answer = false;
     auto outputs = compute(*request, stage, core.buffers, is_answer);
     if (turn != 0) request->timing.queue_ns += nanoseconds(request->from()->wait_for_earlier(turn));

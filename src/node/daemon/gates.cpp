@@ -84,7 +84,7 @@ const Stage& StageGates::first() const { return *gates_.front().before; }
 struct StageGates::Passage {
   SteadyTime deadline;
   std::uint64_t geometry = 0;
-  std::uint16_t spare_rank = 0;
+  RunTerms terms = {};
   std::vector<FeatureCache::Visit> visits = {};
   std::vector<wire::StageTiming> timings = {};
   std::vector<wire::Absent> absent = {};
@@ -96,8 +96,8 @@ struct StageGates::Passage {
 
 Result<StageGates::Outcome> StageGates::compute(TensorSet& inputs, std::uint64_t geometry, wire::StageTiming& timing,
                                                 BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel,
-                                                std::uint16_t spare_rank) const {
-  Passage passage{.deadline = deadline, .geometry = geometry, .spare_rank = spare_rank};
+                                                const RunTerms& terms) const {
+  Passage passage{.deadline = deadline, .geometry = geometry, .terms = terms};
   Result<Outcome> outcome = pass(passage, inputs, timing, buffers, cancel);
   if (!outcome) {
     if (!passage.said || cancel.cancelled()) return outcome;
@@ -119,7 +119,7 @@ Result<StageGates::Outcome> StageGates::pass(Passage& passage, TensorSet& inputs
                                              const CancelToken& cancel) const {
   const auto run = [&](Stage& piece, TensorSet& read) {
     wire::StageTiming part;
-    auto made = piece.compute(read, part, buffers, passage.deadline, cancel, passage.spare_rank);
+    auto made = piece.compute(read, part, buffers, passage.deadline, cancel, passage.terms);
     timing.queue_ns += part.queue_ns;
     timing.compute_ns += part.compute_ns;
     timing.decode_ns += part.decode_ns;

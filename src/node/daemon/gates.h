@@ -42,7 +42,7 @@ class StageGates {
   };
   // Times of all pieces are added up. `geometry`: as wire::Run has it.
   Result<Outcome> compute(TensorSet& inputs, std::uint64_t geometry, wire::StageTiming& timing, BufferPool& buffers,
-                          SteadyTime deadline, const CancelToken& cancel, std::uint16_t spare_rank = 0) const;
+                          SteadyTime deadline, const CancelToken& cancel, const RunTerms& terms = {}) const;
 
  private:
   struct Gate {

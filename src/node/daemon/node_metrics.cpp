@@ -13,6 +13,7 @@ void add_node_metrics(NodeCore& core, metrics::Exposition& out) {
   constexpr metrics::CounterName kRequests{"tideline_node_requests_total", "Requests that this node has finished, by outcome."};
   out.add(kRequests, {{"outcome", metrics::kOutcomeOk}}, core.requests_done.load());
   out.add(kRequests, {{"outcome", metrics::kOutcomeFailed}}, core.requests_failed.load());
+  out.add(kRequests, {{"outcome", metrics::kOutcomeDropped}}, core.request_metrics.frames_dropped.load());
   out.add(metrics::HistogramName{"tideline_node_request_duration_seconds",
                                  "Time from the arrival of a successful request to its result, including later nodes."},
           {}, core.request_metrics.latency.counts());

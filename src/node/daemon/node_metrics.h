@@ -14,6 +14,7 @@ struct NodeCore;
 struct RequestMetrics {
   metrics::Histogram latency;  // of successful requests
   std::atomic<std::uint64_t> deadlines_missed{0};
+  std::atomic<std::uint64_t> frames_dropped{0};  // here or by a later node
   std::atomic<std::uint64_t> bytes_received{0};
   std::atomic<std::uint64_t> bytes_returned{0};
 };

@@ -1,6 +1,7 @@
 // NodeOptions: the one struct of configuration of a node. A value.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <map>
@@ -73,8 +74,8 @@ struct NodeOptions {
   std::string model_source = {};  // as for ModelFetcher
 
   // How many requests of one connection are executed at once. More than the workers, so that a request that has finished and
-  // waits for an earlier one leaves no worker idle.
-  std::size_t connection_turns() const { return static_cast<std::size_t>(workers + workers / 2 + input_workers); }
+  // waits for an earlier one leaves no worker idle, and the queue knows the next request when a run ends.
+  std::size_t connection_turns() const { return static_cast<std::size_t>(workers + std::max(1, workers / 2 + input_workers)); }
 };
 
 }  // namespace tideline

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/dropped_frame.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/stage_cache.h"
@@ -59,6 +60,10 @@ class OutgoingAnswer final : public Outgoing {
  private:
   void count() const {
     NodeCore& core = upstream_->core();
+    if (error && error->code == ErrorCode::kCancelled && is_dropped_frame(wire::to_error(*error))) {
+      ++core.request_metrics.frames_dropped;
+      return;
+    }
     ++(error ? core.requests_failed : core.requests_done);
     if (is_late) ++core.request_metrics.deadlines_missed;
     if (error) return;

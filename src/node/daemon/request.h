@@ -53,7 +53,7 @@ class Request {
   // Of whoever owns it:
   std::uint8_t ending = 0;                       // by which exit `tensors` are its answer, wherever that was; 0: by none
   std::uint64_t geometry = 0;                    // as its RUN has it
-  std::uint16_t spare_rank = 0;                  // the same
+  RunTerms terms = {};                           // the same
   std::uint8_t quantiser = 0;                    // the same
   std::vector<FeatureCache::Visit> visits = {};  // of caches here, which learn the answer
   std::vector<wire::CacheWord> caches = {};      // what caches have said of it, wherever they are

@@ -25,6 +25,7 @@
 #include "models/batch/batch_session.h"
 #include "models/engine/engine.h"
 #include "node/daemon/segment_store.h"
+#include "node/queue/run_times.h"
 
 namespace tideline {
 
@@ -56,6 +57,9 @@ class LoadedSegment {
   Result<std::shared_ptr<SegmentInMemory>> use(SteadyTime deadline, const CancelToken& cancel);
   // Gives up the memory of another one that nobody uses now; false: there is none.
   bool drop_another();
+  // Of its runs on the engine, and of its input steps where they run apart.
+  queue::RunTimes& run_times() { return run_times_; }
+  queue::RunTimes& input_times() { return input_times_; }
 
  private:
   LoadedSegments& all_;
@@ -65,6 +69,7 @@ class LoadedSegment {
   const bool has_input_steps_;
   const bool takes_batches_;
   const std::shared_ptr<void> kept_;  // in the store, for when it is loaded again
+  queue::RunTimes run_times_, input_times_;
 };
 
 class LoadedSegments {

@@ -10,6 +10,9 @@
 // claim to go before others besides. Who waits beyond their share until it has caught up is within it from then on, so nobody
 // starves. What was given beyond a share is soon forgotten (two runs or messages at its rate).
 //
+// A share is worker time, so it buys fewer runs on a node that is slower than planned. Requests within their guaranteed rate then
+// keep their place all the same, and the queue divides the node by these shares (docs/internals/node-queue.md).
+//
 // Sessions without a share have together what the shares leave of the engine, and of links what nobody carries. On a node where
 // nobody has a share everything is by deadline alone.
 //

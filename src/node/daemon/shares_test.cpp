@@ -1,5 +1,5 @@
 // Goal: what a session has been given of a node, no other can take from it, and nothing lies idle.
-// Method: virtual time. The real shares and the real order of waiting requests (ComputeSlot::QueuePosition) decide in a simulated
+// Method: virtual time. The real shares and the real order of waiting requests (RunQueue::Ticket) decide in a simulated
 // node; order and lateness are counted, and the order without shares must fail the same test.
 #include "node/daemon/shares.h"
 
@@ -37,7 +37,7 @@ struct SimulatedTask {
 // Latencies of every task, by rising time, of a node that runs tasks for ten seconds in the order of ComputeSlot.
 std::vector<std::vector<Nanos>> simulate(const std::vector<SimulatedTask>& tasks, bool with_shares) {
   struct Job {
-    ComputeSlot::QueuePosition place;
+    queue::RunQueue::Ticket place;
     std::size_t task;
     SteadyTime arrived;
     bool operator<(const Job& other) const { return place < other.place; }
@@ -63,7 +63,7 @@ std::vector<std::vector<Nanos>> simulate(const std::vector<SimulatedTask>& tasks
       const auto [at, j] = *arrivals.begin();
       arrivals.erase(arrivals.begin());
       const bool is_within = !with_shares || shares[j]->take(at, static_cast<double>(tasks[j].run.count()));
-      waiting.insert({{!is_within, 0, at + tasks[j].deadline, ticket++}, j, at});
+      waiting.insert({{is_within ? 0U : 1U, at + tasks[j].deadline, ticket++}, j, at});
     }
     const Job job = *waiting.begin();
     waiting.erase(waiting.begin());

@@ -1,6 +1,7 @@
 #include "node/daemon/stage.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include <fmt/format.h>
 
@@ -25,6 +26,13 @@ constexpr double kWorkerNsPerSecond = 1e9;
 
 std::size_t index_of(const std::vector<std::string>& names, const std::string& name) {
   return static_cast<std::size_t>(std::find(names.begin(), names.end(), name) - names.begin());
+}
+
+// Another identity cannot join a fleet by naming it.
+std::uint64_t fleet_key(const std::string& principal, std::uint64_t fleet) {
+  if (principal.empty()) return fleet;
+  std::memcpy(&fleet, sha256(fmt::format("{} {}", fleet, principal)).bytes.data(), sizeof(fleet));
+  return fleet;
 }
 
 Bytes known_bytes(const TensorSpec& spec) {
@@ -147,12 +155,34 @@ std::size_t Stage::batch_max() const {
   return static_cast<std::size_t>(std::clamp<double>(fitting, 1, wire::kCreditRequests));
 }
 
+queue::Demand Stage::demand_of(const Claim& claim, const RateShare* share, SteadyTime now) const {
+  const wire::Urgency& urgency = claim.terms.urgency;
+  // The transit was measured earlier, perhaps in a fade, so it alone makes no request hopeless.
+  const auto before_transit = [&](SteadyTime time) {
+    return time - std::clamp<Nanos>((time - now) / 2, Nanos(0), std::chrono::milliseconds(urgency.transit_ms));
+  };
+  queue::Demand demand{.job = {.timeout = before_transit(claim.deadline),
+                               .may_drop = urgency.may_drop,
+                               .priority = urgency.priority,
+                               .task = options_.session_key},
+                       .reservation = options_.engine_share,
+                       .connection_requests = claim.terms.connection_requests,
+                       .number = claim.terms.number};
+  if (urgency.has_deadline) demand.job.deadline = before_transit(claim.deadline - std::chrono::milliseconds(urgency.grace_ms));
+  if (urgency.fleet != 0) demand.fleet = fleet_key(options_.principal, urgency.fleet);
+  if (options_.engine_share) share = options_.engine_share.get();
+  demand.share = share != nullptr ? share->per_second() / kWorkerNsPerSecond : slot_.workers();
+  return demand;
+}
+
 template <class Work>
 Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Work work) {
+  queue::RecentTimes& times = (&slot == &slot_ ? segment_->run_times() : segment_->input_times()).of(claim.input_bytes);
+  claim.demand.times = &times;
   while (true) {
-    auto turn = slot.acquire(claim.deadline, claim.cancel, options_.waiting_max, claim.beyond, is_exclusive);
+    auto turn = slot.acquire(claim.deadline, claim.cancel, options_.waiting_max, claim.beyond, is_exclusive, claim.demand);
     if (!turn) return turn.error();
-    if (!turn->wanted()) claim.beyond.reset();
+    if (turn->is_within_share()) claim.beyond.reset();
     // In its turn: what waits for the engine may be dropped for what runs, and so nobody waits for memory in a circle.
     TIDELINE_TRY(const auto in_use, segment_->use(claim.deadline, claim.cancel));
     const SteadyTime started = Clock::now();
@@ -165,7 +195,7 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
     };
     Status ran;
     if (turn->wanted()) {
-      // Beyond its share, it ends when the caller gives up, and begins anew when somebody within theirs wants the engine.
+      // It ends when the caller gives up, and begins anew when it is preempted.
       const auto watch = claim.cancel.watch([wanted = *turn->wanted()] { wanted.cancel(); });
       ran = run(*turn->wanted());
       if (!ran && ran.error().code == ErrorCode::kCancelled && turn->wanted()->cancelled() && !claim.cancel.cancelled()) {
@@ -180,7 +210,10 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
       ran = run(claim.cancel);
     }
     const SteadyTime ended = Clock::now();
-    turn->end(ended);
+    // A run that has timed out gives only a lower bound.
+    if (ran || (ran.error().code == ErrorCode::kDeadlineExceeded && ended - started > times.estimate().typical))
+      times.add(ended - started);
+    turn->end(ended, ran.has_value());
     claim.has_run = true;
     claim.computed += ended - started;
     return ran;
@@ -222,7 +255,10 @@ Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& 
                                            : options_.shares       ? options_.shares->rest_of_engine()
                                                                    : nullptr;
   const double expected = static_cast<double>(requests) * last_run_ns_.load(std::memory_order_relaxed);
-  if (share && !share->take(asked, expected)) claim.beyond = {share, expected};
+  if (share && !share->take(asked, expected))
+    claim.beyond = {
+        .share = share, .amount = expected, .is_guaranteed = options_.engine_share && claim.terms.urgency.is_guaranteed};
+  claim.demand = demand_of(claim, share.get(), asked);
   Status ran = run(claim);
   const SteadyTime ended = Clock::now();
   timing.compute_ns = nanoseconds(claim.computed) / requests;
@@ -237,7 +273,7 @@ Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& 
 }
 
 Result<std::vector<BatchSession::Row>> Stage::compute_batch(std::span<const TensorView> windows, wire::StageTiming& timing,
-                                                            SteadyTime deadline) {
+                                                            SteadyTime deadline, const RunTerms& terms) {
   std::vector<BatchSession::Row> rows;
   const auto work = [&](const SegmentInMemory& segment, const RunOptions& run_options) -> Status {
     if (!segment.batch) return Error{ErrorCode::kUnsupported, "[node] the segment was loaded again without batches"};
@@ -246,7 +282,9 @@ Result<std::vector<BatchSession::Row>> Stage::compute_batch(std::span<const Tens
   };
   const auto run = [&](Claim& claim) { return run_in_turn(slot_, false, claim, work); };
   const CancelToken never = CancelToken::none();
-  TIDELINE_CHECK_OK(run_charged({.deadline = deadline, .cancel = never}, windows.size(), timing, run));
+  const Claim claim{
+      .deadline = deadline, .cancel = never, .terms = terms, .input_bytes = windows.size() * windows.front().bytes.size()};
+  TIDELINE_CHECK_OK(run_charged(claim, windows.size(), timing, run));
   return rows;
 }
 
@@ -271,7 +309,7 @@ Status Stage::open_video(ConnectionVideo& video, TensorSet& inputs, wire::StageT
 }
 
 Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                                 const CancelToken& cancel, std::uint16_t spare_rank, BatchSession::Row made) {
+                                 const CancelToken& cancel, const RunTerms& terms, BatchSession::Row made) {
   if (!program_.codec_in.is_raw() && std::find(to_decode_.begin(), to_decode_.end(), true) != to_decode_.end())
     TIDELINE_CHECK_OK(timed([&] { return decode_tensors(program_.codec_in, to_decode_, buffers, inputs); }, timing.decode_ns,
                             deadline, cancel));
@@ -289,8 +327,8 @@ Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, B
       made[i].buffer = lent.bytes;
       loans[i] = std::move(lent.owner);
     }
-    Claim claim{.deadline = deadline, .cancel = cancel};
-    if (spare_rank > 0) claim.beyond = {.spare_rank = spare_rank};
+    Claim claim{.deadline = deadline, .cancel = cancel, .terms = terms, .input_bytes = inputs.total_bytes()};
+    if (terms.spare_rank > 0) claim.beyond = {.spare_rank = terms.spare_rank};
     TIDELINE_CHECK_OK(run_charged(claim, 1, timing, [&](Claim& own) { return run_on_workers(views, made, buffers, own); }));
   }
   TensorSet outputs;

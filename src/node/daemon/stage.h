@@ -18,6 +18,7 @@
 #include "net/wire/messages.h"
 #include "node/daemon/buffer_pool.h"
 #include "node/daemon/compute_slot.h"
+#include "node/daemon/run_terms.h"
 #include "node/daemon/segments.h"
 #include "node/daemon/shares.h"
 #include "node/daemon/video.h"
@@ -61,6 +62,9 @@ struct StageOptions {
   std::shared_ptr<LinkShare> link_share;
   ShareBook* shares = nullptr;
   ComputeSlot* input_slot = nullptr;  // for input steps; null: they are part of the run. Outlives the stage
+  // Whose accounts in the queue its requests have.
+  std::uint64_t session_key = 0;
+  std::string principal;
 };
 
 class Stage {
@@ -103,6 +107,8 @@ class Stage {
   TensorSpec empty_input(std::size_t input) const;
   // `now` when a call of so many bytes may leave; otherwise when to ask again.
   Leave leave(SteadyTime now, std::uint64_t bytes) const;
+  // Of its calls, without the next node's own time.
+  queue::RecentTimes& transit_times() { return transit_times_; }
   // The stage here that goes on with the answer to this one's call; null: the answer is handed on as it is.
   const std::shared_ptr<Stage>& on_answer() const { return on_answer_; }
   // Before anybody runs it.
@@ -123,10 +129,10 @@ class Stage {
   // The outputs, as they leave; fills in queue_ns, compute_ns and the times of coding. The inputs are decoded where they are.
   // `made`: the request's row of compute_batch(), in place of a run.
   Result<TensorSet> compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                            const CancelToken& cancel, std::uint16_t spare_rank = 0, BatchSession::Row made = {});
+                            const CancelToken& cancel, const RunTerms& terms = {}, BatchSession::Row made = {});
   // `timing` is that of each request, with its part of the engine's time.
   Result<std::vector<BatchSession::Row>> compute_batch(std::span<const TensorView> windows, wire::StageTiming& timing,
-                                                       SteadyTime deadline);
+                                                       SteadyTime deadline, const RunTerms& terms);
 
  private:
   Stage(const wire::ProgramStage& program, std::shared_ptr<LoadedSegment> segment, std::shared_ptr<NextNode> next,
@@ -137,10 +143,15 @@ class Stage {
   struct Claim {
     SteadyTime deadline;
     const CancelToken& cancel;
+    const RunTerms& terms;
+    Bytes input_bytes = 0;
+    queue::Demand demand = {};
     std::optional<ComputeSlot::Beyond> beyond = {};
     bool has_run = false;
     Nanos computed{0};
   };
+  // `share`: the one that it is charged to; may be null.
+  queue::Demand demand_of(const Claim& claim, const RateShare* share, SteadyTime now) const;
   // Calls run(claim) for so many requests, and charges its time to the session's share.
   template <class Run>
   Status run_charged(Claim claim, std::size_t requests, wire::StageTiming& timing, Run run);
@@ -165,6 +176,7 @@ class Stage {
   // or an input that passes by (-1 - index).
   std::vector<std::size_t> session_inputs_;
   std::vector<int> output_sources_;
+  queue::RecentTimes transit_times_;
   std::atomic<double> last_run_ns_{0};  // what the next run is taken to need
   std::vector<bool> to_decode_;         // inputs that are computed on, or leave in another codec than they came in
 };

@@ -97,17 +97,22 @@ void Upstream::end_turn(std::uint64_t turn) {
   if (!queue_.empty()) queued_.notify_one();
 }
 
+bool Upstream::may_overlap(const Request& request) const {
+  // With one worker, that only serves a task whose priority may entitle it to several runs in a row.
+  return request.stage->may_overlap() &&
+         (core_.options.workers + core_.options.input_workers > 1 || request.terms.urgency.is_guaranteed);
+}
+
 void Upstream::allow_next(std::uint64_t turn) {
-  if (turns_max_ == 1) return;
   const MutexLock lock(mutex_);
   if (beginning_ == turn) beginning_ = 0;
   if (!queue_.empty()) queued_.notify_one();
 }
 
 Nanos Upstream::wait_for_earlier(std::uint64_t turn) {
-  if (turns_max_ == 1) return Nanos(0);
-  const SteadyTime since = std::chrono::steady_clock::now();
   MutexLock lock(mutex_);
+  if (turns_.empty() || turns_.front().number >= turn) return Nanos(0);
+  const SteadyTime since = std::chrono::steady_clock::now();
   while (!closed_ && !turns_.empty() && turns_.front().number < turn) changed_.wait(lock);
   return std::chrono::steady_clock::now() - since;
 }
@@ -190,9 +195,11 @@ bool Upstream::has_more() const {
 void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_run_here) {
   MutexLock lock(mutex_);
   while (answered && !closed_ && answered_waiting_ >= limits::kAnswersWaitingMax) changed_.wait(lock);
-  // This thread reads the connection: while it computes, no further request gets to the other workers.
+  request->terms.connection_requests = &posted_;
+  request->terms.number = ++posted_;
+  // This thread reads the connection. While it waits or computes, further requests would age unseen in the socket.
   const Stage& stage = *request->stage;
-  const bool blocks_others = turns_max_ > 1 && stage.may_overlap() && !stage.is_brief();
+  const bool blocks_others = stage.computes() && !(stage.is_brief() && core_.slot.is_free());
   const bool here = may_run_here && !blocks_others && queue_.empty() && turns_.empty();
   if (!closed_ && !here) {
     Waiting waiting{std::move(request), answered};

@@ -61,7 +61,8 @@ class Upstream {
   // only with `answered` (an answer has come back and is to be computed on), while many such wait already: so the next node is
   // slowed down.
   void post(std::unique_ptr<Request> request, bool answered, bool may_run_here);
-  // The next turn may begin while this one computes.
+  // Whether the next turn may begin while this request computes, and the call that lets it.
+  bool may_overlap(const Request& request) const;
   void allow_next(std::uint64_t turn);
   // Until all earlier turns have ended; returns how long that took.
   Nanos wait_for_earlier(std::uint64_t turn);
@@ -111,6 +112,7 @@ class Upstream {
   Mutex video_mutex_;
   std::unique_ptr<ConnectionVideo> video_ TIDELINE_GUARDED_BY(video_mutex_);  // null until there is some
   std::atomic<SteadyTime> latest_deadline_{SteadyTime{}};                     // of the requests so far
+  std::atomic<std::uint64_t> posted_{0};                                      // requests so far
 
   mutable Mutex mutex_;
   Condition changed_;

@@ -44,6 +44,7 @@ struct Contract {
   // Tasks with the same group are served equally, however the plan has divided its reservations among them. Empty: none.
   std::string group = {};
   std::map<std::string, VideoLevels> video = {};  // by RouteTerms::option
+  std::uint64_t fleet = 0;                        // as in wire::Urgency
   bool operator==(const Contract&) const = default;
 };
 

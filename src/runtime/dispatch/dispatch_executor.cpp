@@ -45,6 +45,7 @@ bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& out
     options_.on_result(route, attempt.request, *outcome, others);
     return false;
   }
+  if (is_dropped_frame(outcome.error())) return false;
   if (!options_.retries || (attempt.request.cancel.cancelled() && !route.abort.cancelled())) return false;
   const ErrorCode code = outcome.error().code;
   // A timeout counts if the route that was too slow has been replaced.

@@ -6,8 +6,8 @@
 
 #include <gmock/gmock.h>
 
+#include "core/base/dropped_frame.h"
 #include "runtime/dispatch/lowered_quantiser.h"
-#include "runtime/executors/dropped_frame.h"
 
 namespace tideline::dispatch {
 namespace {
@@ -83,6 +83,37 @@ TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
                     {route(1, note_rank)});
   for (int n = 0; n < 3; ++n) ASSERT_TRUE(dispatching.run({}));
   EXPECT_THAT(ranks, testing::ElementsAre(0, 0, spare_rank_of(7)));
+}
+
+TEST(DispatchExecutor, NodesLearnTheDeadlineAndMayDropOnlyLiveFrames) {
+  using namespace std::chrono_literals;
+  wire::Urgency seen;
+  const auto note = [&](const InferRequest& request) {
+    seen = request.urgency;
+    return InferResponse();
+  };
+  DispatchExecutor dispatching(hub(), {});
+  for (const bool may_drop : {true, false})
+    for (const std::uint64_t window : {0U, 1U}) {
+      dispatching.offer({.priority = 7, .guaranteed_hz = 1, .deadline = 100s, .may_drop = may_drop, .fleet = 9},
+                        {route(1, note)});
+      ASSERT_TRUE(dispatching.run({.inputs = {}, .frame = {.sequence = window}, .timeout = 105s}));
+      EXPECT_EQ(seen, (wire::Urgency{true, may_drop && window == 0, true, 5000, 0, 7, 9}));
+    }
+}
+
+TEST(DispatchExecutor, AFrameThatANodeDropsFailsNoRoute) {
+  const Contract contract{.guaranteed_hz = 1, .deadline = std::chrono::hours(1), .may_drop = true};
+  const Route drops = route(1, [](const InferRequest&) { return dropped_frame_error(); });
+  int shortfalls = 0;
+  DispatchExecutor dispatching(hub(), {.on_shortfall = [&] { ++shortfalls; }});
+  dispatching.offer(contract, {drops});
+  EXPECT_TRUE(is_dropped_frame(dispatching.run({}).error()));
+  dispatching.offer(contract, {drops, standby(2, works)});
+  EXPECT_EQ(dispatching.run({}).value().plan, 2U);
+  EXPECT_EQ(shortfalls, 1);
+  EXPECT_EQ(dispatching.active(), 1U);
+  EXPECT_EQ(dispatching.traffic().retries, 0U);
 }
 
 TEST(DispatchExecutor, NothingOnAStandbyLinkYieldsToReservedLocalRuns) {

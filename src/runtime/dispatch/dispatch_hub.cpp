@@ -8,6 +8,7 @@ namespace tideline::dispatch {
 namespace {
 
 Ending ending_of(const Route& route, const Result<InferResponse>& outcome) {
+  if (!outcome && is_dropped_frame(outcome.error())) return {Ending::Kind::kDropped};
   if (!outcome) return {outcome.error().code == ErrorCode::kDeadlineExceeded ? Ending::Kind::kTimeout : Ending::Kind::kFailure};
   // An early exit or a cache at the first node says nothing about the route.
   if (outcome->stages.size() <= 1 && (outcome->ending > 0 || !outcome->caches.empty())) return {Ending::Kind::kShortCut};

@@ -2,16 +2,17 @@
 #pragma once
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "core/base/dropped_frame.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/tensor/lists.h"
 #include "runtime/dispatch/dispatch_executor.h"
 #include "runtime/dispatch/lowered_quantiser.h"
-#include "runtime/executors/dropped_frame.h"
 
 namespace tideline::dispatch {
 
@@ -152,8 +153,7 @@ class DispatchHub::Request final : public Executor::Pending {
   Millis timeout() const { return std::min<Nanos>(request_.timeout, limits::kRequestDeadlineMax); }
 
   Submission submission() const {
-    const bool has_arrival = request_.frame.arrived != SteadyTime();
-    Submission submitted{.arrived = has_arrival ? Millis(request_.frame.arrived.time_since_epoch()) : began_,
+    Submission submitted{.arrived = arrived(),
                          .forced_at = began_ + timeout() / 2,
                          .is_ordered = request_.frame.is_video,
                          .is_replaceable = !request_.frame.is_video && request_.frame.sequence == 0};
@@ -162,6 +162,25 @@ class DispatchHub::Request final : public Executor::Pending {
     for (const auto& route : owner_.usable_) plans.push_back(route->plan);
     submitted.preferred = owner_.usable_.at(owner_.options_.choose(request_, plans))->id;
     return submitted;
+  }
+
+  Millis arrived() const {
+    return request_.frame.arrived != SteadyTime() ? Millis(request_.frame.arrived.time_since_epoch()) : began_;
+  }
+
+  wire::Urgency urgency_of(const Action& action, const Attempt& attempt) const {
+    const Contract& contract = owner_.contract_;
+    if (!contract.deadline) return {};
+    // As in the dispatcher, the age of a backlog that may not be dropped gives it no precedence.
+    const Millis due = (contract.may_drop ? arrived() : began_) + *contract.deadline;
+    const Millis grace = attempt.began + std::min<Nanos>(attempt.request.timeout, limits::kRequestDeadlineMax) - due;
+    return {.has_deadline = true,
+            // A window of readings or sound has no successor that could replace it.
+            .may_drop = contract.may_drop && request_.frame.sequence == 0,
+            .is_guaranteed = action.is_guaranteed && !action.is_standby,
+            .grace_ms = static_cast<std::uint32_t>(std::clamp<double>(std::round(grace.count()), 0, UINT32_MAX)),
+            .priority = static_cast<std::int16_t>(contract.priority),
+            .fleet = contract.fleet};
   }
 
   std::shared_ptr<Attempt> make_attempt(const Action& action) {
@@ -184,6 +203,7 @@ class DispatchHub::Request final : public Executor::Pending {
       attempt->request.timeout = std::max<Nanos>(attempt->request.timeout, std::chrono::ceil<Nanos>(*contract.deadline));
     const bool exceeds_guarantee = !action.is_guaranteed && contract.may_drop && contract.guaranteed_hz > 0;
     attempt->prepare(may_be_spare && (action.is_standby || exceeds_guarantee), contract.priority);
+    attempt->request.urgency = urgency_of(action, *attempt);
     if (action.is_hedge) ++owner_.traffic_.hedges;
     if (!action.is_hedge && failures_ > 0) ++owner_.traffic_.retries;
     if (!first_route_) first_route_ = action.route;
@@ -199,6 +219,8 @@ class DispatchHub::Request final : public Executor::Pending {
     changed_.notify_all();
     if (outcome_) return;
     if (outcome) return finish(attempt, route, std::move(*outcome));
+    // The dispatcher decides whether another route gets the frame.
+    if (is_dropped_frame(outcome.error())) return;
     // A standby without spare capacity fails no request.
     const bool was_refused = attempt.is_standby && outcome.error().code == ErrorCode::kOverloaded && !is_route_at_fault;
     if (was_refused || (attempt.is_promoted && !is_route_at_fault)) return;

@@ -390,7 +390,9 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   const auto removed = attempts_.extract(attempt);
   if (!removed) return;
   const Attempt& ended = removed.mapped();
-  const bool is_measured = ending.kind == kResult || ending.kind == kTimeout;
+  // A node's queue drops a frame before its deadline, so a later report shows a slow route.
+  const bool is_measured = ending.kind == kResult || ending.kind == kTimeout ||
+                           (ending.kind == kDropped && (now - ended.began) / kOverdueFactor > ended.deadline);
   // The node reports the time of its lost work too.
   const bool was_preempted = ended.engine != nullptr && ended.engine->was_preempted(attempt);
   if (ended.engine != nullptr) ended.engine->end(attempt);
@@ -417,6 +419,13 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   if (ending.kind == kWithdrawn) {
     std::erase(frame->second.tried, ended.route);
     frame->second.overdue_at = now;
+  }
+  if (const Frame& own = frame->second; ending.kind == kDropped && own.is_waiting()) {
+    const auto has_time = [&](const RouteState& other) {
+      return std::ranges::count(own.tried, other.id) == 0 && now + other.least <= own.due;
+    };
+    if (own.submission.is_ordered || !task.contract.may_duplicate || std::ranges::none_of(task.routes, has_time))
+      drop(now, ended.task, task, ended.frame, own.is_guaranteed, "drop by a node");
   }
   if (!has_result) return;
   if (const VideoLevels* levels = route == task.routes.end() ? nullptr : levels_of(task.contract, *route))
@@ -476,6 +485,15 @@ bool Dispatcher::has_shortfall(Millis now, const Task& task) const {
   });
 }
 
+void Dispatcher::drop(Millis now, TaskId id, Task& task, FrameId frame, bool is_guaranteed, const char* decision) {
+  if (is_guaranteed) note_shortfall(now, task);
+  // Equal shares are shares of results on time.
+  if (task.frames.at(frame).has_started) task.served.add(now, -1);
+  if (recorder_) explain(now, task, frame, decision);
+  actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame, .is_guaranteed = is_guaranteed});
+  remove(id, task, frame, true);
+}
+
 void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
   Millis least = task.routes.empty() ? Millis(0) : Millis::max();
   for (const RouteState& route : task.routes) least = std::min(least, route.least);
@@ -498,12 +516,7 @@ void Dispatcher::drop_stale(Millis now, TaskId id, Task& task) {
     const bool is_stale = frame.is_waiting() ? has_successor : now >= frame.due && holds_up_another;
     if (!is_stale || frame.submission.is_ordered) continue;
     const bool is_guaranteed = frame.has_started ? frame.is_guaranteed : task.guarantee.has_token(now);
-    if (is_guaranteed) note_shortfall(now, task);
-    // Equal shares are shares of results on time.
-    if (frame.has_started) task.served.add(now, -1);
-    if (recorder_) explain(now, task, frame_id, frame.is_waiting() ? "drop while waiting" : "drop while running");
-    actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
-    remove(id, task, frame_id, true);
+    drop(now, id, task, frame_id, is_guaranteed, frame.is_waiting() ? "drop while waiting" : "drop while running");
   }
 }
 
@@ -521,11 +534,7 @@ void Dispatcher::drop_replaced(Millis now, TaskId id, Task& task) {
     if (frame.has_started || !frame.submission.is_replaceable) continue;
     // The newer frame inherits the guarantee, which is unmet only once the task has been behind it for a deadline.
     if (task.guarantee.has_token(now)) task.owed_since = std::clamp(task.owed_since, now - 2 * *contract.deadline, now);
-    const bool is_guaranteed = now - task.owed_since > *contract.deadline;
-    if (is_guaranteed) note_shortfall(now, task);
-    if (recorder_) explain(now, task, frame_id, "drop for a newer frame");
-    actions_.push_back({.kind = Action::Kind::kDrop, .task = id, .frame = frame_id, .is_guaranteed = is_guaranteed});
-    remove(id, task, frame_id, true);
+    drop(now, id, task, frame_id, now - task.owed_since > *contract.deadline, "drop for a newer frame");
   }
 }
 
@@ -600,7 +609,7 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                         route.link != nullptr ? "link" : "local", route.id, id));
   frame.overdue_at = Selection(now, chosen.task, task, attempts_).overdue_at(frame, route);
   const bool is_alone = route.link != nullptr ? route.link->is_idle() : route.engine == nullptr || !route.engine->is_occupied();
-  attempts_[id] = {chosen.task, chosen.frame, route.id, now, frame.due, route.engine, route.link, is_alone};
+  attempts_[id] = {chosen.task, chosen.frame, route.id, now, frame.due, route.task_deadline, route.engine, route.link, is_alone};
   actions_.push_back({.kind = Action::Kind::kStart,
                       .task = chosen.task,
                       .frame = chosen.frame,

@@ -32,7 +32,8 @@ struct Submission {
   Millis arrived{0};
   // From then on a frame that may not be dropped no longer waits for room.
   Millis forced_at = Millis::max();
-  // A piece of video, which needs its predecessors: it starts at once on the first route, and is never repeated or dropped.
+  // A piece of video, which needs its predecessors: it starts at once on the first route, and is never repeated, and only a node
+  // drops it.
   bool is_ordered = false;
   // The other routes are standbys for this frame.
   std::optional<RouteId> preferred = {};
@@ -64,6 +65,7 @@ struct Ending {
     kTimeout,
     kWithdrawn,  // by its owner, so its route counts as not tried
     kFailure,    // also a refusal or a cancellation
+    kDropped,    // by a node's queue
   };
   Kind kind = Kind::kResult;
   std::optional<Millis> engine_time = {};  // as the node reports it
@@ -128,6 +130,7 @@ class Dispatcher {
     RouteId route = 0;
     Millis began{0};
     Millis due{0};
+    Millis deadline{0};  // its task's
     EngineLane* engine = nullptr;
     LinkLane* link = nullptr;
     bool was_alone = false;
@@ -139,6 +142,7 @@ class Dispatcher {
   void set_routes(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes);
   // Records a decision, with the state of each route of the task.
   void explain(Millis now, const Task& task, FrameId frame, const std::string& decision);
+  void drop(Millis now, TaskId id, Task& task, FrameId frame, bool is_guaranteed, const char* decision);
   void drop_stale(Millis now, TaskId id, Task& task);
   // Of a task that cannot keep up, only the newest frame waits.
   void drop_replaced(Millis now, TaskId id, Task& task);

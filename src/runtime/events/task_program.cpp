@@ -303,6 +303,7 @@ void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& 
   message.set_deadline_ms(hosted.contract.deadline.value_or(Millis(0)).count());
   message.set_may_duplicate(hosted.contract.may_duplicate);
   message.set_group(hosted.contract.group);
+  message.set_fleet(hosted.contract.fleet);
   write_route(hosted.first, *message.mutable_first());
   write_route(hosted.fallback, *message.mutable_fallback());
   for (const auto& [option, levels] : hosted.contract.video) {
@@ -356,7 +357,8 @@ Result<HostedDispatch> read_dispatch(const proto::TaskProgram::Dispatch& message
                         .contract = {.priority = message.priority(),
                                      .guaranteed_hz = message.guaranteed_hz(),
                                      .may_duplicate = message.may_duplicate(),
-                                     .group = message.group()}};
+                                     .group = message.group(),
+                                     .fleet = message.fleet()}};
   if (message.deadline_ms() > 0) hosted.contract.deadline = Millis(message.deadline_ms());
   TIDELINE_TRY(hosted.first, read_route_terms(message.first(), 1));
   TIDELINE_TRY(hosted.fallback, read_route_terms(message.fallback(), 0));

@@ -12,7 +12,8 @@ RunRequest run_request_of(const InferRequest& request) {
           .cancel = request.cancel,
           .geometry = request.frame.geometry,
           .spare_rank = request.spare_rank,
-          .quantiser = request.quantiser};
+          .quantiser = request.quantiser,
+          .urgency = request.urgency};
 }
 
 class PendingCut final : public Executor::Pending {

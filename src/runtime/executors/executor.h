@@ -60,6 +60,7 @@ struct InferRequest {
   CancelToken cancel = CancelToken::none();
   std::uint16_t spare_rank = 0;  // as in wire::Run
   std::uint8_t quantiser = 0;    // the same
+  wire::Urgency urgency = {};    // the same
   // As in AccuracyBudget; 0: `quantiser`.
   std::uint8_t congested_quantiser = 0;
 };

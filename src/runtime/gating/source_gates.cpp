@@ -4,9 +4,9 @@
 #include <chrono>
 #include <utility>
 
+#include "core/base/dropped_frame.h"
 #include "core/tensor/lists.h"
 #include "net/client/stage_cache.h"
-#include "runtime/executors/dropped_frame.h"
 
 namespace tideline {
 

@@ -11,11 +11,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/base/dropped_frame.h"
 #include "core/image/encode.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
-#include "runtime/executors/dropped_frame.h"
 #include "runtime/gating/gate_tally.h"
 #include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/executor_fixture.h"

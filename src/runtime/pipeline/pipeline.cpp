@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/dropped_frame.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/platform/batch_scope.h"
-#include "runtime/executors/dropped_frame.h"
 
 namespace tideline {
 namespace {

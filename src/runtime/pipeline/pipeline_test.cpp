@@ -8,9 +8,9 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/dropped_frame.h"
 #include "core/platform/batch_scope.h"
 #include "core/platform/no_threads.h"
-#include "runtime/executors/dropped_frame.h"
 #include "runtime/pipeline/executor_fixture.h"
 
 namespace tideline {

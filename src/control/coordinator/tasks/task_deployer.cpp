@@ -1,6 +1,7 @@
 #include "control/coordinator/tasks/task_deployer.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include <fmt/format.h>
@@ -50,6 +51,13 @@ std::shared_ptr<const Cluster> with_standby_links(const Place& place, const Clus
       cluster = std::move(wider);
     }
   return cluster;
+}
+
+// As in wire::Urgency. It outlives the coordinator, as the streams on nodes do.
+std::uint64_t fleet_id_of(const std::string& owner) {
+  std::uint64_t id = 0;
+  std::memcpy(&id, sha256("queue " + owner).bytes.data(), sizeof(id));
+  return id;
 }
 
 // What a deployment needs on its own thread.
@@ -243,7 +251,8 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
                                 .sink = io_.sink_of(task),
                                 .crops = io_.feeds().crops_of(task.task),
                                 .tile_pool = tile_pool_,
-                                .loss_check = budgets_.check_of(task.task.lossy.folder)},
+                                .loss_check = budgets_.check_of(task.task.lossy.folder),
+                                .fleet = fleet_id_of(io_.owner())},
                       .change = {.ways = attempt->place.ways,
                                  .cluster = with_standby_links(attempt->place, wanted_.cluster()),
                                  .fitted = fitted_variants_of(wanted_.fleet(), wanted_.models(), task.task.model),

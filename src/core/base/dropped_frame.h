@@ -1,4 +1,4 @@
-// How a request ends whose frame was dropped in favour of a newer one. A pipeline counts it as dropped, and not as failed.
+// How a request ends whose frame was dropped by a dispatcher or a node. A pipeline counts it as dropped, and not as failed.
 #pragma once
 
 #include "core/base/error_reason.h"

@@ -1,0 +1,24 @@
+// What a request tells the queues of its nodes, besides its timeout (docs/internals/node-queue.md).
+#pragma once
+
+#include <cstdint>
+
+namespace tideline::wire {
+
+// A capability like those of net/wire/messages.h: Run::urgency.
+inline constexpr std::uint64_t kCapUrgency = std::uint64_t{1} << 42U;
+
+struct Urgency {
+  bool has_deadline = false;
+  bool may_drop = false;       // A node may give the frame up for its deadline.
+  bool is_guaranteed = false;  // It is within the rate for which its task has reservations.
+  // The deadline comes so long before the timeout. Unlike the remaining time, this is the same on every hop.
+  std::uint32_t grace_ms = 0;
+  // What the links before this node take from both times: the request's way here, and the result's way back.
+  std::uint16_t transit_ms = 0;
+  std::int16_t priority = 0;  // within its fleet
+  std::uint64_t fleet = 0;    // 0: none
+  bool operator==(const Urgency&) const = default;
+};
+
+}  // namespace tideline::wire
