@@ -52,6 +52,7 @@ struct Configuration {
   double uplink_bytes_per_s = 1e7;
   bool is_server_remote = false;  // Its model is then uploaded before a deployment.
   bool has_frames = false;
+  bool refuses_tasks = false;  // Otherwise cameras with frames are admitted at any rate, as in a site folder.
 };
 
 // What all simulations of a test share.
@@ -159,7 +160,7 @@ class Simulation {
                           .readmit = {.moves = 4, .evictions = 16},
                           .clock = &clock_,
                           .store = store_,
-                          .is_site = configuration.has_frames,
+                          .is_site = configuration.has_frames && !configuration.refuses_tasks,
                           .is_stepped = true};
     nodes.attach(made);
     return made;
@@ -553,6 +554,84 @@ TEST(SickServer, FramesUseALinkWithinASecondOfItsReturnAndReservationsFollowLate
     EXPECT_GT(site.nodes.hosts.at("a")->offloaded_at, returned_at);
     EXPECT_LT(site.first_task().rate_share, 1);
   }
+}
+
+// Four cameras that no gateway can run. They fill most of the server, and the first one is important. A fifth is refused.
+class SlowedSite : public testing::Test {
+ protected:
+  static constexpr unsigned kRateHz = 15;
+
+  SlowedSite() {
+    for (const std::string name : {"a", "b", "c", "d"})
+      site_.configuration.tasks[name] = {
+          .source = name < "c" ? "gw1" : "gw2", .rate_hz = kRateHz, .priority = name == "a" ? 1U : 0U};
+    site_.configuration.tasks["large"] = {.rate_hz = 70};
+    site_.restart();
+    site_.run(5s, kRound);
+  }
+  ~SlowedSite() override { EXPECT_FALSE(HasFailure()) << site_.story(); }
+
+  // Returns each camera's share of frames on time. All of them must run throughout.
+  std::vector<double> run_for(std::chrono::seconds time) {
+    for (const auto& [name, host] : site_.nodes.hosts) host->on_time = 0;
+    for (auto left = time; left > 0s; --left) {
+      site_.run(1s, kRound);
+      for (const TaskView& task : site_.view()->tasks) EXPECT_TRUE(task.runs() || task.task.name == "large") << task.why;
+    }
+    std::vector<double> shares;
+    for (const char* name : {"a", "b", "c", "d"})
+      shares.push_back(site_.nodes.hosts.at(name)->on_time / (1.0 * kRateHz * time / 1s));
+    return shares;
+  }
+
+  const Fixtures fixtures_;
+  Simulation site_{fixtures_, {.tasks = {}, .gateway_slowdown = 1000, .has_frames = true, .refuses_tasks = true}};
+  NodeState& server_ = site_.world.nodes[kCloud];
+};
+
+TEST_F(SlowedSite, TheStatusNamesTheServerAndLowersGuaranteesWithoutAPlan) {
+  server_.speed = 0.5;
+  const std::vector<double> shares = run_for(80s);
+  for (std::size_t i = 0; i < shares.size(); ++i) {
+    const TaskView task = site_.view()->tasks.at(i);
+    EXPECT_GE(shares[i], i == 0 ? 0.95 : 0.35);
+    EXPECT_NEAR(task.rate_share, shares[i], 0.2);
+    EXPECT_THAT(task.notes, testing::ElementsAre(testing::EndsWith("node 'cloud' is 2.0 times slower than its profile")));
+  }
+  server_.speed = 1;
+  EXPECT_THAT(run_for(20s), testing::Each(testing::Ge(0.98)));
+  EXPECT_EQ(site_.view()->tasks.at(1).rate_share, 1);
+  EXPECT_EQ(site_.view()->switch_count, 0U);
+}
+
+TEST_F(SlowedSite, SeededSpeedTracesCostTheImportantCameraNothing) {
+  for (const queue::SpeedTrace& trace : {queue::neighbour_speed(1), queue::wandering_speed(2)}) {
+    server_.trace = trace;
+    EXPECT_GE(run_for(70s).front(), 0.95);
+  }
+  EXPECT_EQ(site_.view()->switch_count, 0U);
+}
+
+TEST_F(SlowedSite, AnOlderServerGetsAPlanThatLeavesRefusedTasksRefused) {
+  server_.knows_deadlines = false;
+  server_.speed = 0.25;
+  run_for(55s);
+  EXPECT_EQ(site_.view()->switch_count, 0U);
+  run_for(20s);
+  ASSERT_GE(site_.view()->switch_count, 1U);
+  EXPECT_THAT(site_.view()->switches.front().why, testing::StartsWith("node 'cloud' is 4.3 times slower"));
+  for (std::size_t i = 0; i < 4; ++i) EXPECT_EQ(site_.view()->tasks.at(i).rate_share, i == 0 ? 1 : 1.0 / kRateSteps);
+  EXPECT_THAT(run_for(20s), testing::Each(testing::Gt(0)));
+  EXPECT_EQ(site_.view()->tasks.at(4).state, TaskState::kRefused);
+}
+
+TEST_F(SlowedSite, NoTaskStopsEvenIfNoneCanBeOnTime) {
+  server_.speed = 0.005;
+  run_for(150s);
+  EXPECT_EQ(site_.first_task().rate_share, 0);
+  server_.speed = 1;
+  run_for(5s);
+  EXPECT_THAT(run_for(10s), testing::Each(testing::Ge(0.98)));
 }
 
 TEST(Recovery, ATaskWhoseCameraGetsCostlierSlowsDownAndReturns) {

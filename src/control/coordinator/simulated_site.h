@@ -1,6 +1,6 @@
 // The nodes and links of test_site.h on a virtual clock, for the simulation in recovery_test.cpp. Nodes keep reservations,
 // refuse, die and slow down, and the uplinks follow a trace. Each source has a real dispatcher, which sends its cameras' frames
-// through queues on those nodes and links.
+// through the real queues of those nodes, and one deep queue on each link.
 #pragma once
 
 #include <algorithm>
@@ -11,6 +11,7 @@
 
 #include "control/coordinator/coordinator_setup.h"
 #include "core/base/limits.h"
+#include "node/queue/simulated_engine.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/test_site.h"
 #include "runtime/dispatch/dispatcher.h"
@@ -30,6 +31,8 @@ struct NodeState {
   double foreign_share = 0;  // that another site has reserved
   double speed = 1;          // 0: it is frozen
   bool fails_requests = false;
+  queue::SpeedTrace trace = nullptr;  // multiplies that speed
+  bool knows_deadlines = true;        // false: it is of release 1.2.0
 };
 
 // Everything that can go wrong.
@@ -120,7 +123,9 @@ class Site {
   // Speeds are constant within one call.
   void advance(Millis time) {
     uplink_ = world_.uplink(now_);
-    const double speed = world_.nodes[kCloud].is_up ? uplink_ * world_.nodes[kCloud].speed : 0;
+    std::ranges::transform(world_.nodes, speeds_.begin(),
+                           [&](const NodeState& node) { return node.speed * (node.trace ? node.trace(now_) : 1); });
+    const double speed = world_.nodes[kCloud].is_up ? uplink_ * speeds_[kCloud] : 0;
     if (speed < std::exchange(server_speed_, speed) / 2) ++collapses;
     if (!is_server_silent()) heard_at_ = now_;
     if (!std::exchange(is_cut_off_, now_ - heard_at_ >= kHeartbeatTime) && is_cut_off_) ++disconnections_;
@@ -154,6 +159,8 @@ class Site {
     std::deque<Stage> stages = {};
     std::vector<StageReport> reports = {};
     Millis queued_at{0};
+    Millis began{0};
+    Millis due{0};
     bool is_spare() const { return action.is_standby || !action.is_guaranteed; }
   };
   struct Transfer {
@@ -163,7 +170,7 @@ class Site {
   };
 
   bool is_server_silent() const { return uplink_ <= 0 || world_.nodes[kCloud].speed <= 0; }
-  double speed_of(const SiteResource& lane) const { return lane.is_link() ? uplink_ : world_.nodes[lane.to].speed; }
+  double speed_of(const SiteResource& lane) const { return lane.is_link() ? uplink_ : speeds_[lane.to]; }
   std::uint64_t session_of(std::size_t node) const { return world_.nodes[node].boots + (node == kCloud ? disconnections_ : 0); }
   bool are_open(const std::map<std::size_t, std::uint64_t>& sessions) const {
     return std::ranges::all_of(sessions, [&](const auto& on) { return session_of(on.first) == on.second; });
@@ -216,12 +223,13 @@ class Site {
 
   template <typename Predicate>
   void fail_attempts(Predicate fails) {
-    for (auto& [lane, queue] : queues_)
-      queue.remove_if([&](const Work& work) {
-        if (!fails(work)) return false;
-        work.host->dispatcher().end(now_, work.action.attempt, {dispatch::Ending::Kind::kFailure});
-        return true;
-      });
+    const auto ends = [&](const Work& work) {
+      if (!fails(work)) return false;
+      work.host->dispatcher().end(now_, work.action.attempt, {dispatch::Ending::Kind::kFailure});
+      return true;
+    };
+    for (auto& [lane, queue] : queues_) queue.remove_if(ends);
+    for (auto& [node, engine] : engines_) engine.cancel_if(now_, ends);
   }
 
   void fail_lost_routes() {
@@ -262,6 +270,8 @@ class Site {
     const Profile& profile = *profiles_.owned.front();
     std::size_t at = host.task_.sources.front().node;
     Work work{.host = &host, .action = action, .sessions = route.sessions, .reports = {{.node = cluster.nodes[at].name}}};
+    work.began = now_;
+    work.due = host.arrivals_.at(action.frame) + host.task_.deadline;
     for (const auto& segment : route.plan.segments) {
       const std::size_t node = node_index(cluster, segment.node);
       if (node != at) {
@@ -277,13 +287,29 @@ class Site {
     enqueue(std::move(work));
   }
 
-  // A link has one deep queue. An engine runs spare work last.
+  queue::Demand demand_of(const Work& work, std::size_t node) const {
+    const Host& host = *work.host;
+    const auto share = host.planned_.shares.find(fleet_.cluster.nodes[node].name);
+    const bool is_reserved = share != host.planned_.shares.end() && share->second.compute_ppm > 0;
+    queue::Demand demand{.job = {.standing = work.is_spare() ? queue::Standing::kSpare : queue::Standing::kReserved,
+                                 .priority = static_cast<std::int32_t>(host.task_.priority),
+                                 .task = std::hash<std::string>()(host.task_.name) + work.action.route},
+                         .order = queue::virtual_time(work.began + host.task_.deadline),
+                         .share = is_reserved ? static_cast<double>(share->second.compute_ppm) / limits::kShareMax : 1};
+    if (!world_.nodes[node].knows_deadlines) return demand;
+    demand.job.deadline = queue::virtual_time(work.due);
+    demand.job.timeout = demand.order + kGrace;
+    demand.job.may_drop = true;
+    demand.fleet = 1;
+    return demand;
+  }
+
   void enqueue(Work work) {
-    const SiteResource lane = work.stages.front().lane;
-    std::list<Work>& queue = queues_[lane];
+    const Stage stage = work.stages.front();
     work.queued_at = now_;
-    const auto position = lane.is_link() || work.is_spare() ? queue.end() : std::ranges::find_if(queue, &Work::is_spare);
-    queue.insert(position, std::move(work));
+    if (stage.lane.is_link()) return queues_[stage.lane].push_back(std::move(work));
+    const queue::Demand demand = demand_of(work, stage.lane.to);
+    engines_[stage.lane.to].add(now_, {std::move(work), demand, stage.left, std::hash<double>()(stage.left.count())});
   }
 
   Millis next_event(Millis until) const {
@@ -294,6 +320,7 @@ class Site {
     for (const auto& [lane, queue] : queues_)
       if (!queue.empty() && speed_of(lane) > 0)
         until = std::min(until, now_ + queue.front().stages.front().left / speed_of(lane));
+    for (const auto& [node, engine] : engines_) until = std::min(until, now_ + engine.next_end(speeds_[node]));
     return until;
   }
 
@@ -306,6 +333,14 @@ class Site {
       stage.served += time;
       if ((stage.left -= time * speed_of(lane)) < Millis(1e-4)) done.splice(done.end(), queue, queue.begin());
     }
+    for (auto& [node, engine] : engines_)
+      for (auto& run : engine.advance(now_, time, speeds_[node])) {
+        run.payload.stages.front().served = run.took;
+        if (run.is_shed)
+          run.payload.host->dispatcher().end(now_, run.payload.action.attempt, {dispatch::Ending::Kind::kDropped});
+        else
+          done.push_back(std::move(run.payload));
+      }
     for (Work& work : done) finish_stage(std::move(work));
   }
 
@@ -346,6 +381,7 @@ class Site {
   FleetProfiles profiles_;
   Millis now_{0};
   double uplink_ = 1;
+  std::array<double, kNodes> speeds_ = {};
   double server_speed_ = 1;
   Millis heard_at_{0};
   bool is_cut_off_ = false;
@@ -354,8 +390,9 @@ class Site {
   std::optional<std::uint64_t> stored_at_boot_;
   Millis uploaded_{0};
   std::list<Transfer> transfers_;
-  std::map<std::size_t, dispatch::Dispatcher> dispatchers_;  // by source
-  std::map<SiteResource, std::list<Work>> queues_;
+  std::map<std::size_t, dispatch::Dispatcher> dispatchers_;      // by source
+  std::map<SiteResource, std::list<Work>> queues_;               // by link
+  std::map<std::size_t, queue::SimulatedEngine<Work>> engines_;  // by node
   std::map<const Host*, std::vector<StageReport>> overtaken_;
 };
 

@@ -156,12 +156,12 @@ std::string TaskTally::last_failure() const {
   return last_failure_;
 }
 
-RequestCounts TaskTally::recent(SteadyTime now) const {
+RequestCounts TaskTally::recent(SteadyTime now, std::chrono::minutes time) const {
   const std::int64_t number = now.time_since_epoch() / kPart;
   RequestCounts sum;
   const std::lock_guard lock(mutex_);
   for (const Part& part : parts_) {
-    if (part.number <= number - static_cast<std::int64_t>(parts_.size())) continue;
+    if (part.number <= number - time / kPart) continue;
     sum.requests += part.counts.requests;
     sum.late += part.counts.late;
     sum.dropped += part.counts.dropped;

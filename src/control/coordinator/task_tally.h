@@ -96,7 +96,8 @@ class TaskTally {
   std::uint64_t wrong() const;
   std::optional<Error> first_failure() const;
   std::string last_failure() const;
-  RequestCounts recent(SteadyTime now) const;
+  // In whole half minutes, of which the last is incomplete.
+  RequestCounts recent(SteadyTime now, std::chrono::minutes time = kRecent) const;
   // Results on time a second, in the last ten whole seconds, or since the task began.
   double achieved_hz(SteadyTime now) const;
   // Why nothing is answered: requests have failed for some deadlines, and none was answered since.

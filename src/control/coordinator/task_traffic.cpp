@@ -14,7 +14,7 @@ constexpr std::ptrdiff_t kLateRequestsMin = 2;
 constexpr std::size_t kRecentResults = 3;
 // Between two calls of take_samples().
 constexpr std::size_t kTaskSamplesMax = 128;
-// A cause of lateness accounts for this share of it, or of the largest loss.
+// A cause of lateness accounts for this share of the largest loss.
 constexpr double kCauseShareMin = 0.5;
 // A message is timed from its header, with which its first packet has arrived.
 constexpr double kFirstPacketBytes = 1500;
@@ -165,20 +165,20 @@ bool TaskTraffic::is_late() const {
   return std::ranges::count_if(recent_, was_late) >= kLateRequestsMin;
 }
 
-bool TaskTraffic::may_be_late_by(const SiteResource& resource) const {
+std::optional<bool> TaskTraffic::is_delayed_by(const SiteResource& link) const {
   const std::scoped_lock lock(mutex_);
-  Millis overdue{0};
+  bool has_timeout = false;
   Millis largest{0};
   std::optional<Millis> own;
   for (const Request& request : recent_) {
-    if (!request.overdue) return true;
-    overdue = std::max(overdue, *request.overdue);
+    has_timeout = has_timeout || !request.overdue;
     for (const auto& [where, lost] : request.lost) {
       largest = std::max(largest, lost);
-      if (where == resource) own = std::max(lost, own.value_or(lost));
+      if (where == link) own = std::max(lost, own.value_or(lost));
     }
   }
-  return !own || *own >= kCauseShareMin * std::min(overdue, largest);
+  if (own && *own >= kCauseShareMin * largest) return true;
+  return own && !has_timeout ? std::optional(false) : std::nullopt;
 }
 
 Millis TaskTraffic::silence() const {

@@ -47,8 +47,9 @@ class TaskTraffic {
   bool has_missed_within(Millis time) const;
   // Over its last three results on time, and up to now.
   double on_time_hz() const;
-  // False if the timings of those requests show that they have lost their time elsewhere.
-  bool may_be_late_by(const SiteResource& resource) const;
+  // Whether the timings of those requests show that they have lost their time on the link, or elsewhere. Nothing: they cannot
+  // tell.
+  std::optional<bool> is_delayed_by(const SiteResource& link) const;
   // For how long all results have come from a standby. Nothing: the last one has not.
   std::optional<Millis> time_on_standby() const;
   // For how long requests have ended without a result of that server, across deployments. The count starts again when the name

@@ -21,7 +21,7 @@ TEST(TaskTraffic, EachRouteOfADividedTaskMeasuresItsGateway) {
 // By the plan a request takes 100 ms on the gateway, 120 ms on the uplink and 20 ms on the server.
 class OffloadedTraffic : public testing::Test {
  protected:
-  static constexpr SiteResource kOnGateway{0, 0}, kOnUplink{0, 1}, kOnServer{1, 1};
+  static constexpr SiteResource kOnUplink{0, 1};
 
   OffloadedTraffic() {
     const Link link{.from = NodeId{0}, .to = NodeId{1}, .bytes_per_s = 150'000, .rtt = Millis(20)};
@@ -31,12 +31,6 @@ class OffloadedTraffic : public testing::Test {
 
   // Without latency, because a result that is older than the plan does not count.
   void answer(Millis overdue) { traffic_.answered(Millis(0), -overdue, {.outputs = {}, .stages = {gateway_, server_}}); }
-
-  std::vector<SiteResource> causes() const {
-    std::vector all{kOnGateway, kOnUplink, kOnServer};
-    std::erase_if(all, [&](const SiteResource& resource) { return !traffic_.may_be_late_by(resource); });
-    return all;
-  }
 
   TaskTraffic traffic_;
   StageReport gateway_{.node = "gateway", .compute = Millis(100), .send = Millis(120), .bytes = 15'000};
@@ -49,19 +43,19 @@ TEST_F(OffloadedTraffic, LatenessIsBlamedOnWhereTheTimeWasLost) {
   answer(Millis(800));
   answer(Millis(800));
   EXPECT_TRUE(traffic_.is_late());
-  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway));
+  EXPECT_EQ(traffic_.is_delayed_by(kOnUplink), false);
+  traffic_.timed_out();
+  EXPECT_EQ(traffic_.is_delayed_by(kOnUplink), std::nullopt);
   gateway_.send += Millis(900);
   answer(Millis(1700));
-  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink));
-  traffic_.timed_out();
-  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink, kOnServer));
+  EXPECT_EQ(traffic_.is_delayed_by(kOnUplink), true);
 }
 
 TEST_F(OffloadedTraffic, AResultWithoutItsWaitsClearsNothing) {
   gateway_ = {.node = "gateway", .compute = Millis(120)};
   server_ = {.node = "server", .compute = Millis(120)};
   answer(Millis(800));
-  EXPECT_THAT(causes(), testing::ElementsAre(kOnGateway, kOnUplink, kOnServer));
+  EXPECT_EQ(traffic_.is_delayed_by(kOnUplink), std::nullopt);
 }
 
 TEST_F(OffloadedTraffic, ATransferMeasuresTheBandwidthWithoutItsWaitInAQueue) {

@@ -97,7 +97,12 @@ class Replanning {
   using Demand = std::tuple<TaskKind, std::int64_t, std::optional<double>>;
   static Demand demand_of(const FleetTask& task) { return {kind_of(task), task.priority, task.min_accuracy}; }
 
-  std::string key_of(std::size_t task) const { return equality_key(site_, site_.tasks[task], history_[task].full_rate_hz); }
+  std::string key_of(std::size_t task) const {
+    if (!history_[task].has_slow_server) return equality_key(site_, site_.tasks[task], history_[task].full_rate_hz);
+    FleetTask anywhere = site_.tasks[task];
+    anywhere.sources.clear();
+    return equality_key(site_, anywhere, history_[task].full_rate_hz);
+  }
 
   // Writes the only report. `other`: the plan of another latency model, whose placement need not pass the admission test.
   Result<Replanned> finish(std::optional<FleetPlan> other = {}) {

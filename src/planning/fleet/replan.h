@@ -25,7 +25,8 @@ struct TaskHistory {
   // Of a task that runs at a lower rate rather than not at all: the rate that it asks for. FleetTask::rate_hz is the present one.
   double full_rate_hz = 0;
   bool may_lower_rate = false;
-  bool takes_any_rate = false;  // With may_lower_rate: its rate may also fall below the first step, down to kRateShareMin.
+  bool takes_any_rate = false;   // With may_lower_rate: its rate may also fall below the first step, down to kRateShareMin.
+  bool has_slow_server = false;  // It shares a lowered rate with the equal tasks of all sources.
 };
 
 // Rates are lowered in steps of one part in so many.

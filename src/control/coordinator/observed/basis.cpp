@@ -21,17 +21,18 @@ constexpr double kSlownessMin = 1.15;
 constexpr Millis kDelayNoise{5};
 // An echo through two busy hosts can take so much longer on a healthy link.
 constexpr Millis kDelayNotable{20};
-// A node that is so much slower than planned loses more frames than a standby can take.
+// A lane that is so much slower than planned loses more frames than a standby can take.
 constexpr double kPlainSlowdown = 2;
 // Few transfers, so that those on a link that has become slow soon replace them all.
 constexpr std::size_t kTransfersKept = 8, kMeasurementsKept = 64;
 
 // The following are in switch intervals. A fade of a mobile link is over before a plan could follow it.
 constexpr double kLastingIntervals = 12;
-constexpr double kUrgentIntervals = 2;
+// For a link without which a task has no route. Unlike a node, it has no queue that protects priorities.
+constexpr double kUnbridgedIntervals = 2;
 constexpr double kPauseIntervals = 2;
-// The speed of a busy host keeps changing, and plans would follow each change.
-constexpr double kRecentReliefIntervals = 120;
+// The memory of an engine's running mean, and the time in which a hiccup of its host has left that mean.
+constexpr double kMeanIntervals = 0.3, kHiccupIntervals = 0.75;
 // Probes begin after one interval without traffic, or after this part of it while a standby starves.
 constexpr double kStarvedIntervals = 0.2;
 // By then a server that fails requests has been found out.
@@ -106,8 +107,8 @@ void note_silence(LaneState& lane, const SiteResource& resource, const SiteRepor
   lane.returned_at = site.now;
   if (resource.is_link()) return;
   // An outage looks like slowness until it is noticed.
-  lane.run_times = ChangePoints();
-  lane.slowdown = lane.lasting_slowdown = 1;
+  lane.slowdown = 1;
+  lane.slow_since.reset();
 }
 
 // Adds the values to the window, and returns those of the window in rising order.
@@ -137,19 +138,20 @@ void note_link_capacity(LaneState& lane, const LaneReport& report, const SiteRep
   double carried_ms = 0;
   for (std::size_t i = 1; i < lane.carried.size(); ++i) carried_ms += lane.carried[i].value;
   if (carried_ms > 0) lane.slowdown = std::min(lane.slowdown, site.switch_interval.count() / carried_ms);
-  lane.lasting_slowdown = lane.slowdown;
+}
+
+void note_engine_speed(LaneState& lane, const LaneReport& report, const SiteReport& site) {
+  if (report.slowdowns.empty()) return;
+  const double sample = std::clamp(median(report.slowdowns), 1 / kSlowdownMax, kSlowdownMax);
+  const double weight = 1 - std::exp((lane.measured_at - site.now) / (kMeanIntervals * site.switch_interval));
+  lane.slowdown *= std::pow(sample / lane.slowdown, weight);
+  lane.slow_since = lane.slowdown < kSlownessMin ? std::nullopt : std::optional(lane.slow_since.value_or(site.now));
 }
 
 void note_capacity(LaneState& lane, const SiteResource& resource, const LaneReport& report, const SiteReport& site) {
+  (resource.is_link() ? note_link_capacity : note_engine_speed)(lane, report, site);
   if (!report.slowdowns.empty() || !report.round_trips_ms.empty()) lane.measured_at = site.now;
   if (report.is_measured_by_traffic) lane.used_at = site.now;
-  if (resource.is_link()) return note_link_capacity(lane, report, site);
-  if (report.slowdowns.empty()) return;
-  lane.run_times.add(std::log(std::clamp(median(report.slowdowns), 1 / kSlowdownMax, kSlowdownMax)));
-  lane.slowdown = std::exp(lane.run_times.level());
-  // The level follows a jump at once, also that of a host's brief hiccup.
-  const std::vector<double> recent = slide_window(lane.slowdowns, {median(report.slowdowns)}, kMeasurementsKept, site);
-  lane.lasting_slowdown = std::min(lane.slowdown, recent[(recent.size() - 1) / 2]);
 }
 
 // `previous` is the time of the previous report.
@@ -157,29 +159,51 @@ void note_shortfall(LaneState& lane, const SiteResource& resource, const LaneRep
                     Millis previous) {
   const auto intervals = [&](Millis time) { return time / site.switch_interval; };
   // A new plan gets its own time.
-  if (site.has_switched && lane.is_urgent) lane.relieved_at = site.now;
-  if ((site.has_switched && lane.is_urgent) || intervals(previous - lane.short_at) > kPauseIntervals) lane.short_for = Millis(0);
-  lane.is_urgent = false;
+  const bool is_relieved = site.has_switched && resource.is_link() && intervals(lane.short_for) >= kUnbridgedIntervals;
+  if (is_relieved || intervals(previous - lane.short_at) > kPauseIntervals) lane.short_for = Millis(0);
   if (report.shortfall == Shortfall::kNone) return;
   if (std::exchange(lane.short_at, site.now) == previous) lane.short_for += site.now - previous;
-  const bool is_lasting = intervals(lane.short_for) >= kLastingIntervals;
-  lane.is_urgent = is_lasting || (intervals(lane.short_for) >= kUrgentIntervals &&
-                                  intervals(site.now - lane.relieved_at) >= kRecentReliefIntervals);
-  const bool is_slow_node = !resource.is_link() && lane.lasting_slowdown >= kPlainSlowdown;
-  const bool needs_plan = report.shortfall >= Shortfall::kUnbridged || is_slow_node;
+  if (!resource.is_link() || !report.is_blamed) return;
   // Only a plan can move the reservations, so it comes as for a silence. The measurements already span a switch interval.
-  const bool cannot_wait = report.shortfall == Shortfall::kStarved && (resource.is_link() || is_slow_node);
-  const bool is_due = cannot_wait || (needs_plan ? lane.is_urgent : is_lasting);
-  if (!report.is_blamed || !is_due) return;
+  const bool is_starved = report.shortfall == Shortfall::kStarved;
+  if (!is_starved &&
+      intervals(lane.short_for) < (report.shortfall == Shortfall::kUnbridged ? kUnbridgedIntervals : kLastingIntervals))
+    return;
   lane.failed_at = site.now;
-  lane.is_blame_early = cannot_wait && intervals(lane.short_for) < kEarlyBlameIntervals;
+  lane.is_blame_early = is_starved && intervals(lane.short_for) < kEarlyBlameIntervals;
+}
+
+bool has_been_slow(const LaneState& engine, double intervals, const SiteReport& site) {
+  return engine.slow_since && site.now - *engine.slow_since >= intervals * site.switch_interval;
+}
+
+// A server that leaves a task with less than it would have if that server were dead is followed as quickly as a dead one.
+bool is_worse_than_dead(const LaneState& engine, const LaneReport& report, const SiteReport& site) {
+  return report.shortfall == Shortfall::kStarved && engine.slowdown >= kPlainSlowdown &&
+         has_been_slow(engine, kHiccupIntervals, site);
+}
+
+std::optional<Outage> propose_slow_nodes(BasisState& state, const SiteReport& site) {
+  if (site.now - state.switched_at < site.switch_interval) return std::nullopt;
+  Outage proposal = state.basis;
+  bool is_due = false;
+  for (const auto& [resource, lane] : state.lanes) {
+    if (lane.is_silent || lane.short_at != site.now || !has_been_slow(lane, kLastingIntervals, site)) continue;
+    double& factor = proposal.slow[resource].factor;
+    const double planned = std::exchange(factor, std::max(factor, next_factor(factor, lane.slowdown, true)));
+    is_due = is_due || (factor > planned && lane.short_for >= kLastingIntervals * site.switch_interval);
+  }
+  if (!is_due) return std::nullopt;
+  // Each proposal costs a search, so a rejected one waits as long again.
+  for (const auto& [resource, slowness] : proposal.slow)
+    if (!resource.is_link()) state.lanes.at(resource).short_for = Millis(0);
+  return proposal;
 }
 
 Slowness next_slowness(const Cluster& cluster, const SiteResource& resource, const LaneState& lane, Slowness planned,
                        bool may_rise) {
-  const bool may_be_noise = lane.is_blame_early && lane.lasting_slowdown < kPlainSlowdown;
-  const double raised = next_factor(planned.factor, lane.lasting_slowdown, may_rise && !may_be_noise);
-  planned.factor = raised > planned.factor ? raised : next_factor(planned.factor, lane.slowdown, false);
+  const bool may_be_noise = lane.is_blame_early && lane.slowdown < kPlainSlowdown;
+  planned.factor = next_factor(planned.factor, lane.slowdown, may_rise && !may_be_noise);
   if (!lane.round_trip) return planned;
   const Millis stated = cluster.links[link_between(cluster, resource.from, resource.to)].rtt;
   const Millis unit = stated + kDelayNoise;
@@ -208,6 +232,13 @@ bool may_change_now(const BasisState& state, const Outage& next, const SiteRepor
 
 }  // namespace
 
+std::string set_basis(const Cluster& cluster, BasisState& state, Outage next) {
+  std::string why = changes_text(cluster, state.basis, next);
+  state.basis = std::move(next);
+  state.changed_at = state.now;
+  return why;
+}
+
 BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport& report) {
   if (report.has_switched) state.switched_at = state.changed_at;
   for (const auto& [resource, lane] : report.lanes) state.lanes.try_emplace(resource);
@@ -227,29 +258,28 @@ BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport&
     const bool is_starved = own.shortfall == Shortfall::kStarved && own.is_blamed && resource.is_link();
     const bool is_unused = report.now - lane.used_at > (is_starved ? kStarvedIntervals : 1) * report.switch_interval;
     if (is_starved && own.is_probe_overdue && report.now - lane.measured_at > report.switch_interval / 2) {
-      lane.slowdown = lane.lasting_slowdown = kSlowdownMax;
+      lane.slowdown = kSlowdownMax;
       lane.measured_at = report.now;
     }
     note_shortfall(lane, resource, own, report, state.now);
     keep_unsteady_lane_out(lane, resource, report, state.basis, next);
 
-    const Millis blame_time = resource.is_link() ? kBlameIntervals * report.switch_interval : Millis(0);
-    const bool is_failing = report.now - lane.failed_at <= blame_time;
-    const bool is_current = !resource.is_link() || report.now - lane.measured_at <= report.switch_interval;
+    const bool is_failing = report.now - lane.failed_at <= kBlameIntervals * report.switch_interval;
+    const bool may_rise =
+        (is_failing && report.now - lane.measured_at <= report.switch_interval) || is_worse_than_dead(lane, own, report);
     const bool is_slow = state.basis.slow.contains(resource);
     const Slowness slowness =
-        next_slowness(cluster, resource, lane, is_slow ? state.basis.slow.at(resource) : Slowness(), is_failing && is_current);
+        next_slowness(cluster, resource, lane, is_slow ? state.basis.slow.at(resource) : Slowness(), may_rise);
     if (slowness != Slowness()) next.slow[resource] = slowness;
     if (is_failing) step.failing.insert(resource);
-    if ((is_slow || (is_failing && resource.is_link())) && !lane.is_silent && is_unused) step.unmeasured.insert(resource);
+    if ((is_slow || is_failing) && !lane.is_silent && is_unused) step.unmeasured.insert(resource);
   }
   state.now = report.now;
   step.has_changed = next != state.basis && may_change_now(state, next, report);
-  if (step.has_changed) {
-    step.why = changes_text(cluster, state.basis, next);
-    state.basis = std::move(next);
-    state.changed_at = report.now;
-  }
+  if (step.has_changed)
+    step.why = set_basis(cluster, state, std::move(next));
+  else
+    step.proposal = propose_slow_nodes(state, report);
   step.state = std::move(state);
   return step;
 }

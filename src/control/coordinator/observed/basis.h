@@ -13,7 +13,6 @@
 #include <string>
 #include <vector>
 
-#include "net/health/change_points.h"
 #include "planning/fleet/outage.h"
 
 namespace tideline::fleet {
@@ -34,7 +33,7 @@ struct LaneReport {
   Millis carried{0};                    // the time that a link's delivered bytes take at its stated bandwidth
   bool is_probe_overdue = false;
   Shortfall shortfall = Shortfall::kNone;
-  bool is_blamed = false;  // The shortfall may be this lane's doing.
+  bool is_blamed = false;  // The shortfall may be this link's doing.
 };
 
 struct SiteReport {
@@ -55,11 +54,10 @@ struct LaneState {
   };
 
   // Capacity.
-  double slowdown = 1;
+  double slowdown = 1;  // of an engine: a running mean
   std::optional<Millis> round_trip = {};
-  ChangePoints run_times;       // of an engine, as logarithms
-  double lasting_slowdown = 1;  // It has held for most of a switch interval. The basis rises no further.
-  // Within a switch interval:
+  std::optional<Millis> slow_since = {};  // of an engine
+  // Of a link, within a switch interval:
   std::vector<Measurement> slowdowns = {}, round_trips = {}, carried = {};
   Millis measured_at = kLongAgo;
   Millis used_at = kLongAgo;  // Traffic has last measured it then.
@@ -71,12 +69,10 @@ struct LaneState {
   Millis returned_at = kLongAgo;
 
   // Unmet guarantees.
-  Millis short_for{0};  // since the last long pause or switch
+  Millis short_for{0};  // since the last long pause, switch or proposal
   Millis short_at = kLongAgo;
-  Millis relieved_at = kLongAgo;  // A switch has last followed its shortfall then.
-  bool is_urgent = false;         // The shortfall has lasted long enough for a task that nothing else can help.
-  Millis failed_at = kLongAgo;    // It was last blamed then for a shortfall that needs a new plan.
-  bool is_blame_early = false;    // That was a starved standby, and the server may yet prove to be its cause.
+  Millis failed_at = kLongAgo;  // A link was last blamed then for a shortfall that needs a new plan.
+  bool is_blame_early = false;  // That was a starved standby, and the server may yet prove to be its cause.
 };
 
 struct BasisState {
@@ -90,11 +86,15 @@ struct BasisState {
 struct BasisStep {
   BasisState state;
   bool has_changed = false;
-  std::string why = {};                    // what has changed, with the numbers
-  std::set<SiteResource> failing = {};     // the lanes that are blamed for a lasting shortfall
+  std::string why = {};  // what has changed, with the numbers
+  // The basis with the nodes that have stayed slow. It replaces the present one only if its plan gives more results.
+  std::optional<Outage> proposal = {};
+  std::set<SiteResource> failing = {};     // the links that are blamed for a lasting shortfall
   std::set<SiteResource> unmeasured = {};  // those whose speed matters, and that no traffic measures
 };
 
 BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport& report);
+// Returns what has changed, as BasisStep::why.
+std::string set_basis(const Cluster& cluster, BasisState& state, Outage next);
 
 }  // namespace tideline::fleet

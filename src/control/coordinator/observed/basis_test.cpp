@@ -16,6 +16,11 @@ class BasisTest : public testing::Test {
     for (const Millis end = report_.now + Millis(1e3 * seconds); report_.now < end;) {
       report_.now += Millis(500);
       step_ = next_basis(cluster_, step_.state, report_);
+      proposals_ += step_.proposal ? 1 : 0;
+      if (step_.proposal && accepts_) {
+        step_.why = set_basis(cluster_, step_.state, *step_.proposal);
+        step_.has_changed = true;
+      }
       report_.has_switched = step_.has_changed;
       if (step_.has_changed) changes.push_back(step_.why);
     }
@@ -31,13 +36,16 @@ class BasisTest : public testing::Test {
                          .links = {{.from = NodeId{0}, .to = NodeId{1}, .bytes_per_s = 1.25e6, .back_bytes_per_s = 1.25e6}}};
   SiteReport report_{.switch_interval = Millis(5000)};
   BasisStep step_;
+  bool accepts_ = true;
+  int proposals_ = 0;
 };
 
 TEST_F(BasisTest, ASlowNodeCountsOnlyWhileGuaranteesAreUnmet) {
   measure(kGateway, 4);
   EXPECT_TRUE(run_for(100).empty());
   measure(kGateway, 4, Shortfall::kBridged);
-  EXPECT_THAT(run_for(11), testing::ElementsAre("node 'gateway' is 4.3 times slower than its profile"));
+  EXPECT_TRUE(run_for(59).empty());
+  EXPECT_THAT(run_for(2), testing::ElementsAre("node 'gateway' is 4.3 times slower than its profile"));
   for (const double noise : {3.5, 4.6, 3.7, 4.2}) {
     measure(kGateway, noise);
     EXPECT_TRUE(run_for(10).empty()) << noise;
@@ -94,12 +102,22 @@ TEST_F(BasisTest, ASlightSlowdownOfALinkIsNotTakenForTheCauseAtOnce) {
   EXPECT_EQ(run_for(2).size(), 1U);
 }
 
-TEST_F(BasisTest, PlansDoNotFollowEachChangeOfABusyHost) {
-  measure(kGateway, 2, Shortfall::kUnbridged);
-  EXPECT_EQ(run_for(11).size(), 1U);
-  measure(kGateway, 8, Shortfall::kUnbridged);
-  EXPECT_TRUE(run_for(55).empty());
-  EXPECT_EQ(run_for(10).size(), 1U);
+TEST_F(BasisTest, ANeighbourThatComesAndGoesGetsNoPlan) {
+  for (int visit = 0; visit < 10; ++visit) {
+    measure(kServer, 3, Shortfall::kUnbridged);
+    run_for(45);
+    measure(kServer, 1, Shortfall::kUnbridged);
+    run_for(10);
+  }
+  EXPECT_EQ(proposals_, 0);
+}
+
+TEST_F(BasisTest, ARejectedProposalChangesNothingAndReturnsEachMinute) {
+  accepts_ = false;
+  measure(kServer, 2, Shortfall::kUnbridged);
+  EXPECT_TRUE(run_for(190).empty());
+  EXPECT_EQ(proposals_, 3);
+  EXPECT_EQ(basis(), Outage());
 }
 
 TEST_F(BasisTest, AHiccupOfAHostTakesNoGuaranteeAway) {
@@ -138,7 +156,7 @@ TEST_F(BasisTest, ANodeBehindADeadOneIsNotReportedAsUp) {
 
 TEST_F(BasisTest, TheSlownessOfANodeEndsWithItsOutage) {
   measure(kServer, 150, Shortfall::kBridged);
-  ASSERT_EQ(run_for(11).size(), 1U);
+  ASSERT_EQ(run_for(61).size(), 1U);
   report_.lanes.clear();
   report_.silent.nodes = {1};
   run_for(10);

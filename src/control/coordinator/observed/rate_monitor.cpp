@@ -69,7 +69,8 @@ std::string resource_clause(const WantedFleet& wanted, const SiteSpeed& speed, c
     const double cores = use_of(wanted.node_name(resource.to)) / 1e3;
     const double slowdown = speed.slowdown_of(resource.to);
     text += fmt::format(" computed with {:.2f} cores", cores);
-    if (slowdown > 1 + kMissingShareMin && (cores >= kBusyCoresMin || delay >= kMissingShareMin * deadline))
+    if (speed.slow_nodes().is_overloaded(resource.to) ||
+        (slowdown > 1 + kMissingShareMin && (cores >= kBusyCoresMin || delay >= kMissingShareMin * deadline)))
       text += fmt::format(", {:.1f} times slower than its profile", slowdown);
   }
   if (delay >= Millis(1)) text += fmt::format(", and delayed a request by {}", format_millis(delay));
@@ -92,9 +93,13 @@ std::string slow_line(const WantedFleet& wanted, const SiteSpeed& speed, const M
     clauses.push_back(fmt::format("{} results came from its standby", measured.traffic.from_standby));
   std::set<SiteResource> named;
   for (const TaskRoute& route : task.assigned.plan.routes)
-    for (const SiteResource& resource : resources_on(task.task, route))
-      if (named.insert(resource).second)
+    for (const SiteResource& resource : resources_on(task.task, route)) {
+      // A link carries few results if its server returns few.
+      const bool is_innocent = resource.is_link() && speed.slow_nodes().is_overloaded(route.server) &&
+                               !task.io.traffic->is_delayed_by(resource).value_or(false);
+      if (!is_innocent && named.insert(resource).second)
         clauses.push_back(resource_clause(wanted, speed, measured, resource, task.task.deadline));
+    }
   return fmt::format("{}", fmt::join(clauses, "; "));
 }
 

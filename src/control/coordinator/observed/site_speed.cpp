@@ -19,6 +19,10 @@ namespace {
 // The estimator's cost for each node does not depend on the number of samples, so they are collected for a while.
 constexpr double kSamplesPerInterval = 10;
 constexpr double kLinkProbesPerInterval = 5;
+// Admission's default margin.
+constexpr double kNotableSlowdown = 1.05;
+// In switch intervals: a shortfall that has lasted, or has paused, for so long is no chance, and an older speed says nothing.
+constexpr double kShortfallIntervals = 2, kMeasurementIntervals = 12;
 // A task is stalled after so many deadlines and periods without a result.
 constexpr double kStallFactor = 2;
 // A node that is so much busier than planned, while its tasks are stalled, is the cause.
@@ -74,6 +78,7 @@ SiteSpeed::SiteSpeed(const WantedFleet& wanted, const FleetCosts& costs, const S
 void SiteSpeed::start() {
   const CoordinatorSetup& setup = wanted_.setup();
   state_ = {};
+  slow_nodes_ = {};
   silent_.reset();
   has_switched_ = false;
   probe_sources_.clear();
@@ -90,19 +95,36 @@ double SiteSpeed::slowdown_of(std::size_t node) const {
   return lane == state_.lanes.end() ? 1 : lane->second.slowdown;
 }
 
-std::optional<std::string> SiteSpeed::update() {
+std::optional<std::string> SiteSpeed::update(const std::function<bool(const Outage&)>& accepts) {
   const SiteReport report = make_report();
   // Between samples only silence matters, which a fail-over must not wait for.
   if (report.now != sampled_at_ && report.silent == silent_ && !report.has_stopped_tasks) return std::nullopt;
   BasisStep step = next_basis(wanted_.cluster(), state_, report);
+  if (step.proposal && accepts && accepts(*step.proposal)) {
+    step.why = set_basis(wanted_.cluster(), step.state, std::move(*step.proposal));
+    step.has_changed = true;
+  }
   log_step(step);
   silent_ = report.silent;
   has_switched_ = false;
   state_ = std::move(step.state);
+  find_slow_nodes();
   // Trials are also chosen before each new plan, which may take all routes away from a slow node.
   if (step.has_changed) choose_node_trials();
   probe(step.unmeasured);
   return step.has_changed ? std::optional(std::move(step.why)) : std::nullopt;
+}
+
+void SiteSpeed::find_slow_nodes() {
+  const auto is_recent = [&](Millis time, double intervals) {
+    return state_.now - time <= intervals * wanted_.setup().switch_interval;
+  };
+  std::map<std::size_t, double> slowdowns;
+  for (const auto& [resource, lane] : state_.lanes)
+    if (!resource.is_link() && !lane.is_silent && lane.slowdown >= kNotableSlowdown &&
+        is_recent(lane.short_at, kShortfallIntervals) && is_recent(lane.measured_at, kMeasurementIntervals))
+      slowdowns[resource.to] = lane.slowdown;
+  slow_nodes_ = SlowNodes(facts(), wanted_.tasks(), slowdowns);
 }
 
 void SiteSpeed::log_step(const BasisStep& step) {
@@ -183,10 +205,14 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
     for (const SiteResource& resource : resources_on(task.task, route)) {
       LaneReport& lane = report.lanes[resource];
       lane.shortfall = std::max(lane.shortfall, shortfall_on(resource, route));
-      const bool only_forwards = route.blocks == 0 && resource == SiteResource::engine(route.gateway);
-      const bool is_cause = is_late && !only_forwards && (has_stalled || traffic.may_be_late_by(resource));
-      lane.is_blamed = lane.is_blamed || is_cause || (stays_on_standby && resource.to == route.server);
-      if (resource.is_link()) probe_sources_[resource] = task.task.sources[route.source].node;
+      if (!resource.is_link()) continue;
+      // A busy server also reads slowly, which a link's echoes cannot tell from a narrow link.
+      const bool is_unexplained = !slow_nodes_.is_overloaded(route.server);
+      const std::optional<bool> is_delayed = has_stalled ? std::nullopt : traffic.is_delayed_by(resource);
+      const bool is_cause = (is_late && is_delayed.value_or(is_unexplained)) ||
+                            (stays_on_standby && resource.to == route.server && (is_unexplained || is_delayed.value_or(false)));
+      lane.is_blamed = lane.is_blamed || is_cause;
+      probe_sources_[resource] = task.task.sources[route.source].node;
     }
   return has_stalled || (stays_on_standby && on_standby >= kStallFactor * task.task.deadline);
 }
@@ -238,7 +264,7 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
     for (const TaskRoute& route : task->assigned.plan.routes)
       for (const std::size_t node : std::set{route.gateway, route.server}) {
         const auto lane = state_.lanes.find(SiteResource::engine(node));
-        if (lane == state_.lanes.end() || !lane->second.is_urgent) continue;
+        if (lane == state_.lanes.end() || lane->second.short_for < kShortfallIntervals * report.switch_interval) continue;
         const TaskTraffic& traffic = *task->io.traffic;
         // The results of a standby say nothing about the server.
         const Millis on_standby = node == route.server ? traffic.time_on_standby().value_or(Millis(0)) : Millis(0);
@@ -258,7 +284,6 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
         const double planned = kStuckFactor * planned_cores[node];
         // The slowdown that its results have shown explains a high load too, but not a full one.
         if (busy_cores < std::max({kStuckCoresMin, planned, std::min(slowdown * planned, kFullLoad * status->workers)})) continue;
-        own.is_blamed = true;
         own.slowdowns.push_back(std::max(slowdown, kStallFactor * task->task.deadline / compute));
       }
 }

@@ -2,6 +2,7 @@
 // the lanes that it asks for. Only the coordinator's thread uses it.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -11,6 +12,7 @@
 #include "control/coordinator/observed/data_budget.h"
 #include "control/coordinator/observed/site_facts.h"
 #include "control/coordinator/observed/site_health.h"
+#include "control/coordinator/observed/slow_nodes.h"
 #include "control/coordinator/observed/starvation.h"
 #include "control/coordinator/site_probes.h"
 
@@ -26,7 +28,8 @@ class SiteSpeed {
   void stop() { probes_.reset(); }
 
   // Takes the measurements since the last call. If the basis has changed, it returns how.
-  std::optional<std::string> update();
+  // `accepts` judges a BasisStep::proposal.
+  std::optional<std::string> update(const std::function<bool(const Outage&)>& accepts = {});
   // The last change has moved a task, so the next one waits for the switch interval.
   void note_switch() { has_switched_ = true; }
 
@@ -34,6 +37,8 @@ class SiteSpeed {
   SiteFacts facts() const;
   // As measured, also if the basis ignores it.
   double slowdown_of(std::size_t node) const;
+  // Those whose tasks are falling short.
+  const SlowNodes& slow_nodes() const { return slow_nodes_; }
   bool is_starved(const ManagedTask& task, std::size_t gateway) const { return starvation_.is_starved(task, gateway); }
   const DataBudget& data_budget() const { return data_budget_; }
 
@@ -44,6 +49,7 @@ class SiteSpeed {
   void add_starved_links(const ManagedTask& task, SiteReport& report);
   bool is_stalled(const ManagedTask& task) const;
   void add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, SiteReport& report) const;
+  void find_slow_nodes();
   void probe(const std::set<SiteResource>& lanes);
   void choose_node_trials();
   void log_step(const BasisStep& step);
@@ -57,6 +63,7 @@ class SiteSpeed {
   BasisState state_;
   std::optional<Outage> silent_;  // as last reported
   Starvation starvation_;
+  SlowNodes slow_nodes_;
   bool has_switched_ = false;
   std::unique_ptr<SiteProbes> probes_;
   Millis sampled_at_ = kLongAgo;

@@ -8,8 +8,10 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/planning/important_tasks.h"
+#include "control/coordinator/planning/plan_gain.h"
 #include "control/coordinator/planning/unavailable_nodes.h"
 #include "core/base/limits.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -41,6 +43,21 @@ double reserved_by(const std::vector<TaskRunner::SourcePlan>& ways) {
         total += static_cast<double>(share.link_bytes_per_s) / static_cast<double>(share.link_total_bytes_per_s);
     }
   return total;
+}
+
+bool has_slow_server(const Outage& outage, const TaskPlacement& routes) {
+  return std::ranges::any_of(routes, [&](const TaskRoute& route) {
+    return route.server != route.gateway && outage.slow.contains(SiteResource::engine(route.server));
+  });
+}
+
+// The part of its requests that have given a useful result in the last minute.
+double achieved_share(const ManagedTask& task, SteadyTime now) {
+  const RequestCounts counts = task.io.tally->recent(now, std::chrono::minutes(1));
+  if (counts.requests == 0) return 0;
+  // A task that drops nothing wants its late results too, and a lowered rate would cost it some.
+  const std::uint64_t missed = counts.dropped + (counts.dropped == 0 && task.task.drop == "none" ? counts.failed : counts.late);
+  return 1 - static_cast<double>(missed) / static_cast<double>(counts.requests);
 }
 
 bool has_same_demand(const FleetTask& a, const FleetTask& b) {
@@ -76,9 +93,17 @@ SearchOptions FleetPlanner::search_options() const {
 }
 
 PlanningInput FleetPlanner::make_input() {
+  return input_on(speed_.facts().basis, [&](ManagedTask& task, Stop stop, bool lacks_capacity) {
+    task.assigned.lacks_capacity = lacks_capacity;
+    if (stop.is_outage && keep_unreserved(task)) return;
+    task.assigned.plan.admitted = false;
+    deployer_.stop(task, {.is_refused = !stop.is_outage, .cause = std::move(stop.error)});
+  });
+}
+
+PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_task) {
   const Fleet& whole = wanted_.fleet();
   const FleetProfiles& profiles = costs_.profiles();
-  const Outage& outage = speed_.facts().basis;
   PlanningInput input{.fleet = without(whole, outage), .tasks = {}, .outage = outage};
   std::map<std::pair<TaskKind, std::optional<double>>, bool> is_possible;
   for (std::size_t position = 0; position < wanted_.tasks().size(); ++position) {
@@ -109,19 +134,18 @@ PlanningInput FleetPlanner::make_input() {
     // A reason names its task, so only the absence of one holds for all tasks of a kind.
     bool& is_known = is_possible[{kind_of(least), least.min_accuracy}];
     if (auto stop = is_known ? std::nullopt : what_stops(whole, input.fleet, profiles, outage, least)) {
+      if (!loss_of(whole, outage, least).empty() && !is_down(task, outage)) stop->is_outage = false;
       if (least.min_accuracy != task.task.min_accuracy)
         stop->error.message += "; the node that reads its camera is too old to run variants: update it";
       if (const std::string unavailable = unavailable_text(task); !unavailable.empty())
         stop = {.is_outage = true,
                 .error = {ErrorCode::kInfeasible,
                           task.task.avoided.empty() ? unavailable : unavailable + "; without it: " + stop->error.message}};
-      assigned.lacks_capacity = needs_more_servers(input.fleet, profiles, least);
-      assigned.plan.admitted = false;
-      deployer_.stop(task, {.is_refused = !stop->is_outage, .cause = std::move(stop->error)});
+      stop_task(task, std::move(*stop), needs_more_servers(input.fleet, profiles, least));
       continue;
     }
     is_known = true;
-    const bool has_routes = assigned.place && !assigned.plan.tiled;
+    const bool has_routes = assigned.place && !assigned.plan.tiled && !assigned.is_unreserved;
     input.tasks.push_back(position);
     input.fleet.tasks.push_back(std::move(asked));
     input.history.push_back(
@@ -132,7 +156,8 @@ PlanningInput FleetPlanner::make_input() {
          .tile_nodes = assigned.tile_nodes,
          .full_rate_hz = task.task.rate_hz,
          .may_lower_rate = may_lower_rate,
-         .takes_any_rate = takes_any_rate});
+         .takes_any_rate = takes_any_rate,
+         .has_slow_server = has_slow_server(outage, assigned.home.value_or(assigned.plan.routes))});
   }
   // Without preemption, they could find their gateways taken.
   if (wanted_.setup().readmit.evictions > 0)
@@ -183,8 +208,32 @@ void FleetPlanner::replan() {
   is_plan_due_ = true;
 }
 
+bool FleetPlanner::gains_from(const Outage& proposal) {
+  std::vector<RateChange> changes;
+  const auto add_change = [&](const ManagedTask& task, double guaranteed) {
+    if (task.assigned.place && (guaranteed > 0 || !task.assigned.is_unreserved))
+      changes.push_back({task.task.priority, achieved_share(task, now()), guaranteed});
+  };
+  const PlanningInput input = input_on(proposal, [&](const ManagedTask& task, const Stop&, bool) { add_change(task, 0); });
+  const SearchOptions search = search_options();
+  const auto next =
+      searches_.run([&] { return fleet::replan(input.fleet, costs_.profiles(), input.history, search.limits, search.quick); });
+  if (!next) return false;
+  for (std::size_t i = 0; i < input.tasks.size(); ++i) {
+    const ManagedTask& task = *wanted_.tasks()[input.tasks[i]];
+    const FleetTaskPlan& planned = next->plan.tasks[i];
+    const double share = planned.admitted ? next->fleet.tasks[i].rate_hz / task.task.rate_hz : 0;
+    // A task that stays where it is gains from those that leave.
+    const bool is_slowed = !speed_.slow_nodes().effect_on(speed_.facts(), task).causes.empty();
+    if (is_slowed || planned.routes != task.assigned.plan.routes || share != task.assigned.rate_share) add_change(task, share);
+  }
+  const bool gains = gives_more_results(changes);
+  log_decision("plan: one for the measured speeds would give {} results to {} tasks", gains ? "more" : "no more", changes.size());
+  return gains;
+}
+
 bool FleetPlanner::follow_site(bool has_new_costs) {
-  const std::optional<std::string> change = speed_.update();
+  const std::optional<std::string> change = speed_.update([&](const Outage& proposal) { return gains_from(proposal); });
   if (!change && !has_new_costs) return false;
   const std::string why = change.value_or("profiles or cameras were measured");
   const bool has_moved =
@@ -268,8 +317,10 @@ void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, cons
     ManagedTask& task = *wanted_.tasks()[input.tasks[i]];
     has_arrival = has_arrival || (plan.tasks[i].admitted && !task.assigned.was_admitted);
     has_move = has_move || (plan.tasks[i].admitted && task.assigned.place && task.assigned.plan.routes != plan.tasks[i].routes);
-    task.assigned.plan = plan.tasks[i];
     task.assigned.lacks_capacity = !plan.tasks[i].admitted;
+    // A submission's own reason is an eviction.
+    if (!plan.tasks[i].admitted && !reasons.contains(i) && keep_unreserved(task)) continue;
+    task.assigned.plan = plan.tasks[i];
     task.assigned.tile_nodes.clear();
     if (!plan.tasks[i].admitted) {
       refuse(task, input, i, reasons);
@@ -291,6 +342,35 @@ void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, cons
   review_.schedule(now() + interval);
 }
 
+bool FleetPlanner::keep_unreserved(ManagedTask& task) {
+  TaskAssignment& assigned = task.assigned;
+  const SiteFacts facts = speed_.facts();
+  if (!assigned.place || !is_valid(facts.site, facts.profiles, as_planned(facts.site, task), assigned.plan.routes) ||
+      crosses_outage(facts.seen, assigned.place->nodes))
+    return false;
+  std::string cause;
+  for (const TaskRoute& route : assigned.plan.routes)
+    for (const SiteResource& resource : resources_on(task.task, route)) {
+      // Nothing would hold it to a power budget, or keep its frames from filling a slow link.
+      const auto slow = facts.basis.slow.find(resource);
+      if (has_power_budget(facts.site, resource.to) || (resource.is_link() && slow != facts.basis.slow.end())) return false;
+      if (slow != facts.basis.slow.end()) cause = slowness_text(facts.site.cluster, resource, slow->second);
+    }
+  if (cause.empty()) return false;
+  assigned.rate_note = "it has no guaranteed rate, and runs on spare capacity: " + cause;
+  if (std::exchange(assigned.is_unreserved, true)) return true;
+  for (TaskRunner::SourcePlan& way : assigned.place->ways) way.shares.clear();
+  deployer_.assign(task, false);
+  deployer_.advance(task);
+  return true;
+}
+
+// A task that was never admitted has lost nothing to a slow node or link.
+bool FleetPlanner::is_down(const ManagedTask& task, const Outage& outage) const {
+  if (task.assigned.was_admitted) return !loss_of(wanted_.fleet(), outage, task.task).empty();
+  return !loss_of(wanted_.fleet(), {.nodes = outage.nodes, .sources = outage.sources, .links = outage.links}, task.task).empty();
+}
+
 void FleetPlanner::refuse(ManagedTask& task, const PlanningInput& input, std::size_t index, const Reasons& reasons) {
   const FleetTask& asked = input.fleet.tasks[index];
   const bool is_outage = !loss_of(wanted_.fleet(), input.outage, asked).empty();
@@ -301,7 +381,8 @@ void FleetPlanner::refuse(ManagedTask& task, const PlanningInput& input, std::si
     why = reasons.at(index);
   else if (!asked.avoided.empty())
     why = unavailable_text(task) + "; without it: " + why;
-  deployer_.stop(task, {.is_refused = !is_outage && asked.avoided.empty(), .cause = {ErrorCode::kInfeasible, std::move(why)}});
+  deployer_.stop(task, {.is_refused = !(is_outage && is_down(task, input.outage)) && asked.avoided.empty(),
+                        .cause = {ErrorCode::kInfeasible, std::move(why)}});
 }
 
 Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const Outage& outage, std::size_t index) {
@@ -312,6 +393,7 @@ Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const O
   if (loss.empty() && !asked.avoided.empty())
     loss = fmt::format("node '{}' is unavailable to it", wanted_.node_name(asked.avoided.front()));
   assigned.was_admitted = true;
+  assigned.is_unreserved = false;
   assigned.rate_share = is_imposed_ ? 1 : asked.rate_hz / task.task.rate_hz;
   assigned.rate_note.clear();
   if (assigned.rate_share < 1)

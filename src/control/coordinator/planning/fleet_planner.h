@@ -2,8 +2,8 @@
 // itself is in planning/fleet/replan.h. Only the coordinator's thread uses it.
 //
 // A task gets a place where a plan of the queueing model holds. Otherwise it is refused with what it lacks, or it is down because
-// a node that it needs does not respond. Tasks that run stay where they are if they can. An online policy first decides
-// which tasks may run at all (online_admission.h).
+// a node that it needs does not respond. A slow node stops no task. Tasks that run stay where they are if they can. An online
+// policy first decides which tasks may run at all (online_admission.h).
 #pragma once
 
 #include <functional>
@@ -69,6 +69,13 @@ class FleetPlanner {
   void run_jobs() { review_.run_jobs(); }
 
  private:
+  using StopTask = std::function<void(ManagedTask&, Stop, bool lacks_capacity)>;
+  // Calls `stop` for the tasks that cannot run on that basis.
+  PlanningInput input_on(const Outage& outage, const StopTask& stop);
+  bool gains_from(const Outage& proposal);
+  // For a task that a plan leaves out. False: it has to stop, for another cause than slow nodes.
+  bool keep_unreserved(ManagedTask& task);
+  bool is_down(const ManagedTask& task, const Outage& outage) const;
   void adopt(PlanningInput input, Replanned next);
   void refuse(ManagedTask& task, const PlanningInput& input, std::size_t index, const Reasons& reasons);
   Place admit(ManagedTask& task, const PlannedSite& planned, const Outage& outage, std::size_t index);

@@ -70,6 +70,8 @@ void log_differences(const WantedFleet& wanted, const PlanningInput& input, cons
 
 std::string PlanLog::text_of(const ManagedTask& task) const {
   if (!task.assigned.place) return "not running";
+  if (task.assigned.is_unreserved)
+    return placement_text(wanted_.cluster(), task.assigned.plan, task.task, 1) + " without a guarantee";
   return placement_text(wanted_.cluster(), task.assigned.plan, task.task, task.assigned.rate_share);
 }
 
@@ -86,7 +88,8 @@ bool PlanLog::record(const std::string& why, StoppedTasks stopped, const std::fu
     const std::string after = text_of(task);
     if (before[i].empty() || after == before[i]) continue;
     change.moves.push_back({task.name(), before[i], after});
-    const std::optional<Millis> bound = task.assigned.place ? task.assigned.plan.bound : std::nullopt;
+    const std::optional<Millis> bound =
+        task.assigned.place && !task.assigned.is_unreserved ? task.assigned.plan.bound : std::nullopt;
     if (named.size() < kMovesNamed)
       named.push_back(
           fmt::format("{} {}{}", task.name(), after, bound ? fmt::format(" (within {})", format_millis(*bound)) : ""));

@@ -45,7 +45,9 @@ const Replanned* PlanReview::fresh_plan(SteadyTime now, const PlanningInput& inp
     task.rate_hz = input.history[i].full_rate_hz;
     task.tiled.reset();
     inputs.may_lower_rate.push_back(input.history[i].may_lower_rate);
-    history.push_back({.full_rate_hz = task.rate_hz, .may_lower_rate = input.history[i].may_lower_rate});
+    history.push_back({.full_rate_hz = task.rate_hz,
+                       .may_lower_rate = input.history[i].may_lower_rate,
+                       .has_slow_server = input.history[i].has_slow_server});
   }
   const bool was_awaited = search_ && std::exchange(search_->is_awaited, false);
   if (search_ && search_->plan && search_->inputs == inputs) return &*search_->plan;

@@ -125,6 +125,23 @@ void add_plan(const FleetParts& parts, const ManagedTask& task, TaskView& view) 
   add_routes(parts, task, view);
 }
 
+void add_slowdown(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
+  if (!task.assigned.place || task.run.runs_locally()) return;
+  const SlowNodes::Effect effect =
+      task.assigned.is_unreserved ? SlowNodes::Effect{.share = 0} : parts.speed.slow_nodes().effect_on(parts.speed.facts(), task);
+  const double planned_hz = view.rate_share * task.task.rate_hz;
+  view.rate_share *= effect.share;
+  for (RouteView& route : view.routes) route.rate_hz *= effect.share;
+  if (effect.share < 1) view.bound.reset();
+  if (effect.causes.empty()) return;
+  const std::string causes = fmt::format("{}", fmt::join(effect.causes, "; "));
+  if (effect.share < 1)
+    view.notes.push_back(fmt::format("its guaranteed rate is lowered from {:.3g}/s to {:.3g}/s: {}", planned_hz,
+                                     effect.share * planned_hz, causes));
+  else if (task.assigned.rate_note.empty())
+    view.notes.push_back(causes);
+}
+
 // Replaces the plan's routes with those that the runner has and that respond.
 void show_deployed_routes(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
   const WantedFleet& wanted = parts.wanted;
@@ -271,6 +288,7 @@ TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
   add_plan(parts, task, view);
   std::ranges::move(unavailable_notes(parts.wanted.fleet(), parts.costs, task), std::back_inserter(view.notes));
   add_transition(parts, task, view);
+  add_slowdown(parts, task, view);
   add_source_state(parts.wanted.fleet(), task, now, view);
   return view;
 }
