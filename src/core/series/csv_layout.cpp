@@ -212,7 +212,7 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
     names.push_back(layout.columns[column]);
   }
   const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
-  // InfluxDB numbers the tables of each export anew.
+  // InfluxDB restarts its table numbers in each export.
   if (const auto table = std::ranges::find(names, "table");
       table != names.end() && names.size() > std::max<std::size_t>(wanted, 1) &&
       !columns_named(layout.columns, "result").empty() && !columns_named(layout.columns, "_time").empty()) {

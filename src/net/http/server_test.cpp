@@ -98,11 +98,11 @@ TEST(HttpServer, AnswersOneRequestAfterTheOtherOnAConnection) {
 }
 
 TEST(HttpServer, OnlyAClientThatHasStoppedReadingAbandonsItsRequest) {
-  const std::chrono::milliseconds patience(kPatienceMs);
+  const std::chrono::milliseconds timeout(kPatienceMs);
   const CancelToken may_respond, was_abandoned;
   const auto server = serve({.listen = {}, .watches_clients = true}, [&](const Request& request) {
     const auto watch = request.abandoned.watch([&] { was_abandoned.cancel(); });
-    (request.path == "/gone" ? was_abandoned : may_respond).wait_for(patience);
+    (request.path == "/gone" ? was_abandoned : may_respond).wait_for(timeout);
     return echo(request);
   });
   const Caller reading(*server);
@@ -113,7 +113,7 @@ TEST(HttpServer, OnlyAClientThatHasStoppedReadingAbandonsItsRequest) {
   may_respond.cancel();
   EXPECT_THAT(reading.hear(), AllOf(StartsWith("HTTP/1.1 200 OK\r\n"), HasSubstr("GET /a")));
   Caller(*server).send("GET /gone HTTP/1.1\r\n\r\n");
-  EXPECT_TRUE(was_abandoned.wait_for(patience));
+  EXPECT_TRUE(was_abandoned.wait_for(timeout));
 }
 
 TEST(HttpServer, WhoAsksFirstIsToldToGoOn) {

@@ -195,7 +195,7 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
     };
     Status ran;
     if (turn->wanted()) {
-      // It ends when the caller gives up, and begins anew when it is preempted.
+      // The run ends when the caller cancels, and restarts after a preemption.
       const auto watch = claim.cancel.watch([wanted = *turn->wanted()] { wanted.cancel(); });
       ran = run(*turn->wanted());
       if (!ran && ran.error().code == ErrorCode::kCancelled && turn->wanted()->cancelled() && !claim.cancel.cancelled()) {

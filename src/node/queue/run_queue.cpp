@@ -123,7 +123,7 @@ void RunQueue::remove(SteadyTime now, const Ticket& ticket, bool is_complete) {
   if (!has_run) return;
   free_ += entry.demand.workers;
   if (is_complete) task.completed_at = now;
-  // A hopeless run has taken only time that nobody wanted.
+  // A hopeless run has used only idle time.
   if (!is_complete && entry.demand.job.is_hopeless(entry.started)) return;
   task.used.add(now, now - entry.started);
   tenants_.at(*task.tenant).used.add(now, now - entry.started);
