@@ -33,6 +33,7 @@ Verdict verdict_on(const std::vector<Job>& jobs) { return triage(jobs, {.now = k
 TEST(TriageRule, PrioritiesCountOnlyWhenSomethingWouldBeLate) {
   std::vector<Job> jobs = frames_due_in({100, 200});
   jobs[1].priority = 5;
+  jobs[1].task_use = 1.2;  // Without its priority, it would lose.
   EXPECT_EQ(verdict_on(jobs).next, 0);
   jobs[1].deadline -= 1ms;
   EXPECT_EQ(verdict_on(jobs).next, 1);
