@@ -250,6 +250,7 @@ TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& lo
 Status TaskSource::deploy(std::vector<PlanRoute> plans, DispatchTerms terms, bool is_lowered, const Cluster& cluster,
                           const CancelToken& cancel) {
   terms.contract.may_drop = may_drop(is_lowered);
+  terms.contract.keeps_late_results = !may_drop(false);
   if (is_lowered) terms.contract.period = Millis(1e3 / (task_.rate_hz * task_.sources[source_].share));
   auto seen = std::make_shared<Cluster>(cluster);
   seen->source = static_cast<NodeId>(task_.sources[source_].node);

@@ -61,6 +61,7 @@ void set_drop_rule(HostedDispatch& terms, const wire::StartStream& request, cons
   const bool is_lowered = terms.interval_us < request.interval_us;
   // A dropped frame would reset the state, which must outlast the backlog of a fail-over.
   terms.contract.may_drop = camera != nullptr && !camera->is_lossless() && (!has_state || is_lowered);
+  terms.contract.keeps_late_results = has_state;
   if (is_lowered) terms.contract.period = Millis(1e3 / rate_of(terms.interval_us));
 }
 

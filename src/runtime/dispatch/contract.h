@@ -45,6 +45,8 @@ struct Contract {
   std::string group = {};
   std::map<std::string, VideoLevels> video = {};  // by RouteTerms::option
   std::uint64_t fleet = 0;                        // as in wire::Urgency
+  // It may drop only because its rate is lowered, so a frame that has been sent keeps its result.
+  bool keeps_late_results = false;
   bool operator==(const Contract&) const = default;
 };
 

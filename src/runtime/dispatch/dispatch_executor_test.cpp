@@ -100,6 +100,9 @@ TEST(DispatchExecutor, NodesLearnTheDeadlineAndMayDropOnlyLiveFrames) {
       ASSERT_TRUE(dispatching.run({.inputs = {}, .frame = {.sequence = window}, .timeout = 105s}));
       EXPECT_EQ(seen, (wire::Urgency{true, may_drop && window == 0, true, 5000, 0, 7, 9}));
     }
+  dispatching.offer({.guaranteed_hz = 1, .deadline = 100s, .may_drop = true, .keeps_late_results = true}, {route(1, note)});
+  ASSERT_TRUE(dispatching.run({.inputs = {}, .timeout = 105s}));
+  EXPECT_TRUE(seen.has_deadline && !seen.may_drop);
 }
 
 TEST(DispatchExecutor, AFrameThatANodeDropsFailsNoRoute) {

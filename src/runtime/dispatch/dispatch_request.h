@@ -176,7 +176,7 @@ class DispatchHub::Request final : public Executor::Pending {
     const Millis grace = attempt.began + std::min<Nanos>(attempt.request.timeout, limits::kRequestDeadlineMax) - due;
     return {.has_deadline = true,
             // A window of readings or sound has no successor that could replace it.
-            .may_drop = contract.may_drop && request_.frame.sequence == 0,
+            .may_drop = contract.may_drop && !contract.keeps_late_results && request_.frame.sequence == 0,
             .is_guaranteed = action.is_guaranteed && !action.is_standby,
             .grace_ms = static_cast<std::uint32_t>(std::clamp<double>(std::round(grace.count()), 0, UINT32_MAX)),
             .priority = static_cast<std::int16_t>(contract.priority),
