@@ -59,7 +59,7 @@ BENCHMARKS = {
                            "200 fleets against the rivals, and the first 40 for arrivals.", needs_idle=False,
                            page="docs/papers/splitting.md"),
     "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals."),
-    "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --runs "${NEIGHBOUR_RUNS:-3}"'],
+    "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --runs "${NEIGHBOUR_RUNS:-3}" --phases 1:8,0.7:16,0.5:20,1:20'],
                            "Shares of the wanted results; the first table has the medians of the runs."),
     "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with three fleets at a time."),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
