@@ -90,6 +90,10 @@ void write_coded_frames(const std::string& folder) {
   const WireTensor tensor = coded_tensor(0, DType::kFloat32, std::array<std::int64_t, 3>{1, 4, 16}, 100).value();
   write_message(folder + "/frame/RUN-coded", Run{.epoch = 7, .stage = 3, .deadline_us = 1000, .tensors = {tensor}});
   write_message(folder + "/frame/RUN-quantiser", Run{.epoch = 7, .deadline_us = 1000, .tensors = {tensor}, .quantiser = 36});
+  const Urgency urgency{.has_deadline = true, .grace_ms = 500, .priority = 3, .fleet = 9, .cores = CoreUse::kAll};
+  write_message(folder + "/frame/RUN-urgency", Run{.epoch = 7, .deadline_us = 1000, .tensors = {tensor}, .urgency = urgency});
+  write_message(folder + "/frame/MEASURE_MODEL-speeds", MeasureModel{.wants_speeds = true});
+  write_message(folder + "/frame/PROFILE_PIECE-cores", ProfilePiece{.cores = 4});
   RunResult result{.epoch = 7, .tensors = {tensor}};
   result.stages.push_back({.node = "server", .stage = 3, .compute_ns = 5, .decode_ns = 6, .encode_ns = 7});
   write_message(folder + "/frame/RESULT-coded", result);

@@ -63,6 +63,18 @@ class Workers(Case):
         self.assertEqual(workers, 1)
         self.assertNotIn("profiled", notes)
 
+    def test_cached_speeds_follow_the_node_and_idle_cores_change_no_result(self):
+        def speeds_after_a_run():
+            self.tideline("run", "m.onnx", "--cluster", "site.yaml", "--profile-time", "0.1", "-n", "6", "--verify")
+            (file,) = (self.folder / "site.yaml.profiles").glob("*.profile.json")
+            return json.loads(file.read_text()).get("speeds")
+
+        self.tideline("zoo", "squeezenet", "-o", "m.onnx")
+        self.start("--workers", "2", "--idle-cores")
+        self.assertEqual(speeds_after_a_run()["cores"], 2)
+        self.start("--workers", "2", "--threads", "1")
+        self.assertIsNone(speeds_after_a_run())
+
     def test_local_nodes_have_the_workers_of_the_file(self):
         self.tideline("zoo", "lenet5", "-o", "m.onnx")
         for keys, workers in (({}, 1), ({"workers": 3}, 3)):

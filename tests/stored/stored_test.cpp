@@ -149,6 +149,9 @@ void expect_profile(const std::string& name) {
   EXPECT_EQ(profile.threads, file["threads"]);
   EXPECT_EQ(profile.date, file["date"].get<std::string>());
   EXPECT_EQ(profile.whole.count(), file["whole_ms"]);
+  if (const Json speeds = file.value("speeds", Json()); !speeds.is_null()) {
+    EXPECT_EQ(profile.speeds, (CoreSpeeds{speeds["cores"], speeds["lone"], speeds["busy"], speeds["provisional"]}));
+  }
   EXPECT_EQ(profile.segment_overhead.count(), file["segment_overhead_ms"]);
   ASSERT_EQ(profile.blocks.size(), file["blocks"].size());
   ASSERT_EQ(profile.cuts.size(), profile.blocks.size() + 1);
@@ -177,6 +180,7 @@ TEST(StoredProfile, Version1) {
   expect_profile("profile-1.json");
   expect_profile("profile-1-codecs.json");
   expect_profile("profile-1-sizes.json");
+  expect_profile("profile-1-speeds.json");
 }
 
 TEST(StoredProfile, ThoseThatNodesMeasuredWithTheirReach) {

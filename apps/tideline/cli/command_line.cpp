@@ -397,6 +397,7 @@ TIDELINE_OPTION_TYPE(std::optional<std::uint32_t>)
 TIDELINE_OPTION_TYPE(std::optional<std::uint64_t>)
 TIDELINE_OPTION_TYPE(std::optional<float>)
 TIDELINE_OPTION_TYPE(std::optional<double>)
+template Option* App::add_option_function<int>(const std::string&, const std::function<void(const int&)>&, const std::string&);
 template Option* App::add_option_function<std::string>(const std::string&, const std::function<void(const std::string&)>&,
                                                        const std::string&);
 template Option* App::add_option_function<std::vector<std::string>>(const std::string&,

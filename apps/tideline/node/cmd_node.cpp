@@ -29,7 +29,6 @@
 #include "net/transport/transport.h"
 #include "net/trust/credentials.h"
 #include "net/trust/names.h"
-#include "node/daemon/idle_cores.h"
 #include "node/daemon/model_fetcher.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
@@ -146,6 +145,8 @@ void set_workers(const NodeArguments& options, NodeOptions& node) {
   const int threads = options.threads.value_or(1);
   const bool is_accelerated = options.device != "cpu";
   node.workers = options.workers.value_or(options.threads || options.slowdown > 1 || is_accelerated ? 1 : cores);
+  const bool is_emulated = options.slowdown > 1 || !options.slowdown_profiles.empty() || options.follows_input;
+  node.uses_idle_cores = !options.threads && !is_accelerated && !is_emulated;
   if (const auto quota = cpu_quota_cores(); quota && *quota < node.workers * threads)
     log(LogLevel::kWarning,
         fmt::format("the CPU quota is {:.3g} cores, but plans count on {}: this node may be given more work than it can do",
@@ -295,10 +296,6 @@ Status run_node(NodeArguments options, Context& context) {
   // One arena for all has cost a stream no processor time that could be told from noise.
   use_one_heap_arena();
   TIDELINE_TRY(auto engine, make_engine(engine_options, options.device));
-  if (options.uses_idle_cores && node_options.workers > 1) {
-    TIDELINE_TRY(auto wide, make_engine({.threads = node_options.workers, .memory = node_options.memory}));
-    engine = with_idle_cores(std::move(engine), std::move(wide));
-  }
   // The libraries of accelerators allocate without asking.
   if (node_options.memory_bytes >= kMemoryCeilingMin && engine->device() == "cpu" && node_options.memory->take(kProcessBytes))
     set_memory_ceiling(node_options.memory_bytes);
@@ -377,7 +374,7 @@ void add_node_command(CLI::App& app, Context& context) {
   command->add_option("--name", options->name, "This node's name in the cluster file; with --trust, the certificate's name")
       ->capture_default_str();
   command->add_option("--listen", options->listen, "Address to listen on; beyond loopback, use --trust")->capture_default_str();
-  command->add_option("--threads", options->threads, "Threads per inference run (default: 1)")
+  command->add_option("--threads", options->threads, "Threads per inference run (default: the idle cores, and 1 under load)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   add_device_option(*command, options->device);
   command
@@ -481,8 +478,8 @@ void add_node_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   // Not on_run(): joining creates the trust folder that it would open.
   auto* idle_cores = command->add_flag("--idle-cores", options->uses_idle_cores,
-                                       "Give a lone request the cores of all workers; weights then take twice the memory");
-  for (const char* other : {"--threads", "--device", "--slowdown", "--slowdown-profile", "--memory"}) idle_cores->excludes(other);
+                                       "Give a lone request the cores of all workers, which is the default");
+  for (const char* other : {"--threads", "--device", "--slowdown", "--slowdown-profile"}) idle_cores->excludes(other);
   command->callback([options, command, &context] {
     options->has_name = command->get_option("--name")->count() > 0;
     if (context.quiet) set_default_log_level(LogLevel::kError);

@@ -56,9 +56,12 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
                   "model.yaml (docs/formats/model.md). Default, except for arrays: NAME.yaml beside NAME.onnx, or else inferred")
       ->type_name("FILE");
   add_sample_options(command, arguments);
-  command.add_option("--threads", arguments.threads, "Threads per inference run")
+  const auto set_threads = [&arguments](const int& threads) {
+    arguments.threads = threads;
+    arguments.has_threads = true;
+  };
+  command.add_option_function<int>("--threads", set_threads, "Threads per inference run (default: the idle cores)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))
-      ->capture_default_str()
       ->type_name("N");
 }
 

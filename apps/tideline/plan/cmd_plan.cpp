@@ -73,10 +73,16 @@ void check_placement_options(const CLI::App& command, const Options& options) {
 }
 
 Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
-  if (options.machines.is_given()) return options.machines.cluster();
-  if (!options.cluster.empty()) return read_cluster(options.cluster);
-  print_note(context, "no --cluster given: planning for this machine alone");
-  return this_machine();
+  const bool has_two = options.machines.is_given();
+  if (!has_two && !options.cluster.empty()) return read_cluster(options.cluster);
+  if (!has_two) print_note(context, "no --cluster given: planning for this machine alone");
+  Cluster assumed = has_two ? options.machines.cluster() : this_machine();
+  for (Node& node : assumed.nodes) {
+    node.chooses_threads = !options.inputs.model.has_threads;
+    node.threads = options.inputs.model.threads;
+    node.workers = std::max(1, node.workers.value_or(1) / node.threads);
+  }
+  return assumed;
 }
 
 Status print_notes(const Context& context, const Options& options, const PlanAnswer& answer) {

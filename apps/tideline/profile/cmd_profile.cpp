@@ -36,6 +36,7 @@
 #include "planning/choose/tile_offer.h"
 #include "planning/measure/measure.h"
 #include "planning/measure/power_bench.h"
+#include "planning/profile/core_speeds.h"
 #include "planning/profile/host_load.h"
 #include "planning/profile/short_profile.h"
 #include "planning/profile/variant_profiles.h"
@@ -65,6 +66,7 @@ struct ProfileArguments {
   std::string predictor;            // empty: kernels
   std::string device;
   bool background = false;
+  std::optional<int> workers;
   std::string memory;
   Bytes memory_bytes = 0;          // parsed
   std::string cluster;             // its nodes measure; empty: this host does
@@ -205,6 +207,13 @@ void print_summary(const Profile& profile) {
              printable(profile.host), profile.threads, profile.threads == 1 ? "thread" : "threads", profile.engine,
              format_millis(profile.whole), format_millis(profile.whole_spread), format_bytes(profile.whole_memory_bytes),
              profile.blocks.size());
+  if (const auto& speeds = profile.speeds) {
+    const Millis lone = segment_time(for_lone_request(profile), 0, static_cast<std::uint32_t>(profile.blocks.size()) - 1);
+    fmt::print("with {} {}: {} for a lone request, {:.1f} requests per second under full load{}\n", speeds->cores,
+               speeds->cores == 1 ? "worker" : "workers", format_millis(lone),
+               1e3 * speeds->cores / (speeds->busy * profile.whole.count()),
+               speeds->is_provisional ? " (other work held cores)" : "");
+  }
   // Times are of the processor: the clock says what else was going on.
   if (profile.whole_wall > profile.whole * kBusy)
     fmt::print(
@@ -285,7 +294,9 @@ MeasureOptions measure_options(Context& context, const ProfileArguments& argumen
               [&progress](double done, std::string_view what) {
                 progress.advance_to(static_cast<std::size_t>(100 * std::clamp(done, 0.0, 1.0)), what);
               },
-          .memory_bytes = arguments.memory_bytes};
+          .memory_bytes = arguments.memory_bytes,
+          .workers =
+              arguments.model.has_threads ? 0 : arguments.workers.value_or(std::min(allowed_cores(), limits::kEngineThreadsMax))};
 }
 
 // Of the time, what idling and computing take while power is measured, and their bounds.
@@ -382,6 +393,9 @@ Status profile_on_nodes(Context& context, const ProfileArguments& arguments, Mil
 
 Status profile(Context& context, ProfileArguments arguments) {
   TIDELINE_TRY(const Millis time, parse_seconds(arguments.time));
+  if (arguments.workers && (arguments.model.has_threads || !arguments.cluster.empty() || !arguments.predict.empty() ||
+                            (!arguments.device.empty() && arguments.device != "cpu")))
+    CLI::refuse("--workers", "cannot be combined with --threads, --cluster, --predict or an accelerator");
   if (!arguments.memory.empty()) {
     if (!arguments.cluster.empty() || arguments.check || !arguments.predict.empty())
       CLI::refuse("--memory", "cannot be combined with --cluster, --check or --predict");
@@ -531,6 +545,10 @@ void add_profile_command(CLI::App& app, Context& context) {
       ->add_option("--memory", arguments->memory,
                    "Measure the model in pieces if it needs more than this (default: three quarters of the host's memory)")
       ->type_name("SIZE");
+  command
+      ->add_option("--workers", arguments->workers, "Measure the speeds of a node with so many workers (default: one per core)")
+      ->check(CLI::Range(1, limits::kEngineThreadsMax))
+      ->type_name("N");
   command->add_flag("--background", arguments->background,
                     "Run at the lowest CPU priority; print progress lines instead of tables");
   std::vector<std::string> predictors;

@@ -63,7 +63,7 @@ Status place_served_models(const ServeArguments& arguments, const Context& conte
     const int workers = arguments.workers.value_or(cores);
     const int threads = arguments.threads.value_or(cores);
     // Concurrent requests share the engine's helper threads, of which more than the cores would be of no use.
-    task.engine = local_engine(threads, std::clamp(cores / threads, 1, workers));
+    task.engine = local_engine(arguments.threads.value_or(0), std::clamp(cores / threads, 1, workers));
     options.queue.running = static_cast<std::size_t>(workers);
     return {};
   }

@@ -58,7 +58,8 @@ TaskSpec spec_of(const DeploymentOptions& options) {
 
 EngineOptions local_engine(int threads, int concurrent_runs) {
   return {.threads = threads == 0 ? std::min(allowed_cores(), limits::kEngineThreadsMax) : threads,
-          .concurrent_runs = concurrent_runs};
+          .concurrent_runs = concurrent_runs,
+          .is_elastic = threads == 0};
 }
 
 Result<Deployment> Deployment::open(const DeploymentOptions& options, const Control& control) {

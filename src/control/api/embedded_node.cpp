@@ -12,7 +12,9 @@ EmbeddedNode::EmbeddedNode(TempFolder folder, std::unique_ptr<Engine> engine)
 
 EmbeddedNode::~EmbeddedNode() = default;
 
-Result<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const EngineOptions& engine) {
+Result<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const EngineOptions& given) {
+  EngineOptions engine = given;
+  if (given.is_elastic) engine.threads = 1;
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-gates"));
   TIDELINE_TRY(std::unique_ptr<Engine> made, make_engine(engine));
   std::unique_ptr<EmbeddedNode> node(new EmbeddedNode(std::move(folder), std::move(made)));
@@ -22,6 +24,7 @@ Result<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const EngineOptions& e
   options.listen = {self.host, self.port};
   options.store_folder = node->folder_.path();
   options.workers = std::max(engine.concurrent_runs, allowed_cores() / engine.threads);
+  options.uses_idle_cores = given.is_elastic;
   TIDELINE_TRY(node->server_, NodeServer::start(options, node->transport(), node->transport(), *node->engine_));
   return node;
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "control/api/open_deployment.h"
 #include "net/transport/tls.h"
 #include "runtime/executors/private_executor.h"
 
@@ -9,7 +10,8 @@ namespace tideline {
 namespace {
 
 EngineOptions engine_of(const TaskSpec& spec) {
-  return spec.engine.value_or(EngineOptions{.threads = spec.inputs.model.threads});
+  const ModelArguments& model = spec.inputs.model;
+  return spec.engine.value_or(local_engine(model.has_threads || model.threads > 1 ? model.threads : 0));
 }
 
 // A dropped frame would reset the state. Without a live input, the frames are files or have callers that wait.

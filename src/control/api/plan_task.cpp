@@ -41,6 +41,7 @@ PlanChoice choice_of(const Task& task) {
     task.refused_video.remove_from(*usable);
     choice.lossy = usable;
   }
+  choice.overlaps_runs = spec.in_flight > 1 && !spec.takes_requests();
   choice.is_pipelined = spec.in_flight > 1 || spec.takes_requests();
   choice.question.prefers_full_model = spec.replans() && !choice.max_loss;
   // `run` also takes a tolerance for --verify alone.
@@ -179,7 +180,10 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
   const ConfigLookup lookup = find_config(given.then.model, given.then.config);
   TIDELINE_CHECK_OK(lookup.noise);
   ModelArguments& model = spec.inputs.model;
-  model = {.model = given.then.model, .config = lookup.file, .threads = given.inputs.model.threads};
+  model = {.model = given.then.model,
+           .config = lookup.file,
+           .threads = given.inputs.model.threads,
+           .has_threads = given.inputs.model.has_threads};
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-then"));
   TIDELINE_TRY(model.input, write_sample_crop(folder));
   TIDELINE_TRY(FoundConfig config, FoundConfig::for_pictures(caller, model, ""));

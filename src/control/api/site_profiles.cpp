@@ -33,6 +33,7 @@
 #include "planning/choose/measure_model.h"
 #include "planning/choose/profile_file.h"
 #include "planning/choose/tile_offer.h"
+#include "planning/profile/core_speeds.h"
 #include "planning/profile/host_load.h"
 #include "planning/profile/profile.h"
 #include "planning/profile/short_profile.h"
@@ -50,6 +51,10 @@ constexpr std::chrono::seconds kNextWord{20};
 constexpr std::chrono::milliseconds kAskAgain{250};
 constexpr std::chrono::milliseconds kAskAgainShort{20};
 constexpr std::chrono::milliseconds kReport{20};
+// Provisional speeds are measured again after this time. A start waits for that only as long as an idle node would need.
+constexpr std::chrono::minutes kProvisionalLife{1};
+constexpr Millis kSpeedsWaitMin{3000};
+constexpr double kSpeedsWaitRuns = 20;
 // Hosts that are asked at the same time.
 constexpr std::size_t kHostsAtOnce = 32;
 
@@ -86,6 +91,7 @@ class Asking {
         is_direct_(nodes.size(), 0),
         is_silent_(nodes.size(), 0),
         kinds_(nodes.size()),
+        cores_(nodes.size()),
         found_(nodes.size()),
         percent_(nodes.size(), 0) {
     std::map<std::string, std::vector<std::size_t>> hosts;
@@ -176,7 +182,6 @@ class Asking {
     return status && status->memory_max_bytes > 0 ? status->memory_max_bytes : node(i).memory_bytes.value_or(~Bytes{0});
   }
 
-  // Times are of one run, so a change of the node's workers needs no new measurement.
   void compare_settings(std::size_t i) {
     const auto status = status_of(i);
     std::vector<std::string> notes = status ? setting_mismatches(node(i), *status) : std::vector<std::string>();
@@ -196,7 +201,36 @@ class Asking {
     is_silent_[i] = !it && is_offline(it.error()) ? 1 : 0;
     if (!it) return last_known(i, cache, it.error());
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
-    return find_or_measure(i, host, cache);
+    cores_[i] = static_cast<int>(it->piece.cores);
+    TIDELINE_TRY(SiteProfile found, find_or_measure(i, host, cache));
+    if (is_direct_[i] != 0) refresh_speeds(i, cache, found);
+    return found;
+  }
+
+  // Speeds hold for one setting of a node, and provisional ones only until a quieter moment.
+  void refresh_speeds(std::size_t i, const ProfileCache& cache, SiteProfile& found) {
+    auto profile = read_profile_file(found.file);
+    if (!profile || !profile->speeds) return;
+    std::error_code unknown;
+    const auto written = std::filesystem::last_write_time(found.file, unknown);
+    const bool is_due =
+        profile->speeds->is_provisional && !unknown && written + kProvisionalLife < std::chrono::file_clock::now();
+    if (profile->speeds->cores == cores_[i] && !is_due) return;
+    if (cores_[i] == 0) {
+      profile->speeds.reset();
+    } else if (const auto fresh = measure_speeds_again(i, profile->whole)) {
+      profile->speeds = updated(*profile->speeds, *fresh);
+    }
+    if (auto entry = cache.store(kinds_[i], *profile)) found.file = std::move(entry->file);
+  }
+
+  std::optional<CoreSpeeds> measure_speeds_again(std::size_t i, Millis run) {
+    const SteadyTime until = deadline_in(std::chrono::duration_cast<Nanos>(kSpeedsWaitMin + kSpeedsWaitRuns * run));
+    auto part = start(i, kShortProfileTime);
+    found_[i].is_deferred = false;
+    const auto text = part ? fetch(i, std::move(*part), kAskAgainShort, until) : part.error();
+    const auto brief = text ? parse_profile(*text, node(i).name) : text.error();
+    return brief ? brief->speeds : std::nullopt;
   }
 
   Result<SiteProfile> find_or_measure(std::size_t i, const std::vector<std::size_t>& host, const ProfileCache& cache) {
@@ -206,7 +240,8 @@ class Asking {
     // Daemons of one host and one kind have the same times, but one of an earlier release lacks the range codec.
     const bool can_copy = !has_entropy_coded_cut(loaded_.chain);
     for (const std::size_t other : host) {
-      if (!can_copy || other >= i || found_[other].error || kinds_[other] != kind) continue;
+      if (!can_copy || other >= i || found_[other].error || kinds_[other] != kind || (cores_[other] == 0 && cores_[i] > 1))
+        continue;
       if (found_[other].is_short && cached) return site_profile(std::move(*cached), false);
       if (!found_[other].is_new && !found_[other].is_short) continue;
       TIDELINE_TRY(const Profile profile, read_profile_file(found_[other].file));
@@ -227,7 +262,8 @@ class Asking {
     return measure(i, cache, kShortProfileTime);
   }
 
-  Result<Peer::Measured> begin(std::size_t i, const wire::MeasureModel& question, Nanos time) {
+  Result<Peer::Measured> begin(std::size_t i, wire::MeasureModel question, Nanos time) {
+    question.wants_speeds = true;
     const Patience patience(deadline_in(time), cancel_);
     if (is_direct_[i] == 0) return client_.measure(nodes_[i], question, patience);
     TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
@@ -361,6 +397,9 @@ class Asking {
     add_reach(loaded_, *profile);
     // Nodes of earlier releases do not mark it.
     profile->is_short = is_short;
+    if (const auto cached = profile->speeds ? cache.find(kinds_[i]) : std::nullopt)
+      if (const auto stored = read_profile_file(cached->file); stored && stored->speeds && !options_.anew)
+        profile->speeds = updated(*stored->speeds, *profile->speeds);
     if (auto kept = short_if_distorted(i, cache, *profile)) return std::move(*kept);
     TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], *profile, options_.anew));
     return site_profile(std::move(entry), true);
@@ -381,11 +420,13 @@ class Asking {
     return kept;
   }
 
-  Result<std::string> fetch(std::size_t i, Peer::Measured part, std::chrono::milliseconds period) {
+  Result<std::string> fetch(std::size_t i, Peer::Measured part, std::chrono::milliseconds period,
+                            SteadyTime until = SteadyTime::max()) {
     std::string text;
     while (part.piece.bytes == 0 || text.size() < part.piece.bytes) {
       if (part.piece.bytes == 0) {
         say(i, static_cast<int>(part.piece.done_ppm / (limits::kShareMax / 100)));
+        if (std::chrono::steady_clock::now() > until) return Error{ErrorCode::kDeadlineExceeded, "the node is too busy"};
         if (cancel_.wait_for(period)) return Error{ErrorCode::kCancelled, "interrupted"};
       }
       TIDELINE_TRY(part, go_on(i, {.number = part.piece.number, .offset = text.size()}));
@@ -436,9 +477,10 @@ class Asking {
   LazyFiles given_;
   LazyFiles synthetic_;
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`
-  std::vector<char> is_direct_;                  // each written by one thread; so are those of the next three
+  std::vector<char> is_direct_;                  // each written by one thread; so are those of the next four
   std::vector<char> is_silent_;
   std::vector<std::string> kinds_;
+  std::vector<int> cores_;
   std::vector<SiteProfile> found_;
   std::mutex mutex_;
   std::vector<int> percent_;            // guarded by mutex_

@@ -9,6 +9,7 @@
 #include "control/tasks/frame_profiles.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/variant_times.h"
 
@@ -156,7 +157,8 @@ PlanCosts::Update PlanCosts::updated(Update update, std::map<ModelAndNode, Profi
     const auto [model, node] = where;
     update.news.push_back(fmt::format("node {} has measured a {} profile of {}", fleet_.cluster.nodes[node].name,
                                       profile.is_short ? "short" : "full", fleet_.models[model].name));
-    profiles.of[model][node] = profiles.owned.emplace_back(std::make_shared<Profile>(std::move(profile))).get();
+    profiles.of[model][node] =
+        profiles.owned.emplace_back(std::make_shared<Profile>(as_planned(fleet_, node, std::move(profile)))).get();
   }
   for (const auto& [model, format] : formats)
     if (const Status added = add_frame_profiles(profiles, model, *models_[model]->inputs.loaded, format); !added)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "control/tasks/video_levels.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/replan.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_budget.h"
@@ -11,16 +12,18 @@ namespace tideline::fleet {
 
 dispatch::RouteTerms terms_of(const Fleet& site, const FleetProfiles& profiles, const Estimate& alone, std::size_t gateway) {
   dispatch::RouteTerms terms{.latency = alone.latency, .workers = workers_of(site, profiles, gateway)};
+  if (alone.takes_all_cores) terms.cores = CoreUse::kAll;
   if (!alone.hops.empty()) {
     terms.link = dispatch::link_lane(alone.hops.back().from, alone.hops.back().to);
     terms.link_time = alone.hops.back().forward;
   }
   for (const StageEstimate& stage : alone.stages) {
     const std::size_t node = node_index(site.cluster, stage.node);
+    if (stage.has_segment && has_power_budget(site, node)) terms.cores = CoreUse::kOne;
     if (node == gateway)
       terms.engine_time += stage.compute;
     else
-      terms.link_time = std::max(terms.link_time, stage.compute / workers_of(site, profiles, node));
+      terms.link_time = std::max(terms.link_time, stage.compute / (alone.takes_all_cores ? 1 : workers_of(site, profiles, node)));
   }
   if (terms.engine_time > Millis(0)) terms.engine = site.cluster.nodes[gateway].name;
   return terms;

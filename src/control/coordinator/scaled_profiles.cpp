@@ -28,6 +28,7 @@ std::optional<Profile> scale_to_node(const std::string& file, const FleetModel& 
   profile.host = there->host;
   profile.threads = there->threads;
   profile.workers = there->workers;
+  profile.speeds = there->speeds;
   profile.power = there->power;
   profile.whole_wall = {};
   return profile;

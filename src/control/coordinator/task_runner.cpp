@@ -20,8 +20,8 @@ std::vector<TaskRunner::SourcePlan> ways_from(std::size_t source, std::vector<Ta
 
 bool TaskRunner::SourcePlan::operator==(const SourcePlan& other) const {
   const auto decided = [](const SourcePlan& way) {
-    return std::tie(way.plan, way.shares, way.source, way.terms.share, way.terms.workers, way.terms.rate_max_hz, way.rate_share,
-                    way.contract);
+    return std::tie(way.plan, way.shares, way.source, way.terms.share, way.terms.workers, way.terms.cores, way.terms.rate_max_hz,
+                    way.rate_share, way.contract);
   };
   return decided(*this) == decided(other);
 }

@@ -102,11 +102,11 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   if (namespaces_) process.words = namespaces_->enter(i);
   const std::string listen =
       namespaces_ ? fmt::format("0.0.0.0:{}", kNamespacePort) : fmt::format("127.0.0.1:{}", is_restart ? node.port : 0);
-  for (const std::string& word :
-       std::vector<std::string>{unresolved ? options.binary : resolved.string(), "node", "--name=" + node.name, "--listen",
-                                listen, "--threads", std::to_string(node.threads), "--slowdown", fmt::format("{}", node.slowdown),
-                                "--store", fmt::format("{}/{}", options.store_folder, file_name_of_node(node.name))})
+  for (const std::string& word : std::vector<std::string>{
+           unresolved ? options.binary : resolved.string(), "node", "--name=" + node.name, "--listen", listen, "--slowdown",
+           fmt::format("{}", node.slowdown), "--store", fmt::format("{}/{}", options.store_folder, file_name_of_node(node.name))})
     process.words.push_back(word);
+  if (node.chooses_threads != true) process.words.insert(process.words.end(), {"--threads", std::to_string(node.threads)});
   // Without it, --threads means one worker.
   if (node.workers) process.words.insert(process.words.end(), {"--workers", std::to_string(*node.workers)});
   if (!node.device.empty()) process.words.push_back("--device=" + node.device);

@@ -51,7 +51,10 @@ struct LocalOptions {
 
 // A local node has the workers that the file states, or one. Call before planning: a profile may name those of a real node.
 inline void state_local_workers(Cluster& cluster) {
-  for (Node& node : cluster.nodes) node.workers = node.workers.value_or(1);
+  for (Node& node : cluster.nodes) {
+    node.workers = node.workers.value_or(1);
+    node.chooses_threads = false;  // They all share this machine's cores.
+  }
 }
 
 class LocalCluster {

@@ -18,6 +18,7 @@
 #include "net/authority/renewer.h"
 #include "net/health/survey.h"
 #include "net/transport/transport.h"
+#include "planning/cost/node_speeds.h"
 #include "planning/fleet/fleet_loader.h"
 
 namespace tideline::site {
@@ -99,6 +100,7 @@ Status Host::read_variables(const FolderEdit* edit) {
 Status Host::start(Node node, const CancelToken& cancel) {
   // As `tideline node` does by default.
   if (!node.workers) node.workers = node.device.empty() && node.threads == 1 && node.slowdown <= 1 ? allowed_cores() : 1;
+  node.chooses_threads = uses_idle_cores(node);
   auto child = std::make_unique<Child>();
   // A second coordinator is refused later, and must leave the store of the first alone.
   std::string folder = keeps_node_in_folder_ && folder_ && !is_running(*folder_) ? path_in(*folder_, kNodeFolder) : "";

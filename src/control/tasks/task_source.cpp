@@ -18,6 +18,7 @@
 #include "models/load/variants.h"
 #include "models/load/verdict.h"
 #include "planning/choose/gated_exits.h"
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_budget.h"
@@ -212,7 +213,7 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   wire::Share& gateway = shares[name_of(way.gateway)];
   double cores = reserved.cores, bytes_per_s = 1e6 / 8 * reserved.mbit_s;
   if (fleet.periodic) {
-    const double run_s = run_ms(fleet, profiles, own, way.gateway, 0, taken.blocks) / 1e3;
+    const double run_s = worker_times(fleet, profiles, fleet.tasks[task], taken).gateway_ms / 1e3;
     cores = std::min(cores, kPeriodicRoom * rate_hz * run_s);
     bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * sparse_factor(own, taken, rate_hz) *
                                             crossing_of(fleet, profiles, own, way, taken.blocks).bytes);

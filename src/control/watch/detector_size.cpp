@@ -20,7 +20,7 @@
 #include "models/load/unsplit.h"
 #include "models/model/hub_origin.h"
 #include "models/model/resized_model.h"
-#include "planning/fleet/site.h"
+#include "planning/profile/core_speeds.h"
 
 namespace tideline::watch {
 namespace {
@@ -146,7 +146,8 @@ Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profi
   for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
     if (const Profile* const profile = profiles.of_task(task)[node])
       quickest = std::min(
-          quickest, Millis(fleet::run_ms(fleet, profiles, task, node, 0, static_cast<std::uint32_t>(profile->blocks.size()))));
+          quickest, fleet.cluster.nodes[node].slowdown *
+                        segment_time(for_lone_request(*profile), 0, static_cast<std::uint32_t>(profile->blocks.size()) - 1));
   return quickest;
 }
 

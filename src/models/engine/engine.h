@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "core/base/cancel.h"
+#include "core/base/core_use.h"
 #include "core/base/limits.h"
 #include "core/base/memory_budget.h"
 #include "core/base/result.h"
@@ -34,6 +35,8 @@ struct EngineOptions {
   bool spinning = false;  // idle threads of a run spin: a little faster alone on the machine, much slower for its neighbours
   // Runs that the caller has under way at once. Runs of one session share its helper threads: threads - 1 for each of these.
   int concurrent_runs = 1;
+  // For those who open sessions on it: `threads` is the most that a run takes, and only while the cores are idle (models/cores).
+  bool is_elastic = false;
 };
 
 struct SessionOptions {
@@ -42,6 +45,8 @@ struct SessionOptions {
   // Loading ends with kDeadlineExceeded or kCancelled at the engine's next step after these.
   std::optional<SteadyTime> deadline;
   const CancelToken* cancel = nullptr;
+  // Instead of the engine's, on the CPU. They spin within a run, and never between runs.
+  int threads = 0;
 };
 
 struct RunOptions {
@@ -49,6 +54,7 @@ struct RunOptions {
   const CancelToken* cancel = nullptr;  // kCancelled
   // What Session::run_input_steps() returned for these inputs: the run skips those steps.
   const TensorView* preprocessed = nullptr;
+  CoreUse cores = CoreUse::kIdle;  // for a session that has the choice
 };
 
 // Where an output goes. With `buffer` set and its size equal to the output's, the engine writes there and nowhere else; otherwise

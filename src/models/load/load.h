@@ -44,6 +44,7 @@ struct ModelArguments {
   std::string variant = {};
   // Also cut inside the groups of a quantised model, as releases before 0.5.0 did (models/model/quantised_groups.h).
   bool is_ungrouped = false;
+  bool has_threads = false;  // The user has given `threads`.
 };
 
 // An early output that model.yaml names, and the blocks up to it.

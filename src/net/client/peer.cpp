@@ -351,8 +351,10 @@ Result<std::vector<wire::SegmentsMissing::Entry>> Peer::missing_segments(const s
 }
 
 Result<Peer::Measured> Peer::measure(const wire::MeasureModel& question, const Patience& patience, const Path& via) {
+  wire::MeasureModel known = question;
+  known.wants_speeds = question.wants_speeds && via.empty() && knows(wire::kCapCoreSpeeds);
   Measured measured;
-  TIDELINE_TRY(measured.piece, ask<wire::ProfilePiece>(question, {}, patience, via, &measured.bytes));
+  TIDELINE_TRY(measured.piece, ask<wire::ProfilePiece>(known, {}, patience, via, &measured.bytes));
   return measured;
 }
 

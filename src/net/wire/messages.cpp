@@ -156,6 +156,8 @@ void visit(Codec& codec, Ref<Codec, Urgency> urgency) {
   codec.number(urgency.transit_ms);
   codec.number(urgency.priority);
   codec.number(urgency.fleet);
+  codec.number(urgency.cores);
+  codec.require(urgency.cores <= CoreUse::kAll, "has an unknown use of cores");
   codec.require(urgency != Urgency(), "has an empty urgency");
   codec.require(urgency.has_deadline || (!urgency.may_drop && urgency.grace_ms == 0), "has an urgency that needs a deadline");
 }
@@ -360,6 +362,9 @@ void visit(Codec& codec, Ref<Codec, MeasureModel> message) {
   });
   codec.number(message.time_ms);
   codec.require(message.time_ms >= 1 && message.time_ms <= kMeasureTimeMsMax, "has an invalid time");
+  if (!has_trailer(codec, message.wants_speeds)) return;
+  codec.flag(message.wants_speeds);
+  codec.require(message.wants_speeds, "has an empty trailer");
 }
 
 template <class Codec>
@@ -381,6 +386,9 @@ void visit(Codec& codec, Ref<Codec, ProfilePiece> message) {
   codec.hash(message.machine);
   codec.number(message.threads);
   codec.message(message.engine, limits::kWireMessageBytesMax);
+  if (!has_trailer(codec, message.cores != 0)) return;
+  codec.number(message.cores);
+  codec.require(message.cores >= 1 && message.cores <= limits::kEngineThreadsMax, "has an invalid number of cores");
 }
 
 bool is_forwardable(FrameType type) {

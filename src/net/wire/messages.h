@@ -310,6 +310,8 @@ inline constexpr std::uint64_t kCapSharedCaches = std::uint64_t{1} << 46U;
 inline constexpr std::uint64_t kCapHedges = std::uint64_t{1} << 60U;
 // Stages that encode "h264:qpN", and Run::quantiser.
 inline constexpr std::uint64_t kCapQuantiser = std::uint64_t{1} << 39U;
+// MeasureModel::wants_speeds.
+inline constexpr std::uint64_t kCapCoreSpeeds = std::uint64_t{1} << 43U;
 
 // Stages with the same name, `results` and settings use one cache on their node, whoever has installed them.
 struct SharedCache {
@@ -699,6 +701,7 @@ struct MeasureModel {
   std::uint32_t cut_width = 1;
   std::vector<std::string> codecs;  // whose answers are measured at every cut; none: the usual codecs, as far as the time goes
   std::uint32_t time_ms = 20'000;   // 1 to kMeasureTimeMsMax
+  bool wants_speeds = false;        // only to a peer with kCapCoreSpeeds
   bool operator==(const MeasureModel&) const = default;
 };
 // How far a measurement is, and the profile from that byte on once it is done. Answered by PROFILE_PIECE, or by the ERROR with
@@ -720,6 +723,8 @@ struct ProfilePiece {
   Sha256 machine;              // of the node's processors: times are of such a machine
   std::uint32_t threads = 0;   // of one run
   std::string engine;          // "ONNX Runtime 1.30.0"
+  // In the response to `wants_speeds` without files: the workers whose cores a lone run may take. 0: its threads are fixed.
+  std::uint32_t cores = 0;
   bool operator==(const ProfilePiece&) const = default;
 };
 

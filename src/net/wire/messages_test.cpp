@@ -396,6 +396,9 @@ TEST(Urgency, FollowsTheQuantiserAndNeedsADeadlineToDrop) {
   expect_round_trip(wire::Run{.spare_rank = 3, .quantiser = 30, .urgency = {.transit_ms = 1}});
   std::vector<std::byte> bytes;
   EXPECT_FALSE(encode(wire::Run{.urgency = {.may_drop = true}}, bytes));
+  expect_round_trip(wire::Run{.urgency = {.cores = CoreUse::kAll}});
+  expect_round_trip(wire::MeasureModel{.wants_speeds = true});
+  expect_round_trip(wire::ProfilePiece{.cores = 4});
   bytes = encoded(wire::Run{.urgency = {.fleet = std::uint64_t{1} << 56U}});
   bytes.back() = std::byte{0};
   EXPECT_FALSE(decode<wire::Run>(bytes, 0));

@@ -3,6 +3,8 @@
 
 #include <cstdint>
 
+#include "core/base/core_use.h"
+
 namespace tideline::wire {
 
 // A capability like those of net/wire/messages.h: Run::urgency.
@@ -18,6 +20,7 @@ struct Urgency {
   std::uint16_t transit_ms = 0;
   std::int16_t priority = 0;  // within its fleet
   std::uint64_t fleet = 0;    // 0: none
+  CoreUse cores = CoreUse::kIdle;
   bool operator==(const Urgency&) const = default;
 };
 

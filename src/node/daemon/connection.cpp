@@ -152,7 +152,7 @@ Status NodeConnection::greet() {
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms |
                          wire::kCapStreamDispatch;
-  ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser | wire::kCapUrgency;
+  ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser | wire::kCapUrgency | wire::kCapCoreSpeeds;
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapPieces | wire::kCapFetch | wire::kCapCodeStreams;
   ours.capabilities |=

@@ -38,7 +38,7 @@ struct NodeCore {
                         : nullptr),
         engine(slow_engine ? *slow_engine : node_engine),
         store(std::move(segment_store)),
-        segments(engine, *store, options.memory_bytes, options.memory),
+        segments(engine, *store, options.memory_bytes, options.memory, options.uses_idle_cores ? options.workers : 1),
         answers(std::move(kept_answers)),
         measurements(options, *store, segments, engine),
         slot(options.workers),

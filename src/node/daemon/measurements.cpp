@@ -73,7 +73,7 @@ Status check_names(const wire::MeasureModel& question) {
 
 // `tideline profile` and its arguments.
 std::vector<std::string> command_of(const wire::MeasureModel& question, const std::string& program, const std::string& folder,
-                                    const Engine& engine, Bytes memory) {
+                                    const Engine& engine, const NodeOptions& node) {
   const std::vector<std::string> places = places_of(question);
   std::vector<std::string> words{program, "profile"};
   std::size_t pictures = 0;
@@ -94,11 +94,13 @@ std::vector<std::string> command_of(const wire::MeasureModel& question, const st
   for (const std::string& shape : question.shapes) words.push_back("--shape=" + shape);
   if (!question.codecs.empty()) words.push_back(fmt::format("--codecs={}", fmt::join(question.codecs, ",")));
   words.push_back(fmt::format("--cut-width={}", question.cut_width));
-  words.push_back(fmt::format("--threads={}", engine.threads()));
+  // Callers of earlier releases would refuse a profile with speeds.
+  words.push_back(question.wants_speeds && node.uses_idle_cores ? fmt::format("--workers={}", node.workers)
+                                                                : fmt::format("--threads={}", engine.threads()));
   words.push_back("--device=" + engine.device());
   words.push_back(fmt::format("--time={}ms", question.time_ms));
   words.push_back("--out=" + folder + "/profile.json");
-  if (memory > 0) words.push_back(fmt::format("--memory={}B", memory));
+  if (node.memory_bytes > 0) words.push_back(fmt::format("--memory={}B", node.memory_bytes));
   words.emplace_back("--background");
   return words;
 }
@@ -187,7 +189,11 @@ Measurements::Part Measurements::part_of(const Job* job, std::uint64_t offset) c
 Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& question, const std::string& owner) {
   if (options_.profile_program.empty())
     return Error{ErrorCode::kUnsupported, fmt::format("[node] node '{}' does not measure models", options_.name)};
-  if (question.files.empty()) return part_of(nullptr, 0);
+  if (question.files.empty()) {
+    Part about = part_of(nullptr, 0);
+    if (question.wants_speeds && options_.uses_idle_cores) about.message.cores = static_cast<std::uint32_t>(options_.workers);
+    return about;
+  }
   TIDELINE_CHECK_OK(check_names(question));
   const auto job =
       std::make_shared<Job>(Job{.number = random_number(), .question = question, .owner = owner, .asked_at = Clock::now()});
@@ -317,11 +323,10 @@ Result<std::string> Measurements::measure(Job& job) {
   const std::string& name = job.question.files.front().name;
   log(LogLevel::kInfo, fmt::format("measuring {}", printable(name, 100)));
   const std::string errors = folder + "/errors";
-  TIDELINE_TRY(
-      Process process,
-      Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_, options_.memory_bytes),
-                      .pipe_output = true,
-                      .error_file = errors}));
+  TIDELINE_TRY(Process process,
+               Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_, options_),
+                               .pipe_output = true,
+                               .error_file = errors}));
   while (true) {
     const Bytes room = headroom(job, process);
     if (room == 0)

@@ -72,6 +72,8 @@ struct NodeOptions {
   std::string private_dealer_address = {};
   CacheSharing cache_sharing = {};
   std::string model_source = {};  // as for ModelFetcher
+  // A lone run may take the cores of all workers. REQUIRES: an engine with one thread on the CPU, and no emulated speed.
+  bool uses_idle_cores = false;
 
   // How many requests of one connection are executed at once. More than the workers, so that a request that has finished and
   // waits for an earlier one leaves no worker idle, and the queue knows the next request when a run ends.

@@ -26,7 +26,8 @@ class BusyServer : public NodesTest {
   Engine& engine_of(std::size_t node) override {
     if (node != 2) return *engine_;
     hooked_ = std::make_unique<HookedEngine>(*engine_);
-    hooked_->before_run = [this](const RunOptions&) {
+    hooked_->before_run = [this](const RunOptions& options) {
+      cores_ = options.cores;
       ++runs_;
       freed_.wait_for(kTimeout);
       return Status();
@@ -54,6 +55,7 @@ class BusyServer : public NodesTest {
 
   const CancelToken freed_;
   std::atomic<int> runs_ = 0;
+  std::atomic<CoreUse> cores_ = CoreUse::kIdle;
   std::unique_ptr<HookedEngine> hooked_;
   std::vector<std::unique_ptr<ClusterClient>> clients_;
 };
@@ -68,6 +70,15 @@ TEST_F(BusyServer, DropsALateFrameForOtherWorkAndKeepsALateReading) {
   EXPECT_EQ(runs_, 2);
   EXPECT_TRUE(soon([&] { return server_metrics().find("{outcome=\"dropped\"} 1") != std::string::npos; }));
   for (std::size_t node = 0; node < nodes_.size(); ++node) EXPECT_EQ(status(node).requests_failed, 0U);
+}
+
+TEST_F(BusyServer, GivesAllWorkersOnlyToAReservation) {
+  auto claimed = send({.is_guaranteed = true, .cores = CoreUse::kAll});
+  EXPECT_EQ(cores_, CoreUse::kIdle);
+  auto modest = send({.cores = CoreUse::kOne});
+  freed_.cancel();
+  EXPECT_TRUE(claimed.get() && modest.get());
+  EXPECT_EQ(cores_, CoreUse::kOne);
 }
 
 TEST_F(BusyServer, RunsALateFrameIfNothingElseWaits) {

@@ -7,7 +7,9 @@
 
 #include "core/base/limits.h"
 #include "core/platform/heap.h"
+#include "core/platform/host.h"
 #include "core/platform/memory_ceiling.h"
+#include "models/cores/elastic_session.h"
 #include "models/model/streamed.h"
 #include "net/transport/transport.h"
 
@@ -66,6 +68,47 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegment::use(SteadyTime deadline,
 
 bool LoadedSegment::drop_another() { return all_.drop_one(); }
 
+LoadedSegments::LoadedSegments(Engine& engine, SegmentStore& store, Bytes memory_max, std::shared_ptr<MemoryBudget> budget,
+                               int workers)
+    : engine_(engine),
+      store_(store),
+      memory_max_(memory_max),
+      budget_(std::move(budget)),
+      cores_(std::min(workers, allowed_cores())) {}
+
+Result<std::shared_ptr<const std::string>> LoadedSegments::source_of(const Sha256& hash, Bytes bytes) {
+  TIDELINE_TRY(std::string source, bytes >= kMappedBytesMin ? store_.verified_file(hash) : store_.read(hash));
+  return std::make_shared<const std::string>(std::move(source));
+}
+
+Result<std::unique_ptr<Session>> LoadedSegments::open_session(const Sha256& hash, Bytes bytes, const SessionOptions& options,
+                                                              const std::shared_ptr<const std::string>& source) {
+  const auto load = [this, hash, bytes,
+                     known = std::weak_ptr(source)](const SessionOptions& own) -> Result<std::unique_ptr<Session>> {
+    std::shared_ptr<const std::string> from = known.lock();
+    if (!from) {
+      TIDELINE_TRY(from, source_of(hash, bytes));
+    }
+    return bytes >= kMappedBytesMin ? engine_.load_file(*from, own) : engine_.load(*from, own);
+  };
+  if (cores_ == 1) return load(options);
+  using enum cores::ElasticSession::Start;
+  const bool is_memory_scarce = memory_max_ > 0 || bytes >= kLargeModelBytes;
+  const cores::ElasticSession::Options elastic{
+      .cores = cores_, .start = is_memory_scarce ? kNarrow : kBoth, .bytes = bytes, .memory = budget_, .load = load};
+  TIDELINE_TRY(std::unique_ptr<Session> session, cores::ElasticSession::open(elastic, options));
+  return session;
+}
+
+bool LoadedSegments::drop_copies() {
+  const std::lock_guard lock(mutex_);
+  bool has_dropped = false;
+  for (const auto& [hash, entry] : entries_)
+    if (auto* const elastic = entry.memory ? dynamic_cast<cores::ElasticSession*>(entry.memory->session.get()) : nullptr)
+      has_dropped |= elastic->drop_copy();
+  return has_dropped;
+}
+
 Bytes LoadedSegments::capacity() const {
   if (memory_ceiling() > 0) return usable_memory(memory_ceiling());
   return std::min(memory_max_ > 0 ? memory_max_ : ~Bytes{0}, budget_ ? budget_->limit() : ~Bytes{0});
@@ -74,14 +117,14 @@ Bytes LoadedSegments::capacity() const {
 Status LoadedSegments::open(const Sha256& hash, Bytes bytes, SteadyTime deadline, SegmentInMemory& segment) {
   const SessionOptions options{.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))};
   const bool is_mapped = bytes >= kMappedBytesMin;
-  TIDELINE_TRY(const std::string source, is_mapped ? store_.verified_file(hash) : store_.read(hash));
+  TIDELINE_TRY(const auto source, source_of(hash, bytes));
   while (true) {
-    auto session = is_mapped ? engine_.load_file(source, options) : engine_.load(source, options);
+    auto session = open_session(hash, bytes, options, source);
     if (session) {
       segment.session = std::move(*session);
       // Plans do not count the second copy of the weights, so it must be negligible beside the limit.
       if (!is_mapped && (memory_max_ == 0 || bytes <= memory_max_ / kBatchedPerLimit))
-        segment.batch = BatchSession::open(engine_, source, *segment.session, options);
+        segment.batch = BatchSession::open(engine_, *source, *segment.session, options);
       return {};
     }
     if (session.error().code != ErrorCode::kOverloaded || memory_ceiling() == 0) return session.error();
@@ -127,6 +170,7 @@ bool LoadedSegments::drop_one(std::shared_ptr<SegmentInMemory>& dropped) {
 }
 
 bool LoadedSegments::drop_one() {
+  if (drop_copies()) return true;
   std::shared_ptr<SegmentInMemory> dropped;
   {
     const std::lock_guard lock(mutex_);

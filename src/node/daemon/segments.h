@@ -57,8 +57,9 @@ class LoadedSegment {
   Result<std::shared_ptr<SegmentInMemory>> use(SteadyTime deadline, const CancelToken& cancel);
   // Gives up the memory of another one that nobody uses now; false: there is none.
   bool drop_another();
-  // Of its runs on the engine, and of its input steps where they run apart.
+  // Of its runs on the engine, of those that take all workers, and of its input steps where they run apart.
   queue::RunTimes& run_times() { return run_times_; }
+  queue::RunTimes& exclusive_times() { return exclusive_times_; }
   queue::RunTimes& input_times() { return input_times_; }
 
  private:
@@ -69,15 +70,15 @@ class LoadedSegment {
   const bool has_input_steps_;
   const bool takes_batches_;
   const std::shared_ptr<void> kept_;  // in the store, for when it is loaded again
-  queue::RunTimes run_times_, input_times_;
+  queue::RunTimes run_times_, exclusive_times_, input_times_;
 };
 
 class LoadedSegments {
  public:
   // `memory_max` of all packages together; 0: no limit. `budget`: what they take from besides, with others; may be null. Engine
-  // and store must outlive it.
-  LoadedSegments(Engine& engine, SegmentStore& store, Bytes memory_max, std::shared_ptr<MemoryBudget> budget = nullptr)
-      : engine_(engine), store_(store), memory_max_(memory_max), budget_(std::move(budget)) {}
+  // and store must outlive it. `workers`: whose cores a lone run may take.
+  LoadedSegments(Engine& engine, SegmentStore& store, Bytes memory_max, std::shared_ptr<MemoryBudget> budget = nullptr,
+                 int workers = 1);
 
   // For a plan that is installed: from memory, or from the store; waits for whoever loads the same, and for those in use where
   // there is no room otherwise. kNotFound, kOverloaded when it is larger than the limit, or what the engine says.
@@ -88,7 +89,7 @@ class LoadedSegments {
   // `release` frees room that was set aside and that no plan uses; false: there is none. A segment without room calls it before
   // dropping others, with no lock held. REQUIRES: nothing is loading.
   void set_release_unused(std::function<bool()> release) { release_unused_ = std::move(release); }
-  // Evicts one unused segment. False if there is none.
+  // Evicts the second copies for idle cores, or else one unused segment. False if there is neither.
   bool drop_one();
   // In memory now.
   std::size_t count();
@@ -119,6 +120,11 @@ class LoadedSegments {
   Bytes capacity() const;
   // Without mutex_. Drops others while the engine lacks memory.
   Status open(const Sha256& hash, Bytes bytes, SteadyTime deadline, SegmentInMemory& segment);
+  Result<std::unique_ptr<Session>> open_session(const Sha256& hash, Bytes bytes, const SessionOptions& options,
+                                                const std::shared_ptr<const std::string>& source);
+  // The verified package, or the path of a large one.
+  Result<std::shared_ptr<const std::string>> source_of(const Sha256& hash, Bytes bytes);
+  bool drop_copies();
   // With mutex_; the answer goes without it.
   class Loan;
   std::shared_ptr<SegmentInMemory> lend(std::shared_ptr<SegmentInMemory> memory);
@@ -132,6 +138,7 @@ class LoadedSegments {
   SegmentStore& store_;
   const Bytes memory_max_;
   const std::shared_ptr<MemoryBudget> budget_;
+  const int cores_;
   std::function<bool()> release_unused_;
   // Shared with the reservations.
   const std::shared_ptr<Account> account_ = std::make_shared<Account>();

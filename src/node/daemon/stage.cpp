@@ -177,7 +177,8 @@ queue::Demand Stage::demand_of(const Claim& claim, const RateShare* share, Stead
 
 template <class Work>
 Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Work work) {
-  queue::RecentTimes& times = (&slot == &slot_ ? segment_->run_times() : segment_->input_times()).of(claim.input_bytes);
+  queue::RunTimes& on_engine = is_exclusive ? segment_->exclusive_times() : segment_->run_times();
+  queue::RecentTimes& times = (&slot == &slot_ ? on_engine : segment_->input_times()).of(claim.input_bytes);
   claim.demand.times = &times;
   while (true) {
     auto turn = slot.acquire(claim.deadline, claim.cancel, options_.waiting_max, claim.beyond, is_exclusive, claim.demand);
@@ -189,7 +190,7 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
     // What other segments have in memory may be what this run lacks.
     const auto run = [&](const CancelToken& cancel) {
       while (true) {
-        Status ran = work(*in_use, RunOptions{.deadline = claim.deadline, .cancel = &cancel});
+        Status ran = work(*in_use, RunOptions{.deadline = claim.deadline, .cancel = &cancel, .cores = claim.cores});
         if (ran || ran.error().code != ErrorCode::kOverloaded || !segment_->drop_another()) return ran;
       }
     };
@@ -241,7 +242,7 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
     is_out_of_memory = !ran && ran.error().code == ErrorCode::kOverloaded;
     return ran;
   };
-  Status ran = run_in_turn(slot_, false, claim, run);
+  Status ran = run_in_turn(slot_, claim.cores == CoreUse::kAll, claim, run);
   // Concurrent runs share one memory budget: a request that fits it alone must not fail because of them.
   if (is_out_of_memory && slot_.workers() > 1) return run_in_turn(slot_, true, claim, run);
   return ran;
@@ -254,7 +255,11 @@ Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& 
                                            : options_.engine_share ? options_.engine_share
                                            : options_.shares       ? options_.shares->rest_of_engine()
                                                                    : nullptr;
-  const double expected = static_cast<double>(requests) * last_run_ns_.load(std::memory_order_relaxed);
+  // Only a reservation pays for the workers that such a request keeps from others.
+  const bool is_reserved = share && options_.engine_share && claim.terms.urgency.is_guaranteed;
+  if (claim.terms.urgency.cores != CoreUse::kAll || is_reserved) claim.cores = claim.terms.urgency.cores;
+  const double workers = claim.cores == CoreUse::kAll ? slot_.workers() : 1;
+  const double expected = workers * static_cast<double>(requests) * last_run_ns_.load(std::memory_order_relaxed);
   if (share && !share->take(asked, expected))
     claim.beyond = {
         .share = share, .amount = expected, .is_guaranteed = options_.engine_share && claim.terms.urgency.is_guaranteed};
@@ -263,7 +268,7 @@ Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& 
   const SteadyTime ended = Clock::now();
   timing.compute_ns = nanoseconds(claim.computed) / requests;
   timing.queue_ns = nanoseconds(ended - asked) - timing.compute_ns;
-  const auto took = static_cast<double>(claim.computed.count());
+  const double took = workers * static_cast<double>(claim.computed.count());
   if (share && !claim.beyond)
     share->correct(ended, took - expected);
   else if (share && claim.has_run)

@@ -147,6 +147,7 @@ class Stage {
     Bytes input_bytes = 0;
     queue::Demand demand = {};
     std::optional<ComputeSlot::Beyond> beyond = {};
+    CoreUse cores = CoreUse::kIdle;
     bool has_run = false;
     Nanos computed{0};
   };

@@ -125,8 +125,9 @@ void RunQueue::remove(SteadyTime now, const Ticket& ticket, bool is_complete) {
   if (is_complete) task.completed_at = now;
   // A hopeless run has used only idle time.
   if (!is_complete && entry.demand.job.is_hopeless(entry.started)) return;
-  task.used.add(now, now - entry.started);
-  tenants_.at(*task.tenant).used.add(now, now - entry.started);
+  const Nanos used = entry.demand.workers * (now - entry.started);
+  task.used.add(now, used);
+  tenants_.at(*task.tenant).used.add(now, used);
 }
 
 Job RunQueue::job_of(SteadyTime now, const Entry& entry) const {

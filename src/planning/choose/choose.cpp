@@ -27,6 +27,7 @@
 #include "planning/choose/measure_model.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/op_cuts.h"
+#include "planning/choose/plan_speeds.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/plan/program.h"
 #include "planning/plan/tiling.h"
@@ -442,6 +443,7 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   if (choice.lossy)
     for (const auto& profile : answer.inputs.profiles) use_lossy_options(*choice.lossy, *profile);
   if (choice.video_bytes > 0) TIDELINE_CHECK_OK(add_video(choice.video_bytes, answer.inputs));
+  use_core_speeds(choice, cluster, answer.inputs);
   answer.cluster = with_loads(cluster, choice.loads);
   std::vector<std::string> blocks;
   for (const BlockProfile& block : answer.profile().blocks) blocks.push_back(block.name);

@@ -48,7 +48,8 @@ struct PlanChoice {
 
   // "auto": a tiled plan where it is notably faster, or keeps limits that no cut keeps; "off"; or forced: "strips", "3x4".
   std::string tiles = "auto";
-  bool is_pipelined = false;  // several requests will be in flight, so that tiles must not lower the throughput
+  bool overlaps_runs = false;  // certainly, so that no request has idle cores
+  bool is_pipelined = false;   // several requests will be in flight, so that tiles must not lower the throughput
 
   // The share of agreement with the original model that a plan may lose, and what was measured for it (lossy_options.h).
   std::optional<double> max_loss = {};

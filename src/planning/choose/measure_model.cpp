@@ -8,10 +8,13 @@
 
 #include "core/codec/codec.h"
 #include "core/codec/entropy_coded.h"
+#include "core/platform/host.h"
 #include "models/engine/devices.h"
 #include "models/load/inputs.h"
 #include "planning/choose/tile_offer.h"
+#include "planning/cost/node_speeds.h"
 #include "planning/measure/measure_exit.h"
+#include "planning/measure/speeds_bench.h"
 
 namespace tideline {
 namespace {
@@ -64,6 +67,9 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
     measured.accuracy = accuracy;
     profile.exits.push_back(std::move(measured));
   }
+  if (engine.threads() == 1 && engine.device() == "cpu") {
+    TIDELINE_TRY(profile.speeds, measure_speeds(engine, loaded.model, loaded.chain, loaded.sample, profile, options));
+  }
   report(1, "");
   return profile;
 }
@@ -112,6 +118,7 @@ Result<Profile> measure_here(const LoadedModel& loaded, const Node& node, Millis
   const std::string step = engine->device() != "cpu" ? fmt::format("Measuring ({})", engine->device())
                                                      : fmt::format("Measuring ({} thread{})", threads, threads == 1 ? "" : "s");
   MeasureOptions options{.time = time, .codecs = codecs, .cancel = &control.cancel};
+  if (uses_idle_cores(node) && node.workers > 1) options.workers = std::min(allowed_cores(), limits::kEngineThreadsMax);
   options.progress = [&](double done, std::string_view what) {
     control.report({step, static_cast<std::size_t>(std::clamp(done, 0.0, 1.0) * kSteps), kSteps, what});
   };

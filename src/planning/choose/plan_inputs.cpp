@@ -20,6 +20,7 @@
 #include "planning/choose/measure_model.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/profile_file.h"
+#include "planning/cost/node_speeds.h"
 #include "planning/measure/pieces.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/gates.h"
@@ -314,7 +315,11 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
     const Node& stated = cluster.nodes[node];
     const std::pair kind{stated.threads, stated.device == "cpu" ? "" : stated.device};
     if (!measured.contains(kind)) {
-      TIDELINE_TRY(Profile profile, measure_here(loaded, stated, Millis{arguments.profile_seconds * 1e3}, codecs, control));
+      // The nodes of one kind share the profile, so it has speeds if any of them can use those.
+      const auto wide =
+          std::ranges::find_if(cluster.nodes, [](const Node& any) { return uses_idle_cores(any) && any.workers > 1; });
+      const Node& like = wide != cluster.nodes.end() && kind.first == 1 && kind.second.empty() ? *wide : stated;
+      TIDELINE_TRY(Profile profile, measure_here(loaded, like, Millis{arguments.profile_seconds * 1e3}, codecs, control));
       inputs.profiles.push_back(std::make_unique<Profile>(std::move(profile)));
       measured[kind] = inputs.profiles.back().get();
     }

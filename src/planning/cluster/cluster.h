@@ -58,6 +58,8 @@ struct Node {
   bool omits_threads = false;         // the file has no `threads`, so a real node with any number agrees with it
   double availability = 1;            // this and `price` are for research/placement
   std::optional<double> price = {};   // of a core for an hour
+  // Of a node that this program starts or assumes; see uses_idle_cores() of planning/cost/node_speeds.h. In no file.
+  std::optional<bool> chooses_threads = {};
   bool operator==(const Node&) const = default;
 };
 

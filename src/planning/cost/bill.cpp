@@ -22,6 +22,7 @@ void Bill::add(const Bill& other, double share) {
   upload_bytes += share * other.upload_bytes;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     nodes[i].busy_ms += share * other.nodes[i].busy_ms;
+    nodes[i].crowding_ms += share * other.nodes[i].crowding_ms;
     nodes[i].sends_ms += share * other.nodes[i].sends_ms;
     nodes[i].receives_ms += share * other.nodes[i].receives_ms;
   }
@@ -37,7 +38,7 @@ void Bill::add(const Bill& other, double share) {
 
 double Bill::period_ms() const {
   double largest = 0;
-  for (const NodeShare& node : nodes) largest = std::max(largest, node.busy_ms / node.workers);
+  for (const NodeShare& node : nodes) largest = std::max(largest, (node.busy_ms + node.crowding_ms) / node.workers);
   for (const LinkShare& link : links) largest = std::max({largest, link.ms[0], link.ms[1]});
   return largest;
 }

@@ -29,7 +29,8 @@ struct Bill {
     double busy_ms = 0;          // computing, encoding and decoding
     double sends_ms = 0;         // its bytes' time on links
     double receives_ms = 0;
-    int workers = 1;  // requests that it computes at once
+    int workers = 1;         // requests that it computes at once
+    double crowding_ms = 0;  // what a full node adds to `busy_ms`
     bool operator==(const NodeShare&) const = default;
   };
   // Both directions of a link: with it and back.

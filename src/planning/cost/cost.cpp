@@ -11,6 +11,7 @@
 #include "core/platform/memory_ceiling.h"
 #include "planning/cost/workers.h"
 #include "planning/profile/gates.h"
+#include "planning/profile/network_blocks.h"
 #include "planning/profile/variant_profiles.h"
 
 namespace tideline {
@@ -46,6 +47,13 @@ StageEstimate stage_of(const Node& node, const Profile& profile, const ProgramSt
   result.compute = node.slowdown * segment_time(profile, result.first_block, result.last_block);
   result.memory_bytes = segment_memory_bytes(profile, result.first_block, result.last_block);
   return result;
+}
+
+double crowding_ms(const Node& node, const Profile& profile, std::uint32_t first_block, std::uint32_t last_block) {
+  if (profile.crowding == 1) return 0;
+  const BlockSpan model = model_blocks(profile);
+  const std::uint32_t first = std::max(first_block, model.first), last = std::min(last_block, model.last);
+  return first > last ? 0 : (profile.crowding - 1) * node.slowdown * segment_time(profile, first, last).count();
 }
 
 // Of all segments of each node together.
@@ -120,6 +128,7 @@ class MeanBill {
       if (gate.block() < first_block || gate.block() > last_block) continue;
       Bill early = now;
       early.compute(node, (input_.cluster->nodes[node].slowdown * time_to_leave(profile, first_block, i)).count());
+      early.nodes[node].crowding_ms += crowding_ms(input_.cluster->nodes[node], profile, first_block, gate.block());
       for (auto open = way.rbegin(); open != way.rend(); ++open) {
         const Link& link = input_.cluster->links[result_.hops[*open].link];
         HopEstimate home = result_.hops[*open];
@@ -251,6 +260,9 @@ Result<Estimate> estimate(const CostInput& input, const Program& program) {
         mean.leave(now, node, stage.blocks->first, stage.blocks->second, way);
       }
       bill.compute(node, estimated.compute.count());
+      if (stage.blocks)
+        bill.nodes[node].crowding_ms +=
+            crowding_ms(cluster.nodes[node], *input.profiles[node], stage.blocks->first, stage.blocks->second);
       needs[node] += estimated.memory_bytes;
       shown[stage.id] = result.stages.size();
       result.stages.push_back(std::move(estimated));

@@ -126,6 +126,7 @@ struct Estimate {
   double output_error = 0;
   // Empty when the plan is feasible; otherwise why it is not ("camera: needs 620 MB, has 512 MB").
   std::string infeasible;
+  bool takes_all_cores = false;  // in a fleet: planning/fleet/all_cores.h
   bool operator==(const Estimate&) const = default;
 };
 

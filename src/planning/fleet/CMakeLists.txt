@@ -6,11 +6,11 @@ tideline_library(fleet
           site_policies.cpp site_use.cpp task_check.cpp task_routes.cpp task_variants.cpp tile_admission.cpp variant_admission.cpp variant_times.cpp
           waiting_time.cpp task_zones.cpp stealing_admission.cpp fleet_loader.cpp route_mix.cpp task_budget.cpp
           arrival_history.cpp fewer_bytes.cpp online_arrivals.cpp cut_auction.cpp cut_polish.cpp useful_cuts.cpp
-          local_search.cpp admission_state.cpp
+          local_search.cpp admission_state.cpp all_cores.cpp
   DEPENDS tideline_base tideline_endpoints tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule
           tideline_schedule_online tideline_schedule_extended tideline_task tideline_tiles
           tideline_private_model tideline_private_plan
   PRIVATE tideline_choose tideline_hub tideline_model fmt::fmt)
 tideline_test(fleet_test SOURCES fleet_test.cpp plan_fleet_test.cpp readmit_test.cpp task_routes_test.cpp tile_admission_test.cpp
-              power_budget_test.cpp private_admission_test.cpp task_budget_test.cpp waiting_time_test.cpp
+              power_budget_test.cpp private_admission_test.cpp task_budget_test.cpp waiting_time_test.cpp all_cores_test.cpp
               DEPENDS tideline_fleet)

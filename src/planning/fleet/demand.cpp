@@ -9,6 +9,7 @@
 #include "core/codec/entropy_coded.h"
 #include "core/platform/memory_ceiling.h"
 #include "planning/cost/cost.h"
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/request_cost.h"
 #include "planning/fleet/route_mix.h"
@@ -176,7 +177,7 @@ void Demands::update(std::size_t task) {
 }
 
 // Several sources take their paths of the same rank and the same cut: all combinations would be too many.
-void Demands::add_cuts(const FleetTask& task, const std::string& variant, std::vector<Cut>& cuts) {
+void Demands::add_cuts(const FleetTask& task, const std::string& variant, bool is_exclusive, std::vector<Cut>& cuts) {
   const FleetTask own = on_route(fleet_, task, {.variant = variant});
   std::vector<std::vector<SitePath>> paths;
   std::size_t ranks = 0;
@@ -186,7 +187,8 @@ void Demands::add_cuts(const FleetTask& task, const std::string& variant, std::v
   }
   const std::uint32_t count = block_count(profiles_, own, paths.front().front());
   const auto is_in_time = [&](const StreamDemand& stream) {
-    return kMsPerS * stream.alone_s <= task.time_left().count() * (1 + kRounding);
+    return kMsPerS * stream.alone_s <= task.time_left().count() * (1 + kRounding) &&
+           (is_exclusive || std::ranges::none_of(stream.visits, &Visit::is_exclusive));
   };
   // A bottleneck is of use only at its own cut.
   const auto coded = std::ranges::find_if(
@@ -206,8 +208,11 @@ void Demands::add_cuts(const FleetTask& task, const std::string& variant, std::v
 
 std::vector<Cut> Demands::cuts_in_time(const FleetTask& task) {
   std::vector<Cut> cuts;
-  for (const std::size_t model : route_models_of(fleet_, profiles_, task))
-    add_cuts(task, model == task.model ? "" : fleet_.models[model].variant, cuts);
+  // Only a task that has no other way takes all workers of a node.
+  for (const bool is_exclusive : {false, true})
+    if (cuts.empty())
+      for (const std::size_t model : route_models_of(fleet_, profiles_, task))
+        add_cuts(task, model == task.model ? "" : fleet_.models[model].variant, is_exclusive, cuts);
   if (!replicas_conflict(task).empty()) return cuts;
   if (task.max_loss)
     add_mixes(task, cuts);
@@ -291,6 +296,7 @@ std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
     for (Visit& visit : result.streams.emplace_back(known->stream).visits) {
       const bool is_gateways = visit.place == route.gateway || (!is_engine(visit.place) && link_of(visit.place) == uplink);
       visit.rate_hz = is_gateways ? task.rate_hz / spacing_of(result.routes, route) : rate_hz;
+      if (visit.is_exclusive) visit.rate_hz *= capacity(visit.place);
       if (uplink != SitePath::kNoLink && visit.place == up(uplink)) visit.busy_s *= sparse_factor(task, route, rate_hz);
     }
   }
@@ -322,15 +328,20 @@ std::vector<PowerDraw> Demands::power_on(const FleetTask& task, const TaskPlacem
 const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, TaskRoute route) {
   route.turns = 1;
   const std::string codec = option_at(task, route.variant, route.blocks) != nullptr ? codec_key(task) : task.codec;
-  const auto [entry, is_new] = known_.try_emplace(
-      {task.model, task.camera.format, task.sources[route.source].node, route, codec, task.tolerance, video_bytes(task)});
+  const auto [entry, is_new] =
+      known_.try_emplace({task.model, task.camera.format, task.sources[route.source].node, route, codec, task.tolerance,
+                          video_bytes(task), may_take_all_cores(fleet_, profiles_, task, route) ? task.time_left() : Millis(0)});
   if (!is_new) return entry->second;
   const auto estimated = estimate_alone(fleet_, profiles_, task, route);
   if (!estimated) return entry->second;
   RouteDemand demand{.stream = {.alone_s = estimated->latency.count() / kMsPerS, .visits = {}}, .memory = {}};
   std::vector<Visit>& visits = demand.stream.visits;
   const auto add = [&](std::uint32_t place, double busy_s) {
-    if (busy_s > 0) visits.push_back({.place = place, .busy_s = busy_s, .step = static_cast<std::uint32_t>(visits.size())});
+    if (busy_s > 0)
+      visits.push_back({.place = place,
+                        .busy_s = busy_s,
+                        .step = static_cast<std::uint32_t>(visits.size()),
+                        .is_exclusive = estimated->takes_all_cores && capacity(place) > 1});
   };
   const std::vector<Link>& links = fleet_.cluster.links;
   for (const StageEstimate& stage : estimated->stages) {

@@ -22,8 +22,9 @@ namespace tideline::fleet {
 struct Visit {
   std::uint32_t place = 0;
   double busy_s = 0;
-  double rate_hz = 0;      // of the requests that the plan counts on there
-  std::uint32_t step = 0;  // a request makes its visits in the order of this number
+  double rate_hz = 0;         // of the requests that the plan counts on there
+  std::uint32_t step = 0;     // a request makes its visits in the order of this number
+  bool is_exclusive = false;  // It takes all workers, and `rate_hz` counts it once for each.
   bool operator==(const Visit&) const = default;
 };
 
@@ -131,7 +132,7 @@ class Demands {
     std::vector<std::uint32_t> useful;
   };
   std::vector<Cut> cuts_in_time(const FleetTask& task);
-  void add_cuts(const FleetTask& task, const std::string& variant, std::vector<Cut>& cuts);
+  void add_cuts(const FleetTask& task, const std::string& variant, bool is_exclusive, std::vector<Cut>& cuts);
   void add_replicas(const FleetTask& task, std::vector<Cut>& cuts);
   void add_mixes(const FleetTask& task, std::vector<Cut>& cuts);
   std::optional<Cut> cut(const FleetTask& task, TaskPlacement routes);
@@ -153,7 +154,7 @@ class Demands {
   // By what the task asks, whether it has no cuts, whether it follows a task in tiles, and its feed.
   std::map<std::tuple<TaskKind, bool, bool, std::uint32_t>, std::uint32_t> kind_numbers_;
   std::map<std::vector<double>, std::uint32_t> family_numbers_;  // by signature
-  std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>,
+  std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double, Millis>,
            std::optional<RouteDemand>>
       known_;
   std::map<std::tuple<std::size_t, std::uint32_t, std::uint32_t>, std::uint32_t> segments_;  // model, first and last block

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/request_cost.h"
 #include "planning/fleet/site_policies.h"
 #include "planning/fleet/task_budget.h"
@@ -41,9 +42,8 @@ class TaskReport {
     for (const TaskRoute& route : routes) {
       const SitePath way = path_of(fleet_.cluster, task, route).value();
       const FleetTask own = on_route(fleet_, task, route);
-      const std::uint32_t count = block_count(profiles_, own, way);
-      const double server_cores = rate_on(task, routes, route) / kMsPerSecond *
-                                  with_handling_ms(run_ms(fleet_, profiles_, own, route.server, route.blocks, count));
+      const double server_cores =
+          rate_on(task, routes, route) / kMsPerSecond * with_handling_ms(worker_times(fleet_, profiles_, task, route).server_ms);
       plan.cloud_cores += server_cores;
       const std::string codec = crossing_of(fleet_, profiles_, own, way, route.blocks).codec;
       if (plan.codec == "raw" || is_image_codec(codec)) plan.codec = codec;
@@ -60,8 +60,9 @@ class TaskReport {
  private:
   // Tasks of one group ask the same.
   Result<Millis> alone_once(const FleetTask& task, const TaskRoute& route) {
-    const auto key = std::tuple(task.model, task.camera.format, task.sources[route.source].node, route, codec_key(task),
-                                task.tolerance, video_bytes(task));
+    const auto key =
+        std::tuple(task.model, task.camera.format, task.sources[route.source].node, route, codec_key(task), task.tolerance,
+                   video_bytes(task), may_take_all_cores(fleet_, profiles_, task, route) ? task.time_left() : Millis(0));
     if (const auto known = alone_.find(key); known != alone_.end()) return known->second;
     TIDELINE_TRY(const Millis time, alone(fleet_, profiles_, task, route));
     return alone_[key] = time;
@@ -102,7 +103,8 @@ class TaskReport {
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
-  std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>, Millis> alone_;
+  std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double, Millis>, Millis>
+      alone_;
 };
 
 // What the tasks of a plan reserve of each link and node.
@@ -177,7 +179,7 @@ class QueueingShares {
       const FleetTask own = on_route(fleet_, task, route);
       FleetShare& share = shares[r];
       share.cores = room(route.gateway, most) * rate_hz *
-                    with_handling_ms(run_ms(fleet_, profiles_, own, route.gateway, 0, route.blocks)) / kMsPerSecond;
+                    with_handling_ms(worker_times(fleet_, profiles_, task, route).gateway_ms) / kMsPerSecond;
       share.server_cores *= server_room(route.server);
       if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)

@@ -9,6 +9,7 @@
 #include "core/platform/files.h"
 #include "planning/choose/profile_file.h"
 #include "planning/cost/workers.h"
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/plan/image_cuts.h"
@@ -119,6 +120,15 @@ Result<FleetProfiles> load_profiles(const Fleet& fleet) {
       if (of[node] == nullptr && std::ranges::any_of(fleet.tasks, may_run_it))
         return asked(fmt::format("{} has no data for the variant '{}': measure it again with `tideline profile {} --config {}`",
                                  file, model.variant, fleet.models[model.full_model].file, model.config));
+    }
+    for (std::size_t node = 0; node < of.size(); ++node) {
+      if (of[node] == nullptr || !of[node]->speeds) continue;
+      // Equal nodes keep sharing one profile.
+      Profile planned = as_planned(fleet, node, *of[node]);
+      const auto same = std::ranges::find_if(profiles.owned, [&](const auto& known) { return *known == planned; });
+      of[node] =
+          (same != profiles.owned.end() ? *same : profiles.owned.emplace_back(std::make_shared<Profile>(std::move(planned))))
+              .get();
     }
   }
   TIDELINE_CHECK_OK(check_profiles(fleet, profiles));

@@ -40,7 +40,7 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles);
 Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
 
 // How many requests the node runs at once, at least 1: the smaller of the cluster file's `workers` and what the node reported
-// with its profiles. Profile times are of one run on one worker, so more workers raise throughput and do not shorten a run.
+// with its profiles. Profile times are of one run on one worker while all are busy (all_cores.h).
 //
 // A share (wire::Share::compute_ppm) is a fraction of the whole node, that is of all its workers together: share s of a node
 // with W workers is s * W seconds of run time per second, and a node's shares add up to at most 1 whatever W is. A task of r

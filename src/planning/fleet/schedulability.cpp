@@ -106,7 +106,7 @@ void Schedulability::build(Group& group, const Variant& variant) {
                                             group.traffic[at].flow.service_s == flow.service_s))
         ++at;
       if (at == group.traffic.size()) {
-        group.traffic.push_back({visit.place, from_link, from_engine, flow, demands_.feed(group.example)});
+        group.traffic.push_back({visit.place, from_link, from_engine, flow, demands_.feed(group.example), visit.is_exclusive});
         source_of.push_back(cut.routes[i].source);
       } else {
         group.traffic[at].flow.rate_hz += flow.rate_hz;
@@ -134,11 +134,12 @@ void Schedulability::build(Group& group, const Variant& variant) {
 
 void Schedulability::change(std::uint32_t number, int count) {
   Group& group = groups_[number];
-  for (const auto& [place, from_link, from_engine, flow, feed] : group.traffic) {
+  for (const auto& [place, from_link, from_engine, flow, feed, is_exclusive] : group.traffic) {
     Resource& resource = resources_[place];
     resource.queue.add(flow, count);
     if (feed != 0 && (resource.feeds[{feed, flow}] += count) == 0) resource.feeds.erase({feed, flow});
-    const std::uint64_t hash = hash_with(feed, flow);
+    if (is_exclusive && (resource.exclusive[flow] += count) == 0) resource.exclusive.erase(flow);
+    const std::uint64_t hash = hash_with(is_exclusive ? ~feed : feed, flow);
     resource.shape += hash * static_cast<std::uint64_t>(count);
     resource.state += hash_with(hash, std::uint64_t{from_link} << 32 | from_engine) * static_cast<std::uint64_t>(count);
     for (const std::uint32_t from : {from_link, from_engine})
@@ -376,11 +377,22 @@ std::uint64_t Schedulability::state_of(const Group& group) const {
   return state;
 }
 
+// At worst, the longest other run has just begun, and each source that takes all workers is ahead with one request.
+double Schedulability::exclusive_wait_s(const Traffic& traffic) const {
+  const Resource& resource = resources_[traffic.place];
+  if (resource.exclusive.empty()) return 0;
+  double wait_s = 0;
+  for (const Queue::Entry& other : resource.queue.flows)
+    if (!resource.exclusive.contains(other.flow)) wait_s = std::max(wait_s, other.flow.service_s);
+  for (const auto& [flow, sources] : resource.exclusive) wait_s += sources * flow.service_s;
+  return resource.queue.scale * (wait_s - (traffic.is_exclusive ? traffic.flow.service_s : 0));
+}
+
 double Schedulability::alone_s(const Group& group, const Stream& stream) const {
   double sum_s = stream.alone_s;
   for (const Hop& hop : stream.hops) {
     const Traffic& traffic = group.traffic[hop.traffic];
-    sum_s += (resources_[traffic.place].queue.scale - 1) * traffic.flow.service_s;
+    sum_s += (resources_[traffic.place].queue.scale - 1) * traffic.flow.service_s + exclusive_wait_s(traffic);
   }
   return sum_s;
 }

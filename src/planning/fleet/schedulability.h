@@ -110,6 +110,7 @@ class Schedulability {
     std::uint32_t from_engine = kNone;  // the last engine before it
     Flow flow = {};
     std::uint32_t feed = 0;
+    bool is_exclusive = false;
   };
   struct Hop {
     std::size_t traffic = 0;       // in its group
@@ -140,6 +141,7 @@ class Schedulability {
   struct Resource {
     Queue queue = {};
     FeedFlows feeds = {};
+    std::map<Flow, int> exclusive = {};                   // the sources whose requests take all workers
     std::uint64_t state = 0;                              // a hash of the traffic
     std::uint64_t shape = 0;                              // the same, wherever it comes from
     std::vector<std::uint32_t> groups = {};               // that run here
@@ -169,6 +171,7 @@ class Schedulability {
   bool is_within(Group& group, double limit);
   std::uint64_t state_of(const Group& group) const;
   double alone_s(const Group& group, const Stream& stream) const;
+  double exclusive_wait_s(const Traffic& traffic) const;
   double worst_wait_s(const Group& group, const Stream& stream);
   double wait_for_siblings_s(const Group& group, const Stream& stream) const;
   Dependence dependence_at(const Group& group, const Traffic& traffic) const;

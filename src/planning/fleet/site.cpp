@@ -9,9 +9,11 @@
 #include "core/codec/entropy_coded.h"
 #include "core/codec/video.h"
 #include "planning/cost/cost.h"
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/alone.h"
 #include "planning/fleet/task_budget.h"
 #include "planning/plan/image_cuts.h"
+#include "planning/profile/core_speeds.h"
 #include "planning/profile/input_codec.h"
 
 namespace tideline::fleet {
@@ -321,6 +323,14 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
   }
   TIDELINE_TRY(Estimate estimated, estimate(input, plan_of(fleet, profiles, task, route)));
   if (!estimated.infeasible.empty()) return infeasible(fmt::format("task '{}': {}", task.name, estimated.infeasible));
+  if (estimated.latency + (fleet.profile_margin - 1) * estimated.compute > task.time_left() &&
+      may_take_all_cores(fleet, profiles, task, route)) {
+    std::vector<Profile> lone;
+    lone.reserve(input.profiles.size());
+    for (const Profile*& profile : input.profiles) profile = &lone.emplace_back(for_lone_request(*profile));
+    TIDELINE_TRY(estimated, estimate(input, plan_of(fleet, profiles, task, route)));
+    estimated.takes_all_cores = true;
+  }
   for (HopEstimate& hop : estimated.hops) hop.link = static_cast<std::uint32_t>(links[hop.link]);
   return estimated;
 }

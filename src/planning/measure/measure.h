@@ -33,6 +33,7 @@ struct MeasureOptions {
   std::function<void(double, std::string_view)> progress;
   // A model that needs more to be measured whole is measured in pieces (pieces.h). 0: this host's share.
   Bytes memory_bytes = 0;
+  int workers = 0;  // for which measure_model() adds Profile::speeds; 0: it does not
 };
 
 // `sample`: one value for each tensor of chain.cuts[0]. kCancelled when the token is; errors of the engine pass through.

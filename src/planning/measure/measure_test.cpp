@@ -8,11 +8,13 @@
 #include <gtest/gtest.h>
 
 #include "core/base/frozen_costs_fixture.h"
+#include "core/platform/host.h"
 #include "models/engine/probe.h"
 #include "models/engine/test_models.h"
 #include "models/zoo/zoo.h"
 #include "planning/measure/attribute.h"
 #include "planning/measure/measure_exit.h"
+#include "planning/measure/speeds_bench.h"
 
 namespace tideline {
 namespace {
@@ -39,6 +41,20 @@ class MeasureTest : public testing::Test {
   Chain chain_;
   std::vector<Tensor> sample_;
 };
+
+TEST_F(MeasureTest, WorkersBeyondTheCoresAddNoThroughput) {
+  const int workers = 3 * allowed_cores();
+  MeasureOptions options{.time = Millis(1), .workers = workers};
+  Profile profile = measure_profile(*engine_, *model_, chain_, sample_, options).value();
+  profile = scaled(profile, Millis(50) / profile.whole);
+  profile.speeds = measure_speeds(*engine_, *model_, chain_, sample_, profile, options).value();
+  ASSERT_TRUE(profile.speeds);
+  EXPECT_EQ(profile.speeds->cores, workers);
+  EXPECT_GT(profile.speeds->busy, 2.99);
+  EXPECT_EQ(parse_profile(write_profile(profile), "profile").value().speeds, profile.speeds);
+  options.memory_bytes = profile.whole_memory_bytes;
+  EXPECT_FALSE(measure_speeds(*engine_, *model_, chain_, sample_, profile, options).value());
+}
 
 TEST_F(MeasureTest, AProfileIsCompleteAndFitsItsChain) {
   double last_progress = -1;

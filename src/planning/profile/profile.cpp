@@ -124,6 +124,17 @@ Result<PowerProfile> read_power(const nlohmann::json& json, const std::string& f
   return power;
 }
 
+Result<CoreSpeeds> read_speeds(JsonMap map) {
+  constexpr NumberRange kFactor{.min = 1 / CoreSpeeds::kFactorMax, .max = CoreSpeeds::kFactorMax};
+  TIDELINE_TRY(const std::int64_t cores, map.integer("cores", 1, limits::kEngineThreadsMax));
+  CoreSpeeds speeds{.cores = static_cast<int>(cores)};
+  TIDELINE_TRY(speeds.lone, map.number("lone", kFactor));
+  TIDELINE_TRY(speeds.busy, map.number("busy", kFactor));
+  TIDELINE_TRY(speeds.is_provisional, map.boolean_or("provisional", false));
+  TIDELINE_CHECK_OK(map.finish());
+  return speeds;
+}
+
 Result<Prediction> read_prediction(const nlohmann::json& json, const std::string& file, const std::string& path) {
   constexpr NumberRange kError{.min = 0, .max = limits::kPredictionErrorMax};
   JsonMap map(json, file, path);
@@ -417,6 +428,9 @@ nlohmann::ordered_json profile_json(const Profile& profile) {
     json["sizes"].push_back(std::move(entry));
   }
   if (profile.workers) json["workers"] = *profile.workers;
+  if (const auto& speeds = profile.speeds)
+    json["speeds"] = {
+        {"cores", speeds->cores}, {"lone", speeds->lone}, {"busy", speeds->busy}, {"provisional", speeds->is_provisional}};
   if (profile.accuracy != 1) json["accuracy"] = profile.accuracy;
   for (const ExitProfile& exit : profile.exits) {
     nlohmann::ordered_json entry{{"output", exit.output},
@@ -484,6 +498,10 @@ Result<Profile> read_whole_profile(JsonMap map, bool is_variant) {
   if (map.has("workers")) {
     TIDELINE_TRY(const std::int64_t workers, map.integer("workers", 1, limits::kEngineThreadsMax));
     profile.workers = static_cast<int>(workers);
+  }
+  if (map.has("speeds")) {
+    TIDELINE_TRY(const nlohmann::json* speeds, map.object("speeds"));
+    TIDELINE_TRY(profile.speeds, read_speeds(JsonMap(*speeds, map.file(), map.path_of("speeds"))));
   }
   if (map.has("whole_wall_ms")) {
     TIDELINE_TRY(const double wall, map.number("whole_wall_ms", {.min = 0, .max = limits::kProfileMillisMax}));

@@ -140,6 +140,17 @@ struct SizeProfile {
   bool operator==(const SizeProfile&) const = default;
 };
 
+// Run times of the model without its steps, as multiples of its time on one core (core_speeds.h).
+struct CoreSpeeds {
+  static constexpr double kFactorMax = 1e4;
+  int cores = 1;
+  double lone = 1;  // of a single request on all cores
+  double busy = 1;  // with a request on each core
+  // Other work held cores meanwhile, so it is measured again.
+  bool is_provisional = false;
+  bool operator==(const CoreSpeeds&) const = default;
+};
+
 struct Profile {
   std::string model_name;
   Sha256 model_sha256;
@@ -181,6 +192,9 @@ struct Profile {
   std::uint32_t noise_cut = 0;         // as Chain::noise_cut: so many blocks stay on the source
   std::string noise = {};              // that section of model.yaml, as write_noise_section() gives it
   std::vector<SizeProfile> sizes = {};
+  std::optional<CoreSpeeds> speeds = {};  // none: each worker is a whole core, and no run takes several
+  // Set by for_lone_request(): the model's blocks take so many times as long on a full node. In no file.
+  double crowding = 1;
   bool operator==(const Profile&) const = default;
 };
 

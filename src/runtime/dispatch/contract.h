@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/core_use.h"
 #include "core/base/units.h"
 
 namespace tideline::dispatch {
@@ -68,6 +69,7 @@ struct RouteTerms {
   // A standby that is less accurate, and so takes a frame only if that would otherwise be late.
   bool is_last_resort = false;
   std::string option = {};  // the name of its lossy option; empty: it is exact
+  CoreUse cores = CoreUse::kIdle;
   bool operator==(const RouteTerms&) const = default;
 };
 

@@ -180,7 +180,8 @@ class DispatchHub::Request final : public Executor::Pending {
             .is_guaranteed = action.is_guaranteed && !action.is_standby,
             .grace_ms = static_cast<std::uint32_t>(std::clamp<double>(std::round(grace.count()), 0, UINT32_MAX)),
             .priority = static_cast<std::int16_t>(contract.priority),
-            .fleet = contract.fleet};
+            .fleet = contract.fleet,
+            .cores = attempt.route->terms.cores};
   }
 
   std::shared_ptr<Attempt> make_attempt(const Action& action) {

@@ -296,6 +296,7 @@ void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& 
     route.set_link_ms(terms.link_time.count());
     route.set_is_last_resort(terms.is_last_resort);
     route.set_option(terms.option);
+    route.set_cores(static_cast<std::uint32_t>(terms.cores));
   };
   message.set_interval_us(hosted.interval_us);
   message.set_priority(static_cast<std::int32_t>(hosted.contract.priority));
@@ -322,7 +323,7 @@ bool is_dispatch_amount(double value) { return value >= 0 && value <= kDispatchA
 
 Result<dispatch::RouteTerms> read_route_terms(const proto::TaskProgram::Dispatch::Route& route, double share) {
   if (!std::ranges::all_of(std::array{route.latency_ms(), route.engine_ms(), route.link_ms()}, is_dispatch_amount) ||
-      route.workers() == 0 || !is_dispatch_amount(route.workers()) ||
+      route.cores() > static_cast<std::uint32_t>(CoreUse::kAll) || route.workers() == 0 || !is_dispatch_amount(route.workers()) ||
       std::max(route.engine().size(), route.link().size()) > kLaneNameBytesMax || route.option().size() > limits::kNameBytesMax)
     return damaged_program("has invalid terms for a route");
   return dispatch::RouteTerms{.latency = Millis(route.latency_ms()),
@@ -333,7 +334,8 @@ Result<dispatch::RouteTerms> read_route_terms(const proto::TaskProgram::Dispatch
                               .link_time = Millis(route.link_ms()),
                               .share = share,
                               .is_last_resort = route.is_last_resort(),
-                              .option = route.option()};
+                              .option = route.option(),
+                              .cores = static_cast<CoreUse>(route.cores())};
 }
 
 Result<dispatch::VideoLevels> read_video_levels(const proto::TaskProgram::Dispatch::Video& video) {

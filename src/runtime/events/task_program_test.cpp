@@ -76,6 +76,9 @@ TEST(TaskProgram, AStoredBudgetOpensWhole) {
   EXPECT_EQ(stored("task-program-budget-1.bin"), program);
   program.budget->rules.steers_video = true;
   EXPECT_EQ(stored("task-program-budget-1-steered.bin"), program);
+  program.dispatch->contract.fleet = 9;
+  program.dispatch->first.cores = CoreUse::kAll;
+  EXPECT_EQ(stored("task-program-budget-1-fleet.bin"), program);
 }
 
 TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {

@@ -6,6 +6,7 @@
 
 #include "core/base/text.h"
 #include "core/tensor/strings.h"
+#include "models/cores/elastic_session.h"
 #include "models/engine/load_streamed.h"
 #include "models/model/streamed.h"
 #include "models/output/score_margin.h"
@@ -19,15 +20,24 @@ std::optional<std::size_t> position_by_name(const std::vector<TensorSpec>& specs
   return static_cast<std::size_t>(found - specs.begin());
 }
 
-Result<std::unique_ptr<Session>> load_whole_model(const LoadedModel& loaded, const Chain& chain, Engine& engine,
+Result<ByteSource> whole_model_bytes(const LoadedModel& loaded, const Chain& chain) {
+  if (std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty())
+    return stream_model(loaded.model);
+  TIDELINE_TRY(StreamedSegment segment, stream_segment(loaded.model, chain, 0, chain.block_count() - 1));
+  return std::move(segment.bytes);
+}
+
+Result<std::unique_ptr<Session>> load_whole_model(const ByteSource& bytes, Engine& engine, bool is_elastic,
                                                   const CancelToken& cancel) {
-  const SessionOptions options{.deadline = std::nullopt, .cancel = &cancel};
-  if (std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty()) {
-    TIDELINE_TRY(const ByteSource onnx, stream_model(loaded.model));
-    return load_streamed(engine, onnx, options);
-  }
-  TIDELINE_TRY(const StreamedSegment segment, stream_segment(loaded.model, chain, 0, chain.block_count() - 1));
-  return load_streamed(engine, segment.bytes, options);
+  const SessionOptions first{.deadline = std::nullopt, .cancel = &cancel};
+  const auto load = [&engine, bytes](const SessionOptions& options) { return load_streamed(engine, bytes, options); };
+  if (!is_elastic || engine.threads() == 1) return load(first);
+  // Most programs send one request at a time, and so never need a second copy.
+  using cores::ElasticSession;
+  const ElasticSession::Options options{
+      .cores = engine.threads(), .start = ElasticSession::Start::kWide, .bytes = bytes.size(), .load = load};
+  TIDELINE_TRY(std::unique_ptr<Session> session, ElasticSession::open(options, first));
+  return session;
 }
 
 class LocalExecutor final : public BlockingExecutor {
@@ -98,7 +108,8 @@ class LocalExecutor final : public BlockingExecutor {
 Result<std::shared_ptr<Executor>> open_chain(const LoadedModel& loaded, const Chain& chain, const EngineOptions& options,
                                              const CancelToken& cancel) {
   TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine(options));
-  TIDELINE_TRY(std::unique_ptr<Session> session, load_whole_model(loaded, chain, *engine, cancel));
+  TIDELINE_TRY(const ByteSource bytes, whole_model_bytes(loaded, chain));
+  TIDELINE_TRY(std::unique_ptr<Session> session, load_whole_model(bytes, *engine, options.is_elastic, cancel));
   const auto executor = std::make_shared<LocalExecutor>(std::move(engine), std::move(session));
   TIDELINE_CHECK_OK(executor->connect(chain.cuts.front().tensors, chain.cuts.back().tensors));
   return std::shared_ptr<Executor>(executor);

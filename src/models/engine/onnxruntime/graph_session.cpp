@@ -35,13 +35,15 @@ std::uint64_t folded_bytes_max(std::uint64_t model_bytes) {
 Ort::SessionOptions make_options(const Environment& environment, const SessionOptions& options, std::size_t model_bytes,
                                  const std::string& profile_folder) {
   Ort::SessionOptions result;
-  result.SetIntraOpNumThreads(1 + (environment.options.threads - 1) * environment.options.concurrent_runs);
+  result.SetIntraOpNumThreads(options.threads > 0 ? options.threads
+                                                  : 1 + (environment.options.threads - 1) * environment.options.concurrent_runs);
   result.SetInterOpNumThreads(1);
   result.SetExecutionMode(ORT_SEQUENTIAL);
   result.SetLogSeverityLevel(ORT_LOGGING_LEVEL_FATAL);
   result.SetGraphOptimizationLevel(options.optimize ? ORT_ENABLE_ALL : ORT_DISABLE_ALL);
   result.AddConfigEntry("session.use_env_allocators", "1");
-  result.AddConfigEntry("session.intra_op.allow_spinning", environment.options.spinning ? "1" : "0");
+  result.AddConfigEntry("session.intra_op.allow_spinning", environment.options.spinning || options.threads > 1 ? "1" : "0");
+  if (options.threads > 1) result.AddConfigEntry("session.force_spinning_stop", "1");
   result.AddConfigEntry("session.inter_op.allow_spinning", "0");
   // Weights bypass the arena, so that unloading a session gives their memory back to the system.
   result.AddConfigEntry("session.use_device_allocator_for_initializers", "1");
