@@ -79,9 +79,15 @@ def without(properties: Schema, *keys: str) -> Schema:
     return {key: value for key, value in properties.items() if key not in keys}
 
 
+def refused(properties: Schema, *keys: str) -> Schema:
+    """The API server would drop an undeclared key, and the resource would run without it."""
+    return {key: {**properties[key], "description": "Not supported: the operator refuses it."} for key in keys}
+
+
 def with_sinks(spec: Schema, sinks: Schema) -> Schema:
     """`sinks`: the fleet file's."""
     sink = record({**without(sinks["items"]["properties"], *HOST_SINK_KEYS), **dict.fromkeys(SECRET_KEYS, SECRET)})
+    sink["properties"] |= refused(sink["properties"], "tasks", "except_tasks")
     sink |= rule("[has(self.mqtt), has(self.post), has(self.node_sink)].exists_one(given, given)",
                  "a sink needs one of mqtt, post and node_sink; resources cannot name files or commands")
     spec["properties"] |= {"events": {**sinks, "items": sink},
@@ -104,9 +110,7 @@ def fleet_spec() -> Schema:
     # No fleet plans with prices or availability.
     node["properties"] = without(node["properties"], "profile", "price", "availability")
     link["properties"] = without(link["properties"], "price", "availability")
-    # The API server would drop undeclared keys, and the link would run without its budget.
-    for key in ("monthly", "billing_day"):
-        link["properties"][key] = {**link["properties"][key], "description": "Not supported: the operator refuses it."}
+    link["properties"] |= refused(link["properties"], "monthly", "billing_day")
     link["properties"]["shared"] = {"description": "Divides the bandwidth among the links of each from node.", "type": "boolean"}
     spec = record({
         "selector": {"description": "The pods that are this fleet's nodes. Default: all node pods of the namespace.",
@@ -118,9 +122,7 @@ def fleet_spec() -> Schema:
         "models": {**by_name, "minItems": 1, "maxItems": fleet["models"]["maxItems"], "items": model},
         # An operator always uses the queueing model.
         **without(fleet, "version", "cluster", "models", "tasks", "model", "events", "answers"),
-        # The API server would drop an undeclared key, and the fleet would run without its budget.
-        "power_budget": {**fleet["power_budget"], "description": "Not supported: the operator refuses it."},
-        "history": {**fleet["history"], "description": "Not supported: the operator refuses it."},
+        **refused(fleet, "power_budget", "history"),
     }, "models")
     return with_sinks(spec, fleet["events"])
 
@@ -128,6 +130,7 @@ def fleet_spec() -> Schema:
 def task_spec() -> Schema:
     fleet = file_keys("fleet")
     keys = without(fleet["tasks"]["items"]["properties"], "events", "answers")
+    keys |= refused(fleet["events"]["items"]["properties"], "classes")
     keys["source"]["description"] = "A node, or nodes with shares that add up to 1."
     keys["frames"]["description"] = "A camera of the source node, or a URL. Default: the model's input."
     spec = record({"fleet": {"description": "The name of a Fleet in this namespace.", **STRING, "minLength": 1}, **keys},

@@ -71,6 +71,8 @@ TEST_F(OperatorTest, ATaskNamesNothingOfTheHost) {
                                     {R"("events": [{"mqtt": "a:1", "ca": "door/other"}])", "no Secret 'door' with the key"},
                                     {R"("then": {"model": "a", "frames": "clip.mp4"})", "spec.then: a resource cannot"},
                                     {R"("name": "other")", "the key 'name'"},
+                                    {R"("classes": ["person"])", "spec.classes: not supported"},
+                                    {R"("events": [{"mqtt": "a:1", "tasks": ["a"]}])", "spec.events: `tasks` and"},
                                     {R"("dealine": "1s")", "did you mean 'deadline'?"}})
     EXPECT_THAT(error_of(task(spec)), HasSubstr(cause)) << spec;
 }
@@ -90,6 +92,7 @@ TEST_F(OperatorTest, AFleetsErrorsNameTheirPlace) {
   for (const auto& [spec, cause] : std::vector<std::pair<std::string, std::string>>{
            {R"("power_budget": {"a": "5W"})", "spec.power_budget: not supported"},
            {R"("links": [{"from": "a", "to": "b", "monthly": "5GB"}])", "`monthly` and `billing_day` are not supported"},
+           {R"("events": [{"mqtt": "a:1", "except_tasks": ["a"]}])", "`except_tasks` are not supported"},
            {R"("policy": "cheapest")", "spec.policy: "},
            {R"("events": [{"mqtt": "a:1", "topic": "#"}])", "spec.events[0].topic: "},
            {R"("nodes": [{"name": "a", "tier": "edge", "address": "a:1", "profile": "p"}])", "spec.nodes[0]: "},

@@ -137,6 +137,9 @@ Status resolve_secrets(Json& map, const std::string& secrets, const std::string&
 Status resolve_sinks(Json& owner, const std::string& secrets) {
   for (const std::string key : {"events", "answers"}) {
     if (!owner.contains(key)) continue;
+    for (const Json& sink : owner[key])
+      if (sink.contains(answers::kOnlyTasksKey) || sink.contains(answers::kExceptTasksKey))
+        return invalid("spec." + key, "`tasks` and `except_tasks` are not supported in a resource: give a Task its own `events`");
     TIDELINE_TRY(Json sinks, checked_list(owner, key, kSinkKeys, "spec"));
     for (std::size_t i = 0; i < sinks.size(); ++i) {
       const std::string place = fmt::format("spec.{}[{}]", key, i);
@@ -295,6 +298,7 @@ Json write_fleet_spec(const FleetSpec& spec) {
 
 Result<Json> read_task_spec(const Json& task, const std::string& secrets) {
   Json entry = kube::value_at(task, {"spec"});
+  if (entry.contains("classes")) return invalid("spec.classes", "not supported in a resource: give each sink its `classes`");
   TIDELINE_CHECK_OK(check_task_keys(entry, kAtFleet, {"fleet", "answers"}, "spec"));
   TIDELINE_CHECK_OK(refuse_variables(entry, "spec"));
   if (entry.contains("frames")) TIDELINE_CHECK_OK(resolve_frames(entry["frames"], secrets));

@@ -261,6 +261,12 @@ spec:
                 type: array
                 items:
                   type: string
+              classes:
+                description: 'Not supported: the operator refuses it.'
+                minItems: 1
+                type: array
+                items:
+                  x-kubernetes-int-or-string: true
               events:
                 description: Event sinks.
                 maxItems: 32
@@ -273,14 +279,14 @@ spec:
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                       type: string
                     tasks:
-                      description: 'In the fleet''s own list: the sink serves only these tasks.'
+                      description: 'Not supported: the operator refuses it.'
                       minItems: 1
                       type: array
                       items:
                         pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                         type: string
                     except_tasks:
-                      description: 'In the fleet''s own list: the sink serves all other tasks.'
+                      description: 'Not supported: the operator refuses it.'
                       minItems: 1
                       type: array
                       items:
@@ -389,14 +395,14 @@ spec:
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                       type: string
                     tasks:
-                      description: 'In the fleet''s own list: the sink serves only these tasks.'
+                      description: 'Not supported: the operator refuses it.'
                       minItems: 1
                       type: array
                       items:
                         pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$
                         type: string
                     except_tasks:
-                      description: 'In the fleet''s own list: the sink serves all other tasks.'
+                      description: 'Not supported: the operator refuses it.'
                       minItems: 1
                       type: array
                       items:
