@@ -87,11 +87,13 @@ std::string text_of_value(const ReadingJson* json) {
 
 class JsonWalker {
  public:
-  JsonWalker(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take)
+  JsonWalker(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
+             std::string_view alias)
       : beginning_(text.substr(0, kKeyOrderBytesMax)),
         line_(line),
         format_(format),
         take_(take),
+        alias_(alias),
         pattern_(parse_time_pattern(format.time)) {}
 
   bool malformed(std::string_view why) const {
@@ -238,6 +240,19 @@ class JsonWalker {
     return complete_all(std::move(names), keys);
   }
 
+  // Beside another number, or as a word, that key is something else, such as the position of a relay.
+  const ReadingJson* lone_alias(const ReadingJson& object) const {
+    const ReadingJson* found = nullptr;
+    for (auto entry = object.begin(); entry != object.end(); ++entry) {
+      const std::string& key = entry.key();
+      if (key == format_.time || key == format_.sensor || is_time_name(key)) continue;
+      if (!is_number_cell(text_of_value(entry->is_array() && !entry->empty() ? &entry->front() : &*entry))) continue;
+      if (key != alias_) return nullptr;
+      found = &*entry;
+    }
+    return found;
+  }
+
   bool read_object(const ReadingJson& object) const {
     const std::vector<KeyText> keys = find_time_keys(object);
     const std::vector<TimePiece> pieces = find_time(object, keys);
@@ -248,6 +263,7 @@ class JsonWalker {
     const ReadingJson* const sensor = format_.sensor.empty() ? nullptr : value_at(object, format_.sensor);
     std::vector<const ReadingJson*> values;
     for (const std::string& name : format_.fields) values.push_back(value_at(object, name));
+    if (!alias_.empty() && values.size() == 1 && values[0] == nullptr) values[0] = lone_alias(object);
     if (format_.fields.empty()) {
       for (const ReadingJson& value : object)
         if (value.is_number() && std::ranges::count(times, &value) == 0 && &value != sensor) values.push_back(&value);
@@ -289,6 +305,7 @@ class JsonWalker {
   std::size_t line_;
   const ReadingFormat& format_;
   const TakeReading& take_;
+  std::string_view alias_;
   std::vector<TimePiece> pattern_;
 };
 
@@ -304,8 +321,9 @@ bool looks_like_json(std::string_view text) {
 
 bool is_json(std::string_view text) { return !parse_leniently(text).is_discarded(); }
 
-bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take) {
-  const JsonWalker walker(text, line, format, take);
+bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
+               std::string_view alias) {
+  const JsonWalker walker(text, line, format, take, alias);
   const ReadingJson json = parse_leniently(text);
   return json.is_discarded() ? walker.malformed(fmt::format("expected JSON, found '{}'", printable(text, 60)))
                              : walker.walk(json);

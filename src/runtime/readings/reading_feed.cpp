@@ -12,6 +12,7 @@
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/series/reading_parser.h"
+#include "runtime/readings/field_alias.h"
 #include "runtime/readings/field_topics.h"
 #include "runtime/readings/stored_windows.h"
 #include "runtime/sinks/mqtt_connection.h"
@@ -351,19 +352,21 @@ bool ReadingFeed::stand_in_for(const StoredFeed& next) {
 void ReadingFeed::parse_message(std::string_view payload, const series::ReadingFormat& format,
                                 const series::ReadingArrival& arrival, const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  series::parse_message(payload, format, clock_, arrival, [&](const series::Reading& reading) {
+  const auto note = [&](const series::Reading& reading) {
     if (!arrival.is_retained) note_columns(reading);
     return take(reading);
-  });
+  };
+  series::parse_message(payload, format, clock_, arrival, note, field_alias(source_, model_));
 }
 
 Status ReadingFeed::parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
                                const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, [&](const series::Reading& reading) {
+  const auto note = [&](const series::Reading& reading) {
     note_columns(reading);
     return take(reading);
-  });
+  };
+  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, note, field_alias(source_, model_));
   return parsed ? Status() : parsed.error();
 }
 

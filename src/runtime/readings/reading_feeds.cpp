@@ -18,6 +18,7 @@
 #include "core/series/reading_parser.h"
 #include "runtime/readings/broker_reader.h"
 #include "runtime/readings/command_reader.h"
+#include "runtime/readings/field_alias.h"
 #include "runtime/readings/field_topics.h"
 #include "runtime/readings/watched_feed.h"
 
@@ -49,7 +50,9 @@ Status check_reading_file(const std::string& path) {
 class FileReadingFeed final : public WatchedFeed {
  public:
   FileReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options)
-      : WatchedFeed(source, model, options, "its file is still being read"), path_(source.target) {}
+      : WatchedFeed(source, model, options, "its file is still being read"),
+        alias_(field_alias(source, model)),
+        path_(source.target) {}
   ~FileReadingFeed() override {
     closed().cancel();
     if (thread_.joinable()) thread_.join();
@@ -74,14 +77,16 @@ class FileReadingFeed final : public WatchedFeed {
   Status read() {
     TIDELINE_TRY(const std::string bytes, read_file(path_, kReadingFileBytesMax));
     resume_file(bytes);
-    const auto parsed = series::parse_readings(bytes, printable(path_, 400), format(), [this](const series::Reading& reading) {
+    const auto add = [this](const series::Reading& reading) {
       watch(reading, {});
       take_unstored(reading);
       return !closed().cancelled();
-    });
+    };
+    const auto parsed = series::parse_readings(bytes, printable(path_, 400), format(), add, alias_);
     return parsed ? Status() : parsed.error();
   }
 
+  const std::string_view alias_;
   const std::string path_;
   std::thread thread_;
 };
@@ -93,7 +98,8 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
       : WatchedFeed(source, model, options,
                     "the command writes no reading: expected lines of CSV or JSON on its standard output"),
         reader_(std::move(reader)),
-        runs_once_(runs_once) {
+        runs_once_(runs_once),
+        alias_(field_alias(source, model)) {
     reader_->listeners().add(*this);
   }
   ~CommandReadingFeed() override {
@@ -113,7 +119,7 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
     const series::ReadingArrival arrival = arriving_now({});
     arrived_ = *arrival.at;
     if (!stream_) {
-      stream_.emplace("the command's output", format(), [this](const series::Reading& reading) {
+      const auto add = [this](const series::Reading& reading) {
         // A writer that was blocked has made no gap.
         if (batch_.empty()) batch_.begin_message({.at = arrived_ - blocked_});
         batch_.add(reading);
@@ -121,7 +127,8 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
         watch(reading, {});
         if (batch_.readings() * window_bytes() >= kCommandBatchBytes) (void)take(batch_, false);
         return !closed().cancelled();
-      });
+      };
+      stream_.emplace("the command's output", format(), add, alias_);
       is_mid_line_ = !is_line_start;
       check(stream_->add(head, arrival));
     }
@@ -159,6 +166,7 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
 
   const std::shared_ptr<CommandReader> reader_;
   const bool runs_once_;
+  const std::string_view alias_;
   // Of the reader's thread:
   std::optional<series::ReadingStream> stream_;
   ReadingBatch batch_;

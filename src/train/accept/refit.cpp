@@ -10,6 +10,7 @@
 #include "core/platform/files.h"
 #include "train/anomaly/anomaly_model.h"
 #include "train/anomaly/anomaly_page.h"
+#include "train/anomaly/input_name.h"
 
 namespace tideline::accepted {
 
@@ -51,7 +52,7 @@ Result<FittedModel> Refit::fit_with(const std::vector<series::KeptBatch>& period
       normal.append(batch.values, sensors.try_emplace({batch.sensor, batch.alarm_ms}, sensors.size()).first->second, false);
     }
   const train::AnomalyModel model = train::fit_anomaly_model(normal, input.length);
-  FittedModel fitted{train::anomaly_onnx(model, input.mean, input.std)};
+  FittedModel fitted{train::with_input_name(train::anomaly_onnx(model, input.mean, input.std), input.tensor)};
   for (std::size_t field = 0; field < training.fields.size(); ++field) {
     const train::FieldSummary summary = train::summarise_field(model, field);
     fitted.ranges.emplace_back(summary.low, summary.high);

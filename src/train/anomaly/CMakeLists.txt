@@ -1,4 +1,4 @@
 tideline_library(train_anomaly
-  SOURCES anomaly_fit.cpp anomaly_model.cpp anomaly_onnx.cpp anomaly_page.cpp statistics.cpp
+  SOURCES anomaly_fit.cpp anomaly_model.cpp anomaly_onnx.cpp anomaly_page.cpp input_name.cpp statistics.cpp
   DEPENDS tideline_base tideline_report
   PRIVATE tideline_output onnx_proto fmt::fmt)

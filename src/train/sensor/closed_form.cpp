@@ -9,6 +9,7 @@
 #include "core/base/hash.h"
 #include "core/base/text.h"
 #include "core/series/kept_readings.h"
+#include "train/anomaly/input_name.h"
 #include "train/report/report.h"
 #include "train/sensor/extremes.h"
 
@@ -53,7 +54,7 @@ Result<ClosedForm> ClosedForm::fit(const Recording& recording, std::uint32_t win
   const AnomalyModel trial = fit_anomaly_model(columns_of(recording, RecordingPart::kTrain), window);
   fitted.held_out_ = evaluate_anomaly_model(trial, columns_of(recording, RecordingPart::kTest));
   fitted.model_ = fit_anomaly_model(fitted.readings_, window);
-  fitted.onnx_ = anomaly_onnx(fitted.model_);
+  fitted.onnx_ = with_input_name(anomaly_onnx(fitted.model_), recording.input_name);
   fitted.seconds_ = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   return fitted;
 }

@@ -43,6 +43,7 @@ struct Recording {
 
   std::vector<double> times_ms;       // the date of each reading, sensor by sensor; NaN: it has none
   std::vector<std::string> entities;  // some values of the column `entity_id`
+  std::string input_name;             // of the model's tensor, as in renamed_state.h; empty: the usual one
   // For a sensor that reports so unevenly that the default rule finds many gaps: a `gap` beyond its regular pauses. Otherwise 0.
   std::int64_t fitting_gap_s = 0;
 

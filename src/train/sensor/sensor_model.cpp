@@ -13,9 +13,11 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "core/platform/writable.h"
+#include "core/series/renamed_state.h"
 #include "core/yaml_edit/yaml_edit.h"
 #include "models/output/value_section.h"
 #include "models/zoo/series.h"
+#include "train/anomaly/input_name.h"
 #include "train/sensor/closed_form.h"
 #include "train/sensor/recording.h"
 
@@ -147,10 +149,12 @@ Result<Recording> read_request(SensorModelRequest& request, SignalSection input,
     options.rules.gap = std::chrono::seconds(recording.fitting_gap_s);
     TIDELINE_TRY(recording, read());
   }
+  if (has_earlier_fields && options.input.tensor == series::kRenamedStateInput) recording.input_name = options.input.tensor;
   // In a device's messages `state` is something else, such as the position of a plug's relay.
   if (request.fields.empty() && !request.forecast && recording.fields == std::vector<std::string>{"state"} &&
       !recording.entities.empty()) {
     recording.fields = {quantity_of(recording.entities)};
+    recording.input_name = series::kRenamedStateInput;
     control.note(
         fmt::format("the column 'state' is named '{}' after its entity; --fields KEY gives it the name that it has in messages",
                     printable(recording.fields.front())));
@@ -241,8 +245,8 @@ std::uint32_t choose_hop(const std::optional<ModelFolder>& earlier, std::uint32_
 }
 
 // model.yaml for the new weights. `made` has the `suggested` thresholds, and gets those that are in effect.
-Result<std::string> merge_config(const ModelFolder& trained, const std::optional<ModelFolder>& earlier, double interval_ms,
-                                 Json& made) {
+Result<std::string> merge_config(const ModelFolder& trained, const std::optional<ModelFolder>& earlier,
+                                 const Recording& recording, Json& made) {
   const ModelFolder& base = earlier ? *earlier : trained;
   const SignalSection& input = trained.input;
   std::vector<std::pair<std::string, std::optional<std::string>>> edits{
@@ -250,8 +254,12 @@ Result<std::string> merge_config(const ModelFolder& trained, const std::optional
       {"input.std", fmt::format("[{}]", fmt::join(input.std, ", "))}};
   if (base.input.field_names != input.field_names) edits.emplace_back("input.fields", text_of_json(input.field_names));
   if (!earlier || base.input.length != input.length)
-    edits.emplace_back("input.window",
-                       fmt::format("{{length: {}, hop: {}}}", input.length, choose_hop(earlier, input.length, interval_ms)));
+    edits.emplace_back("input.window", fmt::format("{{length: {}, hop: {}}}", input.length,
+                                                   choose_hop(earlier, input.length, recording.interval_ms)));
+  if (!recording.input_name.empty())
+    edits.emplace_back("input.tensor", recording.input_name);
+  else if (base.input.tensor == series::kRenamedStateInput)
+    edits.emplace_back("input.tensor", std::nullopt);
   made["thresholds"] = Json::object();
   for (const auto& [key, limit] : {std::pair{"above", &ValueSection::above}, {"below", &ValueSection::below}}) {
     if (base.values.empty()) break;
@@ -286,7 +294,7 @@ Result<NewModel> train_network(const SensorModelRequest& request, const Recordin
   TIDELINE_CHECK_OK(check_writable(request.out, start.onnx.size()));
   TIDELINE_TRY(const TempFolder work, TempFolder::make("tideline-sensor"));
   const std::string folder = std::filesystem::absolute(work.path()).string();
-  TIDELINE_CHECK_OK(write_file_atomic(folder + "/start.onnx", start.onnx));
+  TIDELINE_CHECK_OK(write_file_atomic(folder + "/start.onnx", with_input_name(start.onnx, recording.input_name)));
   TIDELINE_CHECK_OK(write_file_atomic(folder + "/train.csv", recording.csv(recording.train)));
   TIDELINE_CHECK_OK(write_file_atomic(folder + "/test.csv", recording.csv(recording.test)));
   TIDELINE_TRY(const Job job, network_job(request, recording, window, folder));
@@ -338,7 +346,7 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   if (!request.readings.empty()) made["readings"] = request.readings;
   // The file may have been edited during training.
   TIDELINE_TRY(earlier, find_earlier_model(request));
-  TIDELINE_TRY(const std::string config, merge_config(trained, earlier, recording.interval_ms, made));
+  TIDELINE_TRY(const std::string config, merge_config(trained, earlier, recording, made));
   Json report = trained.report;
   report.update({{"sensor_model", made}, {"model", request.out + "/model.onnx"}});
   // The largest comes first, so that a full disk leaves the earlier model whole.
