@@ -12,6 +12,7 @@
 #include "core/base/characters.h"
 #include "core/base/hash.h"
 #include "core/base/text.h"
+#include "runtime/sinks/sink_label.h"
 
 namespace tideline::answers {
 namespace {
@@ -109,6 +110,7 @@ std::string sink_name(const AnswerSink& sink) {
 
 std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sinks, const std::string& store) {
   std::map<std::string, std::map<std::string, std::size_t>> numbers;  // by name, then by spool
+  std::map<std::string, std::string> webhooks;                        // their names, by spool
   std::vector<std::string> names;
   for (const AnswerSink& sink : sinks) {
     std::string name = sink_name(sink);
@@ -116,8 +118,12 @@ std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sink
                                  return other.kind == sink.kind && other.target == sink.target && other.topic != sink.topic;
                                });
     if (shares_broker) name += " " + printable(sink.topic, 200);
+    const std::string spool = spool_path(store, destination_of(sink, store));
+    // The first of a host keeps its plain name, and so its metrics, when another is added.
+    if (sink.kind == AnswerSink::Kind::kPost)
+      name = webhooks.try_emplace(spool, numbers.contains(name) ? sink_label(sink) : name).first->second;
     auto& alike = numbers[name];
-    const std::size_t number = alike.try_emplace(spool_path(store, destination_of(sink, store)), alike.size() + 1).first->second;
+    const std::size_t number = alike.try_emplace(spool, alike.size() + 1).first->second;
     names.push_back(number == 1 ? name : fmt::format("{} #{}", name, number));
   }
   return names;

@@ -4,6 +4,7 @@
 #include <array>
 #include <ctime>
 #include <map>
+#include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -151,21 +152,46 @@ std::string alarm_words(const nlohmann::json& line) {
   return fmt::format("{}", fmt::join(words, ". "));
 }
 
+// Nothing unless the event is late.
+std::optional<std::time_t> late_time(const nlohmann::json& line, std::int64_t now_ms) {
+  constexpr std::time_t kLateSeconds = 300;
+  const std::optional<std::time_t> time = seconds_of(word_of(member_of(line, "time")));
+  return time && (now_ms / 1000) - *time > kLateSeconds ? time : std::nullopt;
+}
+
+// What a notification reports, without its times, counts and readings.
+std::set<std::string> subjects_of(const nlohmann::json& line) {
+  std::set<std::string> subjects{"sensor " + word_of(member_of(line, "sensor")),
+                                 "incident " + word_of(member_of(line, "incident"))};
+  const nlohmann::json &visit = member_of(line, "visit"), &answer = member_of(line, "answer");
+  if (line.contains("alarms")) {
+    for (const nlohmann::json& alarm : member_of(line, "alarms")) {
+      std::string subject;
+      for (const char* key : {"type", "kind", "value", "field"}) subject += word_of(member_of(alarm, key)) + "\n";
+      subjects.insert(std::move(subject));
+    }
+  } else if (visit.is_object() || member_of(answer, "boxes").empty()) {
+    subjects.insert(visit.is_object() ? visit_words(visit) : result_words(answer));
+  } else {
+    for (const nlohmann::json& box : member_of(answer, "boxes")) subjects.insert(label_of(box));
+  }
+  return subjects;
+}
+
 struct Notification {
   std::string text;
   bool is_quiet = false;  // it calls for no response, so the phone need not ring
 };
 
 Notification notification_of(const Event& event, std::int64_t now_ms) {
-  constexpr std::time_t kLateSeconds = 300;
   const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
   const nlohmann::json& alarms = member_of(line, "alarms");
   const auto is_quiet = [&](const nlohmann::json& alarm) {
     return word_of(member_of(alarm, "type")) == "end" || (is_of_value(alarm) && word_of(member_of(line, "incident")) == "digest");
   };
   Notification notification{event_sentence(event), !alarms.empty() && std::all_of(alarms.begin(), alarms.end(), is_quiet)};
-  const std::optional<std::time_t> time = seconds_of(word_of(member_of(line, "time")));
-  if (std::tm day{}; time && (now_ms / 1000) - *time > kLateSeconds && ::localtime_r(&*time, &day) != nullptr)
+  const std::optional<std::time_t> time = late_time(line, now_ms);
+  if (std::tm day{}; time && ::localtime_r(&*time, &day) != nullptr)
     notification.text +=
         fmt::format(" (as of {}-{:02}-{:02} {})", 1900 + day.tm_year, 1 + day.tm_mon, day.tm_mday, clock_words(*time));
   return notification;
@@ -182,6 +208,16 @@ std::string event_sentence(const Event& event) {
   const nlohmann::json& visit = member_of(line, "visit");
   const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
   return subject + ": " + printable(findings, kFindingsBytesMax) + time_words(time);
+}
+
+bool is_superseded(const Event& event, std::span<const Event* const> later, std::int64_t now_ms) {
+  const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
+  if (!late_time(line, now_ms)) return false;
+  const std::set<std::string> subjects = subjects_of(line);
+  return std::ranges::any_of(later, [&](const Event* other) {
+    return other->task == event.task && other->source == event.source &&
+           subjects_of(nlohmann::json::parse(other->line, nullptr, false)) == subjects;
+  });
 }
 
 PostContent chat_content(const Event& event, std::int64_t now_ms) {

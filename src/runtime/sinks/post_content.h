@@ -1,6 +1,7 @@
 // The headers and the body of a webhook's request, in each `format` (docs/formats/events.md). Pure; thread-safe.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,5 +25,7 @@ PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t
 PostContent chat_content(const Event& event, std::int64_t now_ms);
 // "door: person entered drive at 23:41", in local time. It is made from the line, because a spooled event has nothing else.
 std::string event_sentence(const Event& event);
+// Whether the notification is late at `now_ms`, and one of `later` says the same of the same camera or sensor.
+bool is_superseded(const Event& event, std::span<const Event* const> later, std::int64_t now_ms);
 
 }  // namespace tideline::answers

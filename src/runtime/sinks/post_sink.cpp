@@ -71,8 +71,11 @@ class PostSink : public Sink {
   std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
     // The failure may have come from a secret that has been replaced since.
     if (const Status read = has_failed_ ? read_credentials() : Status(); !read) return {Reply::retry(read.error().message)};
+    if (has_backlog_ && !has_failed_ && config_.notifies() && is_superseded(*events.front(), events.subspan(1), wall_ms()))
+      return {Reply::rejected("[events] after an outage, a late notification was replaced by a newer one")};
     Reply reply = deliver(*events.front(), cancel);
     has_failed_ = reply.needs_retry();
+    has_backlog_ = has_failed_ || (has_backlog_ && events.size() > 1);
     return {std::move(reply)};
   }
 
@@ -157,7 +160,9 @@ class PostSink : public Sink {
     client_.abandon();
     // A status counts even if the transfer failed after it.
     if (const int http = client_.status(); http >= 200) {
-      const Reply::Kind kind = classify_status(http);
+      // A chat's webhook has been deleted, and Discord forbids trying it again.
+      const bool is_gone = config_.format == AnswerSink::Format::kChat && (http == 404 || http == 410);
+      const Reply::Kind kind = is_gone ? Reply::Kind::kRejected : classify_status(http);
       if (kind == Reply::Kind::kAccepted) return Reply::accepted();
       return {.kind = kind,
               .reason = fmt::format("[events] {} replied with HTTP status {}{}{}", name_, http,
@@ -180,6 +185,7 @@ class PostSink : public Sink {
   http_client::Client client_;
   std::chrono::milliseconds timeout_ = kFirstTimeout;
   bool has_failed_ = false;
+  bool has_backlog_ = false;  // the queue has not been empty since a failure
 };
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/destination.h"
 #include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
@@ -31,6 +32,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         refused = dict(line.split() for line in open(folder + "/refuse")) if os.path.exists(folder + "/refuse") else {}
         is_throttled = self.path == "/once" and not os.path.exists(folder + "/heads")
         if is_throttled: refused[body] = 429
+        if self.path == "/gone": refused[body] = 404
         if body not in refused:
             with open(folder + "/got", "a") as got: got.write(body + "\n")
         with open(folder + "/heads", "a") as heads: heads.write(self.path + "\n" + str(self.headers))
@@ -155,6 +157,52 @@ TEST_F(PostTest, ANotificationWaitsNoLongerThanTheBackOff) {
   const Event event{.task = "door"};
   EXPECT_EQ(open_post_sink(phone, health).value()->send(std::vector{&event}, CancelToken::none()).at(0).retry_after,
             std::chrono::seconds(10));
+}
+
+TEST_F(PostTest, OnlyAChatGivesUpOnADeletedWebhook) {
+  start_server();
+  SinkHealth health("phone", "post");
+  const Event event{.task = "door"};
+  for (const AnswerSink::Format format : {AnswerSink::Format::kChat, AnswerSink::Format::kNtfy}) {
+    AnswerSink phone = sink("/gone");
+    phone.format = format;
+    EXPECT_EQ(open_post_sink(phone, health).value()->send(std::vector{&event}, CancelToken::none()).at(0).kind,
+              format == AnswerSink::Format::kChat ? Reply::Kind::kRejected : Reply::Kind::kSuspect);
+  }
+}
+
+TEST_F(PostTest, AfterAnOutageLateRepeatsGiveWayToTheNewest) {
+  start_server();
+  const auto event = [](const char* task, const std::string& year, const std::string& rest) {
+    return Event{.task = task, .line = R"({"time":")" + year + R"(-01-01T00:00:00Z",)" + rest + "}"};
+  };
+  const std::string person = R"("answer":{"boxes":[{"label":"person"}]})";
+  const Event late = event("door", "2020", person), fresh = event("door", "2999", person), yard = event("yard", "2020", person),
+              car = event("door", "2020", R"("answer":{"boxes":[{"label":"car"}]})"),
+              start = event("pump", "2020", R"("alarms":[{"type":"start","field":"flow"}])"),
+              end = event("pump", "2020", R"("alarms":[{"type":"end","field":"flow"}])");
+  const std::vector queue{&late, &late, &car, &yard, &start, &late, &end, &fresh, &fresh};
+  AnswerSink phone = sink("/once");
+  phone.format = AnswerSink::Format::kNtfy;
+  SinkHealth health("phone", "post");
+  const auto opened = open_post_sink(phone, health).value();
+  ASSERT_TRUE(opened->send(queue, CancelToken::none()).at(0).needs_retry());
+  for (const char* expected : {"+-+++-+++", "+++++++++"}) {
+    std::string sent;
+    for (EventBatch rest = queue; !rest.empty(); rest = rest.subspan(1))
+      sent += opened->send(rest, CancelToken::none()).at(0).kind == Reply::Kind::kAccepted ? '+' : '-';
+    EXPECT_EQ(sent, expected);
+  }
+}
+
+TEST_F(PostTest, WebhooksOfOneHostAreNamedByWhatTheyGet) {
+  port_ = "81";
+  AnswerSink people = sink("/hidden");
+  people.format = AnswerSink::Format::kNtfy;
+  people.filter.classes = {"person"};
+  const std::string host = sink("").target;
+  EXPECT_THAT(distinct_sink_names({sink("/a"), people, sink("/b"), sink("/a")}, path("store")),
+              testing::ElementsAre(host, host + " (ntfy, person)", host + " #2", host));
 }
 
 TEST_F(PostTest, CredentialsGoToTheServerAlone) {
