@@ -11,6 +11,7 @@ import unittest
 import urllib.error
 import urllib.request
 
+import yaml
 from harness import BINARY, free_port, own_loopback_address
 from watch_test import QUICK, TIMEOUT_S, Commands
 
@@ -147,7 +148,7 @@ class MixedSite(Commands):
         self.wait_until(self.site, lambda: any("pump.csv" in (task.get("why") or "") for task in self.status()["tasks"]))
 
         self.tideline("fleet remove home pump")
-        self.change("--unset", "accept")
+        self.assertIn("no longer accepted", self.change("--unset", "accept"))
         self.assertEqual((self.folder / "home/models/pump/model.onnx").read_bytes(), (self.folder / "pump/model.onnx").read_bytes())
         self.change("--unset", "history-days")
         self.assertRegex((self.folder / "home/tideline-site.yaml").read_text(), r"history-days\W+14")
@@ -161,12 +162,33 @@ class MixedSite(Commands):
 
     def test_a_new_broker_gets_no_task_that_was_not_named(self):
         first, second = self.new_broker().start().address, self.new_broker().start().address
+
+        def brokers(task):
+            """With the password of each entry."""
+            sinks = yaml.safe_load((self.folder / "home/fleet.yaml").read_text())["events"]
+            return [(sink["mqtt"], (self.folder / "home" / sink["password_file"]).read_text().strip()) for sink in sinks
+                    if "mqtt" in sink and task in sink.get("tasks", [task]) and task not in sink.get("except_tasks", [])]
+
+        self.change("--home-assistant", "me:one@" + first, "--changes")
+        self.assertIn("covers only pump", self.change("pump", "--home-assistant", "me:two@" + second))
+        self.assertEqual(({*brokers("door")}, {*brokers("pump")}), ({(first, "one")}, {(second, "two")}))
+        self.change("--home-assistant", "me:new@" + second)
+        self.assertEqual(({*brokers("door")}, {*brokers("pump")}), ({(first, "one")}, {(second, "new")}))
         self.change("pump", "--home-assistant", first)
-        before = (self.folder / "home/fleet.yaml").read_text()
-        self.assertIn("also get the events of pump", self.change("door", "--home-assistant", second, exit_code=3))
-        self.assertEqual((self.folder / "home/fleet.yaml").read_text(), before)
-        self.assertIn("covers only pump\n", self.change("pump", "--home-assistant", second))
-        self.assertIn("covers only door\n", self.change("door", "--events", f"{{mqtt: '{first}', home_assistant: true}}"))
+        self.assertEqual(brokers("pump"), brokers("door"))
+        self.assertIn("covers only door, pump", self.change("door", "pump", "--events", "{file: visits.jsonl, visits: true}"))
+
+    def test_a_phone_always_needs_a_login(self):
+        password = re.search(r"password (\S+)", self.change("--phone", "--dashboard", self.dashboard))[1]
+        self.login = {"Authorization": "Basic " + base64.b64encode(f"owner:{password}".encode()).decode()}
+        shutil.copy(self.folder / "home/secrets/phone-login", self.folder / "mine")
+        self.change("--unset", "phone")
+        self.change("--phone", "--dashboard", self.dashboard, "--login-file", "mine")
+        self.assertIn("on the phone, open", self.change("--phone", "--dashboard", self.dashboard))
+        self.change("--unset", "dashboard-edit")
+        self.assertIn("without its login", self.change("--unset", "login-file", "--dashboard", "192.0.2.1:7480", exit_code=3))
+        with self.assertRaisesRegex(urllib.error.HTTPError, "403"):
+            self.ask("pause", {"task": "door"})
 
     def test_an_edit_waits_for_a_restart(self):
         for words in ["--phone", "--dashboard", self.dashboard], ["--history-days", "20"], ["--unset", "phone"], ["door", "--pause"]:

@@ -608,6 +608,8 @@ Status change_site(Context& context, WatchArguments arguments) {
     TIDELINE_TRY(is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
   } else if (site::is_running(folder)) {
     TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
+    // It is repeated to see the address again.
+    if (arguments.opens_to_phone) return {};
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
                              suggested_word(folder))};

@@ -35,28 +35,32 @@ Status open_to_phone(site::FolderEdit& edit, const PhoneAccess& access, site::Te
                               printable(to_string(address), 400),
                               is_everywhere ? ", or that port of this machine's IP address" : ""));
   const std::string file = printable(site::path_in(edit.folder(), dashboard.at("login-file")), 400);
-  if (!has_phone_login(dashboard) || site::has(edit.view(), site::kPhoneLoginFile)) {
-    notes.push_back("the login is in " + file);
-    return {};
-  }
+  const bool is_stored = site::has(edit.view(), site::kPhoneLoginFile);
+  if (is_stored || !has_phone_login(dashboard)) notes.push_back("the login is in " + file);
+  if (is_stored) return {};
   TIDELINE_TRY(const http::NewPassword password, http::new_password());
-  notes.push_back(fmt::format("log in as owner, with the password {} (also in {})", password.text, file));
+  if (has_phone_login(dashboard))
+    notes.push_back(fmt::format("log in as owner, with the password {} (also in {})", password.text, file));
   return edit.write(site::kPhoneLoginFile, fmt::format("# Password: {}\nowner:{}\n", password.text, password.hash));
 }
 
 Result<bool> close_to_phone(site::FolderEdit& edit, site::Texts& dashboard) {
-  if (!is_on_network(dashboard) && !has_phone_login(dashboard)) return false;
+  const bool was_opened = has_phone_login(dashboard) || site::has(edit.view(), site::kPhoneLoginFile);
+  if (!is_on_network(dashboard) && !was_opened) return false;
   if (const auto address = parse_address(value_of(dashboard, "dashboard")); is_on_network(dashboard))
     dashboard["dashboard"] = to_string(Address{.host = "127.0.0.1", .port = address->port});
-  if (!has_phone_login(dashboard)) return true;
-  dashboard.erase("login-file");
+  if (!was_opened) return true;
+  if (has_phone_login(dashboard)) dashboard.erase("login-file");
   dashboard.erase("dashboard-edit");
   TIDELINE_CHECK_OK(edit.remove(site::kPhoneLoginFile));
   return true;
 }
 
-Status check_phone_login(const site::Texts& before, const site::Texts& after) {
-  if (!has_phone_login(before) || after.contains("login-file") || !is_on_network(after)) return {};
+Status guard_phone_access(const site::FolderEdit& edit, site::Texts& dashboard) {
+  if (!site::has(edit.view(), site::kPhoneLoginFile)) return {};
+  // Without the key, `watch` allows edits.
+  dashboard.try_emplace("dashboard-edit", "false");
+  if (dashboard.contains("login-file") || !is_on_network(dashboard)) return {};
   return Error{ErrorCode::kInvalidArgument, "the dashboard would stay open without its login: --unset phone closes it"};
 }
 

@@ -15,11 +15,11 @@ struct PhoneAccess {
   bool keeps_address = false;  // it is given in the same command
 };
 
-// A login that the site has already stays.
+// A login that the site has already stays in use. The generated one is stored in any case, and marks the site as opened.
 Status open_to_phone(site::FolderEdit& edit, const PhoneAccess& access, site::Texts& dashboard, std::vector<std::string>& notes);
 // Returns to loopback, and deletes a generated login. Returns whether the dashboard was open.
 Result<bool> close_to_phone(site::FolderEdit& edit, site::Texts& dashboard);
-// Refuses a change that removes the generated login from a dashboard that stays open.
-Status check_phone_login(const site::Texts& before, const site::Texts& after);
+// For every change of such a site: refuses one that leaves it open without a login, and makes --unset dashboard-edit take effect.
+Status guard_phone_access(const site::FolderEdit& edit, site::Texts& dashboard);
 
 }  // namespace tideline::watch

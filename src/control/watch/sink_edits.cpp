@@ -9,6 +9,7 @@
 
 #include "core/base/text.h"
 #include "runtime/sinks/destination.h"
+#include "runtime/sinks/sink_label.h"
 
 namespace tideline::watch {
 namespace {
@@ -175,48 +176,86 @@ std::string coverage_of(const FleetText& text, const std::string& folder, const 
   return parts.empty() ? "" : printable(fmt::format("; it covers {}", fmt::join(parts, ", and in another entry ")), 2000);
 }
 
-// A new broker replaces that of `previous` in all entries, so these may serve only the named tasks.
-Status check_broker_change(const FleetText& text, const Keys& previous, const TaskNames& tasks,
-                           const std::set<std::size_t>& claimed) {
-  const std::vector<Keys> entries = text.entries(text.sinks_key());
-  std::set<std::string> others;
-  for (const Keys& task : text.entries("tasks")) {
+// An entry of Home Assistant, and the one with its changes.
+std::set<std::size_t> with_changes_entry(const std::vector<Keys>& entries, std::size_t entry) {
+  const auto changes = changes_entry(entries, entries[entry]);
+  if (changes && scope_of(entries[*changes]) == scope_of(entries[entry])) return {entry, *changes};
+  return {entry};
+}
+
+bool serves_others(const FleetText& text, const Keys& entry, const TaskNames& tasks) {
+  return std::ranges::any_of(text.entries("tasks"), [&](const Keys& task) {
     const std::string name = text_of(task, "name");
-    if (std::ranges::count(tasks, name) > 0 || task.contains("events") || task.contains("answers")) continue;
-    for (std::size_t i = 0; i < entries.size(); ++i)
-      if (!claimed.contains(i) && share_broker(entries[i], previous) && scope_of(entries[i]).covers(name)) others.insert(name);
+    return std::ranges::count(tasks, name) == 0 && scope_of(entry).covers(name);
+  });
+}
+
+Status set_broker(FleetText& text, std::size_t entry, const Keys& given) {
+  for (const char* key : {"mqtt", "user", "password_file"})
+    TIDELINE_CHECK_OK(
+        text.set(text.sinks_key(), entry, {key}, given.contains(key) ? std::optional(given.at(key)) : std::nullopt));
+  return {};
+}
+
+// Gives the tasks the entry `previous` with the broker of `given`. They get a copy if other tasks would change their broker too.
+Status assign_broker(FleetText& text, std::size_t previous, const Keys& given, const TaskNames& tasks,
+                     const std::set<std::size_t>& claimed) {
+  const std::vector<Keys> entries = text.entries(text.sinks_key());
+  const bool is_same = value_of(entries[previous], "mqtt") == value_of(given, "mqtt"), has_login = given.contains("user");
+  std::vector<std::size_t> sharing;
+  for (std::size_t i = 0; i < entries.size(); ++i)
+    if (!claimed.contains(i) && share_broker(entries[i], entries[previous])) sharing.push_back(i);
+  const bool needs_copy = !is_same && !tasks.empty() &&
+                          std::ranges::any_of(sharing, [&](std::size_t i) { return serves_others(text, entries[i], tasks); });
+  // A new login must not publish further cameras.
+  const bool widens = tasks.empty() && scope_of(entries[previous]).is_only && !(is_same && has_login);
+  for (const std::size_t i : with_changes_entry(entries, previous)) {
+    if (needs_copy) {
+      TIDELINE_CHECK_OK(append_sink(text, map_yaml(without_scope(entries[i])), {true, {tasks.begin(), tasks.end()}}));
+      TIDELINE_CHECK_OK(set_broker(text, text.entries(text.sinks_key()).size() - 1, given));
+    } else {
+      TIDELINE_CHECK_OK(widens ? set_scope(text, i, {}) : set_covered(text, i, tasks, true));
+    }
   }
-  if (others.empty()) return {};
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("--home-assistant: the new broker would also get the events of {}. Name those tasks too, or add a "
-                           "second broker with --events '{{mqtt: BROKER, home_assistant: true}}'",
-                           printable(fmt::format("{}", fmt::join(others, ", ")), 400))};
+  // The same broker keeps its login.
+  if (needs_copy || (is_same && !has_login)) return {};
+  for (const std::size_t i : sharing) TIDELINE_CHECK_OK(set_broker(text, i, given));
+  return {};
 }
 
 Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNames& tasks, const std::set<std::size_t>& claimed) {
-  const std::string list = text.sinks_key();
-  const std::vector<Keys> entries = text.entries(list);
+  const std::vector<Keys> entries = text.entries(text.sinks_key());
   const Keys given = keys_of(sink_yaml(sink));
-  const Keys* previous = nullptr;
+  std::vector<std::size_t> stored;
   for (std::size_t i = 0; i < entries.size(); ++i)
-    if (is_home_assistant(entries[i]) && !claimed.contains(i) &&
-        (previous == nullptr || value_of(entries[i], "mqtt") == value_of(given, "mqtt")))
-      previous = &entries[i];
-  if (previous == nullptr) return append_sink(text, sink_yaml(sink), {!tasks.empty(), {tasks.begin(), tasks.end()}});
-  if (!tasks.empty() && value_of(*previous, "mqtt") != value_of(given, "mqtt"))
-    TIDELINE_CHECK_OK(check_broker_change(text, *previous, tasks, claimed));
-  for (std::size_t i = 0; i < entries.size(); ++i)
-    if (&entries[i] == previous || (i == changes_entry(entries, *previous) && scope_of(entries[i]) == scope_of(*previous)))
-      TIDELINE_CHECK_OK(tasks.empty() && scope_of(entries[i]).is_only ? set_scope(text, i, {})
-                                                                      : set_covered(text, i, tasks, true));
-  // The same broker keeps its login.
-  if (sink.user.empty() && value_of(*previous, "mqtt") == value_of(given, "mqtt")) return {};
-  for (std::size_t i = 0; i < entries.size(); ++i) {
-    if (claimed.contains(i) || !share_broker(entries[i], *previous)) continue;
-    for (const char* key : {"mqtt", "user", "password_file"})
-      TIDELINE_CHECK_OK(text.set(list, i, {key}, given.contains(key) ? std::optional(given.at(key)) : std::nullopt));
-  }
+    if (is_home_assistant(entries[i]) && !claimed.contains(i)) stored.push_back(i);
+  if (stored.empty()) return append_sink(text, sink_yaml(sink), {!tasks.empty(), {tasks.begin(), tasks.end()}});
+  const auto has_broker = [&](const Keys& entry) { return value_of(entry, "mqtt") == value_of(given, "mqtt"); };
+  const std::size_t previous = *std::ranges::max_element(stored, {}, [&](std::size_t i) {
+    return std::pair(has_broker(entries[i]), !tasks.empty() && scope_of(entries[i]).covers(tasks.front()));
+  });
+  TIDELINE_CHECK_OK(assign_broker(text, previous, given, tasks, claimed));
+  // The tasks that are new to this broker leave their former one.
+  TaskNames moved = tasks;
+  if (has_broker(entries[previous]))
+    std::erase_if(moved, [&](const std::string& task) { return scope_of(entries[previous]).covers(task); });
+  const std::vector<Keys> after = text.entries(text.sinks_key());
+  std::set<std::size_t> former;
+  for (const std::size_t i : stored)
+    if (!has_broker(after[i])) former.merge(with_changes_entry(after, i));
+  if (!moved.empty()) TIDELINE_CHECK_OK(withdraw_sinks(text, former, moved));
   return {};
+}
+
+// Without the address, which may hold a secret, and with what tells it from other sinks of its host.
+std::string removed_sink_words(const FleetText& text, const std::vector<Keys>& entries, const AnswerSink& sink,
+                               const answers::SinkScope& scope) {
+  const auto is_namesake = [&](const Keys& entry) {
+    const std::optional<AnswerSink> other = sink_of(entry);
+    return other && answers::sink_name(*other) == answers::sink_name(sink);
+  };
+  if (std::ranges::count_if(entries, is_namesake) == 1) return answers::sink_name(sink);
+  return fmt::format("{} of {}", answers::sink_label(sink), scope_words(text, scope));
 }
 
 }  // namespace
@@ -249,18 +288,17 @@ Result<bool> remove_sinks(FleetText& text, const std::string& folder, const std:
       if (const auto plain = answers::parse_answer_sink(word); plain && other.kind == AnswerSink::Kind::kPost) other = *plain;
       return destination_key(other, folder) == destination_key(*sink, folder);
     };
-    if (word.empty() || (sink && (answers::sink_name(*sink) == word || sink->target == word ||
-                                  (named && std::ranges::any_of(named->sinks, is_named)))))
+    if (word.empty() || (sink && (answers::sink_name(*sink) == word || answers::sink_label(*sink) == word ||
+                                  sink->target == word || (named && std::ranges::any_of(named->sinks, is_named)))))
       indices.insert(i);
   }
   TIDELINE_TRY(const bool has_changed, withdraw_sinks(text, indices, tasks));
   for (const std::size_t index : indices) {
     const std::optional<AnswerSink> sink = sink_of(entries[index]);
     const auto was_covered = [&](const std::string& task) { return scope_of(entries[index]).covers(task); };
-    // By its name, because an address may hold a secret.
     if (sink && (tasks.empty() || std::ranges::any_of(tasks, was_covered)))
-      notes.push_back(fmt::format("removed the sink {}{}{}{}", answers::sink_name(*sink), tasks.empty() ? "" : " from ",
-                                  fmt::join(tasks, ", "), coverage_of(text, folder, *sink)));
+      notes.push_back(fmt::format("removed the sink {}{}{}{}", removed_sink_words(text, entries, *sink, scope_of(entries[index])),
+                                  tasks.empty() ? "" : " from ", fmt::join(tasks, ", "), coverage_of(text, folder, *sink)));
   }
   return has_changed;
 }

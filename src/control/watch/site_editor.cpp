@@ -68,7 +68,7 @@ class SiteEditor {
       settings_.dashboard[flag] = value;
     }
     if (site_.phone) TIDELINE_CHECK_OK(open_to_phone(edit_, *site_.phone, settings_.dashboard, imported_.notes));
-    TIDELINE_CHECK_OK(check_phone_login(stored_.settings.dashboard, settings_.dashboard));
+    TIDELINE_CHECK_OK(guard_phone_access(edit_, settings_.dashboard));
     if (site_.reports_changes) {
       settings_.version = site::Settings().version;
       settings_.reports_changes = settings_.records_all_visits = true;

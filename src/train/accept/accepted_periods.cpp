@@ -188,6 +188,9 @@ Result<Notes> withdraw_periods(site::FolderEdit& edit, const fleet::Fleet& fleet
   // 1.2.0 may have deleted a period and left its fit.
   Result<Notes> notes = alarm.empty() || !files.empty() ? apply_periods(edit, fleet) : Notes();
   if (notes && !edit.has_changes()) return not_among(periods, "the site has no such accepted period");
+  if (notes && !files.empty())
+    notes->push_back(
+        fmt::format("{} no longer accepted", files.size() == 1 ? "1 period is" : fmt::format("{} periods are", files.size())));
   return notes;
 }
 
