@@ -248,6 +248,11 @@ class Hub(Case):
                                                             env=self.environment | {"SSL_CERT_FILE": name}).output)
         self.assert_model("hf:acme/colours", classifier(), SSL_CERT_FILE="server.pem", HF_HUB_DOWNLOAD_TIMEOUT="1")
 
+    def test_the_refusal_of_a_storage_host_names_it(self):
+        self.hub.deliver = lambda request, _: request.reply(403)
+        output = self.tideline("inspect hf:acme/colours", exit_code=6, env=self.environment).output
+        self.assertIn(self.hub.storage_url + " replied", output)
+
     def test_the_refusal_of_a_proxy_is_named(self):
         self.assert_model("hf:acme/colours", classifier())
         # The proxy gets the name, so nothing looks it up.

@@ -152,6 +152,11 @@ class OnePlan(Case):
         old, new = (json.loads((self.folder / name).read_text())["chain_sha256"] for name in ("t.profile.json", "new.json"))
         self.assertEqual(new, old)
 
+    def test_an_upload_that_is_mostly_the_result_says_so(self):
+        graph = "wide (float[1,50] x) => (float[1,5000] y) <int64[2] times = {1, 100}> { a = Relu(x) y = Tile(a, times) }"
+        onnx.save(onnx.parser.parse_model('<ir_version: 8, opset_import: ["" : 13]>' + graph), self.folder / "wide.onnx")
+        self.assertRegex(self.tideline("plan wide.onnx --bandwidth 1Mbit/s").stderr, r"comes back has 20(\.0)? kB")
+
     def test_a_fleet_names_layers(self):
         self.start_nodes()
         self.tideline("profile net.onnx --input photos/0.jpg --time 100ms --out net.json")

@@ -10,6 +10,7 @@
 
 #include "core/base/quantities.h"
 #include "core/report/table.h"
+#include "options/model_options.h"
 #include "plan_print.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/plan/image_cuts.h"
@@ -221,6 +222,19 @@ report::Table overview_table(const PlanAnswer& answer, const std::vector<Overvie
   return table;
 }
 
+// "upload" counts both directions, which misleads where nearly all of it comes back.
+void note_large_result(const Context& context, const PlanAnswer& answer, const std::vector<OverviewRow>& rows) {
+  constexpr double kResultShareMin = 0.8;
+  if (answer.inputs.profiles.empty() || answer.inputs.result_to != ResultTo::kSource) return;
+  const Bytes result = answer.inputs.profiles.front()->cuts.back().bytes;
+  const auto is_mostly_result = [bytes = static_cast<double>(result)](const OverviewRow& row) {
+    return row.is_exact && row.values.upload_bytes > bytes && bytes >= kResultShareMin * row.values.upload_bytes;
+  };
+  if (std::ranges::any_of(rows, is_mostly_result))
+    print_note(context,
+               fmt::format("`upload` counts both directions, and the result that comes back has {}", format_bytes(result)));
+}
+
 nlohmann::ordered_json overview_json(const PlanAnswer& answer, const std::vector<OverviewRow>& rows, const LossyOptions* lossy) {
   auto document = nlohmann::ordered_json::parse(plan_json(answer));
   const nlohmann::ordered_json unknown;
@@ -294,6 +308,7 @@ Status print_overview(const Context& context, const PlanAnswer& answer, const Pl
   std::erase_if(more,
                 [&](Objective one) { return one != Objective::kEnergy && (one != Objective::kAccuracy || lossy != nullptr); });
   print_table(context, overview_table(answer, rows, lossy, more));
+  note_large_result(context, answer, rows);
   if (lossy != nullptr) {
     print_following(*lossy);
     print_rejected(*lossy);

@@ -38,7 +38,7 @@ Status Downloader::attempt(Download& download, const Receiver& receive) {
   const auto has_content = [&] { return client_.status() == 200 || client_.status() == 206; };
   const Receiver take = [&](std::string_view bytes) -> Status {
     // The body of a redirect or an error is of no use, and may be endless.
-    if (!has_content()) return status_error(download.url, client_.status());
+    if (!has_content()) return status_error(request.url, client_.status());
     // A server that ignores the range starts from the beginning.
     const std::size_t skipped = client_.status() == 200 ? std::min<std::uint64_t>(skip, bytes.size()) : 0;
     skip -= skipped;
@@ -53,7 +53,7 @@ Status Downloader::attempt(Download& download, const Receiver& receive) {
     const int status = client_.status();
     if (status / 100 != 3) {
       if (!received) return received;
-      if (status >= 200 && !has_content()) return status_error(download.url, status);
+      if (status >= 200 && !has_content()) return status_error(request.url, status);
       if (client_.failure() == Failure::kNone) return {};
       return Error{ErrorCode::kDisconnected,
                    fmt::format("cannot download from {}: {}", shown_host(request.url), client_.reason())};

@@ -168,7 +168,9 @@ std::string Uploads::Transfer::text() const {
   std::string line = fmt::format("uploading to node '{}': {} of {} ({} %)", node_, format_bytes(done), format_bytes(total_),
                                  100 * done / std::max<Bytes>(1, total_));
   const double rate = bytes_per_s();
-  if (rate <= 0 || done >= total_) return line;
+  // The pace says little while the window still grows, or other uploads take turns with this one.
+  const bool is_steady = turn_began_ != SteadyTime() && std::chrono::steady_clock::now() - turn_began_ > kTurnTime;
+  if (!is_steady || rate <= 0 || done >= total_) return line;
   const double seconds = std::ceil(static_cast<double>(total_ - done) / rate);
   return seconds < 100 ? fmt::format("{}, about {:.0f} s left", line, seconds)
                        : fmt::format("{}, about {:.0f} min left", line, seconds / 60);

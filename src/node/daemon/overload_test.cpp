@@ -42,12 +42,12 @@ class BusyServer : public NodesTest {
   }
 
   // From a caller of its own. Returns when the request runs on the server, or waits there.
-  std::future<Result<RunAnswer>> send(const wire::Urgency& urgency) {
+  std::future<Result<RunAnswer>> send(const wire::Urgency& urgency, const CancelToken& cancel = CancelToken()) {
     const std::string queued = fmt::format("\ntideline_node_requests_queued {}\n", clients_.size());
     ClusterClient& client = *clients_.emplace_back(std::make_unique<ClusterClient>(*transport_, cluster_));
     EXPECT_TRUE(deploy(client, plan()));
-    auto result = std::async(std::launch::async, [this, &client, urgency] {
-      return client.run(views(), {.timeout = kTimeout, .cancel = CancelToken(), .urgency = urgency});
+    auto result = std::async(std::launch::async, [this, &client, urgency, cancel] {
+      return client.run(views(), {.timeout = kTimeout, .cancel = cancel, .urgency = urgency});
     });
     EXPECT_TRUE(soon([&] { return runs_ > 0 && server_metrics().find(queued) != std::string::npos; }));
     return result;
@@ -59,6 +59,17 @@ class BusyServer : public NodesTest {
   std::unique_ptr<HookedEngine> hooked_;
   std::vector<std::unique_ptr<ClusterClient>> clients_;
 };
+
+TEST_F(BusyServer, ACancelledRequestHasNotFailed) {
+  const CancelToken cancel;
+  auto first = send({}), second = send({}, cancel);
+  cancel.cancel();
+  EXPECT_FALSE(second.get());
+  EXPECT_TRUE(soon([&] { return server_metrics().find("{outcome=\"dropped\"} 1") != std::string::npos; }));
+  freed_.cancel();
+  EXPECT_TRUE(first.get());
+  EXPECT_EQ(status(2).requests_failed, 0U);
+}
 
 TEST_F(BusyServer, DropsALateFrameForOtherWorkAndKeepsALateReading) {
   auto first = send({}), frame = send(kLateFrame), reading = send(kLateReading);

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/dropped_frame.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/stage_cache.h"
@@ -60,7 +59,8 @@ class OutgoingAnswer final : public Outgoing {
  private:
   void count() const {
     NodeCore& core = upstream_->core();
-    if (error && error->code == ErrorCode::kCancelled && is_dropped_frame(wire::to_error(*error))) {
+    // Dropped for its deadline, or cancelled by its caller, as when another route has answered first.
+    if (error && error->code == ErrorCode::kCancelled) {
       ++core.request_metrics.frames_dropped;
       return;
     }
