@@ -37,15 +37,6 @@ std::string shapes_of(const std::vector<Numbers>& outputs) {
   return fmt::format("{}", fmt::join(shapes, " and "));
 }
 
-// What the numbers cannot be told from: the exporter's word for it.
-std::optional<Error> refused_by_name(const Clues& clues) {
-  const std::string_view task = clues.metadata("task");
-  if (task == "obb") return not_read(clues, "oriented boxes, which no step of the output section reads");
-  if (task == "semantic") return not_read(clues, "a class for each pixel (a semantic segmentation)");
-  if (task == "depth") return not_read(clues, "a depth for each pixel");
-  return std::nullopt;
-}
-
 OutputStep step_of(OutputKind kind) {
   OutputStep step;
   step.kind = kind;
@@ -108,7 +99,7 @@ bool has_characters(const Numbers& output, const Clues& clues) {
   const bool has_probabilities = declared != nullptr && declared->maker.ends_with("Softmax");
   const bool takes_a_line = clues.width == 0 || clues.width >= 2 * clues.height;
   return clues.picture && output.rank() == 3 && output.dim(0) >= kAlphabetMin &&
-         ((has_probabilities && takes_a_line) || clues.says("ocr") || clues.says("crnn"));
+         ((has_probabilities && takes_a_line) || clues.says("ocr") || clues.says("crnn") || !clues.metadata("character").empty());
 }
 
 // A forecast has the shape and the range of logits, so only the model's files or a normalisation can show classes.
@@ -212,7 +203,21 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
 
 bool is_map(const Numbers& output) { return output.rank() == 4 && output.dim(0) > 4 && output.dim(1) > 4; }
 
-Result<OutputGuess> map_of(const Numbers& output, const Clues& clues, std::uint32_t height) {
+// Without an axis of channels, a map has the rank of a detector's rows.
+bool is_flat_map(const Numbers& output, const Clues& clues, std::uint32_t width, std::uint32_t height) {
+  if (!clues.picture || output.rank() != 3) return false;
+  return (output.dim(0) == width && output.dim(1) == height) || clues.metadata("task") == "semantic" ||
+         clues.metadata("task") == "depth";
+}
+
+OutputGuess raw_map(const std::vector<Numbers>& outputs) {
+  OutputGuess map = raw_outputs("a model with values for each pixel",
+                                fmt::format("no step reads masks, depth maps or heat maps ({})", shapes_of(outputs)));
+  map.is_unknown = true;
+  return map;
+}
+
+OutputGuess map_of(const Numbers& output, const std::vector<Numbers>& outputs, const Clues& clues, std::uint32_t height) {
   const std::int64_t layers = output.spec.shape[1];
   const bool are_scores =
       std::all_of(output.values.begin(), output.values.end(), [](float value) { return value >= 0 && value <= 1; });
@@ -229,12 +234,8 @@ Result<OutputGuess> map_of(const Numbers& output, const Clues& clues, std::uint3
     made.section.steps.push_back(texts);
     return made;
   }
-  // A segmentation has at least an eighth of the image's resolution.
-  if (output.dim(1) * 8 < height)
-    return not_read(clues, fmt::format("{}, a coarse grid in no known layout, such as a detector's head before decoding",
-                                       describe(output.spec)));
-  return not_read(clues, layers == 1 ? "an image with one number for each pixel (a mask, or depths)"
-                                     : fmt::format("{} numbers for each pixel (a segmentation)", layers));
+  // A coarser grid may be a detector's head before decoding.
+  return output.dim(1) * 8 < height ? unknown_layout(outputs, clues) : raw_map(outputs);
 }
 
 }  // namespace
@@ -280,9 +281,14 @@ Error reads_text(const Clues& clues) {
 
 Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues& clues, std::uint32_t width,
                                  std::uint32_t height, const ShiftedRun& shifted) {
-  if (auto refused = refused_by_name(clues)) return std::move(*refused);
   const TrialOutputs trial{numbers_of(outputs), clues, width, height, shifted};
   const std::vector<Numbers>& numbers = trial.outputs;
+  // Only the metadata tells an angle from the score of one more class.
+  if (clues.metadata("task") == "obb" && std::ranges::count(numbers, std::size_t{3}, &Numbers::rank) > 0)
+    return not_read(clues, "oriented boxes, which no step of the output section reads");
+  if (!numbers.empty() &&
+      std::ranges::all_of(numbers, [&](const Numbers& one) { return is_flat_map(one, clues, width, height); }))
+    return raw_map(numbers);
   // A classifier's answer has one long side; of several such outputs the one with as many classes as there are names.
   std::optional<std::size_t> best;
   bool has_boxes = clues.picture.has_value();
@@ -315,7 +321,7 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
     return embedding(shapes_of(numbers));
   if (!best && numbers.size() == 1 && has_characters(numbers.front(), clues)) return reads_text(clues);
   // Beside other outputs a row of numbers may be the scores of boxes.
-  const bool may_be_boxes = !best || numbers.size() > 1;
+  const bool may_be_boxes = (!best || numbers.size() > 1) && !std::ranges::all_of(numbers, is_map);
   if (may_be_boxes && boxes.best_fit != BoxFit::kRefused) {
     if (!clues.unknown_inputs.empty()) return unknown_layout(numbers, clues);
     if (boxes.best_fit == BoxFit::kNoEvidence) return needs_a_photo(clues, numbers);
@@ -326,9 +332,9 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
   if (best) return classes_of(numbers, *best, classes_in(numbers[*best]), clues);
   if (std::count_if(numbers.begin(), numbers.end(), is_map) == 1)
     for (const Numbers& output : numbers)
-      if (is_map(output)) return map_of(output, clues, height);
+      if (is_map(output)) return map_of(output, numbers, clues, height);
   // Its preprocessing depends on the task.
-  if (clues.is_ultralytics())
+  if (clues.is_ultralytics() && clues.metadata("task") != "semantic" && clues.metadata("task") != "depth")
     return not_read(clues, fmt::format("{}, which matches no known format of boxes or classes", shapes_of(numbers)));
   return unknown_layout(numbers, clues);
 }

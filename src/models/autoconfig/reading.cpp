@@ -124,8 +124,10 @@ class Reader {
     clues_ = gather_clues(model, path_, std::move(hub));
     if (given_.needs_fixed_size) clues_.follow.reset();
     reading_ = {.model = clues_.file, .notes = clues_.notes};
-    // Paddle's layout detectors list their classes under the same key.
-    if (clues_.picture && clues_.outputs.size() == 1 && !clues_.metadata("character").empty()) return reads_text(clues_);
+    // Paddle's layout detectors and classifiers list their classes under the same key.
+    if (clues_.picture && clues_.outputs.size() == 1 && clues_.outputs.front().spec.shape.size() == 3 &&
+        !clues_.metadata("character").empty())
+      return reads_text(clues_);
     if (given_.aspect_ratio > 0 && !has_dynamic_size())
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("--aspect needs an image input with dynamic width and height, but the inputs of {} are {}",

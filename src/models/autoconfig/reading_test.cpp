@@ -196,9 +196,24 @@ TEST_F(ReadingTest, ModelsThatNormaliseThemselvesGetWhatTheyExpect) {
   EXPECT_EQ(remark(reading, "mean").certainty, Certainty::kSure);
 }
 
-TEST_F(ReadingTest, OtherAnswersAreRefusedByTheirName) {
-  EXPECT_THAT(read(answering({{"output", {1, 21, 64, 64}, std::vector<float>(std::size_t{21} * 64 * 64, -1)}})).error().message,
-              HasSubstr("a segmentation"));
+TEST_F(ReadingTest, MapsGetAnInputSectionAndRawOutputs) {
+  for (const test::Dims& shape : {test::Dims{1, 21, 64, 64}, {1, 1, 64, 64}, {1, 64, 64}, {1, 17, 16, 16}, {1, 64, 64, 1}}) {
+    const Reading reading = sound(answering({{"output", shape, std::vector<float>(*byte_size(DType::kUint8, shape), 0.5F)}}));
+    EXPECT_TRUE(reading.config.input);
+    EXPECT_FALSE(reading.config.output);
+    EXPECT_THAT(reading.notes, testing::Contains(HasSubstr("outputs as they are")));
+  }
+}
+
+TEST_F(ReadingTest, TheShapeDecidesWhetherAModelWithCharactersReadsText) {
+  const auto with_characters = [](onnx::ModelProto proto) {
+    proto.add_metadata_props()->set_key("character");
+    proto.mutable_metadata_props()->rbegin()->set_value("0\n90\n180\n270");
+    return proto;
+  };
+  EXPECT_EQ(sound(with_characters(answering({{"output", {1, 4}, {0.7F, 0.1F, 0.1F, 0.1F}}}))).what, "a classifier of 4 classes");
+  EXPECT_THAT(read(with_characters(answering({{"output", {1, 8, 5}, std::vector<float>(40, 0.2F)}}))).error().message,
+              HasSubstr("a line of text"));
   onnx::ModelProto line = answering({{"output", {1, 8, 40}, std::vector<float>(320, 0.025F)}}, {1, 3, 16, 64});
   EXPECT_THAT(read(line, "ocr_rec.onnx").error().message, HasSubstr("a line of text"));
 }
