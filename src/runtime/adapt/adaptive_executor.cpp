@@ -10,6 +10,8 @@
 #include "core/base/frozen_costs.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
+#include "core/codec/video.h"
 #include "net/client/uploads.h"
 #include "runtime/adapt/model_replanner.h"
 
@@ -28,6 +30,24 @@ Nanos nanos_of(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 Error no_thread() { return {ErrorCode::kOverloaded, "[adapt] out of memory or threads"}; }
 
 std::string log_prefix(const AdaptiveOptions& options) { return options.name.empty() ? "" : options.name + ": "; }
+
+// The caller makes an automatic plan again, without an old node or without the video that a node has refused.
+bool is_planned_around(const Error& error, const AdaptiveOptions& options) {
+  const auto automatic = std::dynamic_pointer_cast<ModelReplanner>(options.planner);
+  if (!automatic) return false;
+  const bool has_video = std::ranges::any_of(automatic->known(options.first).plan.codecs, names_scaled_video);
+  return error.reason == ErrorReason::kNodeTooOld || (has_video && error.code == ErrorCode::kUnsupported);
+}
+
+// Not a refusal of the source, without which no plan runs, and no error of the plan itself.
+bool is_server_refusal(const Error& error, const AdaptiveOptions& options) {
+  if (error.code == ErrorCode::kInvalidArgument && error.reason == ErrorReason::kNone) return false;
+  if (is_planned_around(error, options)) return false;
+  std::vector<std::string> names(options.cluster.nodes.size());
+  std::ranges::transform(options.cluster.nodes, names.begin(), &Node::name);
+  const std::optional<std::size_t> node = failed_among(error, names);
+  return node && *node != static_cast<std::size_t>(options.cluster.source);
+}
 
 }  // namespace
 
@@ -93,7 +113,8 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   }
   auto first = options_.install(options_.first, cancel);
   const bool has_others = options_.control.keeps_all && !first && first.error().code == ErrorCode::kOverloaded;
-  if (!first && !is_unreachable(first.error()) && !has_others) return std::move(first).error();
+  if (!first && !is_unreachable(first.error()) && !has_others && !is_server_refusal(first.error(), options_))
+    return std::move(first).error();
   if (first) {
     const InstallId id = state.adopt(options_.first);
     installed_[id] = std::make_shared<Route>(
