@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "planning/choose/leakage_limit.h"
-#include "planning/plan/plan.h"
+#include "planning/plan/plan_file.h"
 #include "planning/planner/table.h"
 #include "planning/profile/calibration.h"
 #include "planning/profile/predictor.h"
@@ -14,8 +14,8 @@ using namespace tideline;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  if (const auto plan = parse_plan(text, "p.json")) {
-    const auto again = parse_plan(write_plan(*plan), "again");
+  if (const auto plan = parse_plan_file(text, "p.json")) {
+    const auto again = parse_plan_file(write_plan_file(*plan), "again");
     if (!again || *again != *plan) std::abort();
   }
   if (const auto profile = parse_profile(text, "f.json")) {

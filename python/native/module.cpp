@@ -319,6 +319,7 @@ void bind_session(nb::module_& module) {
       .def("close", [](const Stream& self) { without_gil([&requests = *self.get()] { requests.close(); }); });
   nb::class_<Session>(module, "Session")
       .def_static("open", &open_session)
+      .def("required_inputs", [](const Session& self) { return specs_of(self.get()->required_inputs()); })
       .def("inputs", [](const Session& self) { return specs_of(self.get()->inputs()); })
       .def("outputs", [](const Session& self) { return specs_of(self.get()->outputs()); })
       .def("placement", [](const Session& self) { return stages_of(self.get()->placed()); })

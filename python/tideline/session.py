@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from . import _native
 from ._arguments import Option, Path, Shapes, path_of, sample_of, seconds_of, settings_of, shapes_of
-from ._arrays import Spec, arrays_of, tensors_of
+from ._arrays import Spec, Tensor, arrays_of, tensors_of
 from .errors import InvalidArgumentError, UnsupportedError
 from .planning import Stage
 from .results import Result, _result
@@ -140,6 +140,7 @@ class InferenceSession:
         self._opened: _native.Session | None = session
         self._inputs = [Spec(name, dtype, shape, shape == [-1] and not options.config and not self._dimensions.get(name))
                         for name, dtype, shape in session.inputs()]
+        self._required = [name for name, _, _ in session.required_inputs()]
         self._outputs = [Spec(*spec) for spec in session.outputs()]
         for note in session.notes():
             warnings.warn(note, RuntimeWarning, stacklevel=3)
@@ -157,6 +158,11 @@ class InferenceSession:
             names = [""] * len(sizes)
         shape: list[int | str | None] = [size if size >= 0 else name or None for size, name in zip(sizes, names)]
         return NodeArg(spec.name, f"tensor({_ONNX_TYPES.get(spec.dtype, spec.dtype)})", shape)
+
+    def _tensors(self, feed: Mapping[str, Any]) -> list[Tensor]:
+        if isinstance(feed, Mapping) and set(feed) == set(self._required):
+            return tensors_of([spec for spec in self._inputs if spec.name in feed], feed)
+        return tensors_of(self._inputs, feed)
 
     def _positions(self, output_names: Sequence[str] | None) -> list[int]:
         names = [spec.name for spec in self._outputs]
@@ -186,13 +192,13 @@ class InferenceSession:
             raise UnsupportedError("run_options are not supported; use timeout= to limit a request")
         positions = self._positions(output_names)
         seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)
-        return arrays_of(self._session.run(tensors_of(self._inputs, input_feed), seconds * 1000), positions)
+        return arrays_of(self._session.run(self._tensors(input_feed), seconds * 1000), positions)
 
     def predict(self, input_feed: Mapping[str, Any] | bytes, *, timeout: float | str | None = None) -> Result:
         """As run(), but returns boxes, classes, text or values, as `config` describes them. Bytes are the model's only input."""
-        feed = {self._inputs[0].name: input_feed} if isinstance(input_feed, bytes) else input_feed
+        feed = {self._required[0]: input_feed} if isinstance(input_feed, bytes) else input_feed
         seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)
-        return _result(json.loads(self._session.predict(tensors_of(self._inputs, feed), seconds * 1000)))
+        return _result(json.loads(self._session.predict(self._tensors(feed), seconds * 1000)))
 
     def reset_state(self) -> None:
         """The next run() starts from the initial `state` of `config`. Each stream() has a state of its own."""
@@ -223,7 +229,7 @@ class InferenceSession:
                     yield arrays_of(tensors, positions)
                     continue
                 try:
-                    stream.put(tensors_of(self._inputs, next(feeds)))
+                    stream.put(self._tensors(next(feeds)))
                     pending += 1
                 except StopIteration:
                     has_ended = True

@@ -26,6 +26,7 @@
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/plan/plan.h"
+#include "planning/plan/plan_file.h"
 #include "planning/planner/table.h"
 #include "planning/profile/calibration.h"
 #include "planning/profile/profile.h"
@@ -409,8 +410,8 @@ Result<std::optional<Validated>> validate_json(const nlohmann::json& document, c
     return std::optional(Validated{.kind = "calibration", .config = to_json(calibration)});
   }
   if (has_any(document, {"segments", "planner"})) {
-    TIDELINE_TRY(const Plan plan, parse_plan(text, path));
-    return std::optional(Validated{.kind = "plan", .config = Json::parse(write_plan(plan))});
+    TIDELINE_TRY(const PlanFile file, parse_plan_file(text, path));
+    return std::optional(Validated{.kind = "plan", .config = Json::parse(write_plan_file(file))});
   }
   if (has_any(document, {"devices", "ops"})) {
     TIDELINE_TRY(const Table table, parse_table(text, path));

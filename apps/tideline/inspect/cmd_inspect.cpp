@@ -17,6 +17,7 @@
 #include "models/load/variants.h"
 #include "models/model/random_ops.h"
 #include "models/model/segment.h"
+#include "models/model/subnormal_weights.h"
 #include "options/hub_models.h"
 #include "options/model_options.h"
 
@@ -34,11 +35,32 @@ struct Range {
   std::uint32_t last = 0;
 };
 
+// A part begins with a layer, but behind a tensor, as with ONNX's own extractor.
+Result<std::uint32_t> first_extracted_block(const LoadedModel& loaded, const std::string& word) {
+  const Graph& graph = loaded.model.graph();
+  const Chain& chain = loaded.chain;
+  if (block_number(word) ||
+      std::ranges::count(chain.blocks, word, &Block::name) + std::ranges::count(graph.ops, word, &Op::name) > 0)
+    return find_block(graph, chain, word);
+  if (std::ranges::count(chain.cuts[chain.input_cut()].tensors, word, &TensorSpec::name) > 0) return chain.input_cut();
+  return blocks_before_cut(graph, chain, word);
+}
+
+// The cut width that the names of a range need. Block 0 is the first at every width; other numbers count at this one.
+std::optional<std::uint32_t> width_for_range(const LoadedModel& loaded, const std::string& text) {
+  for (std::size_t colon = text.find(':'); colon != std::string::npos; colon = text.find(':', colon + 1)) {
+    const std::string first = text.substr(0, colon), last = text.substr(colon + 1);
+    if (block_number(first).value_or(0) > 0 || block_number(last)) continue;
+    if (const auto width = width_for_layers(loaded, {first, last})) return width;
+  }
+  return std::nullopt;
+}
+
 // A layer's name may have colons too, so each is tried.
 Result<Range> parse_range(const LoadedModel& loaded, const std::string& text) {
   Error why{ErrorCode::kInvalidArgument, fmt::format("found {}", printable(text))};
   for (std::size_t colon = text.find(':'); colon != std::string::npos; colon = text.find(':', colon + 1)) {
-    const auto first = find_block(loaded.model.graph(), loaded.chain, text.substr(0, colon));
+    const auto first = first_extracted_block(loaded, text.substr(0, colon));
     const auto last = find_block(loaded.model.graph(), loaded.chain, text.substr(colon + 1));
     if (first && last) return Range{*first, *last};
     why = first ? last.error() : first.error();
@@ -337,8 +359,13 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
   // Scripts pass block numbers to --extract and --cuts, which count single-tensor cuts.
   const bool reads_once = arguments.model.model == "-" || arguments.model.config == "-";
   const std::vector<std::string> ends = arguments.extract.empty() ? std::vector<std::string>() : split(arguments.extract, ':');
+  const bool may_widen = !arguments.model.cut_width && !reads_once;
   if ((has_block_number(ends) || (reads_once && !is_prose(context))) && !arguments.model.cut_width) arguments.model.cut_width = 1;
   auto loaded = load_for_cuts(arguments.model, ends, caller_of(context));
+  if (const auto width = loaded && may_widen ? width_for_range(*loaded, arguments.extract) : std::nullopt) {
+    arguments.model.cut_width = width;
+    loaded = load_model(arguments.model, StepBar(context).control());
+  }
   nlohmann::json planned;
   if (loaded && !loaded->width_note.empty() && ends.empty() && !is_prose(context)) {
     planned = to_json(*loaded, std::nullopt, arguments);
@@ -351,6 +378,7 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
     return as_bad_input(std::move(checked).error());
   TIDELINE_TRY(const std::optional<Extracted> extracted, extract(*loaded, arguments));
   note_made_up(context, loaded->made_up_inputs);
+  if (const auto warning = subnormal_warning(loaded->model)) print_note(context, *warning);
   if (context.output == Output::kJson) {
     auto json = to_json(*loaded, extracted, arguments);
     if (!planned.is_null()) json["planned"] = planned;

@@ -1,6 +1,7 @@
 // tideline plan: where each block should run, and why.
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 
 #include <fmt/format.h>
@@ -14,6 +15,7 @@
 #include "core/endpoints/reading_source.h"
 #include "core/platform/files.h"
 #include "models/load/config_lookup.h"
+#include "models/model/subnormal_weights.h"
 #include "options/hub_models.h"
 #include "options/model_options.h"
 #include "options/task_options.h"
@@ -27,6 +29,7 @@
 #include "plan_question.h"
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/choose/saved_plan.h"
 #include "planning/cluster/routes.h"
 #include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"
@@ -98,6 +101,23 @@ Status print_notes(const Context& context, const Options& options, const PlanAns
   return {};
 }
 
+// Given profiles need no sample, but the errors of codecs do, and so does the hash of the graph in a plan file.
+bool needs_loaded_model(const Options& options, const PlanChoice& choice, const PlanInputArguments& arguments, bool has_profile) {
+  if (choice.planner == "min-cut" || choice.max_loss || choice.is_given() || !choice.exit.empty()) return true;
+  const ModelArguments& model = arguments.model;
+  if (model.model.empty() || (has_profile && model.input.empty())) return false;
+  // A profile on standard input cannot say beforehand how the model is cut.
+  const auto is_piped = [](const std::string& profile) { return profile == "-" || profile.ends_with("=-"); };
+  return choice.question.tolerance || (!options.plan_out.empty() && std::ranges::none_of(arguments.profiles, is_piped));
+}
+
+void note_subnormal_weights(const std::string& file, PlanAnswer& answer) {
+  if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) return;
+  if (const auto model = Model::load(file))
+    if (auto warning = subnormal_warning(*model)) answer.inputs.notes.push_back(std::move(*warning));
+}
+
+// Also writes --plan-out.
 Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice& choice) {
   const bool is_front = !choice.question.pareto.empty();
   if (is_front && (choice.with_pairs || !options.plan_out.empty()))
@@ -147,10 +167,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
     if (is_front) CLI::refuse("--planner", "min-cut optimises one --objective: remove --pareto");
     if (arguments.model.model.empty()) CLI::refuse("--planner", "min-cut needs a MODEL");
   }
-  // Given profiles need no sample, but the errors of codecs do.
-  const bool measures_codecs =
-      choice.question.tolerance && !arguments.model.model.empty() && (!has_profile || !arguments.model.input.empty());
-  if (choice.planner == "min-cut" || choice.max_loss || choice.is_given() || !choice.exit.empty() || measures_codecs) {
+  if (needs_loaded_model(options, choice, arguments, has_profile)) {
     arguments.model.known_chains = known_chains(idle, arguments.profiles, "");
     TIDELINE_TRY(loaded, load_for_cuts(arguments.model, choice.cuts, caller_of(context)));
   }
@@ -162,6 +179,10 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   // Tiles are not suggested when a cut is requested.
   if ((choice.split || choice.is_given()) && !answer.plan.tiling) answer.tiles.reset();
   if (group && answer.why_not.empty() && answer.front.empty()) answer.inputs.notes.push_back(group->text(answer));
+  note_subnormal_weights(arguments.model.model, answer);
+  if (!options.plan_out.empty() && answer.why_not.empty())
+    TIDELINE_CHECK_OK(
+        write_file_atomic(options.plan_out, write_plan_file(plan_to_save(answer.plan, answer, loaded ? &*loaded : nullptr))));
   return answer;
 }
 
@@ -196,7 +217,6 @@ Status plan(Context& context, const CLI::App& command, const Options& options) {
   if (!answer.front.empty()) {
     TIDELINE_CHECK_OK(print_front(context, options.question, answer));
   } else {
-    if (!options.plan_out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.plan_out, write_plan(answer.plan)));
     TIDELINE_CHECK_OK(write_plan_files(context, options.question, answer));
     if (!is_table && (is_prose(context) || options.shows_overview()))
       TIDELINE_CHECK_OK(print_overview(context, answer, choice));

@@ -18,6 +18,7 @@
 #include "plan/plan_print.h"
 #include "plan/private_report.h"
 #include "planning/choose/layer_text.h"
+#include "planning/choose/saved_plan.h"
 #include "planning/plan/tiling.h"
 #include "run_page.h"
 #include "run_reader.h"
@@ -607,7 +608,8 @@ Status finish_run(Context& context, const RunArguments& arguments, const RunRepo
     if (is_prose(context)) fmt::print("Save that plan with --corrected-plan FILE, and run it with --plan FILE.\n");
     return {};
   }
-  TIDELINE_CHECK_OK(write_file_atomic(arguments.corrected_plan, write_plan(advice.correction->plan)));
+  TIDELINE_CHECK_OK(
+      write_file_atomic(arguments.corrected_plan, write_plan_file(plan_to_save(advice.correction->plan, chosen, nullptr))));
   if (!context.quiet) fmt::print(stderr, "wrote {}\n", arguments.corrected_plan);
   return {};
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -15,10 +16,11 @@ namespace tideline {
 class CallerInputs {
  public:
   CallerInputs() = default;
-  // `loaded` must outlive it. `gives_state`: the caller carries the state.
-  CallerInputs(const LoadedModel& loaded, bool gives_state) : loaded_(&loaded) {
+  // `loaded` must outlive it. `gives_state`: the caller carries the state. `omitted`: further inputs that it does not give.
+  CallerInputs(const LoadedModel& loaded, bool gives_state, std::vector<std::string> omitted = {})
+      : loaded_(&loaded), omitted_(std::move(omitted)) {
     for (const TensorSpec& spec : loaded.chain.cuts.front().tensors)
-      is_given_.push_back(std::ranges::find(loaded.named_inputs, spec.name) == loaded.named_inputs.end());
+      is_given_.push_back(std::ranges::count(loaded.named_inputs, spec.name) + std::ranges::count(omitted_, spec.name) == 0);
     for (const StateLink& link : state_links(loaded.chain)) is_given_[link.input] = gives_state;
   }
 
@@ -45,12 +47,13 @@ class CallerInputs {
       Buffer data = Buffer::copy_of(loaded_->sample[i].data.span());
       given.insert(given.begin() + static_cast<std::ptrdiff_t>(i), Tensor{loaded_->sample[i].spec, std::move(data)});
     }
-    TIDELINE_CHECK_OK(fit_constants(*loaded_, given));
+    TIDELINE_CHECK_OK(fit_constants(*loaded_, given, omitted_));
     return given;
   }
 
  private:
   const LoadedModel* loaded_ = nullptr;
+  std::vector<std::string> omitted_;
   std::vector<bool> is_given_;
 };
 

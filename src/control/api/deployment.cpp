@@ -120,6 +120,9 @@ struct Deployment::State {
   const std::unique_ptr<Transport> transport = make_node_transport(task->credentials);
   std::unique_ptr<ClusterClient> prober = nullptr;  // null without a cluster
   CallerInputs of_caller = {};
+  // For a request without the optional inputs.
+  CallerInputs of_short_request = {};
+  std::vector<TensorSpec> required_inputs = {};
   std::vector<Tensor> sample = {};  // where the caller gives only some of the model's inputs
   std::size_t kept_outputs = 0;     // the last ones: the state
   std::atomic<bool> resets_state = false;
@@ -155,20 +158,24 @@ struct Deployment::State {
     return of_caller.select(std::move(read));
   }
 
+  const CallerInputs& form_of(const std::vector<Tensor>& given) const {
+    return given.size() == inputs.size() ? of_caller : of_short_request;
+  }
+
   Status check(const std::vector<Tensor>& given) const {
-    if (given.size() != inputs.size())
+    const std::vector<TensorSpec>& specs = given.size() == required_inputs.size() ? required_inputs : inputs;
+    if (given.size() != specs.size())
       return Error{ErrorCode::kInvalidArgument, fmt::format("the model has {} inputs, not {}", inputs.size(), given.size())};
     for (std::size_t i = 0; i < given.size(); ++i) {
       const TensorSpec& spec = given[i].spec;
       if (spec.dtype == DType::kUndefined)
         return Error{ErrorCode::kInvalidArgument,
                      fmt::format("input '{}' has no value: give one, or list it under `constants` in model.yaml",
-                                 printable(inputs[i].name))};
+                                 printable(specs[i].name))};
       const auto agrees = [](std::int64_t declared, std::int64_t dim) { return declared == kUnknownDim || declared == dim; };
-      if (spec.dtype != inputs[i].dtype ||
-          (has_rank(inputs[i].shape) && !std::ranges::equal(inputs[i].shape, spec.shape, agrees)))
-        return Error{ErrorCode::kInvalidArgument, fmt::format("input '{}' must be {}, not {}", printable(inputs[i].name),
-                                                              describe(inputs[i]), describe(spec))};
+      if (spec.dtype != specs[i].dtype || (has_rank(specs[i].shape) && !std::ranges::equal(specs[i].shape, spec.shape, agrees)))
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("input '{}' must be {}, not {}", printable(specs[i].name), describe(specs[i]), describe(spec))};
     }
     return {};
   }
@@ -208,6 +215,10 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
   noting.note = [&](const std::string& note) { notes.push_back(respelled(note, spec.entry)); };
   TIDELINE_TRY(auto sinks, answers::parse_sink_options(spec.events));
   TIDELINE_TRY(std::unique_ptr<Task> planned, load_task(spec, noting));
+  std::vector<std::string> optional_inputs;
+  if (spec.dynamic_shapes) {
+    TIDELINE_TRY(optional_inputs, free_sampled_inputs(planned->spec.inputs.model, planned->loaded));
+  }
   Hosting hosting;
   TIDELINE_TRY(auto hosted, plan_and_host(*planned, hosting, noting));
   auto state = std::make_unique<Deployment::State>(std::move(planned));
@@ -223,6 +234,8 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
   state->of_caller = CallerInputs(state->loaded, spec.is_shared);
   if (!state->of_caller.is_all()) state->sample = state->of_caller.select(copies_of(state->loaded.sample));
   state->inputs = state->of_caller.select(request_inputs(state->loaded));
+  state->of_short_request = CallerInputs(state->loaded, spec.is_shared, optional_inputs);
+  state->required_inputs = state->of_short_request.select(request_inputs(state->loaded));
   state->outputs = request_outputs(state->loaded);
   state->kept_outputs = spec.is_shared ? 0 : state->loaded.chain.state.size();
   state->outputs.resize(state->outputs.size() - state->kept_outputs);
@@ -236,6 +249,8 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
 }
 
 const std::vector<TensorSpec>& Deployment::inputs() const { return state_->inputs; }
+
+const std::vector<TensorSpec>& Deployment::required_inputs() const { return state_->required_inputs; }
 
 const std::vector<TensorSpec>& Deployment::outputs() const { return state_->outputs; }
 
@@ -257,6 +272,17 @@ const std::vector<Deployment::Placed>& Deployment::placed() const { return state
 std::string Deployment::route() const {
   const Plan& plan = state_->chosen.plan;
   return plan.segments.empty() ? "" : plan_label(state_->task->cluster, outline_of(state_->loaded, plan), plan);
+}
+
+std::string Deployment::active_route() const {
+  const std::shared_ptr<const HostedTask> hosted = state_->budgeted ? state_->budgeted->hosted() : state_->hosted;
+  const auto& reporters = hosted->model().reporters();
+  const std::optional<adapt::PlanId> active = reporters.adaptive ? reporters.adaptive->active() : std::nullopt;
+  if (!active) return route();
+  const Plan plan = reporters.ranked ? reporters.ranked->known(*active).plan : reporters.plans->known(*active).plan;
+  // A later fit may have variants that the first task lacks.
+  const Profile outline = outline_of(state_->loaded, plan);
+  return outline.blocks.empty() ? route() : plan_label(state_->task->cluster, outline, plan);
 }
 
 std::optional<Millis> Deployment::predicted() const {
@@ -321,8 +347,8 @@ Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, Mi
   if (!(timeout.count() > 0)) return Error{ErrorCode::kInvalidArgument, "a timeout must be above 0"};
   TIDELINE_CHECK_OK(state_->check(inputs));
   SharedInputs complete = borrow_inputs(inputs);
-  if (!state_->of_caller.is_all()) {
-    TIDELINE_TRY(std::vector<Tensor> all, state_->of_caller.complete(copies_of(inputs)));
+  if (!state_->form_of(inputs).is_all()) {
+    TIDELINE_TRY(std::vector<Tensor> all, state_->form_of(inputs).complete(copies_of(inputs)));
     complete = share_inputs(std::move(all));
   }
   const InferRequest request{.inputs = complete,
@@ -348,7 +374,8 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
   const auto read_inputs_of = [&](std::uint64_t number) -> Result<SharedInputs> {
     TIDELINE_TRY(std::vector<Tensor> inputs, source(number));
     TIDELINE_CHECK_OK(state_->check(inputs));
-    TIDELINE_TRY(inputs, state_->of_caller.complete(std::move(inputs)));
+    const CallerInputs& form = state_->form_of(inputs);
+    TIDELINE_TRY(inputs, form.complete(std::move(inputs)));
     return share_inputs(std::move(inputs));
   };
   const PipelineEnd end = run_pipeline(
@@ -378,9 +405,9 @@ Result<std::vector<Tensor>> Deployment::run_unsplit(const std::vector<Tensor>& i
     return Error{ErrorCode::kUnsupported, "run_unsplit() needs the ONNX model: a public file has no weights"};
   TIDELINE_TRY(const LoadedModel* planned, variant_of(state_->loaded, state_->budgeted ? "" : state_->chosen.plan.variant));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*planned));
-  if (state_->of_caller.is_all()) return unsplit.run(inputs, {});
+  if (state_->form_of(inputs).is_all()) return unsplit.run(inputs, {});
   TIDELINE_CHECK_OK(state_->check(inputs));
-  TIDELINE_TRY(const std::vector<Tensor> all, state_->of_caller.complete(copies_of(inputs)));
+  TIDELINE_TRY(const std::vector<Tensor> all, state_->form_of(inputs).complete(copies_of(inputs)));
   TIDELINE_TRY(std::vector<Tensor> outputs, unsplit.run(all, {}));
   outputs.resize(outputs.size() - state_->kept_outputs);
   return outputs;

@@ -135,6 +135,8 @@ class Deployment {
   std::optional<std::size_t> image_input() const;
   // Likewise the WAV file of a model that takes sound.
   std::optional<std::size_t> sound_input() const;
+  // run() also takes only these: inputs() without those that a sample folder has once for all its requests.
+  const std::vector<TensorSpec>& required_inputs() const;
   // The metadata_props of the ONNX file.
   std::map<std::string, std::string, std::less<>> metadata() const;
   // Internal; use Answer::result.
@@ -145,6 +147,8 @@ class Deployment {
   const std::vector<Placed>& placed() const;
   // The same as `tideline plan` words it: "split after Conv_44 from gateway to server". Empty in this process.
   std::string route() const;
+  // The same for the plan that runs now, which `adapt` may have changed.
+  std::string active_route() const;
   std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
   std::vector<Switch> switches() const;

@@ -13,6 +13,7 @@
 #include "models/load/config_lookup.h"
 #include "models/load/multi_view.h"
 #include "models/load/real_inputs.h"
+#include "models/model/subnormal_weights.h"
 #include "models/model/weight_file.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/monthly_budget.h"
@@ -86,7 +87,7 @@ Result<RequestModel> load_for_requests(const TaskSpec& spec, const TaskCaller& c
   const ModelArguments& named = spec.inputs.model;
   if (spec.engine) TIDELINE_CHECK_OK(check_engine_options(*spec.engine));
   if (spec.cluster.empty() && named.config.empty() && named.input.empty()) return load_uncut_model(named);
-  TIDELINE_TRY(RequestModel model, load_request_model(named, spec.dynamic_shapes, caller.control));
+  TIDELINE_TRY(RequestModel model, load_request_model(named, spec.dynamic_shapes, caller.control, spec.choice.cuts));
   if (!spec.cluster.empty() && !model.note.empty()) caller.note(model.note);
   return model;
 }
@@ -143,6 +144,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   }
   if (!spec.is_private && spec.entry != kAtTiles) keep_known_cuts(cluster, spec);
   TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_with_cuts(spec, caller));
+  if (const auto warning = subnormal_warning(task.loaded.model)) caller.note(*warning);
   if (spec.choice.max_loss && spec.entry == kAtServe) drop_unusable_budget(task, caller);
   TIDELINE_CHECK_OK(check_task(spec.choice.max_loss ? task.spec : spec, known | features_of(task.loaded)));
   if (!spec.takes_requests())

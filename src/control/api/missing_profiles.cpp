@@ -15,6 +15,16 @@
 #include "planning/choose/measure_model.h"
 
 namespace tideline {
+namespace {
+
+// A goal on accuracy uses whichever codecs a profile has. One of other weights lacks their errors, so they are asked for.
+bool would_inherit(const ProfileCache& cache) {
+  if (const auto own = cache.find(""); own && !own->is_short) return is_inherited_profile(own->file);
+  const auto inherited = cache.inherit("");
+  return inherited && inherited->has_other_weights;
+}
+
+}  // namespace
 
 FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
   // Nothing can be kept beside standard input.
@@ -22,12 +32,18 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
   const bool is_local = spec.profile_source == ProfileSource::kEmulation;
   // A service starts without a node that denies it.
   const bool needs_all = !spec.takes_requests();
-  return [caller, folder = profiles_folder(spec.cluster), is_local, needs_all, refine](
+  const bool may_lose = spec.choice.question.may_lose_accuracy();
+  return [caller, folder = profiles_folder(spec.cluster), is_local, needs_all, may_lose, refine](
              const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
              const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
+    std::vector<std::string> codecs = arguments.codecs;
+    const auto inherits = [&](std::size_t node) {
+      return would_inherit({folder, loaded, is_local ? "" : cluster.nodes[node].name, {}});
+    };
+    if (may_lose && std::ranges::any_of(nodes, inherits)) codecs.push_back(measured_codecs().front());
     const SiteProfileOptions options{.folder = folder,
                                      .time = Millis{arguments.profile_seconds * 1e3},
-                                     .codecs = arguments.codecs,
+                                     .codecs = std::move(codecs),
                                      .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
                                      .policy = arguments.policy};
     const auto transport = make_node_transport(caller.credentials);
@@ -82,10 +98,12 @@ std::vector<std::string> kept_profiles(const TaskSpec& spec, const Cluster& clus
 void note_profiles(const TaskCaller& caller, const std::vector<SiteProfile>& found, const std::string& folder,
                    std::string_view model, bool may_be_short) {
   const auto is_saved = [&](const SiteProfile& profile) {
-    return !profile.error && profile.is_new && profile.file.starts_with(folder);
+    return !profile.error && profile.is_new && !is_inherited_profile(profile.file) && profile.file.starts_with(folder);
   };
   const auto count = std::count_if(found.begin(), found.end(), is_saved);
   if (count > 0) caller.note(fmt::format("profiled {}; saved in {}", printable(model), printable(folder, 400)));
+  if (std::ranges::any_of(found, [](const SiteProfile& profile) { return profile.is_new && is_inherited_profile(profile.file); }))
+    caller.note(fmt::format("{} has new weights in a known graph; a short run has confirmed its profile", printable(model)));
   if (may_be_short && std::ranges::any_of(found, &SiteProfile::is_short))
     caller.note(fmt::format("planning with a short profile of {}; the full one is measured in the background", printable(model)));
   std::set<std::string> notes;

@@ -22,6 +22,7 @@
 #include "net/client/old_nodes.h"
 #include "planning/choose/choose_again.h"
 #include "planning/choose/lossy_options.h"
+#include "planning/choose/saved_plan.h"
 #include "planning/choose/standby_plan.h"
 #include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"
@@ -67,14 +68,13 @@ bool overrides_result_to(const Task& task, const std::string& place, PlanChoice&
 
 // A plan that was made without a cluster file runs in this process. All that it can choose is an exit.
 Result<std::string> exit_of_local_plan(const std::string& file, const LoadedModel& loaded) {
-  TIDELINE_TRY(const std::string json, read_source(file, limits::kConfigFileBytesMax));
-  TIDELINE_TRY(const Plan plan, parse_plan(json, source_name(file)));
+  TIDELINE_TRY(const PlanFile saved, read_saved_plan(file));
+  const Plan& plan = saved.plan;
   if (plan.route != std::vector{this_machine().nodes.front().name} || plan.tiling)
     return Error{ErrorCode::kInvalidArgument, "--plan needs --cluster, because it was made for one"};
   if (!plan.variant.empty() || plan.result_to != ResultTo::kSource)
     return Error{ErrorCode::kInvalidArgument, "--plan needs --cluster for a variant, or for a result that does not return"};
-  if (plan.model_sha256 != loaded.chain.model_sha256)
-    return Error{ErrorCode::kInvalidArgument, "--plan was made for another model"};
+  TIDELINE_CHECK_OK(check_plan_weights(saved, loaded.model, loaded.chain));
   return plan.exit.value_or("");
 }
 

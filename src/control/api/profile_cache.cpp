@@ -18,11 +18,16 @@
 #include "core/platform/descriptor.h"
 #include "core/platform/files.h"
 #include "planning/choose/image_cost.h"
+#include "planning/choose/inherited_profile.h"
+#include "planning/choose/measure_model.h"
+#include "planning/choose/profile_file.h"
 
 namespace tideline {
 namespace {
 
 constexpr std::string_view kProfileSuffix = ".profile.json";
+constexpr std::string_view kInheritedSuffix = ".inherited.profile.json";
+constexpr std::size_t kChainDigits = 16;
 constexpr std::size_t kMachineDigits = 8;
 // For one model and node; there is one for each size of image.
 constexpr std::size_t kCachedProfilesMax = 16;
@@ -79,12 +84,18 @@ UnsavedProfiles& unsaved_profiles() {
 
 }  // namespace
 
+bool is_inherited_profile(const std::string& file) {
+  return file.ends_with(kInheritedSuffix) || std::ranges::any_of(unsaved_profiles().files(), [&](const std::string& name) {
+           return name.ends_with(kInheritedSuffix) && unsaved_profiles().readable(name) == file;
+         });
+}
+
 ProfileCache::ProfileCache(std::string folder, const LoadedModel& loaded, const std::string& node,
                            std::vector<std::string> codecs)
     : folder_(std::move(folder)),
       loaded_(loaded),
       is_remote_(!node.empty()),
-      prefix_(fmt::format("{}/{}-{}{}", folder_, loaded.chain.sha256.hex().substr(0, 16), node, is_remote_ ? "-" : "")),
+      prefix_(fmt::format("{}/{}-{}{}", folder_, loaded.chain.sha256.hex().substr(0, kChainDigits), node, is_remote_ ? "-" : "")),
       image_size_(image_size_of(loaded)),
       codecs_(std::move(codecs)) {}
 
@@ -94,14 +105,24 @@ std::string ProfileCache::file_of(const std::string& machine, bool is_short) con
   return fmt::format("{}{}{}{}{}", prefix_, machine, image_size_, is_short ? ".short" : "", kProfileSuffix);
 }
 
-std::vector<std::string> ProfileCache::files_of(const std::string& machine) const {
+std::string ProfileCache::inherited_file_of(const std::string& machine) const {
+  return fmt::format("{}{}{}{}", prefix_, machine, image_size_, kInheritedSuffix);
+}
+
+std::string ProfileCache::own_name(std::string file) const {
+  const std::size_t length = folder_.size() + 1 + kChainDigits;
+  if (file.starts_with(folder_ + "/")) file.replace(0, length, prefix_, 0, length);
+  return file;
+}
+
+std::vector<std::string> ProfileCache::files_of(const std::string& machine, Chains chains) const {
   std::vector<std::string> candidates = unsaved_profiles().files();
   if (const auto names = list_files(folder_))
     for (const std::string& name : *names) candidates.push_back(folder_ + "/" + name);
   std::vector<std::pair<std::filesystem::file_time_type, std::string>> found;
   for (std::string& file : candidates) {
     // With another dash it belongs to a node whose name starts with this one's.
-    if (!file.starts_with(prefix_ + machine) || !file.ends_with(kProfileSuffix) ||
+    if (!(chains == Chains::kAll ? own_name(file) : file).starts_with(prefix_ + machine) || !file.ends_with(kProfileSuffix) ||
         file.find_first_of("-.", prefix_.size()) != prefix_.size() + kMachineDigits ||
         file.find('-', prefix_.size()) != std::string::npos)
       continue;
@@ -128,10 +149,14 @@ std::optional<Profile> ProfileCache::read(const std::string& file) const {
   const auto text = read_file(unsaved_profiles().readable(file), limits::kConfigFileBytesMax);
   if (!text) return std::nullopt;
   auto profile = parse_profile(*text, file);
-  if (!profile || !is_of_model(*profile)) return std::nullopt;
-  const auto is_measured = [&](const std::string& codec) { return codec == "raw" || codec_profile(*profile, codec) != nullptr; };
-  if (!std::ranges::all_of(codecs_, is_measured)) return std::nullopt;
+  if (!profile || !is_of_model(*profile) || !has_codecs(*profile, file.ends_with(kInheritedSuffix))) return std::nullopt;
   return std::move(*profile);
+}
+
+bool ProfileCache::has_codecs(const Profile& profile, bool is_inherited) const {
+  return std::ranges::all_of(codecs_, [&](const std::string& codec) {
+    return codec == "raw" || (!is_inherited && codec_profile(profile, codec) != nullptr);
+  });
 }
 
 bool ProfileCache::is_for_sample(const std::string& file, const Profile& profile) const {
@@ -140,7 +165,7 @@ bool ProfileCache::is_for_sample(const std::string& file, const Profile& profile
     return std::ranges::find(loaded_.made_up_inputs, input) != loaded_.made_up_inputs.end();
   };
   if (!std::ranges::all_of(profile.made_up_inputs, is_still_synthetic)) return false;
-  if (file == file_of(machine_of(file), profile.is_short)) return true;
+  if (file == file_of(machine_of(file), profile.is_short) || file == inherited_file_of(machine_of(file))) return true;
   // Earlier releases wrote no size into the name.
   return file == prefix_ + machine_of(file) + std::string(kProfileSuffix) && profile.cuts[1].bytes == loaded_.chain.cuts[1].bytes;
 }
@@ -156,9 +181,27 @@ std::optional<ProfileCache::Entry> ProfileCache::find(const std::string& machine
   return found;
 }
 
+std::optional<ProfileCache::Inherited> ProfileCache::inherit(const std::string& machine) const {
+  const Chain& chain = loaded_.chain;
+  // A variant exists for a speed of its own, and the size of an entropy-coded cut depends on the weights.
+  if (!loaded_.variant.empty() || has_entropy_coded_cut(chain)) return std::nullopt;
+  for (const std::string& file : files_of(machine, Chains::kAll)) {
+    if (file.starts_with(prefix_)) continue;
+    Result<Profile> profile = read_profile_file(unsaved_profiles().readable(file));
+    if (!profile || profile->is_short || !has_same_structure(*profile, chain)) continue;
+    // The structure covers the sizes of tensors, but not those of an image or a clip.
+    if (!is_for_sample(chain.input_cut() == 0 ? file_of(machine_of(file), false) : own_name(file), *profile)) continue;
+    const bool has_other_weights = profile->model_sha256 != chain.model_sha256 || file.ends_with(kInheritedSuffix);
+    inherit_profile(loaded_, *profile);
+    profile->model_name = chain.model_name;
+    if (is_of_model(*profile) && has_codecs(*profile, has_other_weights))
+      return Inherited{machine_of(file), std::move(*profile), has_other_weights};
+  }
+  return std::nullopt;
+}
+
 std::optional<ProfileCache::Entry> ProfileCache::derive(const std::string& machine) const {
-  if (!has_image_steps(loaded_.chain)) return std::nullopt;
-  for (const std::string& file : files_of(machine)) {
+  for (const std::string& file : has_image_steps(loaded_.chain) ? files_of(machine) : std::vector<std::string>()) {
     std::optional<Profile> other = read(file);
     if (!other || other->is_short) continue;
     const auto profiled = profiled_image_cost(loaded_, *other);
@@ -168,16 +211,29 @@ std::optional<ProfileCache::Entry> ProfileCache::derive(const std::string& machi
     profile.is_short = true;
     if (auto stored = store(machine_of(file), profile)) return std::move(*stored);
   }
-  return std::nullopt;
+  std::optional<Inherited> inherited = inherit(machine);
+  if (!inherited) return std::nullopt;
+  inherited->profile.is_short = inherited->has_other_weights;
+  Result<Entry> stored = store(inherited->machine, inherited->profile);
+  return stored ? std::optional(std::move(*stored)) : std::nullopt;
+}
+
+Result<ProfileCache::Entry> ProfileCache::confirm(const Inherited& inherited) const {
+  if (!inherited.has_other_weights) return store(inherited.machine, inherited.profile);
+  return write(inherited.machine, {.file = inherited_file_of(inherited.machine)}, inherited.profile, false);
 }
 
 Result<ProfileCache::Entry> ProfileCache::store(const std::string& machine, const Profile& profile, bool must_persist) const {
+  return write(machine, {.file = file_of(machine, profile.is_short), .is_short = profile.is_short}, profile, must_persist);
+}
+
+Result<ProfileCache::Entry> ProfileCache::write(const std::string& machine, Entry entry, const Profile& profile,
+                                                bool must_persist) const {
   Profile marked = profile;
   // It may be a measured profile that was scaled by frozen costs.
   marked.host = host_of_costs(profile.host);
   // A node cannot know that the image which it was sent is synthetic.
   marked.made_up_inputs = loaded_.made_up_inputs;
-  Entry entry{.file = file_of(machine, profile.is_short), .is_short = profile.is_short};
   const std::string text = write_profile(marked);
   Status written = make_folders(folder_);
   if (written) written = write_file_atomic(entry.file, text);
@@ -185,7 +241,8 @@ Result<ProfileCache::Entry> ProfileCache::store(const std::string& machine, cons
   if (!written || unsaved_profiles().has(entry.file)) TIDELINE_CHECK_OK(unsaved_profiles().add(entry.file, text));
   if (!written) {
     log(LogLevel::kWarning, fmt::format("{}; the profile is kept in memory only", written.error().message));
-    return Entry{.file = unsaved_profiles().readable(entry.file), .is_short = entry.is_short};
+    entry.file = unsaved_profiles().readable(entry.file);
+    return entry;
   }
   std::size_t kept = 1;
   for (const std::string& file : files_of("")) {

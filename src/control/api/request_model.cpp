@@ -12,10 +12,14 @@
 #include "core/tensor/npy.h"
 #include "core/tensor/strings.h"
 #include "models/engine/probe.h"
+#include "models/load/block_names.h"
 #include "models/load/configured.h"
+#include "models/load/cut_width.h"
 #include "models/load/inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/signal_input.h"
+#include "models/model/graph_hash.h"
+#include "models/model/open_chain.h"
 #include "models/output/output_steps.h"
 
 namespace tideline {
@@ -111,16 +115,11 @@ Result<RequestModel> load_with_usual_sizes(const ModelArguments& arguments, cons
   return *first;
 }
 
-}  // namespace
-
-Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_open, const Control& control) {
+Result<RequestModel> load_with_open_sizes(ModelArguments arguments, const Configured& configured, const Control& control) {
   const auto load_as_given = [&](std::optional<TempFolder> folder) -> Result<RequestModel> {
     TIDELINE_TRY(LoadedModel loaded, load_model(arguments, control));
     return RequestModel{std::move(loaded), std::move(arguments), std::move(folder)};
   };
-  // Standard input can be read only once.
-  if ((!arguments.input.empty() && !keeps_open) || arguments.model == "-" || arguments.config == "-") return load_as_given({});
-  TIDELINE_TRY(const Configured configured, configure(arguments));
   std::vector<TensorSpec> open;
   {
     TIDELINE_TRY(const Model model, read_model(arguments.model, configured.model_options()));
@@ -152,6 +151,68 @@ Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_ope
   }
   if (!needs_values) return load_as_given(std::move(folder));
   return load_with_usual_sizes(arguments, configured, open, std::move(folder), control);
+}
+
+bool has_named_cuts(const LoadedModel& loaded, const std::vector<std::string>& cuts) {
+  return std::ranges::all_of(
+      cuts, [&](const std::string& cut) { return find_block(loaded.model.graph(), loaded.chain, cut).has_value(); });
+}
+
+// `plan` and `profile` cut a model at the sizes of its sample. `fixed` loads it as they do.
+Status take_planned_blocks(const ModelArguments& fixed, const std::vector<std::string>& cuts, LoadedModel& open,
+                           const Control& control) {
+  const std::vector<Sha256>& known = fixed.known_chains;
+  const bool has_blocks = known.empty() ? has_named_cuts(open, cuts) || (!fixed.cut_width && width_for_layers(open, cuts))
+                                        : std::ranges::count(known, open.chain.sha256) > 0;
+  // Exits and caches refer to the tensors of the present cuts.
+  if (has_blocks || !open.exits.empty() || !open.gates.empty()) return {};
+  Result<LoadedModel> planned = load_model(fixed, control);
+  if (!planned) return control.check();
+  const Graph& graph = planned->model.graph();
+  const bool is_meant = known.empty() ? has_named_cuts(*planned, cuts) : is_known_chain(graph, planned->chain, known);
+  // The file may have been replaced between the two loads.
+  const bool is_same = planned->chain.model_sha256 == open.chain.model_sha256 &&
+                       std::ranges::equal(graph.ops, open.model.graph().ops, {}, &Op::name, &Op::name);
+  if (!is_meant || !is_same) return {};
+  TIDELINE_TRY(open.chain, open_chain(open.model.graph(), std::move(planned->chain)));
+  open.cut_width = planned->cut_width;
+  open.width_note = std::move(planned->width_note);
+  return {};
+}
+
+}  // namespace
+
+Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_open, const Control& control,
+                                        const std::vector<std::string>& cuts) {
+  // Standard input can be read only once.
+  if ((!arguments.input.empty() && !keeps_open) || arguments.model == "-" || arguments.config == "-") {
+    TIDELINE_TRY(LoadedModel loaded, load_model(arguments, control));
+    return RequestModel{std::move(loaded), std::move(arguments)};
+  }
+  TIDELINE_TRY(const Configured configured, configure(arguments));
+  TIDELINE_TRY(RequestModel model, load_with_open_sizes(arguments, configured, control));
+  if (model.arguments.shapes == arguments.shapes) return model;
+  ModelArguments fixed = model.arguments;
+  fixed.shapes = std::move(arguments.shapes);
+  TIDELINE_CHECK_OK(take_planned_blocks(fixed, cuts, model.loaded, control));
+  return model;
+}
+
+Result<std::vector<std::string>> free_sampled_inputs(const ModelArguments& arguments, LoadedModel& loaded) {
+  std::vector<std::string> freed;
+  if (loaded.chain.input_cut() > 0 || !is_folder(arguments.input) || arguments.config == "-") return freed;
+  TIDELINE_TRY(const Configured configured, configure(arguments));
+  const std::vector<std::string> fixed = configured.fixed_inputs();
+  bool has_others = false;
+  for (const TensorSpec& input : loaded.chain.cuts.front().tensors) {
+    if (std::ranges::count(fixed, input.name) > 0) continue;
+    if (std::erase(loaded.named_inputs, input.name) > 0)
+      freed.push_back(input.name);
+    else
+      has_others = true;
+  }
+  if (!has_others) freed.clear();
+  return freed;
 }
 
 Result<RequestModel> load_uncut_model(const ModelArguments& arguments) {

@@ -19,8 +19,14 @@ struct RequestModel {
 };
 
 // Probes and cuts the model. Without a sample it uses a synthetic image, and tries usual sizes for open dimensions. A sample
-// fixes the open dimensions unless `keeps_open` is set.
-Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_open, const Control& control);
+// fixes the open dimensions unless `keeps_open` is set. The model then has the blocks of `known_chains`, or of the layers `cuts`,
+// also if those exist only for fixed sizes.
+Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_open, const Control& control,
+                                        const std::vector<std::string>& cuts = {});
+
+// Lets requests give the inputs that a sample folder has as NAME.npy, unless model.yaml fixes them or the sample is media.
+// Returns those that a request may omit together: the ones that the folder has once for all its requests.
+Result<std::vector<std::string>> free_sampled_inputs(const ModelArguments& arguments, LoadedModel& loaded);
 
 // The file as a single block, without a probe run, so no size has to be guessed. It can be run but not planned. In its sample,
 // inputs with open dimensions are zeros, of size 1 in those dimensions. REQUIRES: `arguments` name no config and no sample.

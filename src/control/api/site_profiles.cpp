@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
 #include <system_error>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -30,6 +32,7 @@
 #include "models/model/hub_origin.h"
 #include "models/model/quantised_groups.h"
 #include "net/client/client.h"
+#include "planning/choose/inherited_profile.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/profile_file.h"
 #include "planning/choose/tile_offer.h"
@@ -74,6 +77,21 @@ std::vector<std::string> codecs_to_measure(const std::vector<std::string>& wante
   for (const std::string& codec : wanted)
     if (codec != "raw" && std::find(codecs.begin(), codecs.end(), codec) == codecs.end()) codecs.push_back(codec);
   return codecs.size() == usual ? std::vector<std::string>() : codecs;
+}
+
+// The profile of the same graph. With other weights, `measure_briefly` must confirm it. Nothing: the model needs its own.
+Result<std::optional<SiteProfile>> profile_of_graph(const ProfileCache& cache, const std::string& kind,
+                                                    const SiteProfileOptions& options,
+                                                    const std::function<Result<Profile>()>& measure_briefly) {
+  std::optional<ProfileCache::Inherited> inherited = options.anew ? std::nullopt : cache.inherit(kind);
+  if (!inherited) return std::optional<SiteProfile>();
+  const bool has_other_weights = inherited->has_other_weights;
+  if (has_other_weights) {
+    TIDELINE_TRY(const Profile brief, measure_briefly());
+    if (!confirms_profile(brief, inherited->profile)) return std::optional<SiteProfile>();
+  }
+  TIDELINE_TRY(ProfileCache::Entry entry, cache.confirm(*inherited));
+  return std::optional(site_profile(std::move(entry), has_other_weights));
 }
 
 // One site_profiles() under way.
@@ -203,12 +221,12 @@ class Asking {
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
     cores_[i] = static_cast<int>(it->piece.cores);
     TIDELINE_TRY(SiteProfile found, find_or_measure(i, host, cache));
-    if (is_direct_[i] != 0) refresh_speeds(i, cache, found);
+    if (is_direct_[i] != 0) refresh_speeds(i, found);
     return found;
   }
 
   // Speeds hold for one setting of a node, and provisional ones only until a quieter moment.
-  void refresh_speeds(std::size_t i, const ProfileCache& cache, SiteProfile& found) {
+  void refresh_speeds(std::size_t i, const SiteProfile& found) {
     auto profile = read_profile_file(found.file);
     if (!profile || !profile->speeds) return;
     std::error_code unknown;
@@ -221,7 +239,7 @@ class Asking {
     } else if (const auto fresh = measure_speeds_again(i, profile->whole)) {
       profile->speeds = updated(*profile->speeds, *fresh);
     }
-    if (auto entry = cache.store(kinds_[i], *profile)) found.file = std::move(entry->file);
+    (void)write_file_atomic(found.file, write_profile(*profile));  // A read-only cache keeps its speeds.
   }
 
   std::optional<CoreSpeeds> measure_speeds_again(std::size_t i, Millis run) {
@@ -240,7 +258,8 @@ class Asking {
     // Daemons of one host and one kind have the same times, but one of an earlier release lacks the range codec.
     const bool can_copy = !has_entropy_coded_cut(loaded_.chain);
     for (const std::size_t other : host) {
-      if (!can_copy || other >= i || found_[other].error || kinds_[other] != kind || (cores_[other] == 0 && cores_[i] > 1))
+      if (!can_copy || other >= i || found_[other].error || kinds_[other] != kind || is_inherited_profile(found_[other].file) ||
+          (cores_[other] == 0 && cores_[i] > 1))
         continue;
       if (found_[other].is_short && cached) return site_profile(std::move(*cached), false);
       if (!found_[other].is_new && !found_[other].is_short) continue;
@@ -252,6 +271,14 @@ class Asking {
     if (cached && options_.may_be_short && options_.upload_time_max.contains(nodes_[i]))
       return site_profile(std::move(*cached), false);
     if (needs_pieces(loaded_.model.graph(), loaded_.chain, memory_of(i))) return measure_in_pieces(i, cache);
+    std::optional<SiteProfile> brief;
+    const auto measure_briefly = [&]() -> Result<Profile> {
+      TIDELINE_TRY(brief, measure(i, cache, kShortProfileTime));
+      return read_profile_file(brief->file);
+    };
+    TIDELINE_TRY(std::optional<SiteProfile> inherited, profile_of_graph(cache, kind, options_, measure_briefly));
+    if (inherited) return std::move(*inherited);
+    if (brief && !cached && options_.may_be_short) return std::move(*brief);
     if (!options_.may_be_short) return measure(i, cache, options_.time);
     if (cached) return collect(i, cache, std::move(*cached));
     if (auto derived = cache.derive(kind)) return site_profile(std::move(*derived), true);
@@ -358,7 +385,7 @@ class Asking {
   }
 
   // A synthetic sample changes hashes: the chain's covers sizes such as the number of boxes, and the model's covers the values
-  // that replace defaults.
+  // that replace defaults. So does a chain that has kept the hash of its fixed sizes (models/model/open_chain.h).
   void identify_with_model(Profile& profile) const {
     if (profile.structure_sha256 != loaded_.chain.structure_sha256) return;
     if (profile.model_sha256 != loaded_.model.sha256() && replaced_defaults(loaded_.model.graph(), arguments_).empty()) return;
@@ -377,7 +404,8 @@ class Asking {
   Result<SiteProfile> finish(std::size_t i, const ProfileCache& cache, Peer::Measured part, bool is_short) {
     TIDELINE_TRY(const std::string text, fetch(i, std::move(part), is_short ? kAskAgainShort : kAskAgain));
     auto profile = parse_profile(text, node(i).name);
-    if (profile && sample_for(i) == ProfileSample::kSynthetic) identify_with_model(*profile);
+    if (profile && (sample_for(i) == ProfileSample::kSynthetic || profile->model_sha256 == loaded_.model.sha256()))
+      identify_with_model(*profile);
     // Earlier releases find no cuts in a decoder.
     if (profile && profile->blocks.size() < loaded_.chain.blocks.size() && has_many_ends(loaded_.model.graph()))
       return measure_in_pieces(i, cache);
@@ -516,11 +544,16 @@ Result<std::vector<SiteProfile>> local_profiles(const Cluster& cluster, const st
       const ProfileCache cache(options.folder, loaded, "", options.codecs);
       std::optional<ProfileCache::Entry> cached = options.anew ? std::nullopt : cache.find(kind);
       const bool is_new = !cached || cached->is_short;
+      std::optional<SiteProfile> inherited;
       if (is_new) {
+        const auto measure_briefly = [&] { return measure_here(loaded, cluster.nodes[node], kShortProfileTime, {}, control); };
+        TIDELINE_TRY(inherited, profile_of_graph(cache, kind, options, measure_briefly));
+      }
+      if (is_new && !inherited) {
         TIDELINE_TRY(const Profile profile, measure_here(loaded, cluster.nodes[node], options.time, codecs, control));
         TIDELINE_TRY(cached, cache.store(kind, profile, options.anew));
       }
-      found = site_profile(std::move(*cached), is_new);
+      found = inherited ? std::move(*inherited) : site_profile(std::move(*cached), is_new);
     }
     all.push_back(found);
   }

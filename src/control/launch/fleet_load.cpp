@@ -17,7 +17,9 @@
 #include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
 #include "models/load/raw_inputs.h"
+#include "models/model/subnormal_weights.h"
 #include "models/model/weight_file.h"
+#include "planning/choose/inherited_profile.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
@@ -76,6 +78,24 @@ void configure_spare_models(const TaskCaller& caller, Fleet& fleet) {
       caller.note(fmt::format("model '{}' does not use {}: {}", fleet.models[m].name, configured->models[m].config,
                               fits.error().message));
   }
+}
+
+// Profiles that the file names also serve for new weights, except under a tolerance, which needs the errors of codecs.
+Status inherit_named_profiles(const Fleet& fleet, std::size_t model, std::optional<LoadedModel>& loaded, FleetProfiles& profiles,
+                              const Control& control) {
+  const auto has_tolerance = [&](const FleetTask& task) {
+    return task.model == full_model_of(fleet, model) && task.tolerance > 0;
+  };
+  if (loaded || std::ranges::any_of(fleet.tasks, has_tolerance)) return {};
+  TIDELINE_TRY(loaded, load_model_of(fleet, model, control, profiles.of[model]));
+  for (const Profile*& profile : profiles.of[model]) {
+    if (profile == nullptr || profile->model_sha256 == loaded->chain.model_sha256 || !has_same_structure(*profile, loaded->chain))
+      continue;
+    auto inherited = std::make_shared<Profile>(*profile);
+    inherit_profile(*loaded, *inherited);
+    profile = profiles.owned.emplace_back(std::move(inherited)).get();
+  }
+  return {};
 }
 
 // Models are profiled whole. From here on, one with an `exit` ends there. `models`: empty if none are loaded.
@@ -174,8 +194,12 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
     if (pending.has_waiting_tasks)
       std::erase_if(measured.tasks, [&](const FleetTask& task) { return task.model == pending.model; });
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
+  for (std::size_t m = 0; m < fleet.models.size(); ++m)
+    TIDELINE_CHECK_OK(inherit_named_profiles(fleet, m, added.models[m], profiles, caller.control));
   TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));
   for (std::size_t m = 0; m < models.size(); ++m) TIDELINE_CHECK_OK(keep_raw_inputs(fleet, m, models[m]));
+  for (const LoadedModel& loaded : models)
+    if (const auto warning = subnormal_warning(loaded.model)) caller.note(*warning);
   note_invertible_cuts(caller, fleet, profiles);
   share_variant_times(fleet, profiles);
   TIDELINE_CHECK_OK(take_exits(fleet, profiles, models));

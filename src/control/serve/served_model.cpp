@@ -68,6 +68,13 @@ bool takes_strings(const Deployment& deployment, const std::string& input) {
                              [&](const TensorSpec& spec) { return spec.name == input && spec.dtype == DType::kString; });
 }
 
+bool omits_optional_inputs(const Deployment& deployment, const kserve::InferRequest& request) {
+  const std::vector<TensorSpec>& required = deployment.required_inputs();
+  return required.size() < deployment.inputs().size() && std::ranges::all_of(request.inputs, [&](const Tensor& input) {
+           return std::ranges::count(required, input.spec.name, &TensorSpec::name) > 0;
+         });
+}
+
 // Ultralytics' client reads class names and the image size from it as a Python literal, which a JSON object of strings is.
 std::string client_metadata(const Deployment& deployment) {
   auto metadata = deployment.metadata();
@@ -81,8 +88,12 @@ std::string client_metadata(const Deployment& deployment) {
 Result<TaskSpec> tensor_task(TaskSpec task, const Configured& configured) {
   using enum Feature;
   if (configured.noise) return Error{ErrorCode::kUnsupported, "tensors would bypass its `noise`"};
+  Features features = features_of(task);
+  features.set(kCuts, has_block_number(task.choice.cuts));
+  // A plan for a cluster may have been made for tensors, which its hashes show.
+  if (!task.cluster.empty()) features.set(kPlan, false);
   for (const Feature feature : {kPlan, kCuts, kExit, kExitDeadline, kLeakageLimit, kPrivate})
-    if (features_of(task).has(feature) && (feature != kCuts || has_block_number(task.choice.cuts)))
+    if (features.has(feature))
       return Error{ErrorCode::kUnsupported, fmt::format("{} refers to the blocks of its model.yaml", feature_name(feature))};
   // There is no image to crop.
   task.then = {};
@@ -123,7 +134,7 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
                   deployment.image_input() ? "images"
                   : file                   ? "sound"
                                            : "tensors",
-                  deployment.route().empty() ? "in this process" : fmt::format("on the cluster: {}", deployment.route())));
+                  deployment.route().empty() ? "in this process" : fmt::format("on the cluster: {}", deployment.active_route())));
   for (const std::string& note : deployment.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", title, printable(note, 800)));
   return Entrance{std::move(deployment), std::move(inputs), file};
 }
@@ -328,7 +339,9 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   }
   const Entrance& entrance = has_image ? *loaded.images : loaded.default_entrance();
   const Deployment& deployment = entrance.deployment;
-  TIDELINE_TRY(std::vector<Tensor> inputs, kserve::arrange_inputs(std::move(request.inputs), entrance.inputs));
+  const std::vector<TensorSpec>& expected =
+      omits_optional_inputs(deployment, request) ? deployment.required_inputs() : entrance.inputs;
+  TIDELINE_TRY(std::vector<Tensor> inputs, kserve::arrange_inputs(std::move(request.inputs), expected));
   TIDELINE_TRY(const std::vector<kserve::SelectedOutput> selected, kserve::select_outputs(request, deployment.outputs()));
   const std::optional<std::size_t> image = deployment.image_input();
   if (image) {

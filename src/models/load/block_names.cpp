@@ -9,8 +9,22 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "models/load/cut_width.h"
+#include "models/model/quantised_groups.h"
 
 namespace tideline {
+namespace {
+
+// A quantised model is cut where the integers cross: behind a layer's QuantizeLinear, and in front of a DequantizeLinear.
+OpId quantiser_beside(const Graph& graph, OpId layer) {
+  if (graph.op(layer).outputs.size() != 1) return layer;
+  const TensorId output = graph.op(layer).outputs.front();
+  if (const auto integers = quantised_source(graph, output); integers && graph.tensor(*integers).producer != kNoOp)
+    return graph.tensor(*integers).producer;
+  const std::vector<OpId>& readers = graph.tensor(output).consumers;
+  return readers.size() == 1 && graph.op(readers.front()).type == "QuantizeLinear" ? readers.front() : layer;
+}
+
+}  // namespace
 
 std::optional<std::uint32_t> block_number(const std::string& word) {
   std::uint32_t number = 0;
@@ -23,6 +37,14 @@ bool has_block_number(const std::vector<std::string>& words) {
   return std::ranges::any_of(words, [](const std::string& word) { return block_number(word).has_value(); });
 }
 
+std::optional<OpId> find_layer(const Graph& graph, const std::string& word) {
+  if (const auto op = std::ranges::find(graph.ops, word, &Op::name); op != graph.ops.end())
+    return static_cast<OpId>(op - graph.ops.begin());
+  for (const GraphTensor& tensor : graph.tensors)
+    if (tensor.spec.name == word && tensor.producer != kNoOp) return tensor.producer;
+  return std::nullopt;
+}
+
 Result<std::uint32_t> find_block(const Graph& graph, const Chain& chain, const std::string& word) {
   if (const auto number = block_number(word)) return *number;
   const auto refusal = [](std::string why) { return Error{ErrorCode::kInvalidArgument, std::move(why)}; };
@@ -33,8 +55,13 @@ Result<std::uint32_t> find_block(const Graph& graph, const Chain& chain, const s
   if (found.size() == 1) return found.front();
   if (!found.empty())
     return refusal(fmt::format("blocks {} are all named '{}': give a number", fmt::join(found, ", "), printable(word)));
+  const std::optional<OpId> layer = find_layer(graph, word);
+  if (layer)
+    for (const OpId last : {*layer, quantiser_beside(graph, *layer)})
+      for (std::uint32_t k = chain.input_cut(); k < chain.output_cut(); ++k)
+        if (chain.blocks[k].name == graph.op(last).name) return k;
   for (const Block& block : chain.blocks)
-    if (std::ranges::any_of(block.ops, [&](OpId op) { return graph.op(op).name == word; }))
+    if (layer && std::ranges::count(block.ops, *layer) > 0)
       return refusal(fmt::format("'{}' lies inside the block that ends with '{}': name that layer, or try a larger --cut-width",
                                  printable(word), printable(block.name)));
   return refusal(fmt::format("no layer is named '{}'{}", printable(word), instead_of(word, names)));

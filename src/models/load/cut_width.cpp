@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "models/load/block_names.h"
 #include "models/model/streamed.h"
 
 namespace tideline {
@@ -69,10 +70,11 @@ std::uint32_t default_cut_width(const LoadedModel& loaded) {
 
 std::optional<std::uint32_t> width_for_layers(const LoadedModel& loaded, std::vector<std::string> layers) {
   const Graph& graph = loaded.model.graph();
-  std::erase_if(layers, [&](const std::string& name) { return std::ranges::count(graph.ops, name, &Op::name) == 0; });
+  std::erase_if(layers, [&](const std::string& name) { return !find_layer(graph, name); });
   const auto has_all = [&](const Chain& chain) {
-    return std::ranges::all_of(layers,
-                               [&](const std::string& name) { return std::ranges::count(chain.blocks, name, &Block::name) > 0; });
+    return std::ranges::all_of(layers, [&](const std::string& name) {
+      return std::ranges::count(chain.blocks, name, &Block::name) > 0 || find_block(graph, chain, name).has_value();
+    });
   };
   if (has_all(loaded.chain)) return std::nullopt;
   ChainOptions options = chain_options_of(loaded);

@@ -22,6 +22,7 @@
 #include "models/load/configured.h"
 #include "models/load/cut_width.h"
 #include "models/load/exit_gates.h"
+#include "models/load/false_sizes.h"
 #include "models/load/fixed_inputs.h"
 #include "models/load/inputs.h"
 #include "models/load/multi_view.h"
@@ -30,7 +31,9 @@
 #include "models/load/result_parts.h"
 #include "models/load/signal_input.h"
 #include "models/load/signal_sample.h"
+#include "models/model/graph_hash.h"
 #include "models/model/model_config.h"
+#include "models/model/open_chain.h"
 #include "models/model/own_label.h"
 #include "models/model/quantised_groups.h"
 #include "models/model/streamed.h"
@@ -346,10 +349,6 @@ Result<Configured> configure(const ModelArguments& arguments) {
 
 namespace {
 
-bool is_known_chain(const Chain& chain, const std::vector<Sha256>& known) {
-  return std::ranges::any_of(known, [&](const Sha256& hash) { return hash == chain.sha256 || hash == chain.structure_sha256; });
-}
-
 // As one of the profiles and plans that are at hand has it. Where none fits: as wide as asked, or a single tensor.
 Result<Chain> cut_as_known(const Model& model, ChainOptions& options, const ModelArguments& arguments) {
   std::optional<Chain> narrow;
@@ -358,7 +357,7 @@ Result<Chain> cut_as_known(const Model& model, ChainOptions& options, const Mode
   for (const auto make : {make_chain, make_ungrouped_chain})
     for (options.cut_width = first; options.cut_width <= last; ++options.cut_width) {
       TIDELINE_TRY(Chain chain, make(model.graph(), model.sha256(), options));
-      if (is_known_chain(chain, arguments.known_chains)) return chain;
+      if (is_known_chain(model.graph(), chain, arguments.known_chains)) return chain;
       if (!narrow) narrow = std::move(chain);
     }
   options.cut_width = first;
@@ -448,6 +447,11 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   control.report({kReading, 2, kReadingSteps, "finding its cuts"});
   std::string width_note;
   TIDELINE_TRY(Chain chain, cut(model, options, arguments, width_note));
+  // Only now, so that blocks and hashes are those that stored plans and nodes of earlier releases have.
+  TIDELINE_TRY(const bool had_false_sizes, open_false_sizes(*engine, model, values, control.cancel));
+  if (had_false_sizes) {
+    TIDELINE_TRY(chain, open_chain(model.graph(), std::move(chain)));
+  }
   TIDELINE_CHECK_OK(check_defaults_obey_noise(model.graph(), chain, arguments, fixed));
   if (is_recogniser(chain.output_steps) && arguments.needs_labels)
     TIDELINE_CHECK_OK(settle_characters(model, chain, configured.output->labels));
@@ -493,7 +497,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
 }
 
 bool fits_known_chains(const LoadedModel& loaded, const std::vector<Sha256>& known) {
-  const auto fits = [&](const Chain& chain) { return is_known_chain(chain, known); };
+  const auto fits = [&](const Chain& chain) { return is_known_chain(loaded.model.graph(), chain, known); };
   return known.empty() || fits(loaded.chain) || std::ranges::any_of(loaded.exits, fits, &LoadedExit::chain);
 }
 

@@ -77,9 +77,11 @@ Status size_constants(const Model& model, const Configured& configured, const st
   return {};
 }
 
-Status fit_constants(const LoadedModel& loaded, std::vector<Tensor>& inputs) {
+Status fit_constants(const LoadedModel& loaded, std::vector<Tensor>& inputs, const std::vector<std::string>& omitted) {
   const Graph& graph = loaded.model.graph();
-  const auto is_named = [&](const std::string& name) { return std::ranges::count(loaded.named_inputs, name) > 0; };
+  const auto is_named = [&](const std::string& name) {
+    return std::ranges::count(loaded.named_inputs, name) + std::ranges::count(omitted, name) > 0;
+  };
   std::set<std::string> open;
   for (const TensorId id : graph.inputs)
     if (const TensorSpec& spec = graph.tensor(id).spec; is_named(spec.name) && std::ranges::count(spec.shape, kUnknownDim) > 0)

@@ -15,6 +15,7 @@ Status size_constants(const Model& model, const Configured& configured, const st
                       GivenInputs& given);
 
 // Gives them the sizes of one request. REQUIRES: `inputs` are the tensors of cut 0, in its order.
-Status fit_constants(const LoadedModel& loaded, std::vector<Tensor>& inputs);
+// `omitted`: further inputs that have the value of the sample in this request.
+Status fit_constants(const LoadedModel& loaded, std::vector<Tensor>& inputs, const std::vector<std::string>& omitted = {});
 
 }  // namespace tideline

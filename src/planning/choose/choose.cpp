@@ -7,12 +7,10 @@
 
 #include <fmt/format.h>
 
-#include "core/base/limits.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
 #include "core/codec/video.h"
-#include "core/platform/source.h"
 #include "models/load/block_names.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
@@ -28,6 +26,7 @@
 #include "planning/choose/node_caches.h"
 #include "planning/choose/op_cuts.h"
 #include "planning/choose/plan_speeds.h"
+#include "planning/choose/saved_plan.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/plan/program.h"
 #include "planning/plan/tiling.h"
@@ -73,19 +72,18 @@ void note_unknown_shares(PlanInputs& inputs) {
 }
 
 // The plan that was given, if any.
-Result<std::optional<Plan>> given_plan(const PlanChoice& choice, const LoadedModel& loaded, const Cluster& cluster) {
+Result<std::optional<PlanFile>> given_plan(const PlanChoice& choice, const LoadedModel& loaded, const Cluster& cluster) {
   if (!choice.cuts.empty()) {
     TIDELINE_TRY(const Chain* chain, chain_to(loaded, choice.exit));
     TIDELINE_TRY(Plan plan, plan_by_hand(choice.cuts, loaded, *chain, cluster));
     TIDELINE_TRY(plan.result_to, result_to_in(cluster, choice.result_to.empty() ? cluster.result_to : choice.result_to));
-    return std::optional(std::move(plan));
+    return std::optional(PlanFile{std::move(plan)});
   }
-  if (choice.plan.empty()) return std::optional<Plan>();
+  if (choice.plan.empty()) return std::optional<PlanFile>();
   if (!choice.exit.empty())
     return Error{ErrorCode::kInvalidArgument, "--exit cannot be combined with a plan file, which already names its exit"};
-  TIDELINE_TRY(const std::string json, read_source(choice.plan, limits::kConfigFileBytesMax));
-  TIDELINE_TRY(Plan plan, parse_plan(json, source_name(choice.plan)));
-  return std::optional(std::move(plan));
+  TIDELINE_TRY(PlanFile file, read_saved_plan(choice.plan));
+  return std::optional(std::move(file));
 }
 
 // A codec of the plan that a node's profile says nothing of.
@@ -153,25 +151,52 @@ Status add_video(Bytes bytes, PlanInputs& inputs) {
   return {};
 }
 
-// Where the network cannot be split within the limits, any plan on several nodes.
-Result<PlanResult> split_network(const PlanRequest& request) {
-  TIDELINE_TRY(PlanResult several, plan_best_split(request));
-  if (network_node(*request.cost.profiles[0], several.plan).empty()) return several;
+// Whether no node computes again after a later one.
+bool runs_forwards(const Plan& plan) { return beside(Question(), plan).no_return; }
+
+// The rows that `plan` prints. If the best plan on several nodes qualifies as a split, it is the best split too.
+Result<std::vector<Candidate>> candidates_with_splits(const PlanRequest& request) {
+  TIDELINE_TRY(std::vector<Candidate> list, candidates(request));
   TIDELINE_TRY(std::vector<Candidate> cuts, cut_candidates(request));
-  for (Candidate& cut : cuts)
-    if (cut.ruled_out.empty() && cut.plan.exit == several.plan.exit)
-      return PlanResult{std::move(cut.plan), std::move(cut.estimate), std::move(several.stats), cut.values};
-  return several;
+  for (Candidate& cut : cuts) {
+    const auto same = std::ranges::find_if(list, [&](const Candidate& other) {
+      return other.kind == Candidate::Kind::kSplit && other.plan.exit == cut.plan.exit &&
+             other.plan.variant == cut.plan.variant && cuts_network(cut, other.plan) && runs_forwards(other.plan);
+    });
+    if (same == list.end()) {
+      list.push_back(std::move(cut));
+      continue;
+    }
+    same->kind = cut.kind;
+    same->source_block = cut.source_block;
+    same->remote_block = cut.remote_block;
+  }
+  return list;
+}
+
+// The row "the best split". Where the network cannot be split, any plan on several nodes.
+Result<PlanResult> split_network(const PlanRequest& request) {
+  const Profile& profile = *request.cost.profiles[0];
+  TIDELINE_TRY(std::vector<Candidate> rows, candidates_with_splits(request));
+  for (Candidate& row : rows)
+    if (row.kind == Candidate::Kind::kCut && row.plan.exit == profile.exit && row.estimate.infeasible.empty())
+      return PlanResult{std::move(row.plan), std::move(row.estimate), {.considered = rows.size()}, row.values};
+  if (request.cost.cluster->nodes.size() == 1)
+    return Error{ErrorCode::kInfeasible, "[plan] a split needs two nodes: give a --cluster that has them, or --bandwidth"};
+  if (profile.blocks.size() == 1 && request.question.keep_on_source.value_or(0) == 0)
+    return Error{ErrorCode::kInfeasible,
+                 "[plan] the model is one block, so it has no split: allow cuts of several tensors with a larger --cut-width"};
+  return plan_best_split(request);
 }
 
 // The planner's own plan where that is a split; otherwise the best split of those that it looks at, as another finds it.
 Result<PlanResult> split_by(const PlanRequest& request, const std::string& planner) {
   if (planner == "auto") return split_network(request);
   TIDELINE_TRY(PlanResult own, run_planner(request, planner));
-  if (own.plan.segments.size() > 1) return own;
+  if (own.plan.segments.size() > 1 && runs_forwards(own.plan)) return own;
   PlanRequest of_splits = request;
   if (planner == "aaiot") of_splits.walks = Walks::kUpOnly;
-  TIDELINE_TRY(PlanResult split, plan_best_split(of_splits));
+  TIDELINE_TRY(PlanResult split, split_network(of_splits));
   split.stats.note = fmt::format("not splitting is best: {} fell back to {}", planner, split.plan.planner);
   split.plan.planner = planner;
   return split;
@@ -269,26 +294,17 @@ Result<std::vector<Candidate>> read_given_plans(const std::vector<std::string>& 
   std::vector<Candidate> list;
   for (const std::string& file : files) {
     const auto candidate = [&]() -> Result<Candidate> {
-      TIDELINE_TRY(const std::string json, read_source(file, limits::kConfigFileBytesMax));
-      TIDELINE_TRY(const Plan plan, parse_plan(json, file));
-      return given_candidate(request, plan);
+      TIDELINE_TRY(PlanFile saved, read_saved_plan(file));
+      // Nothing runs, so its limits do not matter.
+      if (const Profile& profile = *request.cost.profiles[0];
+          saved.scope && saved.plan.variant.empty() && saved.scope->structure_sha256 == profile.structure_sha256)
+        saved.plan.chain_sha256 = profile.chain_sha256;
+      return given_candidate(request, saved.plan);
     }();
     if (!candidate) return with_context(candidate.error(), fmt::format("--compare {}", printable(file, 200)));
     list.push_back(*candidate);
   }
   return list;
-}
-
-// If the best plan on several nodes cuts the network, it is the best split too.
-void add_cut(Candidate cut, std::vector<Candidate>& list) {
-  const auto same = std::ranges::find_if(list, [&](const Candidate& other) {
-    return other.kind == Candidate::Kind::kSplit && other.plan.exit == cut.plan.exit && other.plan.variant == cut.plan.variant &&
-           cuts_network(cut, other.plan);
-  });
-  if (same == list.end()) return list.push_back(std::move(cut));
-  same->kind = cut.kind;
-  same->source_block = cut.source_block;
-  same->remote_block = cut.remote_block;
 }
 
 // What there is beside the plan. `idle`: the cluster without the loads.
@@ -308,9 +324,7 @@ Status look_beside(PlanAnswer& answer, const PlanChoice& choice, const Cluster& 
   PlanRequest others = request;
   others.question = beside(request.question, answer.plan);
   if (choice.with_candidates) {
-    TIDELINE_TRY(answer.candidates, candidates(others));
-    TIDELINE_TRY(std::vector<Candidate> cuts, cut_candidates(others));
-    for (Candidate& cut : cuts) add_cut(std::move(cut), answer.candidates);
+    TIDELINE_TRY(answer.candidates, candidates_with_splits(others));
   }
   if (choice.with_routes) {
     TIDELINE_TRY(std::vector<Candidate> routes, route_candidates(others));
@@ -491,8 +505,12 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   measured.variants_from = least_variant_accuracy(choice);
   if (loaded != nullptr) {
     if (loaded->chain.noise) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
-    TIDELINE_TRY(given, given_plan(choice, *loaded, cluster));
+    TIDELINE_TRY(const std::optional<PlanFile> file, given_plan(choice, *loaded, cluster));
+    if (file) given = file->plan;
     TIDELINE_TRY(measured.variants_from, load_usable_variants(choice, given, arguments.model, *loaded, control));
+    if (file) {
+      TIDELINE_TRY(given, plan_for_model(*file, *loaded, arguments.model));
+    }
   }
   if (given) {
     TIDELINE_TRY(given, complete_plan(*given, cluster));

@@ -17,10 +17,12 @@
 #include "models/load/variants.h"
 #include "models/model/model_config.h"
 #include "planning/choose/host_now.h"
+#include "planning/choose/inherited_profile.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/profile_file.h"
 #include "planning/cost/node_speeds.h"
+#include "planning/choose/saved_plan.h"
 #include "planning/measure/pieces.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/gates.h"
@@ -83,12 +85,6 @@ Error other_model(const PlanInputArguments& arguments, const Profile& profile, s
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("the profile ({}) and {} {}: measure it again with `tideline profile`", printable(profile.model_name),
                            printable(arguments.model.model, 400), what)};
-}
-
-// Trained again: the same work with other weights and other names.
-bool has_same_structure(const Profile& profile, const Chain& chain) {
-  return profile.structure_sha256 != Sha256{} && profile.structure_sha256 == chain.structure_sha256 &&
-         profile.cuts.size() == chain.cuts.size();
 }
 
 // All nodes must count the same.
@@ -181,7 +177,7 @@ void use_input_sizes(const Chain& chain, Profile& profile) {
   for (std::size_t cut = 0; cut < std::min(end, profile.cuts.size()); ++cut) profile.cuts[cut].bytes = chain.cuts[cut].bytes;
 }
 
-Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
+Status inherit_profiles(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
   const Chain& chain = loaded.chain;
   for (const auto& profile : inputs.profiles) {
     if (chain.sha256 == profile->chain_sha256 && chain.cuts.size() == profile->cuts.size()) continue;
@@ -195,11 +191,14 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
       inputs.notes.push_back(
           fmt::format("the profile ({}, {}) is for the same architecture with different weights; using its times",
                       printable(profile->model_name), printable(profile->date)));
-    // From here on it is this model's.
-    profile->model_sha256 = chain.model_sha256;
-    profile->chain_sha256 = chain.sha256;
-    for (std::size_t k = 0; k < chain.blocks.size(); ++k) profile->blocks[k].name = chain.blocks[k].name;
+    inherit_profile(loaded, *profile);
   }
+  return {};
+}
+
+Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
+  const Chain& chain = loaded.chain;
+  TIDELINE_CHECK_OK(inherit_profiles(arguments, loaded, inputs));
   inputs.input_name = input_name_of(chain);
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
   for (const auto& each : inputs.profiles) {
@@ -380,6 +379,7 @@ Status complete_profiles(const Cluster& cluster, const PlanInputArguments& argum
   if (!is_complete(inputs) && arguments.find_profiles && !arguments.measures_here && arguments.profile_out.empty())
     TIDELINE_CHECK_OK(find_missing(cluster, arguments, *model, control, inputs));
   if (!is_complete(inputs)) {
+    TIDELINE_CHECK_OK(inherit_profiles(arguments, *model, inputs));
     TIDELINE_CHECK_OK(measure_missing(cluster, arguments, *model, control, inputs));
     for (const auto& profile : inputs.profiles) check_exits(*model, *profile);
     note_gates(model->gates, inputs);
@@ -513,8 +513,10 @@ std::vector<Sha256> known_chains(const Cluster& cluster, const std::vector<std::
   std::vector<Sha256> known;
   // Standard input can be read once.
   if (!plan.empty() && plan != "-")
-    if (const auto json = read_source(plan, limits::kConfigFileBytesMax))
-      if (const auto given = parse_plan(*json, plan)) known.push_back(given->chain_sha256);
+    if (const auto saved = read_saved_plan(plan)) {
+      known.push_back(saved->plan.chain_sha256);
+      if (saved->scope) known.push_back(saved->scope->blocks_sha256.value_or(saved->scope->structure_sha256));
+    }
   if (const auto files = profile_files(cluster, profiles))
     for (const std::string& file : *files)
       if (!file.empty() && file != "-")

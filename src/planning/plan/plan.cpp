@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
+#include "planning/plan/plan_file.h"
 #include "planning/plan/tiling.h"
 
 namespace tideline {
@@ -208,6 +210,36 @@ nlohmann::ordered_json tiling_object(const PlanTiling& tiling) {
   return json;
 }
 
+Result<std::optional<PlanScope>> read_scope(JsonMap& parent) {
+  if (!parent.has("scope")) return std::optional<PlanScope>();
+  TIDELINE_TRY(const nlohmann::json* json, parent.object("scope"));
+  JsonMap map(*json, parent.file(), "scope");
+  PlanScope scope;
+  TIDELINE_TRY(scope.structure_sha256, read_hash(map, "structure_sha256"));
+  if (map.has("graph_sha256") || map.has("blocks_sha256")) {
+    TIDELINE_TRY(scope.graph_sha256, read_hash(map, "graph_sha256"));
+    TIDELINE_TRY(scope.blocks_sha256, read_hash(map, "blocks_sha256"));
+  }
+  TIDELINE_TRY(scope.weight_limits, read_names(map, "weight_limits", kWeightLimits.size(), limits::kNameBytesMax));
+  for (const std::string& limit : scope.weight_limits)
+    if (std::ranges::count(kWeightLimits, limit) == 0)
+      return map.error("weight_limits",
+                       fmt::format("expected one of {}, found '{}'", fmt::join(kWeightLimits, ", "), printable(limit)));
+  TIDELINE_TRY(scope.keeps_input, map.boolean_or("keeps_input", false));
+  TIDELINE_CHECK_OK(map.finish());
+  return std::optional(std::move(scope));
+}
+
+nlohmann::ordered_json scope_object(const PlanScope& scope) {
+  nlohmann::ordered_json json;
+  if (scope.graph_sha256) json["graph_sha256"] = scope.graph_sha256->hex();
+  if (scope.blocks_sha256) json["blocks_sha256"] = scope.blocks_sha256->hex();
+  json["structure_sha256"] = scope.structure_sha256.hex();
+  json["weight_limits"] = scope.weight_limits;
+  if (scope.keeps_input) json["keeps_input"] = true;
+  return json;
+}
+
 }  // namespace
 
 Result<ResultTo> result_to_from(std::string_view word) {
@@ -216,11 +248,14 @@ Result<ResultTo> result_to_from(std::string_view word) {
                fmt::format("a result goes to 'source', 'nowhere' or a node, not to '{}'", printable(word))};
 }
 
-std::string write_plan(const Plan& plan) {
+std::string write_plan(const Plan& plan) { return write_plan_file({plan}); }
+
+std::string write_plan_file(const PlanFile& file) {
+  const Plan& plan = file.plan;
   if (plan.tiling && plan.route.empty() && !plan.segments.empty()) {
     Plan complete = plan;
     complete.route = {plan.segments.front().node};
-    return write_plan(complete);
+    return write_plan_file({complete, file.scope});
   }
   const bool has_route = !plan.route.empty();
   const std::int64_t version = has_route ? 2 : 1;
@@ -246,10 +281,16 @@ std::string write_plan(const Plan& plan) {
   if (!plan.inner_cuts.empty()) json["inner_cuts"] = plan.inner_cuts;
   if (plan.result_to != ResultTo::kSource) json["result_to"] = plan.result_to.place;
   if (plan.tiling) json["tiling"] = tiling_object(*plan.tiling);
+  if (file.scope) json["scope"] = scope_object(*file.scope);
   return json.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }
 
 Result<Plan> parse_plan(std::string_view json, std::string_view name) {
+  TIDELINE_TRY(PlanFile file, parse_plan_file(json, name));
+  return std::move(file.plan);
+}
+
+Result<PlanFile> parse_plan_file(std::string_view json, std::string_view name) {
   TIDELINE_TRY(const nlohmann::json document, parse_json(json, name));
   JsonMap map(document, std::string(name), "");
   TIDELINE_TRY(const std::int64_t version, map.integer("version", 0, 1'000'000));
@@ -299,10 +340,11 @@ Result<Plan> parse_plan(std::string_view json, std::string_view name) {
   if (version == kTilingVersion) {
     TIDELINE_TRY(plan.tiling, read_tiling(map));
   }
+  TIDELINE_TRY(std::optional<PlanScope> scope, read_scope(map));
   TIDELINE_CHECK_OK(map.finish());
   TIDELINE_CHECK_OK(read_segments(map, *list, name, plan));
   if (const std::string conflict = tiling_conflict(plan); !conflict.empty()) return map.error("tiling", conflict);
-  return plan;
+  return PlanFile{std::move(plan), std::move(scope)};
 }
 
 }  // namespace tideline

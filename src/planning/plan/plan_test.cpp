@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "planning/plan/plan_file.h"
+
 namespace tideline {
 namespace {
 
@@ -204,6 +206,16 @@ TEST(Plan, RefusesNoSegments) {
   Plan plan = sample();
   plan.segments.clear();
   EXPECT_FALSE(parse_plan(write_plan(plan), "p"));
+}
+
+TEST(PlanScope, IsReadAsWrittenAndChecked) {
+  const PlanFile file{{.planner = "hand", .route = {"a"}, .segments = {{.node = "a"}}},
+                      PlanScope{sha256("structure"), sha256("graph"), sha256("blocks"), {"noise"}, true}};
+  const std::string text = write_plan_file(file);
+  EXPECT_EQ(parse_plan_file(text, "p").value(), file);
+  EXPECT_EQ(parse_plan(text, "p").value(), file.plan);
+  for (const char* word : {"noise", "graph_sha256", "blocks_sha256", "weight_limits", "keeps_input"})
+    EXPECT_FALSE(parse_plan_file(std::string(text).insert(text.find(word), "x"), "p")) << word;
 }
 
 }  // namespace

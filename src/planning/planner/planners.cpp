@@ -365,6 +365,7 @@ class ModelProblem {
     if (network.first == network.last) network = model_blocks(measured);
     Question free = without_limits(request_.question);
     free.shared_cut.reset();
+    free.no_return = true;
     const std::uint32_t kept = std::max(free.keep_on_source.value_or(0), network.first + 1);
     if (kept > network.last || problem_.nodes < 2) return std::optional<Candidate>();
     free.keep_on_source = kept;
