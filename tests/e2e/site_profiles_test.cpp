@@ -74,9 +74,9 @@ TEST_F(SiteProfiles, AFleetIsPlannedWithWhatItsNodesMeasure) {
   EXPECT_THAT(again.err, Not(HasSubstr("measured")));
   EXPECT_EQ(kept(), first);
 
-  // Other weights are another model.
+  // Other weights get a profile of their own. The machine's load decides whether a short run confirms the old times.
   ASSERT_EQ(run("zoo lenet5 --seed 2 -o " + path("lenet5.onnx")).exit_code, 0);
-  EXPECT_THAT(run(plan).err, HasSubstr("profiled digits; saved in"));
+  EXPECT_THAT(run(plan).err, testing::AnyOf(HasSubstr("confirmed its profile"), HasSubstr("profiled digits; saved in")));
   EXPECT_EQ(kept().size(), 4u);
 
   // A site that is down is planned with what is known of it, and a model that it never saw is refused by the node's name.
@@ -85,6 +85,8 @@ TEST_F(SiteProfiles, AFleetIsPlannedWithWhatItsNodesMeasure) {
   EXPECT_EQ(down.exit_code, 0) << down.err;
   EXPECT_THAT(down.err, HasSubstr("node 'gw1' is unreachable: using its last profile"));
   ASSERT_EQ(run("zoo lenet5 --seed 3 -o " + path("lenet5.onnx")).exit_code, 0);
+  EXPECT_THAT(run(plan).err, HasSubstr("using its last profile, which is a short one"));
+  std::filesystem::remove_all(site_ + ".profiles");
   const Outcome unknown = run(plan);
   EXPECT_EQ(unknown.exit_code, 5);
   EXPECT_THAT(unknown.err, HasSubstr("there is no profile of lenet5 for node 'gw1', which is unreachable"));
