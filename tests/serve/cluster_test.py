@@ -88,6 +88,8 @@ class AnySize(TwoNodes):
                 service = self.serve(f"{MODEL} --plan plan.json")
                 self.assertEqual([given["name"] for given in service.ask("/v2/models/net").json()["inputs"]], list(feeds[0]))
                 self.assert_serves(service, feeds)
+                # PP-OCR has subnormal weights, but only in layers that take no time.
+                self.assertNotIn("subnormal", service.output)
                 service.stop()
                 if os.environ.get("WITH_PACKAGE"):
                     with self.session(plan=self.folder / "plan.json") as session:

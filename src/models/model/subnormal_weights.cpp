@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -49,14 +50,32 @@ double subnormal_share(const ByteSource& bytes) {
   return subnormal / std::max(all, 1.0);
 }
 
+// By op: whether it reads only globally pooled features, as in a squeeze-and-excitation block. Such a layer uses each weight
+// once, which takes no time beside the layers in front of it.
+std::vector<bool> pooled_ops(const Graph& graph) {
+  std::vector<bool> is_pooled(graph.ops.size());
+  const auto is_small = [&](TensorId id) {
+    const GraphTensor& tensor = graph.tensor(id);
+    return tensor.is_constant || (tensor.producer != kNoOp && is_pooled[index(tensor.producer)]);
+  };
+  for (std::size_t i = 0; i < graph.ops.size(); ++i) {
+    const Op& op = graph.ops[i];
+    is_pooled[i] = !op.is_constant &&
+                   (op.type == "GlobalAveragePool" || op.type == "ReduceMean" || std::ranges::all_of(op.inputs, is_small));
+  }
+  return is_pooled;
+}
+
 }  // namespace
 
 std::optional<std::string> subnormal_warning(const Model& model) {
   const Op* worst = nullptr;
   double largest = kSubnormalShareMin;
-  for (const Op& op : model.graph().ops) {
+  const std::vector<bool> is_pooled = pooled_ops(model.graph());
+  for (std::size_t i = 0; i < is_pooled.size(); ++i) {
+    const Op& op = model.graph().ops[i];
     // A lookup table is only copied.
-    if (op.is_dead || op.type == "Gather") continue;
+    if (op.is_dead || is_pooled[i] || op.type == "Gather") continue;
     for (const TensorId id : op.inputs) {
       const onnx::TensorProto* const matrix = float_matrix(model.impl(), id);
       const double share = matrix == nullptr ? 0 : subnormal_share(float_bytes(*matrix, model.impl().stored));
