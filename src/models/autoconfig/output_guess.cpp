@@ -234,8 +234,8 @@ OutputGuess map_of(const Numbers& output, const std::vector<Numbers>& outputs, c
     made.section.steps.push_back(texts);
     return made;
   }
-  // A coarser grid may be a detector's head before decoding.
-  return output.dim(1) * 8 < height ? unknown_layout(outputs, clues) : raw_map(outputs);
+  // A coarser grid, or one of several outputs, may be a detector's head before decoding.
+  return output.dim(1) * 8 < height || outputs.size() > 1 ? unknown_layout(outputs, clues) : raw_map(outputs);
 }
 
 }  // namespace
