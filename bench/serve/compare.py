@@ -5,6 +5,7 @@ Every setting of the peer runs in every round. A row shows the one with the high
 import argparse
 import contextlib
 import dataclasses
+import itertools
 import json
 import os
 import pathlib
@@ -139,7 +140,8 @@ def overload(binary: str, model: Model, seconds: float, overload_seconds: float)
         model.measure(server.ports, model.as_binary, seconds / ROUNDS, CORES)
         before = report("Before", model.measure(server.ports, model.as_binary, seconds, CORES))
         report(f"{overload_seconds:g} s at ten times that rate",
-               load.run(server.ports, model.as_binary, overload_seconds, rate=10 * before.rate), overload_seconds)
+               load.run(server.ports, model.as_binary, overload_seconds, arrivals=itertools.count(0, 0.1 / before.rate)),
+               overload_seconds)
         report("After", model.measure(server.ports, model.as_binary, seconds, CORES))
 
 

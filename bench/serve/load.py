@@ -2,10 +2,12 @@
 import collections
 import dataclasses
 import itertools
+import math
 import re
 import selectors
 import socket
 import time
+from collections.abc import Iterable
 
 CONNECTIONS_MAX = 400
 GRACE_S = 60
@@ -47,9 +49,12 @@ def post(path: str, body: bytes, *headers: str) -> bytes:
     return "\r\n".join(lines).encode() + body
 
 
-def run(ports: tuple[int, ...], request: bytes, seconds: float, connections: int = CONNECTIONS_MAX, rate: float = 0) -> Outcome:
-    """Keeps `connections` busy. With a `rate`, requests start by the clock instead, whether earlier ones are answered or not."""
-    outcome, started = Outcome(), 0
+def run(ports: tuple[int, ...], request: bytes, seconds: float, connections: int = CONNECTIONS_MAX,
+        arrivals: Iterable[float] | None = None) -> Outcome:
+    """Keeps `connections` busy. With `arrivals`, requests start at those seconds, whether earlier ones are answered or not."""
+    outcome = Outcome()
+    times = itertools.repeat(0.0) if arrivals is None else iter(arrivals)
+    due = next(times, math.inf)
     addresses = itertools.cycle(("127.0.0.1", port) for port in ports)
     idle: list[socket.socket] = []
     with selectors.DefaultSelector() as selector:
@@ -57,13 +62,14 @@ def run(ports: tuple[int, ...], request: bytes, seconds: float, connections: int
         while (elapsed := time.perf_counter() - began) < seconds or selector.get_map():
             if elapsed > seconds + GRACE_S:
                 raise TimeoutError(f"{len(selector.get_map())} requests got no response")
-            while elapsed < seconds and len(selector.get_map()) < connections and (not rate or started < elapsed * rate):
+            while elapsed < seconds and len(selector.get_map()) < connections and due <= elapsed:
                 connection = idle.pop() if idle else socket.create_connection(next(addresses))
                 connection.setblocking(False)
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 selector.register(connection, selectors.EVENT_WRITE, Call(time.perf_counter(), memoryview(request)))
-                started += 1
-            for key, events in selector.select(1 / rate if rate else 1):
+                due = next(times, math.inf)
+            can_start = elapsed < seconds and len(selector.get_map()) < connections
+            for key, events in selector.select(min(due, seconds) - elapsed if can_start else 1):
                 assert isinstance(key.fileobj, socket.socket)
                 connection, call = key.fileobj, key.data
                 try:
