@@ -23,8 +23,8 @@ class DetectorSize(Commands):
         frame = Image.new("RGB", (640, 360), "grey")
         frame.paste("red", (128, 64, 192, 128))
         frame.save(self.folder / "photo.jpg")
-        self.watch = self.start(BINARY, "watch", f"door={self.camera()}/mjpeg", "--site", "home", "--events", "events.jsonl",
-                                "--rate", "2", *options, *OFF)
+        self.watch = self.start(BINARY, "watch", f"door={self.camera()}/mjpeg", *options, "--site", "home",
+                                "--events", "events.jsonl", "--rate", "2", *OFF)
 
     def size(self):
         return yaml.safe_load((self.folder / "home/model.yaml").read_text())["input"]["size"]
@@ -56,6 +56,21 @@ class DetectorSize(Commands):
         self.start(BINARY, *shlex.split(invited["command"])[1:], stdin=self.enterContext((self.folder / "token").open()))
         self.tideline(self.logged(self.watch, r"With a server.*: tideline (.*)\n"), *QUICK)
         self.wait_for_box(32)
+
+    def test_a_camera_of_another_shape_gets_a_warning_and_a_remedy(self):
+        def camera(name, *size):
+            Image.new("RGB", size, "grey").save(self.folder / f"{name}.jpg")
+            return f"{name}={self.new_camera('http', f'{name}.jpg').start().address}/mjpeg"
+
+        self.create(camera("yard", 320, 240), camera("panorama", 640, 180))
+        self.wait_for_box(32)
+        self.assertRegex(self.log.read_text(), r"yard has another shape .* 80 % .*\n.*--site home --detector-size 640x480\n")
+        self.assertEqual(self.log.read_text().count("another shape"), 1)
+        added = self.tideline("watch --site home", camera("hall", 360, 640), *QUICK).stderr
+        self.assertRegex(added, r"hall has another shape .* 60 % .*\n.*--site home --detector-size 640x640\n")
+        resized = self.tideline("watch --site home --detector-size 640x640", camera("stairs", 360, 640), *QUICK).stderr
+        self.assertNotIn("another shape", resized)
+        self.assertEqual(self.size(), [640, 640])
 
     def test_a_slow_machine_gets_a_smaller_one(self):
         node = self.new_node("gateway").start()

@@ -210,6 +210,8 @@ Status fit_default_detector(const Context& context, const WatchArguments& argume
   const watch::DetectorFit fit{absolute_path_of(site::path_in(draft, "detector")), wanted_detector_size(arguments), measure};
   TIDELINE_TRY(const std::string note, watch::fit_detector(site, fit, {.cancel = context.interrupted}));
   print_note(context, note);
+  for (const std::string& warning : watch::shape_warnings(site, arguments.site, {.cancel = context.interrupted}))
+    print_note(context, warning);
   return watch::write_draft(draft, site);
 }
 
@@ -590,13 +592,17 @@ Status change_site(Context& context, WatchArguments arguments) {
   if (arguments.has_rate) site.rate_hz = arguments.max_rate_hz;
   TIDELINE_CHECK_OK(complete_change(context, arguments, stored, site));
   // A mistyped address must not become a task.
+  watch::TaskFrames frames;
   for (const watch::Source& source : site.sources)
-    if (site.has_images && !places.contains(source.task + " " + source.place))
-      TIDELINE_CHECK_OK(sample_frame(context, {.sources = {source}, .task = site.task}));
+    if (site.has_images && !places.contains(source.task + " " + source.place)) {
+      TIDELINE_TRY(frames[source.task], sample_frame(context, {.sources = {source}, .task = site.task}));
+    }
 
   TIDELINE_TRY(watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(site)));
   if (const watch::DetectorSize size = wanted_detector_size(arguments); size.width > 0)
     TIDELINE_CHECK_OK(watch::resize_site_detector(*edit, size, {.cancel = context.interrupted}, edited));
+  TIDELINE_TRY(const auto warnings, watch::shape_warnings(*edit, std::move(frames)));
+  edited.notes.insert(edited.notes.end(), warnings.begin(), warnings.end());
   if (!arguments.model.empty() || !arguments.config.empty()) {
     TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(*edit));
     TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, changed.fleet)));

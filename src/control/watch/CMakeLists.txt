@@ -4,5 +4,6 @@ tideline_library(watch ONCE
           secrets.cpp sink_edits.cpp site.cpp site_editor.cpp site_import.cpp site_store.cpp stored_site.cpp task_edits.cpp
           phone_access.cpp sink_tasks.cpp
   DEPENDS tideline_autoconfig tideline_base tideline_coordinator tideline_endpoints tideline_fleet tideline_platform tideline_site
-  PRIVATE tideline_http tideline_hub tideline_image tideline_launch tideline_load tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_camera tideline_http tideline_hub tideline_image tideline_launch tideline_load tideline_yaml_edit fmt::fmt
+          nlohmann_json::nlohmann_json)
 tideline_test(watch_site_test SOURCES detector_size_test.cpp site_editor_test.cpp site_test.cpp DEPENDS tideline_watch)

@@ -21,6 +21,7 @@
 #include "models/model/hub_origin.h"
 #include "models/model/resized_model.h"
 #include "planning/profile/core_speeds.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::watch {
 namespace {
@@ -29,6 +30,11 @@ namespace {
 constexpr std::uint32_t kSideStep = 32, kFullSide = 640, kSmallestSide = 320;
 // A visit needs two results, and its first frame may wait for a third run. That leaves time to report it within 2 s.
 constexpr Millis kDetectorRunMax{500};
+// Of the scale that a camera would have in an input of its own shape.
+constexpr double kShapeScaleMin = 0.9;
+// Longer than the usual interval between key frames.
+constexpr std::chrono::seconds kLaterCamerasWait{5};
+constexpr std::chrono::milliseconds kLaterCamerasPoll{20};
 
 std::uint32_t longer_side(DetectorSize size) { return std::max(size.width, size.height); }
 
@@ -104,6 +110,48 @@ const fleet::FleetModel* default_detector_in(const fleet::Fleet& fleet, const si
     return is_default_detector_name(value_of(settings.origins, origin_key(model.name)));
   });
   return found == fleet.models.end() ? nullptr : &*found;
+}
+
+// A camera is closed at its first trouble, so it neither delays the start nor repeats a refused login.
+TaskFrames first_frames(std::span<const Source> sources, const Control& control) {
+  std::map<std::string, std::unique_ptr<camera::Camera>> awaited;
+  for (const Source& source : sources)
+    if (auto opened = camera::Camera::open({.address = source.address, .logs = false})) awaited[source.task] = std::move(*opened);
+  TaskFrames frames;
+  const SteadyTime deadline = std::chrono::steady_clock::now() + kLaterCamerasWait;
+  while (!awaited.empty() && std::chrono::steady_clock::now() < deadline && !control.cancel.wait_for(kLaterCamerasPoll))
+    std::erase_if(awaited, [&](const auto& entry) {
+      const auto state = entry.second->state();
+      auto frame = entry.second->take();
+      if (frame) frames[entry.first] = std::move(frame->bytes);
+      return frame || state.has_ended || !state.trouble.empty();
+    });
+  return frames;
+}
+
+std::vector<std::string> shape_notes(const std::string& config, const TaskFrames& frames, const std::string& folder) {
+  const auto input = configured_size(config);
+  if (!input) return {};
+  std::vector<std::string> notes;
+  DetectorSize common = *input;
+  for (const auto& [task, image] : frames) {
+    const auto frame = frame_size_of(image);
+    if (!frame) continue;
+    const double scale = std::min(1.0 * input->width / frame->width, 1.0 * input->height / frame->height) * longer_side(*frame) /
+                         longer_side(*input);
+    if (scale >= kShapeScaleMin) continue;
+    notes.push_back(
+        fmt::format("{} has another shape ({} x {}) than the detector's input ({} x {}), so objects are found only up to about "
+                    "{:.0f} % of the distance",
+                    task, frame->width, frame->height, input->width, input->height, 100 * scale));
+    const DetectorSize own = size_for_frame(*frame, longer_side(*input));
+    common = {std::max(common.width, own.width), std::max(common.height, own.height)};
+  }
+  if (!notes.empty())
+    notes.push_back(fmt::format("a larger input avoids that, but makes every run slower: {} --detector-size {}x{}",
+                                folder.empty() ? "add" : "tideline watch --site " + suggested_word(folder), common.width,
+                                common.height));
+  return notes;
 }
 
 }  // namespace
@@ -198,6 +246,22 @@ Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const C
   for (const fleet::FleetTask& task : stored.fleet.tasks)
     if (&stored.fleet.models[task.model] == model) edited.tasks.push_back(task.name);
   return {};
+}
+
+std::vector<std::string> shape_warnings(const Site& site, const std::string& folder, const Control& control) {
+  if (site.sources.empty()) return {};
+  return shape_notes(site.files.at(kConfigFile), first_frames(std::span(site.sources).subspan(1), control), folder);
+}
+
+Result<std::vector<std::string>> shape_warnings(const site::FolderEdit& edit, TaskFrames frames) {
+  if (frames.empty()) return std::vector<std::string>();
+  TIDELINE_TRY(const StoredSite stored, StoredSite::open(edit));
+  const fleet::FleetModel* const model = default_detector_in(stored.fleet, stored.settings);
+  if (model == nullptr || !edit.name_of(model->config)) return std::vector<std::string>();
+  for (const fleet::FleetTask& task : stored.fleet.tasks)
+    if (&stored.fleet.models[task.model] != model) frames.erase(task.name);
+  TIDELINE_TRY(const std::string config, read_file(model->config, limits::kYamlFileBytesMax));
+  return shape_notes(config, frames, edit.folder());
 }
 
 std::string full_size_offer(const std::string& folder, const fleet::Fleet& fleet) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,15 @@ Result<std::string> fit_detector(Site& site, const DetectorFit& fit, const Contr
 
 // The same for the copy in an existing site. It adds to the notes and the changed tasks of `edited`.
 Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const Control& control, EditedSite& edited);
+
+// An encoded frame for each task's name.
+using TaskFrames = std::map<std::string, std::string>;
+// Notes on the cameras whose shape makes them notably smaller in the detector's input, with the size that holds them all.
+// This one is for a new site, and waits a few seconds at most for its later cameras. `folder` is empty without a lasting site.
+// REQUIRES: as fit_detector().
+std::vector<std::string> shape_warnings(const Site& site, const std::string& folder, const Control& control);
+// For the cameras that an edit adds. Tasks of other models are ignored.
+Result<std::vector<std::string>> shape_warnings(const site::FolderEdit& edit, TaskFrames frames);
 
 // For the log, when a machine has joined the site. Empty unless its default detector is below the full size.
 std::string full_size_offer(const std::string& folder, const fleet::Fleet& fleet);
