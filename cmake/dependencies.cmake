@@ -32,6 +32,8 @@ else()
                         "Or name an ONNX Runtime of your own: -DONNXRUNTIME_ROOT=DIR")
   endif()
 endif()
+# The engine loads the CUDA provider through this library, which must be beside it. A user's own engine may have none.
+cmake_path(REPLACE_FILENAME ORT_LIBRARY libonnxruntime_providers_shared.so OUTPUT_VARIABLE ORT_BRIDGE)
 # In the cache, where packaging/deb.py reads them.
 set(TIDELINE_ENGINE_LIBRARY "${ORT_LIBRARY}" CACHE INTERNAL "")
 set(TIDELINE_ENGINE_LICENCES "${ort_licences}" CACHE INTERNAL "")

@@ -86,9 +86,9 @@ if(TARGET tideline-camera)
   set_target_properties(tideline-camera PROPERTIES INSTALL_RPATH "$ORIGIN/../lib")
   target_link_options(tideline-camera PRIVATE -Wl,--disable-new-dtags)
 endif()
-# The libraries of the accelerators that tools/setup has fetched; ONNX Runtime wants one of CUDA's beside itself.
+# The libraries of the accelerators that tools/setup has fetched.
 install(DIRECTORY "${TIDELINE_THIRD_PARTY}/devices/" DESTINATION lib/tideline OPTIONAL)
-install(FILES "${TIDELINE_THIRD_PARTY}/devices/cuda/libonnxruntime_providers_shared.so" DESTINATION lib OPTIONAL)
+install(FILES "${ORT_BRIDGE}" DESTINATION lib OPTIONAL)
 install(DIRECTORY "${tideline_public_include}/tideline" DESTINATION include)
 include(CMakePackageConfigHelpers)
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" COMPATIBILITY AnyNewerVersion)

@@ -18,6 +18,8 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
 MAINTAINER = "Tideline project <packages@tideline.invalid>"
 ENGINE = "libonnxruntime.so.1"
+# The engine loads the CUDA provider through it.
+BRIDGE = "libonnxruntime_providers_shared.so"
 SERVICES = ["tideline-node", "tideline-fleet"]
 COMPLETIONS = {
     "bash": "usr/share/bash-completion/completions/tideline",
@@ -68,7 +70,7 @@ class Build:
         return output(*emulator, self.folder / "bin/tideline", *arguments)
 
     def add_binary(self, source: Path, target: Path) -> None:
-        write(target, source.read_bytes(), 0o755 if target.name != ENGINE else 0o644)
+        write(target, source.read_bytes(), 0o644 if target.name in (ENGINE, BRIDGE) else 0o755)
         output(self.cache["CMAKE_STRIP"], "--strip-unneeded", "--remove-section=.comment", target)
         if ENGINE in output("patchelf", "--print-needed", target):
             output("patchelf", "--set-rpath", "/usr/lib/tideline", target)
@@ -104,7 +106,10 @@ def stage_tideline(build: Build, root: Path) -> None:
     add_program(build, root, "tideline")
     if build.has("TIDELINE_CAMERAS"):
         add_program(build, root, "tideline-camera")
-    build.add_binary(Path(build.cache["TIDELINE_ENGINE_LIBRARY"]), root / "usr/lib/tideline" / ENGINE)
+    engine = Path(build.cache["TIDELINE_ENGINE_LIBRARY"])
+    build.add_binary(engine, root / "usr/lib/tideline" / ENGINE)
+    if engine.with_name(BRIDGE).exists():
+        build.add_binary(engine.with_name(BRIDGE), root / "usr/lib/tideline" / BRIDGE)
     write(root / "usr/share/man/man1/tideline.1.gz", build.tideline("manual"))
     for shell, path in COMPLETIONS.items():
         write(root / path, build.tideline("completion", shell))

@@ -69,7 +69,7 @@ def collect(folder: Path, engine: Path, libraries: Iterable[str] = (), python_pa
     index, missing = [], []
     if all((engine / name).exists() for name in ENGINE_FILES):
         copy((engine / name for name in ENGINE_FILES), folder / "onnxruntime")
-        index.append("libonnxruntime.so.1: onnxruntime/")
+        index += ["libonnxruntime.so.1: onnxruntime/", "libonnxruntime_providers_shared.so: onnxruntime/"]
     else:
         missing.append(f"libonnxruntime.so.1 (no {' and '.join(ENGINE_FILES)} in {engine})")
 

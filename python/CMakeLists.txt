@@ -20,6 +20,7 @@ endif()
 file(GLOB nanobind_distribution "${nanobind_DIR}/../../nanobind-*.dist-info")
 install(TARGETS _native LIBRARY DESTINATION . COMPONENT python)
 # Of the shared libraries only the engine comes along; packaging/portable_wheel.py adds the others for a release.
+install(FILES "${ORT_BRIDGE}" DESTINATION lib COMPONENT python OPTIONAL)
 install(CODE "
   file(INSTALL \"${ORT_LIBRARY}\" DESTINATION \"\${CMAKE_INSTALL_PREFIX}/lib\" FOLLOW_SYMLINK_CHAIN)
   execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/packaging/licences.py\"

@@ -14,20 +14,21 @@ import venv
 import zipfile
 from pathlib import Path
 
-# The CUDA provider must be of the same release.
 ENGINE_VERSION = "1.32.0"
+# The CUDA provider calls functions that the CPU wheel's engine lacks. This wheel's engine needs no library of NVIDIA's.
+GPU_WHEEL = (f"onnxruntime-gpu=={ENGINE_VERSION}", "04d62a0c3df806ece84aa0021b5a5fa7f0ec4a677e96703fb6d7b64c49f12580")
 # By kind and processor: (requirement, SHA-256 of its wheel). src/models/engine names the files of these versions.
 WHEELS = {
-    ("onnxruntime", "x86_64"): [
-        (f"onnxruntime=={ENGINE_VERSION}", "5a34fc4dfeb5a7b4a74c95dcba1e773d722abda720b474edf1b0c419dc6d163d")],
+    ("onnxruntime", "x86_64"): [GPU_WHEEL],
     ("onnxruntime", "aarch64"): [
         (f"onnxruntime=={ENGINE_VERSION}", "2303372a85299b6757b0e11e1cbf13e410ddf7e10c37f4b37e99d1c90e7daf7c")],
     ("openvino", "x86_64"): [("openvino==2026.5.1", "edbdf0c106b3bd6c303efb890994cb3c9e5d603c0b694aa4b5e18f7205ac99e6")],
     ("openvino", "aarch64"): [("openvino==2026.5.1", "089ae7a6e2a0b934056e2ac89f447b667e07a328e9ba72a7671425794bbc9b4e")],
     ("webgpu", "x86_64"): [("onnxruntime-ep-webgpu==0.4.0", "5d8c961eda91a88961cad1fb7621f389f006b18497d6ea9ecf96f729f066cbfb")],
     ("webgpu", "aarch64"): [("onnxruntime-ep-webgpu==0.4.0", "17f660db53b1a509c63e721ac6784a2daa1c4e91a968523ee9986505ee5b0a55")],
+    ("cuda-provider", "x86_64"): [GPU_WHEEL],
     ("cuda", "x86_64"): [
-        (f"onnxruntime-gpu=={ENGINE_VERSION}", "04d62a0c3df806ece84aa0021b5a5fa7f0ec4a677e96703fb6d7b64c49f12580"),
+        GPU_WHEEL,
         ("nvidia-cublas==13.11.0.59", "f174229685d908a1c98313d1ac6c9acb7e5072d6c8c3830c237deb8ea3789ad8"),
         ("nvidia-cuda-nvrtc==13.5.79", "6aa9dc4ff34175ec50027965859672e10adeab03aecf8b1cf67ca37b2764b313"),
         ("nvidia-cuda-runtime==13.5.76", "9b23c3a1cfd00e47ab730c5f74c5ae75521feb803bf4e65b7870e8b6bbff5f13"),
@@ -38,10 +39,11 @@ WHEELS = {
     ],
 }
 WANTED = {
-    "onnxruntime": r"onnxruntime/(capi/libonnxruntime.*|LICENSE|ThirdPartyNotices\.txt)",
+    "onnxruntime": r"onnxruntime/(capi/libonnxruntime(_providers_shared)?\.so.*|LICENSE|ThirdPartyNotices\.txt)",
     "openvino": r"openvino/libs/(lib(openvino(_c|_onnx_frontend|_ir_frontend|_\w+_[cgn]pu_plugin)?"
                 r"|tbb\w*|hwloc)\.so.*|cache\.json)",
     "webgpu": r".*/libonnxruntime_providers_webgpu\.so",
+    "cuda-provider": r".*/libonnxruntime_providers_cuda\.so",
     "cuda": r".*/libonnxruntime_providers_(cuda|shared)\.so|nvidia/\w+/lib/lib[\w-]+\.so[\d.]*",
 }
 # The hashes are of the wheels for this Python and these C libraries, whichever Python runs pip.

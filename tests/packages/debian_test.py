@@ -25,7 +25,8 @@ class Checks(PackageTest):
     def test_the_engine_is_the_only_bundled_library(self):
         package = built(f"tideline_*_{native_architecture()}.deb")
         files = run("dpkg-deb", "--contents", package).stdout
-        self.assertEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1"])
+        self.assertCountEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1",
+                                                               "./usr/lib/tideline/libonnxruntime_providers_shared.so"])
         for name in ("third-party/onnxruntime/ThirdPartyNotices.txt", "third-party/fonts-dejavu-core/copyright", "tideline.1.gz",
                      "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera", "doc/tideline/SECURITY.md",
                      "doc/tideline/LICENSE", "doc/tideline/html/index.html", "doc/tideline/html/search/search_index.js",
@@ -36,7 +37,8 @@ class Checks(PackageTest):
 
     def test_an_installed_folder_has_no_glibc_and_a_licence_for_each_library(self):
         run("cmake", "--install", ROOT / "build/release", "--prefix", self.folder)
-        bundled = {path.name for path in self.folder.glob("lib/*.so*") if "onnxruntime_providers" not in path.name}
+        bundled = {path.name for path in self.folder.glob("lib/*.so*")}
+        self.assertIn("libonnxruntime_providers_shared.so", bundled)
         glibc = {path.rpartition("/")[2] for path in run("dpkg-query", "--listfiles", "libc6").stdout.split()}
         self.assertEqual(bundled & glibc, set())
         licences = self.folder / "share/doc/tideline/third-party"

@@ -110,7 +110,9 @@ class BundleTest(PackageTest):
                                  LD_PRELOAD={devices} "{prefix}"/bin/tideline-camera 2>&1""")
         self.assertNotRegex(listing, "not found|undefined symbol")
         libraries = dict(re.findall(r"^\t(lib\S+) => (.*)$", listing, re.M))
-        self.assertCountEqual([name for name, place in libraries.items() if prefix in place], bundled)
+        loaded = [name for name, place in libraries.items() if prefix in place]
+        # The engine loads its bridge only for CUDA.
+        self.assertCountEqual([*loaded, "libonnxruntime_providers_shared.so"], bundled)
         self.assertEqual([name for name in libraries if not re.match(SYSTEM_LIBRARIES, name) and name not in bundled], [])
         self.assertEqual([name for name in bundled if re.match(SYSTEM_LIBRARIES, name)], [])
         licences = self.folder / prefix / "share/doc/tideline/third-party"

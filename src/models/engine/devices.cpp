@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 
 #include <fmt/format.h>
 #include <onnx/onnx_pb.h>
@@ -16,26 +17,39 @@
 namespace tideline {
 namespace {
 
-constexpr std::array<float, 4> kTrialInput{-2, -1, 1, 2};
+constexpr std::array<float, 6> kTrialInput{3, -2, -1, 1, 2, 4};
 constexpr std::array<float, 4> kTrialOutput{0, 0, 1, 2};
 
-// y = relu(x)
+// y = relu(x[1:5]). Unlike Relu, CUDA's Slice calls back into the engine.
 std::string trial_model() {
   onnx::ModelProto model;
   model.set_ir_version(8);
   model.add_opset_import()->set_version(13);
   onnx::GraphProto& graph = *model.mutable_graph();
   graph.set_name("trial");
-  for (const auto& [value, name] : {std::pair{graph.add_input(), "x"}, std::pair{graph.add_output(), "y"}}) {
+  for (const auto& [value, name, size] : {std::tuple{graph.add_input(), "x", std::ssize(kTrialInput)},
+                                          std::tuple{graph.add_output(), "y", std::ssize(kTrialOutput)}}) {
     value->set_name(name);
     auto& type = *value->mutable_type()->mutable_tensor_type();
     type.set_elem_type(onnx::TensorProto::FLOAT);
-    type.mutable_shape()->add_dim()->set_dim_value(kTrialInput.size());
+    type.mutable_shape()->add_dim()->set_dim_value(size);
   }
-  onnx::NodeProto& node = *graph.add_node();
-  node.set_op_type("Relu");
-  node.add_input("x");
-  node.add_output("y");
+  onnx::NodeProto& slice = *graph.add_node();
+  slice.set_op_type("Slice");
+  slice.add_input("x");
+  for (const auto& [name, index] : {std::pair{"starts", 1}, std::pair{"ends", 5}}) {
+    onnx::TensorProto& bound = *graph.add_initializer();
+    bound.set_name(name);
+    bound.set_data_type(onnx::TensorProto::INT64);
+    bound.add_dims(1);
+    bound.add_int64_data(index);
+    slice.add_input(name);
+  }
+  slice.add_output("part");
+  onnx::NodeProto& relu = *graph.add_node();
+  relu.set_op_type("Relu");
+  relu.add_input("part");
+  relu.add_output("y");
   return model.SerializeAsString();
 }
 
@@ -58,7 +72,9 @@ Result<std::unique_ptr<Engine>> start_device(const EngineOptions& options, const
                                                                    : ort::make_provider_engine(options, device));
   if (const Status trial = run_trial_model(*engine); !trial)
     return unusable_device(fmt::format("a trial model failed with {}: {}", engine->version(), trial.error().message),
-                           "update the device's driver");
+                           device.kind == Device::Kind::kCuda
+                               ? "check the GPU's compute capability (docs/operate/accelerators.md), and update its driver"
+                               : "update the device's driver");
   return engine;
 }
 

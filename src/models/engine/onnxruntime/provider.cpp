@@ -55,6 +55,12 @@ Status check_provider_bridge() {
                          "copy it there from the folder of the other CUDA libraries");
 }
 
+// An engine that was built without CUDA loads the provider, but lacks functions that its operators call.
+Status check_engine_has_cuda() {
+  if (std::ranges::count(Ort::GetAvailableProviders(), "CUDAExecutionProvider") > 0) return {};
+  return unusable_device("this ONNX Runtime was built without CUDA", "build with the ONNX Runtime that tools/setup installs");
+}
+
 // The interface between ONNX Runtime and its CUDA provider changes with each release, and neither checks it. Libraries that
 // tools/setup has fetched have a list of their versions.
 Status check_provider_release() {
@@ -110,6 +116,7 @@ Status Provider::open_cuda(ProcessEnvironment& process) {
   for (const char* const name : kCudaLibraries) {
     TIDELINE_TRY([[maybe_unused]] const SharedLibrary kept, open_device_library("cuda", name));
   }
+  TIDELINE_CHECK_OK(check_engine_has_cuda());
   TIDELINE_CHECK_OK(check_provider_bridge());
   TIDELINE_TRY(const auto devices, offered_devices(process, path, "CUDAExecutionProvider"));
   const auto found = std::ranges::find_if(devices, [&](const Ort::ConstEpDevice& offered) {
