@@ -1,4 +1,4 @@
-"""Runs the demo's text reader on real nodes: many gateways with one task each, behind one server."""
+"""Runs the demo's text reader on emulated nodes: many gateways with one task each, behind one server."""
 import dataclasses
 import os
 import re

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Neurosurgeon on a trained speech and a trained language model, over two real nodes and a shaped link.
+"""Neurosurgeon on a trained speech and a trained language model, over two emulated nodes and a shaped link.
 
 For each model, `results` runs labelled inputs through a split and compares them with the unsplit model, Python's onnxruntime and
 the labels. `latency` profiles the model, plans it for three links, and runs each plan beside both ends and two inner cuts.
