@@ -61,6 +61,7 @@ class Guides(unittest.TestCase):
             self.assertEqual(image.size, reader_files.PHOTO_SIZE)
 
     def test_readme(self):
+        self.reader.enter_checkout()
         self.reader.install()
         self.reader.follow("README.md")
         self.assert_person(json.loads(self.command("^curl").stdout.read_text())["result"]["boxes"])
