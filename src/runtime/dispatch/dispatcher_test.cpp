@@ -418,6 +418,18 @@ TEST_F(SparseTasks, TakeTheStandbyOnlyWhenTheLinkKeepsMissingDeadlines) {
   EXPECT_EQ(only_action(40'000).route, kLocal);
 }
 
+TEST(EngineLaneTest, ABacklogOfALowerPriorityKeepsNoGuaranteedFrameFromTheNode) {
+  EngineLane lane;
+  const EngineLane::Work file{.time = Millis(500), .latency = Millis(500)};
+  for (AttemptId attempt = 1; attempt <= 4; ++attempt) lane.begin(Millis(0), attempt, file);
+  EngineLane::Work camera = file;
+  EXPECT_FALSE(lane.has_room(Millis(1), camera));
+  camera.priority = 1;
+  EXPECT_TRUE(lane.has_room(Millis(1), camera));
+  camera.is_spare = true;
+  EXPECT_FALSE(lane.has_room(Millis(1), camera));
+}
+
 TEST(EngineLaneTest, AGuaranteedRunPreemptsOnlyTheLastOfSeveralSpareRuns) {
   EngineLane lane;
   lane.set_workers(2);

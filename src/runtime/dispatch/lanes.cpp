@@ -138,6 +138,8 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
     if (other.continues && now - claim.began > span) continue;
     // Frames for a link go before the runs that start with them, which would otherwise always keep the engine from them.
     if (work.continues && !other.continues && claim.began == now) continue;
+    // The node's queue decides between priorities, but only among the frames that it has got.
+    if (!work.is_spare && !other.is_spare && other.priority < work.priority) continue;
     const bool is_preemptible = other.is_spare && !other.continues;
     // A run that is overdue by as much is preempted too.
     const Millis left = claim.was_preempted ? other.time : std::chrono::abs(other.time - (now - claim.began));
