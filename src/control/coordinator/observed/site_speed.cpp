@@ -211,7 +211,10 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       const std::optional<bool> is_delayed = has_stalled ? std::nullopt : traffic.is_delayed_by(resource);
       const bool is_cause = (is_late && is_delayed.value_or(is_unexplained)) ||
                             (stays_on_standby && resource.to == route.server && (is_unexplained || is_delayed.value_or(false)));
-      lane.is_blamed = lane.is_blamed || is_cause;
+      // An earlier release's full server leaves requests unread, and that wait shows in the link's timings.
+      const auto server = is_unexplained ? std::nullopt : health_.probes().status(route.server);
+      const bool is_behind_backlog = server && resource.to == route.server && 1e-6 * server->load_ppm >= kFullLoad;
+      lane.is_blamed = lane.is_blamed || (is_cause && !is_behind_backlog);
       probe_sources_[resource] = task.task.sources[route.source].node;
     }
   return has_stalled || (stays_on_standby && on_standby >= kStallFactor * task.task.deadline);

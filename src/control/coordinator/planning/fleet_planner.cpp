@@ -60,6 +60,14 @@ double achieved_share(const ManagedTask& task, SteadyTime now) {
   return 1 - static_cast<double>(missed) / static_cast<double>(counts.requests);
 }
 
+// An earlier release's queue runs late frames, so those beyond a lowered guarantee would make all others late as well.
+bool needs_rate_limit(const ManagedTask& task, SteadyTime now) {
+  const RequestCounts counts = task.io.tally->recent(now, std::chrono::minutes(1));
+  const auto is_limited = [](const TaskRunner::SourcePlan& way) { return way.terms.rate_max_hz > 0; };
+  return 2 * counts.late + counts.dropped > counts.requests ||
+         (task.assigned.place && std::ranges::any_of(task.assigned.place->ways, is_limited));
+}
+
 bool has_same_demand(const FleetTask& a, const FleetTask& b) {
   return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source &&
          a.allowed_cuts == b.allowed_cuts;
@@ -418,7 +426,12 @@ Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const O
     for (const TaskRoute& route : plan.routes)
       warn_if_failed(health_.watch_path(asked.sources[route.source].node, route.gateway, route.server));
   }
-  return place_of(speed_.facts(), planned, index, task, is_degraded);
+  Place place = place_of(speed_.facts(), planned, index, task, is_degraded);
+  if (assigned.rate_share < 1 && has_slow_server(outage, plan.routes) && needs_rate_limit(task, now()))
+    for (TaskRunner::SourcePlan& way : place.ways)
+      if (way.terms.share > 0 && way.terms.rate_max_hz <= 0 && way.path.server != way.path.gateway)
+        way.terms.rate_max_hz = way.contract.guaranteed_hz;
+  return place;
 }
 
 std::string FleetPlanner::unavailable_text(const ManagedTask& task) const {
