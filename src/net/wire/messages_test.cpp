@@ -399,7 +399,7 @@ TEST(Urgency, FollowsTheQuantiserAndNeedsADeadlineToDrop) {
   expect_round_trip(wire::Run{.urgency = {.cores = CoreUse::kAll}});
   expect_round_trip(wire::MeasureModel{.wants_speeds = true});
   expect_round_trip(wire::ProfilePiece{.cores = 4});
-  bytes = encoded(wire::Run{.urgency = {.fleet = std::uint64_t{1} << 56U}});
+  bytes = encoded(wire::Run{.urgency = {.cores = CoreUse::kOne}});
   bytes.back() = std::byte{0};
   EXPECT_FALSE(decode<wire::Run>(bytes, 0));
 }

@@ -149,6 +149,8 @@ TEST(SupportPage, TheKubernetesResourceHasTheKeysThatTheTableAllows) {
     std::set<std::string> keys;
     for (const YamlMap map = node.map().value(); const auto& [key, value] : map.entries())
       if (key != "fleet" && key != "answers") keys.insert(key);
+    // It is declared so that the API server keeps it for the operator to refuse.
+    if (part == kAtFleet) keys.erase("classes");
     const std::vector<std::string> wanted = task_keys(part | kAtResource);
     EXPECT_EQ(keys, std::set(wanted.begin(), wanted.end()));
   }
