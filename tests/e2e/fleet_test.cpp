@@ -180,8 +180,10 @@ TEST_F(FleetCommand, ALocalFleetRefusesWhatItCannotRun) {
   EXPECT_EQ(run("local fleet " + file + " --time-scale 0.5").exit_code, 2);
   EXPECT_EQ(run("local fleet " + file + " --duration 1s --links none --overdrive nobody=2").exit_code, 3);
   EXPECT_EQ(run("local fleet " + file + " --duration 1s --links none --overdrive door").exit_code, 3);
-  // Another model than the one that was measured.
+  // New weights keep the profile, and another graph does not.
   ASSERT_EQ(run("zoo lenet5 --seed 2 -o " + path("lenet5.onnx")).exit_code, 0);
+  EXPECT_EQ(run("local fleet " + file + " --duration 1s --links none").exit_code, 0);
+  ASSERT_EQ(run("zoo squeezenet -o " + path("lenet5.onnx")).exit_code, 0);
   const Outcome other = run("local fleet " + file + " --duration 1s --links none");
   EXPECT_EQ(other.exit_code, 3);
   EXPECT_THAT(other.err, testing::HasSubstr("a profile of model 'digits' was measured with a different file"));
