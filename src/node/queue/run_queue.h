@@ -27,7 +27,7 @@ struct Demand {
   int workers = 1;
   std::uint64_t fleet = 0;                     // 0: none. A task stays in the first one that it names.
   std::weak_ptr<const void> reservation = {};  // It counts for the task's fleet while it exists.
-  double share = 1;                            // in workers: that reservation, or without one what nobody has reserved
+  double share = 1;                            // in workers: that reservation, or else the unreserved capacity
   // It has a successor once that counter exceeds its number. The counter must outlive its wait; null: it has none.
   const std::atomic<std::uint64_t>* connection_requests = nullptr;
   std::uint64_t number = 0;
