@@ -188,7 +188,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   wire::Hello hello;
   hello.capabilities |= wire::kCapSharedCaches | wire::kCapHealth | wire::kCapStreamVariants | wire::kCapTaskPrograms;
   hello.role = options_.role;
-  hello.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames;
+  hello.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames | wire::kCapUrgency;
   hello.kind = kind;
   hello.session = options_.session;
   hello.name = options_.own_name;

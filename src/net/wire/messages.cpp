@@ -272,13 +272,15 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   codec.flag(message.draining);
   codec.require(message.clock_unix_ms > 0 || (message.disk_free_bytes == 0 && message.certificate_expiry_unix_s == 0),
                 "has health fields without a clock");
+  codec.require(message.capabilities != 0 || message.reserved_ppm == 0, "has reservations without capabilities");
   // Behind the rest, and only as far as there is something to say.
   const bool has_more[] = {message.segments_dropped > 0 || message.segments_reloaded > 0,
                            message.load_ppm > 0,
                            message.memory_max_bytes > 0,
                            message.streams > 0,
                            message.workers != 1,
-                           message.clock_unix_ms > 0};
+                           message.clock_unix_ms > 0,
+                           message.capabilities != 0};
   const auto ends_before = [&](int part) {
     if constexpr (Codec::kReading) return codec.at_end();
     return std::none_of(has_more + part, std::end(has_more), [](bool more) { return more; });
@@ -310,6 +312,11 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   constexpr std::uint64_t kUnixSecondsMax = 253'402'300'799;
   codec.require(message.clock_unix_ms > 0 && message.clock_unix_ms / 1000 <= kUnixSecondsMax, "has an invalid clock");
   codec.require(message.certificate_expiry_unix_s <= kUnixSecondsMax, "has an invalid certificate expiry");
+  if (ends_before(6)) return;
+  codec.number(message.capabilities);
+  codec.number(message.reserved_ppm);
+  codec.require(message.capabilities != 0, "has no capabilities");
+  codec.require(message.reserved_ppm <= limits::kSharesTotalMax, "has an invalid reservation");
 }
 
 template <class Codec>

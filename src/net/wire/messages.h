@@ -657,6 +657,9 @@ struct NodeStatus {
   std::uint64_t clock_unix_ms = 0;
   std::uint64_t disk_free_bytes = 0;            // of the store's file system
   std::uint64_t certificate_expiry_unix_s = 0;  // 0 also without TLS
+  // With kCapUrgency on the whole way to the node; otherwise 0.
+  std::uint64_t capabilities = 0;  // as in its HELLO
+  std::uint32_t reserved_ppm = 0;  // the engine shares of all callers
   bool operator==(const NodeStatus&) const = default;
 };
 

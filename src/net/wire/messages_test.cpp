@@ -914,6 +914,19 @@ TEST(NodeStatusTail, WorkersFollowTheStreamsAndDefaultToOne) {
   }
 }
 
+TEST(NodeStatusTail, CapabilitiesAndReservationsFollowTheHealth) {
+  NodeStatus status = Samples(13).make<NodeStatus>();
+  add_sample_health(status);
+  auto zeros = encoded(status);
+  status.capabilities = kCapUrgency;
+  status.reserved_ppm = 400'000;
+  const auto with = encoded(status);
+  ASSERT_EQ(with.size(), zeros.size() + 12);
+  EXPECT_EQ(decode<NodeStatus>(with, 0).value(), status);
+  zeros.resize(with.size());
+  EXPECT_FALSE(decode<NodeStatus>(zeros, 0)) << "one message has one encoding";
+}
+
 TEST(NodeStatusTail, HealthFollowsTheWorkers) {
   NodeStatus status = Samples(13).make<NodeStatus>();
   status.workers = 2;

@@ -160,6 +160,7 @@ Status NodeConnection::greet() {
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);
   ours.kind = hello_.kind;
   ours.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames | wire::kCapQuietPolls;
+  capabilities_ = ours.capabilities;
   ours.session = hello_.session;
   ours.name = core_.options.name;
   if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));
@@ -267,6 +268,10 @@ wire::NodeStatus NodeConnection::status() const {
   }
   if (knows_workers()) status.workers = static_cast<std::uint32_t>(core_.options.workers);
   if (knows_health()) add_health(core_.options, status);
+  if (knows_reservations()) {
+    status.capabilities = capabilities_;
+    status.reserved_ppm = core_.shares.reserved_ppm();
+  }
   return status;
 }
 

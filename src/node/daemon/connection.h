@@ -110,6 +110,7 @@ class NodeConnection {
   bool knows_answers() const { return (hello_.capabilities & wire::kCapAnswers) != 0; }
   bool takes_many_tensors() const { return (hello_.capabilities & wire::kCapManyTensors) != 0; }
   bool knows_workers() const { return (hello_.capabilities & wire::kCapWorkers) != 0; }
+  bool knows_reservations() const { return knows_health() && (hello_.capabilities & wire::kCapUrgency) != 0; }
   bool knows_health() const { return (hello_.capabilities & wire::kCapHealth) != 0; }
   bool knows_streams() const { return (hello_.capabilities & wire::kCapStreams) != 0; }
   // Answers on this thread; on a DATA connection in turn with the answers of requests.
@@ -138,6 +139,7 @@ class NodeConnection {
     std::shared_ptr<void> quota;
   };
   std::multimap<wire::SessionId, Attached> sessions_;  // whose CONTROL connection this is
+  std::uint64_t capabilities_ = 0;  // of this node
   std::optional<wire::NodeStatus> watched_;            // the last response to WATCH_STATUS
   std::uint64_t watched_takeovers_ = 0;                // FleetTerms::takeovers() at that time
   wire::ReportedStreams reported_;

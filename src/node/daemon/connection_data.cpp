@@ -34,8 +34,8 @@ bool differs_notably(const wire::NodeStatus& before, const wire::NodeStatus& now
     return std::tie(status.draining, status.segments_stored, status.segments_loaded, status.segments_dropped,
                     status.segments_reloaded, status.streams, status.cameras_away, status.certificate_expiry_unix_s);
   };
-  return facts(before) != facts(now) ||
-         std::max(before.load_ppm, now.load_ppm) - std::min(before.load_ppm, now.load_ppm) > kNotableLoadPpm;
+  const auto differ = [](std::uint32_t a, std::uint32_t b) { return std::max(a, b) - std::min(a, b) > kNotableLoadPpm; };
+  return facts(before) != facts(now) || differ(before.load_ppm, now.load_ppm) || differ(before.reserved_ppm, now.reserved_ppm);
 }
 
 }  // namespace
@@ -330,7 +330,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
     return send(id, *error, {}, transfer_deadline(0));
   }
   if (answer->type == wire::FrameType::kNodeStatus &&
-      !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers() && knows_health())) {
+      !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers() && knows_reservations())) {
     // That node has told us more than this caller can read.
     auto status = wire::decode<wire::NodeStatus>(answer->meta, answer->payload.size());
     if (!status) return refuse(id, status.error());
@@ -344,6 +344,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
       status->cameras_away.clear();
     }
     if (!knows_workers()) status->workers = 1;
+    if (!knows_reservations()) status->capabilities = status->reserved_ppm = 0;
     if (!knows_health()) status->clock_unix_ms = status->disk_free_bytes = status->certificate_expiry_unix_s = 0;
     return send(id, *status, {}, transfer_deadline(0));
   }

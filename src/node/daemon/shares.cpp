@@ -199,6 +199,11 @@ std::shared_ptr<RateShare> ShareBook::rest_of_engine() {
   return rest_;
 }
 
+std::uint32_t ShareBook::reserved_ppm() {
+  const std::lock_guard lock(mutex_);
+  return static_cast<std::uint32_t>(std::min(kTotalMost, held(engine_, nullptr) / engine_ns_per_second_) * limits::kShareMax);
+}
+
 std::shared_ptr<LinkLoad> ShareBook::load_of(const std::string& next) {
   const std::lock_guard lock(mutex_);
   const auto found = links_.find(next);

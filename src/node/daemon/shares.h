@@ -109,6 +109,8 @@ class ShareBook {
   Result<std::shared_ptr<LinkShare>> link(const wire::SessionId& session, const std::string& next, const wire::Share& share);
   // What sessions without a share have of the engine together; null: nobody has one.
   std::shared_ptr<RateShare> rest_of_engine();
+  // The sum of all engine shares.
+  std::uint32_t reserved_ppm();
   // The link to that node, when somebody has a share of it.
   std::shared_ptr<LinkLoad> load_of(const std::string& next);
 
