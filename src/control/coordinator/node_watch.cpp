@@ -283,6 +283,13 @@ std::optional<wire::NodeStatus> NodeWatch::status(std::size_t node, SteadyTime s
   return latest;
 }
 
+bool NodeWatch::knows(std::size_t node, std::uint64_t capability) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::none_of(watched_, [&](const auto& entry) {
+    return entry.first.node == node && entry.second->status && (entry.second->status->capabilities & capability) == 0;
+  });
+}
+
 std::string NodeWatch::denial(std::size_t node) const {
   const std::lock_guard lock(mutex_);
   for (const auto& [way, watched] : watched_)

@@ -103,6 +103,8 @@ class NodeWatch {
   NodesSeen seen() const;
   // What a node said of itself when it answered last, unless that was before `since`.
   std::optional<wire::NodeStatus> status(std::size_t node, SteadyTime since = {}) const;
+  // False if its status lacks that bit on one of the ways, as it does behind a node of release 1.2.0.
+  bool knows(std::size_t node, std::uint64_t capability) const;
   // The message of its last probe, if that ended with a rejected certificate; otherwise empty.
   std::string denial(std::size_t node) const;
   // Nodes that have started anew since this was asked last, and have lost what was installed.

@@ -615,14 +615,29 @@ TEST_F(SlowedSite, SeededSpeedTracesCostTheImportantCameraNothing) {
 TEST_F(SlowedSite, AnOlderServerGetsAPlanThatLeavesRefusedTasksRefused) {
   server_.knows_deadlines = false;
   server_.speed = 0.25;
-  run_for(55s);
+  run_for(8s);
   EXPECT_EQ(site_.view()->switch_count, 0U);
-  run_for(20s);
+  site_.run(12s, kRound);
   ASSERT_GE(site_.view()->switch_count, 1U);
   EXPECT_THAT(site_.view()->switches.front().why, testing::StartsWith("node 'cloud' is 4.3 times slower"));
-  for (std::size_t i = 0; i < 4; ++i) EXPECT_EQ(site_.view()->tasks.at(i).rate_share, i == 0 ? 1 : 1.0 / kRateSteps);
-  EXPECT_THAT(run_for(20s), testing::Each(testing::Gt(0)));
+  EXPECT_EQ(site_.first_task().rate_share, 1);
   EXPECT_EQ(site_.view()->tasks.at(4).state, TaskState::kRefused);
+}
+
+TEST_F(SlowedSite, NoPlanAsksForAnotherSitesPartOfTheServer) {
+  for (const char* name : {"a", "b", "c", "d"}) site_.configuration.tasks.at(name).rate_hz = 7;
+  Simulation shared(fixtures_, site_.configuration);
+  NodeState& server = shared.world.nodes[kCloud];
+  server.foreign_share = 0.5;
+  shared.restart();
+  shared.run(5s, kRound);
+  // The other site's work takes the server away now and then.
+  server.trace = [](Millis now) { return std::fmod(now / 1s, 5) < 1.5 ? 0.001 : 0.5; };
+  for (int second = 0; second < 90; ++second) {
+    shared.run(1s, kRound);
+    for (std::size_t i = 0; i < 4; ++i) ASSERT_TRUE(shared.view()->tasks.at(i).runs()) << shared.story();
+  }
+  EXPECT_EQ(shared.view()->switch_count, 0U) << shared.story();
 }
 
 TEST_F(SlowedSite, NoTaskStopsEvenIfNoneCanBeOnTime) {

@@ -183,7 +183,19 @@ class Site {
     wire::NodeStatus status;
     const std::chrono::hours age(10'000 - world_.nodes[node].boots);
     status.uptime_ms = static_cast<std::uint64_t>(Millis(std::chrono::steady_clock::now().time_since_epoch() + age).count());
+    if (!world_.nodes[node].knows_deadlines) return status;
+    status.capabilities = wire::kCapUrgency;
+    status.reserved_ppm = static_cast<std::uint32_t>(reserved_ppm(node, nullptr));
     return status;
+  }
+
+  double reserved_ppm(std::size_t node, const Host* except) const {
+    const std::string& name = fleet_.cluster.nodes[node].name;
+    double ppm = world_.nodes[node].foreign_share * limits::kShareMax;
+    for (const auto& [task, host] : hosts)
+      if (host.get() != except && host->planned_.shares.contains(name) && host->works())
+        ppm += host->planned_.shares.at(name).compute_ppm;
+    return ppm;
   }
 
   // Without `shares`, nothing is installed. The reservations of `replaced` do not count.
@@ -196,11 +208,7 @@ class Site {
       if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "[store] the disk is full");
       if (node.refusal && shares) return refusal(*node.refusal, "it refuses");
       if (!shares || !shares->contains(name)) continue;
-      double ppm = shares->at(name).compute_ppm;
-      for (const auto& [task, host] : hosts)
-        if (host.get() != replaced && host->works() && host->planned_.shares.contains(name))
-          ppm += host->planned_.shares.at(name).compute_ppm;
-      if (node.foreign_share + ppm / limits::kShareMax > 1.001) return refusal(ErrorCode::kOverloaded, "cannot reserve");
+      if (reserved_ppm(index, replaced) + shares->at(name).compute_ppm > 1.001 * limits::kShareMax) return refusal(ErrorCode::kOverloaded, "cannot reserve");
     }
     return {};
   }

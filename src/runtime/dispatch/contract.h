@@ -64,7 +64,7 @@ struct RouteTerms {
   Millis link_time{0};  // for which a frame occupies the link or that node, whichever is longer
   // Its planned share of the frames, relative to the task's other routes. 0: a standby, for which nothing is reserved.
   double share = 1;
-  // Of a route over a node with a power budget, or of a lowered task on a slow server. 0: no limit.
+  // Of a route over a node with a power budget. 0: no limit.
   double rate_max_hz = 0;
   // A standby that is less accurate, and so takes a frame only if that would otherwise be late.
   bool is_last_resort = false;

@@ -28,7 +28,7 @@ constexpr std::size_t kTransfersKept = 8, kMeasurementsKept = 64;
 
 // The following are in switch intervals. A fade of a mobile link is over before a plan could follow it.
 constexpr double kLastingIntervals = 12;
-// For a link without which a task has no route. Unlike a node, it has no queue that protects priorities.
+// For a lane without which a task has no route, and whose queue knows no deadlines: a link, or a server of an earlier release.
 constexpr double kUnbridgedIntervals = 2;
 constexpr double kPauseIntervals = 2;
 // The memory of an engine's running mean, and the time in which a hiccup of its host has left that mean.
@@ -188,10 +188,12 @@ std::optional<Outage> propose_slow_nodes(BasisState& state, const SiteReport& si
   Outage proposal = state.basis;
   bool is_due = false;
   for (const auto& [resource, lane] : state.lanes) {
-    if (lane.is_silent || lane.short_at != site.now || !has_been_slow(lane, kLastingIntervals, site)) continue;
+    if (lane.is_silent || lane.short_at != site.now || !site.lanes.contains(resource)) continue;
+    const double lasting = site.lanes.at(resource).runs_late_frames ? kUnbridgedIntervals : kLastingIntervals;
+    if (!has_been_slow(lane, lasting, site)) continue;
     double& factor = proposal.slow[resource].factor;
     const double planned = std::exchange(factor, std::max(factor, next_factor(factor, lane.slowdown, true)));
-    is_due = is_due || (factor > planned && lane.short_for >= kLastingIntervals * site.switch_interval);
+    is_due = is_due || (factor > planned && lane.short_for >= lasting * site.switch_interval);
   }
   if (!is_due) return std::nullopt;
   // Each proposal costs a search, so a rejected one waits as long again.

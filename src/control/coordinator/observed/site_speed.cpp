@@ -205,14 +205,18 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
     for (const SiteResource& resource : resources_on(task.task, route)) {
       LaneReport& lane = report.lanes[resource];
       lane.shortfall = std::max(lane.shortfall, shortfall_on(resource, route));
-      if (!resource.is_link()) continue;
+      if (!resource.is_link()) {
+        if (resource.to == route.server && !task.has_second_route() && !lane.runs_late_frames)
+          lane.runs_late_frames = health_.runs_late_frames(task.task, route);
+        continue;
+      }
       // A busy server also reads slowly, which a link's echoes cannot tell from a narrow link.
-      const bool is_unexplained = !slow_nodes_.is_overloaded(route.server);
+      const bool is_unexplained = !slow_nodes_.is_overloaded(route.server) && !slow_nodes_.is_overloaded(route.gateway);
       const std::optional<bool> is_delayed = has_stalled ? std::nullopt : traffic.is_delayed_by(resource);
       const bool is_cause = (is_late && is_delayed.value_or(is_unexplained)) ||
                             (stays_on_standby && resource.to == route.server && (is_unexplained || is_delayed.value_or(false)));
       // An earlier release's full server leaves requests unread, and that wait shows in the link's timings.
-      const auto server = is_unexplained ? std::nullopt : health_.probes().status(route.server);
+      const auto server = slow_nodes_.is_overloaded(route.server) ? health_.probes().status(route.server) : std::nullopt;
       const bool is_behind_backlog = server && resource.to == route.server && 1e-6 * server->load_ppm >= kFullLoad;
       lane.is_blamed = lane.is_blamed || (is_cause && !is_behind_backlog);
       probe_sources_[resource] = task.task.sources[route.source].node;

@@ -15,6 +15,14 @@ constexpr double kQueueingLoad = 0.8, kNotableDelay = 0.1;
 
 }  // namespace
 
+std::optional<double> achieved_share(const ManagedTask& task, SteadyTime now) {
+  const RequestCounts counts = task.io.tally->recent(now, std::chrono::minutes(1));
+  if (counts.requests == 0) return std::nullopt;
+  // A task that drops nothing wants its late results too, and a lowered rate would cost it some.
+  const std::uint64_t missed = counts.dropped + (counts.dropped == 0 && task.task.drop == "none" ? counts.failed : counts.late);
+  return 1 - static_cast<double>(missed) / static_cast<double>(counts.requests);
+}
+
 double SlowNodes::Load::from(std::int64_t priority) const {
   double sum = 0;
   for (auto next = by_priority.lower_bound(priority); next != by_priority.end(); ++next) sum += next->second;

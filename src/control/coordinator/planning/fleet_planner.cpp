@@ -45,29 +45,6 @@ double reserved_by(const std::vector<TaskRunner::SourcePlan>& ways) {
   return total;
 }
 
-bool has_slow_server(const Outage& outage, const TaskPlacement& routes) {
-  return std::ranges::any_of(routes, [&](const TaskRoute& route) {
-    return route.server != route.gateway && outage.slow.contains(SiteResource::engine(route.server));
-  });
-}
-
-// The part of its requests that have given a useful result in the last minute.
-double achieved_share(const ManagedTask& task, SteadyTime now) {
-  const RequestCounts counts = task.io.tally->recent(now, std::chrono::minutes(1));
-  if (counts.requests == 0) return 0;
-  // A task that drops nothing wants its late results too, and a lowered rate would cost it some.
-  const std::uint64_t missed = counts.dropped + (counts.dropped == 0 && task.task.drop == "none" ? counts.failed : counts.late);
-  return 1 - static_cast<double>(missed) / static_cast<double>(counts.requests);
-}
-
-// An earlier release's queue runs late frames, so those beyond a lowered guarantee would make all others late as well.
-bool needs_rate_limit(const ManagedTask& task, SteadyTime now) {
-  const RequestCounts counts = task.io.tally->recent(now, std::chrono::minutes(1));
-  const auto is_limited = [](const TaskRunner::SourcePlan& way) { return way.terms.rate_max_hz > 0; };
-  return 2 * counts.late + counts.dropped > counts.requests ||
-         (task.assigned.place && std::ranges::any_of(task.assigned.place->ways, is_limited));
-}
-
 bool has_same_demand(const FleetTask& a, const FleetTask& b) {
   return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source &&
          a.allowed_cuts == b.allowed_cuts;
@@ -107,6 +84,19 @@ PlanningInput FleetPlanner::make_input() {
     task.assigned.plan.admitted = false;
     deployer_.stop(task, {.is_refused = !stop.is_outage, .cause = std::move(stop.error)});
   });
+}
+
+bool FleetPlanner::runs_late_frames(const ManagedTask& task, const TaskPlacement& routes) const {
+  return std::ranges::any_of(routes, [&](const TaskRoute& route) { return health_.runs_late_frames(task.task, route); });
+}
+
+// Lowered tasks send more than their guarantees, which only a queue that knows deadlines turns into results.
+bool FleetPlanner::shares_slow_server(const Outage& outage, const ManagedTask& task) const {
+  const TaskPlacement& routes = task.assigned.home ? *task.assigned.home : task.assigned.plan.routes;
+  const auto has_slow_server = [&](const TaskRoute& route) {
+    return route.server != route.gateway && outage.slow.contains(SiteResource::engine(route.server));
+  };
+  return std::ranges::any_of(routes, has_slow_server) && !runs_late_frames(task, routes);
 }
 
 PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_task) {
@@ -165,7 +155,7 @@ PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_
          .full_rate_hz = task.task.rate_hz,
          .may_lower_rate = may_lower_rate,
          .takes_any_rate = takes_any_rate,
-         .has_slow_server = has_slow_server(outage, assigned.home.value_or(assigned.plan.routes))});
+         .has_slow_server = shares_slow_server(outage, task)});
   }
   // Without preemption, they could find their gateways taken.
   if (wanted_.setup().readmit.evictions > 0)
@@ -216,17 +206,42 @@ void FleetPlanner::replan() {
   is_plan_due_ = true;
 }
 
+bool FleetPlanner::fits_beside_other_callers(const Replanned& next, const Outage& proposal) const {
+  std::map<std::string, double> present, wanted;
+  const auto add = [](std::map<std::string, double>& sums, const NodeShares& shares) {
+    for (const auto& [node, share] : shares) sums[node] += static_cast<double>(share.compute_ppm) / limits::kShareMax;
+  };
+  for (const auto& task : wanted_.tasks())
+    for (const TaskRunner::SourcePlan& way : task->run.deployed.ways)
+      if (task->run.runner) add(present, way.shares);
+  for (std::size_t i = 0; i < next.plan.tasks.size(); ++i)
+    for (std::size_t route = 0; !next.plan.tasks[i].tiled && route < next.plan.tasks[i].routes.size(); ++route)
+      add(wanted, shares_of(next.fleet, costs_.profiles(), next.plan, i, route));
+  return std::ranges::all_of(proposal.slow, [&](const auto& slow) {
+    const auto status = slow.first.is_link() ? std::nullopt : health_.probes().status(slow.first.to);
+    const std::string& node = wanted_.node_name(slow.first.to);
+    return !status || is_fair_share(wanted[node], present[node], static_cast<double>(status->reserved_ppm) / limits::kShareMax);
+  });
+}
+
 bool FleetPlanner::gains_from(const Outage& proposal) {
   std::vector<RateChange> changes;
   const auto add_change = [&](const ManagedTask& task, double guaranteed) {
-    if (task.assigned.place && (guaranteed > 0 || !task.assigned.is_unreserved))
-      changes.push_back({task.task.priority, achieved_share(task, now()), guaranteed});
+    if (!task.assigned.place || (guaranteed <= 0 && task.assigned.is_unreserved)) return;
+    // The queue of such a server only grows, so the results since the slowdown began will not last.
+    const bool collapses =
+        task.io.traffic->is_late() && !task.has_second_route() && runs_late_frames(task, task.assigned.plan.routes);
+    changes.push_back({task.task.priority, collapses ? 0 : achieved_share(task, now()).value_or(0), guaranteed});
   };
   const PlanningInput input = input_on(proposal, [&](const ManagedTask& task, const Stop&, bool) { add_change(task, 0); });
   const SearchOptions search = search_options();
   const auto next =
       searches_.run([&] { return fleet::replan(input.fleet, costs_.profiles(), input.history, search.limits, search.quick); });
   if (!next) return false;
+  if (!fits_beside_other_callers(*next, proposal)) {
+    log_decision("plan: one for the measured speeds would take other callers' part of a slow node");
+    return false;
+  }
   for (std::size_t i = 0; i < input.tasks.size(); ++i) {
     const ManagedTask& task = *wanted_.tasks()[input.tasks[i]];
     const FleetTaskPlan& planned = next->plan.tasks[i];
@@ -354,7 +369,7 @@ bool FleetPlanner::keep_unreserved(ManagedTask& task) {
   TaskAssignment& assigned = task.assigned;
   const SiteFacts facts = speed_.facts();
   if (!assigned.place || !is_valid(facts.site, facts.profiles, as_planned(facts.site, task), assigned.plan.routes) ||
-      crosses_outage(facts.seen, assigned.place->nodes))
+      crosses_outage(facts.seen, assigned.place->nodes) || runs_late_frames(task, assigned.plan.routes))
     return false;
   std::string cause;
   for (const TaskRoute& route : assigned.plan.routes)
@@ -426,12 +441,7 @@ Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const O
     for (const TaskRoute& route : plan.routes)
       warn_if_failed(health_.watch_path(asked.sources[route.source].node, route.gateway, route.server));
   }
-  Place place = place_of(speed_.facts(), planned, index, task, is_degraded);
-  if (assigned.rate_share < 1 && has_slow_server(outage, plan.routes) && needs_rate_limit(task, now()))
-    for (TaskRunner::SourcePlan& way : place.ways)
-      if (way.terms.share > 0 && way.terms.rate_max_hz <= 0 && way.path.server != way.path.gateway)
-        way.terms.rate_max_hz = way.contract.guaranteed_hz;
-  return place;
+  return place_of(speed_.facts(), planned, index, task, is_degraded);
 }
 
 std::string FleetPlanner::unavailable_text(const ManagedTask& task) const {

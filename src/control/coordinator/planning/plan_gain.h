@@ -14,8 +14,12 @@ struct RateChange {
   double guaranteed = 0;
 };
 
-// By falling priority, the first clear difference decides; no task may lose half of its results to its equals. Without such a
-// difference, the plan must guarantee all these tasks their full rates.
+// The results must clearly rise in total, or the plan must guarantee all these tasks their full rates. No higher priority may pay
+// for that, and no task may lose half of its results. Only to rescue a task may a plan cost the lower priorities more.
 bool gives_more_results(std::span<const RateChange> changes);
+
+// Whether a fleet that has `present` of a node's `reserved` time may raise that to `wanted`. All are parts of the node. Sites that
+// grow at the same moment then still fit together.
+bool is_fair_share(double wanted, double present, double reserved);
 
 }  // namespace tideline::fleet

@@ -22,5 +22,17 @@ TEST(PlanGain, OnlyAHigherPriorityMayGainAtAnotherTasksCost) {
   EXPECT_FALSE(plan_gains({{1, 1, 0.8}, {0, 0.1, 1}}));
 }
 
+TEST(PlanGain, ASmallGainOfAHigherPriorityDoesNotJustifyALargerLoss) {
+  EXPECT_FALSE(plan_gains({{1, 0.9, 1}, {0, 0.7, 0.4}, {0, 0.7, 0.4}}));
+  EXPECT_TRUE(plan_gains({{1, 0.8, 1}, {0, 0.7, 0.7}}));
+}
+
+TEST(PlanGain, SitesGrowOnlyInProportionToTheirReservations) {
+  EXPECT_TRUE(is_fair_share(1, 0.6, 0.6));
+  EXPECT_TRUE(is_fair_share(0.5, 0.3, 0.6));
+  EXPECT_FALSE(is_fair_share(0.6, 0.3, 0.6));
+  EXPECT_TRUE(is_fair_share(1, 0.6, 0)) << "an earlier release does not say";
+}
+
 }  // namespace
 }  // namespace tideline::fleet

@@ -127,16 +127,21 @@ void add_plan(const FleetParts& parts, const ManagedTask& task, TaskView& view) 
 
 void add_slowdown(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
   if (!task.assigned.place || task.run.runs_locally()) return;
-  const SlowNodes::Effect effect =
+  SlowNodes::Effect effect =
       task.assigned.is_unreserved ? SlowNodes::Effect{.share = 0} : parts.speed.slow_nodes().effect_on(parts.speed.facts(), task);
+  // That estimate knows neither other sites nor the phases of cameras, so a clearly lower count overrules it.
+  constexpr double kCountMargin = 0.85;
+  const double achieved = effect.causes.empty() ? 1 : achieved_share(task, parts.clock.now()).value_or(1);
+  if (achieved < kCountMargin * effect.share * view.rate_share) effect.share = achieved / view.rate_share;
   const double planned_hz = view.rate_share * task.task.rate_hz;
   view.rate_share *= effect.share;
   for (RouteView& route : view.routes) route.rate_hz *= effect.share;
   if (effect.share < 1) view.bound.reset();
   if (effect.causes.empty()) return;
   const std::string causes = fmt::format("{}", fmt::join(effect.causes, "; "));
+  if (effect.share < 1) std::erase(view.notes, task.assigned.rate_note);
   if (effect.share < 1)
-    view.notes.push_back(fmt::format("its guaranteed rate is lowered from {:.3g}/s to {:.3g}/s: {}", planned_hz,
+    view.notes.push_back(fmt::format("its guaranteed rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
                                      effect.share * planned_hz, causes));
   else if (task.assigned.rate_note.empty())
     view.notes.push_back(causes);
