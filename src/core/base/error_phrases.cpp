@@ -35,6 +35,7 @@ constexpr auto kReasonPhrases = std::to_array<ReasonPhrase>({
     {ErrorReason::kFilterRefused, ErrorCode::kUnsupported, "filter model"},
     {ErrorReason::kLostOnNode, ErrorCode::kNotFound, "[node]"},
     {ErrorReason::kDroppedFrame, ErrorCode::kCancelled, "could not be on time, and was dropped"},
+    {ErrorReason::kShed, ErrorCode::kDeadlineExceeded, "would not finish before its timeout"},
 
     {ErrorReason::kUnknownJpegCodec, ErrorCode::kUnsupported, "scheme 7"},
     {ErrorReason::kUnknownRangeCoder, ErrorCode::kUnsupported, "packing 3"},

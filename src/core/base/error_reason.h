@@ -22,6 +22,7 @@ enum class ErrorReason : std::uint16_t {
   kFilterRefused,    // The node cannot run the task's filter model.
   kNodeTooOld,       // A node lacks a feature; too_old_among() says which node.
   kDroppedFrame,     // The frame has given way to others, which does not count as a failure.
+  kShed,             // A full engine has not started the request, which would have timed out.
 
   // These reasons are refusals by earlier releases, which lack a feature.
   kUnknownJpegCodec,

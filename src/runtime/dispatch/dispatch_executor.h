@@ -47,6 +47,8 @@ struct DispatchOptions {
   bool retries = true;
   // Each attempt has the request's whole timeout, and so has each wait for a route.
   bool renews_timeout = false;
+  // With `renews_timeout`: nobody waits for a response, so a request that a full engine has shed is sent again.
+  bool outlasts_overload = false;
   // The first request that succeeds also runs on the standbys, as spare work, so that their engines are warm when needed.
   bool warms_standbys = false;
   std::string log_prefix = {};

@@ -105,6 +105,20 @@ TEST(DispatchExecutor, NodesLearnTheDeadlineAndMayDropOnlyLiveFrames) {
   EXPECT_TRUE(seen.has_deadline && !seen.may_drop);
 }
 
+TEST(DispatchExecutor, ARequestThatAFullEngineShedsQueuesAgainUnlessACallerWaits) {
+  for (const bool outlasts : {true, false}) {
+    int attempts = 0;
+    const auto sheds_twice = [&](const InferRequest&) -> Result<InferResponse> {
+      if (++attempts > 2) return InferResponse();
+      return Error{ErrorCode::kDeadlineExceeded, "full", ErrorReason::kShed};
+    };
+    DispatchExecutor dispatching(hub(), {.renews_timeout = true, .outlasts_overload = outlasts});
+    dispatching.offer({.guaranteed_hz = 1, .deadline = std::chrono::minutes(1)}, {route(1, sheds_twice)});
+    EXPECT_EQ(dispatching.run({}).has_value(), outlasts);
+    EXPECT_EQ(attempts, outlasts ? 3 : 1);
+  }
+}
+
 TEST(DispatchExecutor, AFrameThatANodeDropsFailsNoRoute) {
   const Contract contract{.guaranteed_hz = 1, .deadline = std::chrono::hours(1), .may_drop = true};
   const Route drops = route(1, [](const InferRequest&) { return dropped_frame_error(); });

@@ -232,8 +232,14 @@ class DispatchHub::Request final : public Executor::Pending {
     if (const auto other = last_error_->code == ErrorCode::kDeadlineExceeded ? route_around(route.id) : std::nullopt;
         other && !is_route_at_fault && ++failures_ < kAttemptsMax)
       return resubmit(*other);
+    if (may_queue_again() && !is_route_at_fault && ++failures_ < kAttemptsMax) return resubmit(route.id);
     if (!is_route_at_fault || failures_ >= kAttemptsMax || request_.frame.is_video) return fail(*last_error_);
     if (owner_.options_.renews_timeout) timeout_from_ = dispatch_now();
+  }
+
+  bool may_queue_again() const TIDELINE_REQUIRES(hub_.mutex_) {
+    return last_error_->reason == ErrorReason::kShed && owner_.options_.outlasts_overload && !owner_.contract_.may_drop &&
+           owner_.contract_.may_duplicate && !request_.frame.is_video;
   }
 
   // A server that has the plan may still refuse a request or fail on it. The frame then waits for the route without a link.

@@ -46,6 +46,17 @@ TEST_F(Decisions, AnOverdueFrameIsRepeatedOnAnIdleEngineAndItsFirstAttemptGoesOn
   EXPECT_THAT(step(350), IsEmpty());
 }
 
+TEST(EngineLaneRoom, ASecondImportantFrameQueuesOnTheNodeOnlyBesideALesserOne) {
+  const EngineLane::Work important{.time = Millis(500), .latency = Millis(500), .priority = 1};
+  EngineLane lane;
+  lane.begin(Millis(0), 1, important);
+  EXPECT_FALSE(lane.has_room(Millis(1), important));
+  lane.begin(Millis(1), 2, {.time = Millis(500), .latency = Millis(500)});
+  EXPECT_TRUE(lane.has_room(Millis(2), important));
+  lane.begin(Millis(2), 3, important);
+  EXPECT_FALSE(lane.has_room(Millis(3), important));
+}
+
 class AfterALateResult : public Decisions {
  protected:
   void SetUp() override {

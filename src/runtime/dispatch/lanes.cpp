@@ -130,7 +130,7 @@ bool LinkLane::end(Millis now, AttemptId attempt, bool is_measured) {
 
 bool EngineLane::has_room(Millis now, const Work& work) const {
   double load = 0;
-  int awaited_runs = 0;
+  int awaited_runs = 0, lesser_runs = 0;
   for (const auto& [id, claim] : claims_) {
     const Work& other = claim.work;
     const Millis span = other.latency + kBriefRun;
@@ -139,14 +139,18 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
     // Frames for a link go before the runs that start with them, which would otherwise always keep the engine from them.
     if (work.continues && !other.continues && claim.began == now) continue;
     // The node's queue decides between priorities, but only among the frames that it has got.
-    if (!work.is_spare && !other.is_spare && other.priority < work.priority) continue;
+    if (!work.is_spare && !other.is_spare && other.priority < work.priority) {
+      lesser_runs += other.continues || other.time <= kBriefRun ? 0 : 1;
+      continue;
+    }
     const bool is_preemptible = other.is_spare && !other.continues;
     // A run that is overdue by as much is preempted too.
     const Millis left = claim.was_preempted ? other.time : std::chrono::abs(other.time - (now - claim.began));
     if (is_preemptible && other.time > kBriefRun && (!preempts(work, other) || left <= work.patience)) ++awaited_runs;
     if (!preempts(work, other)) load += other.time / span;
   }
-  return awaited_runs < workers_ && load < kEngineLoadMax * workers_;
+  // A lesser run that waits on the node would take the worker between two frames that are sent one after the other.
+  return awaited_runs < workers_ && load < kEngineLoadMax * (workers_ + std::min(lesser_runs, workers_));
 }
 
 double EngineLane::demand_from(std::int64_t priority) const {
