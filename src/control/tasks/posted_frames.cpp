@@ -38,7 +38,28 @@ void PostedFrames::note(const Status& outcome) {
   counts_.why = outcome.error().message;
 }
 
+void PostedFrames::hand_over(const std::shared_ptr<PostedFrames>& next, Nanos timeout) {
+  const std::scoped_lock lock(mutex_, next->mutex_);
+  successor_ = next;
+  next->start_timeout_ = timeout;
+}
+
+void PostedFrames::refuse() {
+  const std::lock_guard lock(mutex_);
+  start_timeout_.reset();
+  started_.notify_all();
+}
+
 Result<http::VisionResult> PostedFrames::ask(const std::string& picture) {
+  Result<http::VisionResult> result = run(picture);
+  if (result || result.error().code != ErrorCode::kOverloaded) return result;
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<PostedFrames> successor = successor_.lock();
+  lock.unlock();
+  return successor ? successor->ask(picture) : std::move(result);
+}
+
+Result<http::VisionResult> PostedFrames::run(const std::string& picture) {
   const FrameInfo frame{.arrived = std::chrono::steady_clock::now(), .taken_ms = wall_ms()};
   auto values = read_input_bytes(loaded_, picture, "the picture");
   note(values ? Status() : Status(values.error()));
@@ -46,7 +67,8 @@ Result<http::VisionResult> PostedFrames::ask(const std::string& picture) {
   const SharedInputs inputs = share_inputs(std::move(*values));
   std::shared_ptr<Pipeline> pipeline;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
+    if (start_timeout_) started_.wait_until(lock, frame.arrived + *start_timeout_, [&] { return !start_timeout_; });
     // The one that has had least of its share.
     const auto next = std::min_element(sources_.begin(), sources_.end(), [](const auto& a, const auto& b) {
       return static_cast<double>(a.second.frames + 1) / a.second.share <
@@ -70,6 +92,8 @@ void PostedFrames::route_to(std::size_t source, double share, std::weak_ptr<Pipe
   const std::lock_guard lock(mutex_);
   sources_[source] = {.share = share, .frames = 0, .pipeline = std::move(pipeline)};
   for (auto& [number, each] : sources_) each.frames = 0;
+  start_timeout_.reset();
+  started_.notify_all();
 }
 
 FrameCounts PostedFrames::counts() const {

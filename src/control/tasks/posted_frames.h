@@ -7,6 +7,7 @@
 //   posted->route_to(0, 1, pipeline);
 #pragma once
 
+#include <condition_variable>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -35,6 +36,11 @@ class PostedFrames final : public FrameFeed {
   // From now on that source of the task gets its share of the frames, on several threads at once.
   void route_to(std::size_t source, double share, std::weak_ptr<Pipeline> pipeline);
 
+  // An edit has restarted the task. Requests that this feed can no longer take wait for `next` to start, at most for `timeout`.
+  void hand_over(const std::shared_ptr<PostedFrames>& next, Nanos timeout);
+  // The task has no place, so no request waits for its start.
+  void refuse();
+
   // Frames are submitted, never taken.
   std::optional<FedFrame> wait(SteadyTime /*deadline*/, const CancelToken& /*cancel*/) override { return std::nullopt; }
   FrameCounts counts() const override;
@@ -45,13 +51,17 @@ class PostedFrames final : public FrameFeed {
     std::uint64_t frames = 0;
     std::weak_ptr<Pipeline> pipeline;
   };
+  Result<http::VisionResult> run(const std::string& picture);
   void note(const Status& outcome);
 
   const std::string task_;
   const LoadedModel& loaded_;
   const ModelSignature signature_ = signature_of(loaded_);
   mutable std::mutex mutex_;
+  std::condition_variable started_;
   // Guarded by mutex_:
+  std::weak_ptr<PostedFrames> successor_;
+  std::optional<Nanos> start_timeout_;  // while it is a successor that has not started
   std::map<std::size_t, Route> sources_;
   FrameCounts counts_;
 };

@@ -9,6 +9,7 @@
 #include "control/api/budget_keeper.h"
 #include "control/coordinator/planning/task_places.h"
 #include "control/coordinator/stepping.h"
+#include "control/tasks/posted_frames.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/refusals.h"
@@ -205,6 +206,10 @@ void TaskDeployer::stop(ManagedTask& task, lifecycle::Unassigned why, Requests r
 }
 
 void TaskDeployer::hand_over(ManagedTask& previous, ManagedTask& next, bool has_new_noise) {
+  const auto posted = std::dynamic_pointer_cast<PostedFrames>(previous.io.feed);
+  const auto successor = std::dynamic_pointer_cast<PostedFrames>(next.io.feed);
+  if (posted && successor && posted != successor)
+    posted->hand_over(successor, std::chrono::duration_cast<Nanos>(next.task.deadline) + kGrace);
   if (has_new_noise || is_more_private(previous.task, next.task)) {
     release(std::move(previous.run.runner), Requests::kDrain);
     if (previous.io.cameras) previous.io.cameras->rest();

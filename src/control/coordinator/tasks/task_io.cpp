@@ -10,6 +10,7 @@
 #include "control/coordinator/retired_results.h"
 #include "control/coordinator/state_keys.h"
 #include "control/tasks/fleet_models.h"
+#include "control/tasks/posted_frames.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_routes.h"
 
@@ -204,6 +205,7 @@ void TaskIo::pause_input(ManagedTask& task) const {
     io.is_paused = true;
   }
   const Kind kind = task.task.frames.kind;
+  if (auto* const posted = dynamic_cast<PostedFrames*>(io.feed.get())) posted->refuse();
   auto* const queue = dynamic_cast<QueueFeed*>(io.feed.get());
   if (queue != nullptr && (!queue->is_paced() || kind == Kind::kCommand)) queue->set_unread();
   // A queue keeps filling, and a video continues where it was. Standard input cannot be opened again, and an HTTP client must
