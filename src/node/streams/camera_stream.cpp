@@ -56,12 +56,14 @@ std::string_view format_of(const StreamStore::Stream& stream) {
 
 double rate_of(std::uint64_t interval_us) { return 1e6 / static_cast<double>(interval_us); }
 
-// `camera`: null for windows and crops, which all count.
-void set_drop_rule(HostedDispatch& terms, const wire::StartStream& request, const camera::FrameReader* camera, bool has_state) {
+// `camera`: null for windows and crops.
+void set_drop_rule(HostedDispatch& terms, const wire::StartStream& request, const camera::FrameReader* camera, const TaskProgram& task) {
+  const bool has_state = !task.state.empty();
   const bool is_lowered = terms.interval_us < request.interval_us;
   // A dropped frame would reset the state, which must outlast the backlog of a fail-over.
-  terms.contract.may_drop = camera != nullptr && !camera->is_lossless() && (!has_state || is_lowered);
-  terms.contract.keeps_late_results = has_state;
+  terms.contract.may_drop = camera != nullptr ? !camera->is_lossless() && (!has_state || is_lowered)
+ : task.signal && is_lowered && task.drop != "none";
+  terms.contract.keeps_late_results = has_state || camera == nullptr;
   if (is_lowered) terms.contract.period = Millis(1e3 / rate_of(terms.interval_us));
 }
 
@@ -360,7 +362,7 @@ Status CameraStream::take_crops() {
 }
 
 Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next,
-                                                                       StreamProgram program) const {
+                                                                       StreamProgram program, double rate_hz) const {
   const wire::StartStream &was = now_->request, &request = next.request;
   if (hosted_ && !hosted_->is_stale() && next.owner == now_->owner && request.camera == was.camera &&
       request.picture == was.picture && request.tensors == was.tensors &&
@@ -375,7 +377,7 @@ Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const Str
     TIDELINE_TRY(hosted.private_memory, admit_device(*task.two_party, place_));
   }
   if (task.signal) {
-    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, next, hosted.program));
+    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, next, hosted.program, rate_hz));
   }
   hosted.crops = place_.feeds.crops(next.owner, request.task, task);
   return std::make_shared<const Hosted>(std::move(hosted));
@@ -484,7 +486,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     if (request.task == now_->request.task && request.sinks == now_->request.sinks && format_of(*next) == format_of(*now_))
       publisher = publisher_;
   }
-  TIDELINE_TRY(std::shared_ptr<const Hosted> hosted, host(*next, std::move(program)));
+  TIDELINE_TRY(std::shared_ptr<const Hosted> hosted, host(*next, std::move(program), rate_of(interval_us)));
   const TaskProgram& task = hosted->program.task;
   if (!publisher && !request.sinks.empty() && !task.takes_crops()) {
     TIDELINE_TRY(publisher, place_.sinks.subscribe(request, next->inputs));
@@ -499,7 +501,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     TIDELINE_TRY(camera, open(request, interval_us,
                               camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
-  if (terms) set_drop_rule(*terms, request, camera.get(), !task.state.empty());
+  if (terms) set_drop_rule(*terms, request, camera.get(), task);
   const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   wire::StartStream allowed = request;

@@ -103,7 +103,7 @@ class CameraStream {
   bool lacks_room(const Status& changed, const StreamStore::Stream& next) const;
   // Make before break for that case: `next` runs without shares until the present plan has released its own.
   Status hand_over(const Begun& next);
-  Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next, StreamProgram program) const;
+  Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next, StreamProgram program, double rate_hz) const;
   // Has the crops of the first task sent here.
   Status take_crops();
 

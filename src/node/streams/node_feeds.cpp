@@ -13,13 +13,13 @@ constexpr std::chrono::minutes kPauseMax{60}, kSuccessorWait{1};
 constexpr std::chrono::seconds kLivePauseMax{3};
 
 Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& sources, const StreamStore::Stream& stream,
-                                                      const StreamProgram& program) {
+                                                      const StreamProgram& program, double rate_hz) {
   const wire::StartStream& request = stream.request;
   const bool is_sound = program.task.signal->is_sound();
   TIDELINE_TRY(const NodeSource source, find_source(sources, request.camera, is_sound ? Content::kSound : Content::kReadings));
   TIDELINE_TRY(const DropRule drop, drop_rule_from(program.task.drop));
   const MutexLock lock(mutex_);
-  const ReadingFeedOptions options{.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true};
+  const ReadingFeedOptions options{.rate_hz = rate_hz, .drop = drop, .logs = true};
   InputTemplate model = program.inputs;
   model.spans_gaps = !program.task.signature.reason_fields.empty() && program.task.state.empty();
   TIDELINE_TRY(auto feed, is_sound ? sounds_.open(model, {.address = source.address, .timeout = source.timeout}, drop)
@@ -31,9 +31,13 @@ Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& source
     shared = std::make_shared<FeedLease::Shared>();
     shared->feed = feed;
   }
-  // A microphone must not stay on, and a command would wait for its reader and so hold up the streams that share it.
-  const bool is_kept = is_sound ? is_recording(source.address) : source.readings->kind != series::ReadingSource::Kind::kCommand;
-  held_[key] = {request.id, shared, is_kept ? Nanos(kPauseMax) : Nanos(kLivePauseMax), std::chrono::steady_clock::now()};
+  // A microphone must not stay on.
+  const bool is_kept = !is_sound || is_recording(source.address);
+  held_[key] = {.stream = request.id,
+                .shared = shared,
+                .pause_max = is_kept ? Nanos(kPauseMax) : Nanos(kLivePauseMax),
+                .is_command = !is_sound && source.readings->kind == series::ReadingSource::Kind::kCommand,
+                .used = std::chrono::steady_clock::now()};
   return std::make_shared<FeedLease>(shared);
 }
 
@@ -42,7 +46,7 @@ void NodeFeeds::close(const Sha256& stream) {
   for (auto& [key, held] : held_) {
     if (held.stream != stream) continue;
     held.used = std::chrono::steady_clock::now();
-    held.pause_max = std::min<Nanos>(held.pause_max, kSuccessorWait);
+    held.pause_max = std::min<Nanos>(held.pause_max, held.is_command ? kLivePauseMax : kSuccessorWait);
   }
 }
 
@@ -52,7 +56,10 @@ void NodeFeeds::tick(std::uint64_t secured) {
   kept_.tick(secured);
   for (auto entry = held_.begin(); entry != held_.end();) {
     Held& held = entry->second;
-    if (held.shared.use_count() > 1) held.used = now;
+    if (held.shared.use_count() > 1)
+      held.used = now;
+    else if (held.is_command)
+      held.shared->feed->set_unread();
     if (now - held.used <= held.pause_max) {
       ++entry;
       continue;

@@ -25,7 +25,7 @@ class NodeFeeds {
   // kInvalidArgument if the named source does not fit the model. A task's feed continues across its streams,
   // their pauses and restarts of the node. REQUIRES: program.task.signal.
   Result<std::shared_ptr<FeedLease>> windows(const NamedCameras& sources, const StreamStore::Stream& stream,
-                                             const StreamProgram& program);
+                                             const StreamProgram& program, double rate_hz);
   // For a stream that is removed. Its successor has a minute to take the feed over.
   void close(const Sha256& stream);
   // Commits the feeds, and closes those that no stream needs. Call it a few times a second.
@@ -38,6 +38,7 @@ class NodeFeeds {
     Sha256 stream;  // the latest
     std::shared_ptr<FeedLease::Shared> shared;
     Nanos pause_max;  // without a stream
+    bool is_command = false;
     SteadyTime used;
   };
   Mutex mutex_;

@@ -184,9 +184,7 @@ void share_gateway_with_standbys(const Cluster& cluster, std::vector<SourcePlan>
 }
 
 bool can_lower_rate(const Fleet& site, const FleetTask& task) {
-  if (task.frames.kind == FrameOrigin::Kind::kReadings && task.drop == "none") return false;
-  // A node sends every window.
-  if (task.frames.is_on_node() && (task.frames.has_readings() || task.window_hz > 0)) return false;
+  if (task.drop == "none" && (task.frames.has_readings() || (task.frames.is_on_node() && task.window_hz > 0))) return false;
   return !task.frames.is_submitted() && !site.models[task.model].is_live && task.devices.empty() &&
          task.frames.video_bytes_per_s == 0 && task.frames.key_frame_bytes == 0;
 }
