@@ -60,7 +60,6 @@ std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTa
   const auto source = std::ranges::find(task.sources, static_cast<std::size_t>(cluster.source), &FleetSource::node);
   const double rate_hz = task.rate_hz * (source != task.sources.end() ? source->share : 1);
   task = with_variant(site, std::move(task), plan.variant);
-  const std::optional<Estimate> first = estimate_on(plan, cluster, profiles.of_task(task), node);
   // While a monthly budget holds the link, late results are better than none.
   const Link* const budgeted = budgeted_link(cluster);
   const bool may_be_late = budgeted != nullptr && static_cast<std::size_t>(budgeted->from) == node;
@@ -78,9 +77,7 @@ std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTa
     const std::optional<Estimate> alone = estimate_on(fallback, cluster, profiles.of_task(task), node);
     if (!alone || !alone->infeasible.empty() || (alone->latency > task.deadline && !may_be_late)) continue;
     Standby standby{.plan = fallback,
-                    .terms = terms_of(site, profiles, *alone, node),
-                    .first_latency = first ? first->latency : Millis(0),
-                    .adds_noise = profile->noise_cut > 0};
+                    .terms = terms_of(site, profiles, *alone, node)};
     standby.terms.share = 0;
     // All options of a budget are within it.
     standby.terms.is_last_resort = fallback.variant != plan.variant && !task.max_loss;

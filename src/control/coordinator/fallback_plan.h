@@ -14,8 +14,6 @@ namespace tideline::fleet {
 struct Standby {
   Plan plan;
   dispatch::RouteTerms terms = {};
-  Millis first_latency{0};  // predicted
-  bool adds_noise = false;
 };
 
 // `plan` without its last node: the node before it runs all blocks. `cluster` has the plan's source as its own. Nothing if the

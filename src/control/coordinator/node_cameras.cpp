@@ -380,15 +380,17 @@ Status NodeCameras::deploy(std::size_t source, const CameraRoutes& routes, const
   return started;
 }
 
-std::optional<Standby> NodeCameras::standby_for(const CameraRoutes& routes, const Cluster& seen, const Peer& node) const {
-  if (setup_.task.parties || !node.knows(wire::kCapStreamFallback)) return std::nullopt;
-  if (auto local = setup_.fallback(routes.plan, seen, node.knows(wire::kCapStreamVariants))) return local;
-  if (!routes.previous || !is_dispatched_by(node, setup_.task, routes)) return std::nullopt;
+std::optional<Standby> NodeCameras::standby_for(const CameraRoutes& routes, const Peer& node) const {
+  std::optional<Standby> standby = routes.standby;
+  if (!standby || !node.knows(wire::kCapStreamFallback)) return std::nullopt;
+  if (!standby->plan.variant.empty() && !node.knows(wire::kCapStreamVariants)) return std::nullopt;
+  const bool is_local = standby->plan.route.size() < routes.plan.route.size();
+  if (!is_local && !is_dispatched_by(node, setup_.task, routes)) return std::nullopt;
+  if (is_local) std::ranges::replace_if(standby->plan.codecs, is_video_codec, std::string("raw"));
   // A camera's video cannot be divided between two routes.
-  if (std::ranges::any_of(routes.plan.codecs, is_video_codec) ||
-      std::ranges::any_of(routes.previous->plan.codecs, is_video_codec))
+  if (std::ranges::any_of(routes.plan.codecs, is_video_codec) || std::ranges::any_of(standby->plan.codecs, is_video_codec))
     return std::nullopt;
-  return routes.previous;
+  return standby;
 }
 
 Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, CameraGates::Use use,
@@ -452,7 +454,9 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   if (!plan.tiling) {
     TIDELINE_TRY(parts, push(plan, shares));
   }
-  const Nanos patience = std::chrono::duration_cast<Nanos>(task.deadline) + kGrace;
+  // An edit may have lengthened it.
+  const Millis deadline = routes.contract ? routes.contract->deadline.value_or(task.deadline) : task.deadline;
+  const Nanos patience = std::chrono::duration_cast<Nanos>(deadline) + kGrace;
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
   stream.interval_us = interval_us_of(wanted_hz * routes.rate_share);
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
@@ -474,7 +478,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
   own.knows_variants = peer->knows(wire::kCapStreamVariants);
   own.knows_dispatch = peer->knows(wire::kCapStreamDispatch);
-  const std::optional<Standby> fallback = standby_for(routes, seen, *peer);
+  const std::optional<Standby> fallback = standby_for(routes, *peer);
   if (fallback) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
     if (auto pushed = push(fallback->plan, {})) {
@@ -485,8 +489,8 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
       if (program.dispatch)
         program.dispatch->fallback = fallback->terms;
       else if (peer->knows(wire::kCapHedges))
-        stream.hedging = {dispatch::spare_rank_of(task.priority), !fallback->adds_noise, ms(task.deadline),
-                          ms(fallback->first_latency), ms(fallback->terms.latency)};
+        stream.hedging = {dispatch::spare_rank_of(task.priority), routes.contract && routes.contract->may_duplicate, ms(deadline),
+                          ms(routes.terms.latency), ms(fallback->terms.latency)};
       if (program.dispatch && program.budget) program.dispatch->fallback.option = option_name(fallback->plan);
     } else if (!cancel.cancelled()) {
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
@@ -515,7 +519,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   if (!started) return started;
   if (program.budget) own.set_check(routes.loss_check, program.budget->orders);
   own.has_standby = !stream.fallback_parts.empty() && (program.dispatch || stream.hedging);
-  own.set_guarantee(wanted_hz * routes.rate_share, task.deadline);
+  own.set_guarantee(wanted_hz * routes.rate_share, deadline);
   return started;
 }
 

@@ -33,8 +33,6 @@ class NodeCameras final : public TaskCameras {
     const ModelInputs& inputs;  // its publisher
     Transport& transport;
     std::shared_ptr<const Cluster> cluster;
-    // fallback_plan() with the present profiles; called by deploy().
-    std::function<std::optional<Standby>(const Plan& plan, const Cluster& seen, bool may_use_variants)> fallback;
     SiteStreams& streams;
     RequestSink sink;
     std::uint32_t in_flight_max = limits::kFleetInFlightMax;  // of each source
@@ -71,7 +69,7 @@ class NodeCameras final : public TaskCameras {
   Status start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, CameraGates::Use use,
                const CancelToken& cancel);
   // Nothing: the source's node gets no second plan.
-  std::optional<Standby> standby_for(const CameraRoutes& routes, const Cluster& seen, const Peer& node) const;
+  std::optional<Standby> standby_for(const CameraRoutes& routes, const Peer& node) const;
 
   const Setup setup_;
   const std::size_t picture_;  // among the model's inputs

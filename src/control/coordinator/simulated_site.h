@@ -418,18 +418,13 @@ inline Host::Route Host::install(const Plan& plan, const dispatch::RouteTerms& t
   return route;
 }
 
-inline Status Host::deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& cluster,
+inline Status Host::deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& /*cluster*/,
                            const CancelToken& /*cancel*/) {
   ++deployments;
   TIDELINE_CHECK_OK(site_.check(routes.plan, routes.shares, this));
   std::vector<Route> next{install(routes.plan, routes.terms)};
-  if (site_.has_frames_) {
-    Cluster seen = cluster;
-    seen.source = static_cast<NodeId>(task_.sources.front().node);
-    std::optional<Standby> standby = fallback_plan(routes.plan, site_.fleet_, task_, seen, site_.profiles_);
-    if (!standby) standby = routes.previous;
-    if (standby && site_.check(standby->plan, NodeShares(), this)) next.push_back(install(standby->plan, standby->terms));
-  }
+  if (const auto& standby = routes.standby; site_.has_frames_ && standby && site_.check(standby->plan, NodeShares(), this))
+    next.push_back(install(standby->plan, standby->terms));
   routes_ = std::move(next);
   planned_ = routes;
   offer();

@@ -25,7 +25,7 @@ struct CameraRoutes {
   std::optional<dispatch::Contract> contract = {};  // nothing: the nodes' reservations alone decide, as in a trial
   dispatch::RouteTerms terms = {};
   bool is_own_gateway = false;           // the source is
-  std::optional<Standby> previous = {};  // the route to a server that the plan has left
+  std::optional<Standby> standby = {};  // the gateway alone, or the route to a server that the plan has left
   // Of a task with `max_loss`:
   std::shared_ptr<LossCheck> loss_check = nullptr;
   FittedVariants fitted = {};

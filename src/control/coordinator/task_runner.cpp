@@ -52,7 +52,7 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
     routes.is_own_gateway = first.path.source == first.path.gateway;
     if (setup_.with_shares) routes.shares = first.shares;
     if (setup_.fails_over) routes.contract = contract;
-    if (ways.size() > 1) routes.previous = {.plan = ways[1].plan, .terms = ways[1].terms};
+    if (ways.size() > 1) routes.standby = {.plan = ways[1].plan, .terms = ways[1].terms};
     return setup_.cameras->deploy(source, routes, cluster, cancel);
   }
   std::vector<PlanRoute> plans;

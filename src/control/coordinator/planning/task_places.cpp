@@ -97,7 +97,9 @@ void add_gateway_standbys(const SiteFacts& facts, const Fleet& fleet, const Flee
     if (way.terms.rate_max_hz > 0 && has_power_budget(facts.site, way.path.source)) continue;
     if (has_way_to(place.ways, way.source, way.path.gateway) || !has_spare_memory(fleet, facts.profiles, way.path.gateway))
       continue;
-    if (auto standby = fallback_plan(way.plan, fleet, task, seen_from(fleet.cluster, way.path.source), facts.profiles))
+    // Only its deployment shows whether a node sends its camera's video, beside which a standby cannot run.
+    const auto plan_standby = task.frames.is_on_node() ? gateway_plan : fallback_plan;
+    if (auto standby = plan_standby(way.plan, fleet, task, seen_from(fleet.cluster, way.path.source), facts.profiles))
       place.ways.push_back(standby_of(way, std::move(*standby)));
   }
 }
@@ -203,10 +205,10 @@ Place place_of(const SiteFacts& facts, const PlannedSite& planned, std::size_t i
   const bool is_dispatched = planned.has_standbys && task.task.devices.empty();
   const bool is_tiled = task.assigned.plan.tiled.has_value();
   Place place = is_tiled ? tiled_place(facts, planned, index) : reserved_place(facts, planned, index, rate_share, is_dispatched);
-  const bool has_standbys = !is_tiled && is_dispatched && planned.cluster->result_to == ResultTo::kSource.place;
-  // A node that reads the camera gets its standby and its uplink from NodeCameras, which knows what that node supports.
-  if (has_standbys && !task.task.frames.is_on_node())
-    add_gateway_standbys(facts, planned.fleet, planned.fleet.tasks[index], place);
+  // A node that reads the camera stores the results itself.
+  const bool gets_results = task.task.frames.is_on_node() || planned.cluster->result_to == ResultTo::kSource.place;
+  const bool has_standbys = !is_tiled && is_dispatched && gets_results;
+  if (has_standbys) add_gateway_standbys(facts, planned.fleet, planned.fleet.tasks[index], place);
   if (!is_tiled && is_dispatched) place.local = local_ways(facts, planned, index, task, place);
   if (has_standbys && is_degraded) keep_routes_as_standbys(facts, task, place);
   set_contracts(facts, task, rate_share, is_dispatched, place.ways);

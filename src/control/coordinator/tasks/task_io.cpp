@@ -20,18 +20,6 @@ namespace {
 // The time for nodes to learn that their cameras are no longer wanted.
 constexpr std::chrono::seconds kCameraStopTime{5};
 
-// This runs on a thread of the deployer, so a reload may have renumbered the models or overtaken the deployment.
-std::optional<Standby> standby_by_name(const CostSnapshot& costs, FleetTask task, const std::string& model, const Plan& plan,
-                                       const Cluster& seen) {
-  const Fleet& site = *costs.site;
-  task.model = model_index(site, model);
-  if (task.model == site.models.size() || seen.nodes.size() != site.cluster.nodes.size()) return std::nullopt;
-  // A fit changes the options of a running task.
-  if (const auto now = std::ranges::find(site.tasks, task.name, &FleetTask::name); now != site.tasks.end())
-    task.lossy = now->lossy;
-  return fallback_plan(plan, site, std::move(task), seen, *costs.profiles);
-}
-
 void count_use(UseTally& use, const RunAnswer& answer) {
   const auto cluster = use.cluster();
   add_use(*cluster, answer, [&](bool is_link, std::size_t index, double amount) {
@@ -168,18 +156,12 @@ Result<std::shared_ptr<TaskCameras>> TaskIo::open_cameras(const ManagedTask& man
                                               .sink = sink_of(managed)}));
     return cameras;
   }
-  const auto fallback = [&costs = costs_, task, name = model.name](const Plan& plan, const Cluster& seen, bool may_use_variants) {
-    FleetTask asked = task;
-    if (!may_use_variants) asked.min_accuracy.reset();
-    return standby_by_name(costs.snapshot(), std::move(asked), name, plan, seen);
-  };
   TIDELINE_TRY(cameras, NodeCameras::make({.task = task,
                                            .is_model_unchanged = is_model_unchanged_[task.model],
                                            .loaded = *model.inputs.loaded,
                                            .inputs = model.inputs,
                                            .transport = transport_,
                                            .cluster = cluster,
-                                           .fallback = fallback,
                                            .streams = *streams_,
                                            .sink = sink_of(managed),
                                            .in_flight_max = in_flight_max_of(wanted_.fleet(), costs_.profiles()),

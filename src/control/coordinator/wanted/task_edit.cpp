@@ -5,7 +5,6 @@
 
 #include "control/coordinator/observed/fleet_costs.h"
 #include "core/platform/environment.h"
-#include "planning/fleet/power_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -53,7 +52,9 @@ bool can_continue(const WantedFleet& wanted, const FleetProfiles& profiles, cons
   same.priority = next.priority;
   // A new camera may lengthen the deadlines of a site. The others then keep their limit of requests in flight.
   const std::uint32_t in_flight_max = in_flight_max_of(before, profiles);
-  if (next.frames.kind == FrameOrigin::Kind::kAddress && next.deadline > same.deadline &&
+  const bool is_camera =
+      next.frames.kind == FrameOrigin::Kind::kAddress || (next.frames.kind == FrameOrigin::Kind::kCamera && next.devices.empty());
+  if (is_camera && next.deadline > same.deadline &&
       (wanted.setup().is_site || in_flight_of(same, in_flight_max) == in_flight_of(next, in_flight_max)))
     same.deadline = next.deadline;
   // A new fit also concerns only the planner, but the checks of a runner belong to the folder.
@@ -63,11 +64,6 @@ bool can_continue(const WantedFleet& wanted, const FleetProfiles& profiles, cons
   std::vector<std::size_t> nodes = task.assigned.nodes;
   nodes.insert(nodes.end(), task.run.deployed.nodes.begin(), task.run.deployed.nodes.end());
   nodes.insert(nodes.end(), task.task.devices.begin(), task.task.devices.end());
-  // A power budget decides whether a node holds a standby plan.
-  const auto gains_or_loses_budget = [&](std::size_t node) {
-    return !is_removed_node(after.cluster.nodes[node]) && has_power_budget(before, node) != has_power_budget(after, node);
-  };
-  if (next.frames.is_on_node() && std::ranges::any_of(nodes, gains_or_loses_budget)) return false;
   return same == next && !needs_new_connections(before.cluster, after.cluster, nodes);
 }
 
