@@ -236,6 +236,13 @@ Validated validated(const fleet::Fleet& fleet) {
     if (task.frames.kind == fleet::FrameOrigin::Kind::kAddress || !task.frames.readings.topic.empty())
       note_variables(task.frames.text, result);
     if (task.node) tasks.back()["node"] = fleet.cluster.nodes[*task.node].name;
+    if (task.via) tasks.back()["via"] = task.via->empty() ? Json::array() : Json::array({*task.via});
+    if (!task.exit.empty()) tasks.back()["exit"] = task.exit;
+    if (task.max_leakage) tasks.back()["limit"] = fmt::format("leakage={:g}", *task.max_leakage);
+    if (!task.leakage_file.empty()) tasks.back()["leakage_file"] = task.leakage_file;
+    if (task.stealing) tasks.back()["work_stealing"]["nodes"] = task.stealing->nodes;
+    if (task.stealing && !task.stealing->gateway.empty()) tasks.back()["work_stealing"]["gateway"] = task.stealing->gateway;
+    for (const std::size_t device : task.devices) tasks.back()["devices"].push_back(fleet.cluster.nodes[device].name);
     if (task.answers != fleet.answers) note_variables(task.answers.items(), result);
     for (const answers::NodeSink& sink : task.node_sinks) tasks.back()["node_sinks"].push_back(sink.name);
   }

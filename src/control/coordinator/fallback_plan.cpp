@@ -76,8 +76,7 @@ std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTa
     fallback.variant = site.models[model].variant;
     const std::optional<Estimate> alone = estimate_on(fallback, cluster, profiles.of_task(task), node);
     if (!alone || !alone->infeasible.empty() || (alone->latency > task.deadline && !may_be_late)) continue;
-    Standby standby{.plan = fallback,
-                    .terms = terms_of(site, profiles, *alone, node)};
+    Standby standby{.plan = fallback, .terms = terms_of(site, profiles, *alone, node)};
     standby.terms.share = 0;
     // All options of a budget are within it.
     standby.terms.is_last_resort = fallback.variant != plan.variant && !task.max_loss;

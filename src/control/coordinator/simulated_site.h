@@ -208,7 +208,8 @@ class Site {
       if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "[store] the disk is full");
       if (node.refusal && shares) return refusal(*node.refusal, "it refuses");
       if (!shares || !shares->contains(name)) continue;
-      if (reserved_ppm(index, replaced) + shares->at(name).compute_ppm > 1.001 * limits::kShareMax) return refusal(ErrorCode::kOverloaded, "cannot reserve");
+      if (reserved_ppm(index, replaced) + shares->at(name).compute_ppm > 1.001 * limits::kShareMax)
+        return refusal(ErrorCode::kOverloaded, "cannot reserve");
     }
     return {};
   }

@@ -24,7 +24,7 @@ struct CameraRoutes {
   double rate_share = 1;  // of the task's rate, that is guaranteed. Groups are always read at their full rate
   std::optional<dispatch::Contract> contract = {};  // nothing: the nodes' reservations alone decide, as in a trial
   dispatch::RouteTerms terms = {};
-  bool is_own_gateway = false;           // the source is
+  bool is_own_gateway = false;          // the source is
   std::optional<Standby> standby = {};  // the gateway alone, or the route to a server that the plan has left
   // Of a task with `max_loss`:
   std::shared_ptr<LossCheck> loss_check = nullptr;

@@ -96,7 +96,7 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
   source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
   dispatch::DispatchOptions dispatching{.retries = fails_over,
                                         .renews_timeout = true,
-.outlasts_overload = fails_over && !task.frames.is_submitted(),
+                                        .outlasts_overload = fails_over && !task.frames.is_submitted(),
                                         .warms_standbys = true,
                                         .log_prefix = fmt::format("task '{}': ", task.name),
                                         .on_shortfall = std::move(on_shortfall)};

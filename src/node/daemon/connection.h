@@ -139,7 +139,7 @@ class NodeConnection {
     std::shared_ptr<void> quota;
   };
   std::multimap<wire::SessionId, Attached> sessions_;  // whose CONTROL connection this is
-  std::uint64_t capabilities_ = 0;  // of this node
+  std::uint64_t capabilities_ = 0;                     // of this node
   std::optional<wire::NodeStatus> watched_;            // the last response to WATCH_STATUS
   std::uint64_t watched_takeovers_ = 0;                // FleetTerms::takeovers() at that time
   wire::ReportedStreams reported_;

@@ -57,12 +57,13 @@ std::string_view format_of(const StreamStore::Stream& stream) {
 double rate_of(std::uint64_t interval_us) { return 1e6 / static_cast<double>(interval_us); }
 
 // `camera`: null for windows and crops.
-void set_drop_rule(HostedDispatch& terms, const wire::StartStream& request, const camera::FrameReader* camera, const TaskProgram& task) {
+void set_drop_rule(HostedDispatch& terms, const wire::StartStream& request, const camera::FrameReader* camera,
+                   const TaskProgram& task) {
   const bool has_state = !task.state.empty();
   const bool is_lowered = terms.interval_us < request.interval_us;
   // A dropped frame would reset the state, which must outlast the backlog of a fail-over.
-  terms.contract.may_drop = camera != nullptr ? !camera->is_lossless() && (!has_state || is_lowered)
- : task.signal && is_lowered && task.drop != "none";
+  terms.contract.may_drop =
+      camera != nullptr ? !camera->is_lossless() && (!has_state || is_lowered) : task.signal && is_lowered && task.drop != "none";
   terms.contract.keeps_late_results = has_state || camera == nullptr;
   if (is_lowered) terms.contract.period = Millis(1e3 / rate_of(terms.interval_us));
 }
@@ -361,8 +362,8 @@ Status CameraStream::take_crops() {
   return {};
 }
 
-Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next,
-                                                                       StreamProgram program, double rate_hz) const {
+Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next, StreamProgram program,
+                                                                       double rate_hz) const {
   const wire::StartStream &was = now_->request, &request = next.request;
   if (hosted_ && !hosted_->is_stale() && next.owner == now_->owner && request.camera == was.camera &&
       request.picture == was.picture && request.tensors == was.tensors &&

@@ -33,7 +33,7 @@ struct LaneReport {
   Millis carried{0};                    // the time that a link's delivered bytes take at its stated bandwidth
   bool is_probe_overdue = false;
   Shortfall shortfall = Shortfall::kNone;
-  bool is_blamed = false;  // The shortfall may be this link's doing.
+  bool is_blamed = false;         // The shortfall may be this link's doing.
   bool runs_late_frames = false;  // This server learns no deadlines, and a task that has no second route is late on it.
 };
 

@@ -95,7 +95,8 @@ void SiteHealth::note_silent_nodes() {
 
 bool SiteHealth::runs_late_frames(const FleetTask& task, const TaskRoute& route) const {
   const auto is_old = [&](std::size_t node) { return !watch_->knows(node, wire::kCapUrgency); };
-  return route.server != route.gateway && (is_old(route.server) || is_old(route.gateway) || is_old(task.sources[route.source].node));
+  return route.server != route.gateway &&
+         (is_old(route.server) || is_old(route.gateway) || is_old(task.sources[route.source].node));
 }
 
 std::vector<SilentNode> SiteHealth::silent_nodes() const {

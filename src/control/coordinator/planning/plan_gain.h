@@ -18,8 +18,8 @@ struct RateChange {
 // for that, and no task may lose half of its results. Only to rescue a task may a plan cost the lower priorities more.
 bool gives_more_results(std::span<const RateChange> changes);
 
-// Whether a fleet that has `present` of a node's `reserved` time may raise that to `wanted`. All are parts of the node. Sites that
-// grow at the same moment then still fit together.
+// Whether a fleet that has `present` of a node's `reserved` time may raise that to `wanted`. All are parts of the node. Sites
+// that grow at the same moment then still fit together.
 bool is_fair_share(double wanted, double present, double reserved);
 
 }  // namespace tideline::fleet
