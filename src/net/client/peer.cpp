@@ -158,7 +158,7 @@ Peer::Waiting Peer::begin_wait() {
 void Peer::has_responded() { control_->has_responded(); }
 
 Error Peer::explain(Error error) const {
-  if (error.reason == ErrorReason::kPeerFailed) return error;
+  if (error.reason == ErrorReason::kPeerFailed || error.reason == ErrorReason::kShed) return error;
   const auto failed = [&](std::string message) { return Error{error.code, std::move(message), ErrorReason::kPeerFailed}; };
   if (options_.hide_address) {
     if (error.code == ErrorCode::kDisconnected)
