@@ -69,7 +69,7 @@ BENCHMARKS = {
     "camera": Benchmark([f"{CAMERA} {DETECTOR}", CAMERA, f"{CAMERA} --node-reads", f"{CAMERA} --size 640x360 --fps 25"],
                         "Medians of up to three alternating rounds of 6 s. YOLOX-nano takes 416 x 416 pixels."),
     "cores": Benchmark(['"$PYTHON" bench/cores/goals.py --previous "$TIDELINE_PREVIOUS" --yolox "$YOLOX_NANO"'],
-                       "Medians of three alternating rounds; first requests and cameras are single runs."),
+                       "Medians of three alternating rounds; cameras are single runs."),
     "hop": Benchmark(['"$BIN/split_bench" hop'],
                      "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep."),
     "split": Benchmark(['"$BIN/split_bench" loopback'], "One run.", split_table),

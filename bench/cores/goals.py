@@ -109,25 +109,25 @@ def lone_rows(model: Model, options: argparse.Namespace) -> Iterator[tuple[str, 
         session.run(None, feed)
         return 1e3 * (time.perf_counter() - began)
 
-    def median_ms(side: int, warm_up: int, requests: int) -> float:
+    def median_ms(side: int, _: int) -> float:
         if side == THEIRS:
-            return median([library_ms() for _ in range(warm_up + requests)][warm_up:])
-        reports.append(work.tideline(f"run {model.name}.onnx --cluster cluster.yaml --input tensor.npy --warmup {warm_up} "
-                                     f"-n {requests} -o json").json())
+            return median([library_ms() for _ in range(WARM_UP_REQUESTS + options.requests)][WARM_UP_REQUESTS:])
+        # A host's speed drifts, so each round has a new node and a new profile.
+        with workspace(BINARY) as work:
+            shutil.copy(model.file, work.folder)
+            numpy.save(work.folder / "tensor.npy", tensor)
+            start_node(work)
+            reports.append(work.tideline(f"run {model.name}.onnx --cluster cluster.yaml --input tensor.npy "
+                                         f"--warmup {WARM_UP_REQUESTS} -n {options.requests} -o json").json())
         return float(reports[-1]["latency_ms"]["median"])
 
-    with workspace(BINARY) as work:
-        shutil.copy(model.file, work.folder)
-        numpy.save(work.folder / "tensor.npy", tensor)
-        start_node(work)
-        (our_first,), (their_first,) = alternate(1, lambda side, _: median_ms(side, 0, 1))
-        ours, theirs = alternate(options.rounds, lambda side, _: median_ms(side, WARM_UP_REQUESTS, options.requests))
-    yield "lone", {**compared("Lone request, ms", "ONNX Runtime", ours, theirs, most=1.1),
-                   "First request, ms": f"{our_first:.1f}", "ONNX Runtime's first": f"{their_first:.1f}"}
-    predicted = median(report["predicted_ms"] for report in reports[1:])
-    error = predicted / median(ours) - 1
-    yield "predicted", {"Predicted, ms": f"{predicted:.1f}", "Measured": f"{median(ours):.1f}", "Error": f"{100 * error:+.0f} %",
-                        **verdict("15 %", abs(error) <= 0.15)}
+    ours, theirs = alternate(options.rounds, median_ms)
+    yield "lone", compared("Lone request, ms", "ONNX Runtime", ours, theirs, most=1.1)
+    predicted = [report["predicted_ms"] for report in reports]
+    errors = [100 * (ms / measured - 1) for ms, measured in zip(predicted, ours, strict=True)]
+    error = median(map(abs, errors))
+    yield "predicted", {"Predicted, ms": f"{median(predicted):.1f}", "Measured": f"{median(ours):.1f}",
+                        "Error": f"{error:.0f} % ({min(errors):+.0f} to {max(errors):+.0f})", **verdict("15 %", error <= 15)}
 
 
 def poisson_arrivals(rate_hz: float, seed: int) -> Iterator[float]:

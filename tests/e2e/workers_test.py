@@ -73,7 +73,7 @@ class Workers(Case):
         self.start("--workers", "2", "--idle-cores")
         self.assertEqual(speeds_after_a_run()["cores"], 2)
         self.start("--workers", "2", "--threads", "1")
-        self.assertIsNone(speeds_after_a_run())
+        self.assertEqual(speeds_after_a_run(), {"cores": 2, "lone": 1, "busy": 1, "provisional": True})
 
     def test_local_nodes_have_the_workers_of_the_file(self):
         self.tideline("zoo", "lenet5", "-o", "m.onnx")

@@ -221,12 +221,12 @@ class Asking {
     kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
     cores_[i] = static_cast<int>(it->piece.cores);
     TIDELINE_TRY(SiteProfile found, find_or_measure(i, host, cache));
-    if (is_direct_[i] != 0) refresh_speeds(i, found);
+    if (is_direct_[i] != 0) refresh_speeds(i, cache, found);
     return found;
   }
 
   // Speeds hold for one setting of a node, and provisional ones only until a quieter moment.
-  void refresh_speeds(std::size_t i, const SiteProfile& found) {
+  void refresh_speeds(std::size_t i, const ProfileCache& cache, SiteProfile& found) {
     auto profile = read_profile_file(found.file);
     if (!profile || !profile->speeds) return;
     std::error_code unknown;
@@ -235,11 +235,14 @@ class Asking {
         profile->speeds->is_provisional && !unknown && written + kProvisionalLife < std::chrono::file_clock::now();
     if (profile->speeds->cores == cores_[i] && !is_due) return;
     if (cores_[i] == 0) {
-      profile->speeds.reset();
+      // Provisional, so that they are measured when the node has its default threads again.
+      const CoreSpeeds whole_cores{.cores = profile->speeds->cores, .lone = 1, .busy = 1, .is_provisional = true};
+      if (std::exchange(*profile->speeds, whole_cores) == whole_cores) return;
     } else if (const auto fresh = measure_speeds_again(i, profile->whole)) {
       profile->speeds = updated(*profile->speeds, *fresh);
     }
-    (void)write_file_atomic(found.file, write_profile(*profile));  // A read-only cache keeps its speeds.
+    if (write_file_atomic(found.file, write_profile(*profile))) return;
+    if (const auto in_memory = cache.store(kinds_[i], *profile, false)) found.file = in_memory->file;
   }
 
   std::optional<CoreSpeeds> measure_speeds_again(std::size_t i, Millis run) {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
@@ -167,6 +168,7 @@ void ElasticSession::load(int threads, const CancelToken& cancel) {
       trim_heap();
     }
   } catch (const std::exception&) {
+    report_exception("loading a second session");
     loaded.session = nullptr;
   }
   --loads;
