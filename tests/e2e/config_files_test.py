@@ -33,6 +33,11 @@ class ConfigValidate(unittest.TestCase):
         self.assertNotIn("s3cr3t", done.stdout + done.stderr)
         return json.loads(done.stdout) if exit_code == 0 else done.stdout + done.stderr
 
+    def test_the_effective_settings_of_a_task_are_complete(self):
+        for keys in ({"node": "server", "via": []}, {"exit": "early"}):
+            task = self.validate(json.dumps(FLEET | {"tasks": [FLEET["tasks"][0] | keys]}))["config"]["tasks"][0]
+            self.assertEqual({key: task.get(key) for key in keys}, keys)
+
     def test_a_fleet_in_json_or_in_braces(self):
         for text in (json.dumps(FLEET, indent="\t"), json.dumps(FLEET).replace('"version"', "version")):
             result = self.validate(text)
