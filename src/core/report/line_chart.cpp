@@ -37,6 +37,10 @@ std::vector<Style> styles_of(const std::vector<Line>& lines) {
   std::array<std::size_t, 4> used{};
   std::vector<Style> styles;
   for (const Line& line : lines) {
+    if (line.pairs_with_previous && !styles.empty()) {
+      styles.push_back({styles.back().colour, kNormal.front().width, "5 6", styles.back().marker});
+      continue;
+    }
     std::size_t& n = used[static_cast<std::size_t>(line.emphasis)];
     switch (line.emphasis) {
       case Emphasis::kStrong: styles.push_back(kStrong[n % kStrong.size()]); break;

@@ -46,6 +46,8 @@ struct Line {
   std::vector<Point> low;
   std::vector<Point> high;
   bool markers = true;
+  // Another quantity of the previous line's subject: dashed, with that line's colour and marker.
+  bool pairs_with_previous = false;
 };
 
 struct LineChart {

@@ -30,7 +30,7 @@ std::string ratio_chart(std::span<const schedule::TaskModel> models, const std::
                               note};
   for (const schedule::TaskModel& model : models) {
     report::Line data{.name = model.name + ": data", .emphasis = report::Emphasis::kStrong};
-    report::Line work{.name = model.name + ": operations"};
+    report::Line work{.name = model.name + ": operations", .pairs_with_previous = true};
     for (std::size_t k = 1; k <= kShownLayers; ++k) {
       const schedule::Layer& layer = model.layers[k - 1];
       const double share = layer.gflop_per_mb / model.layers[kShownLayers - 1].gflop_per_mb;
