@@ -51,7 +51,7 @@ int run(int argc, char** argv) {
   app.set_version_flag("--version", std::string("tideline ") + tideline::version());
   app.add_flag("-q,--quiet", context.quiet, "Print no progress or notes to standard error");
   app.require_subcommand(1);
-  app.set_help_all_flag("--help-all", "Help for every subcommand");
+  app.set_help_all_flag("--help-all", "Print help with all subcommands and options");
   app.fallthrough();
   add_commands(app, context);
 

@@ -1,4 +1,4 @@
-"""The groups of --help, the aliases of released names, and the generated command reference."""
+"""What --help and --help-all show, the aliases of released names, and the generated command reference."""
 import json
 import os
 import re
@@ -41,8 +41,8 @@ class Help(Case):
                         "  build/release/bin/tideline manual --markdown > docs/reference/commands.md")
 
     def test_every_command_is_in_a_group(self):
-        sections = re.findall(r"^([A-Z][a-z ]+):\n((?:  .*\n)+)", self.tideline("--help").stdout, re.M)
-        groups = {title: re.findall(r"^  ([a-z-]+)", body, re.M) for title, body in sections if title != "Options"}
+        sections = re.split(r"^([A-Z][a-z ]+):\n", self.tideline("--help-all").stdout, flags=re.M)[3:]
+        groups = {title: re.findall(r"^([a-z-]+)(?:, \w+)?$", body, re.M) for title, body in zip(sections[::2], sections[1::2])}
         self.assertEqual(list(groups), ["Get started", "Operate", "Models", "Several devices", "Analyse", "Research", "Shell"])
         self.assertEqual(groups["Get started"], ["watch", "init", "plan", "run", "local"])
         self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completions("")))
@@ -50,17 +50,43 @@ class Help(Case):
 
     def test_without_a_command_the_everyday_ones_are_listed(self):
         self.assertEqual(self.tideline("", exit_code=2).stderr, self.tideline("help").stdout)
+        overview = self.tideline("--help").stdout
+        self.assertEqual(overview, self.tideline("help").stdout)
+        self.assertEqual(set(self.completions("")) - set(re.findall(r"[a-z-]+", overview)), {"together"})
         self.assertEqual(len(re.findall(r"^  [a-z]+  ", self.tideline("help").stdout, re.M)), 12)
         self.assertEqual(self.tideline("help fleet up").stdout, self.tideline("fleet up --help").stdout)
         self.assertIn("did you mean 'watch'?", self.tideline("help wach", exit_code=2).stderr)
 
-    def test_common_options_lead(self):
+    def test_help_shows_only_the_common_options(self):
         table = re.findall(r'{"([a-z ]+)", "(-.*)"}', (ROOT / "apps/tideline/cli/help.cpp").read_text(encoding="utf-8"))
         self.assertGreater(len(table), 20)
         for command, options in table:
             with self.subTest(command):
-                common = re.search(r"Common options:(.*)Other options:", self.tideline(f"help {command}").stdout, re.S)[1]
-                self.assertEqual(re.findall(r"^  (-[\w-]+)", common, re.M), options.split())
+                brief = self.tideline(f"help {command}").stdout
+                self.assertEqual(re.findall(r"^  (-[\w-]+)", brief, re.M), options.split())
+                self.assertIn(f"All options: tideline {command} --help-all\n", brief)
+
+    def test_help_is_short_and_help_all_is_complete(self):
+        everything = " ".join(self.tideline("--help-all").stdout.split())
+        sections = re.split(r'^\.SS "tideline (.*)"$', self.tideline("manual").stdout.replace("\\-", "-"), flags=re.M)[1:]
+        self.assertGreater(len(sections), 100)
+        for command, section in zip(sections[::2], sections[1::2]):
+            with self.subTest(command):
+                with mock.patch.dict(os.environ, COLUMNS="100"):
+                    brief = self.tideline(f"{command} --help").stdout
+                self.assertLessEqual(brief.count("\n"), 60, "select fewer options in apps/tideline/cli/help.cpp")
+                full = self.tideline(f"{command} --help-all").stdout
+                for names in re.findall(r"^\\fB(-.*?)\\fR", section, re.M):
+                    self.assertIn(names.replace(" ", ""), full.split())
+                    self.assertIn(f" {names.replace(' ', '')} ", everything)
+                if "Subcommands:" not in full:
+                    self.assertEqual(brief.count("(required)"), full.count("(required)"))
+                    self.assertEqual(*(re.findall(r"^  tideline (?:.*\\\n)*.*", text, re.M) for text in (brief, full)))
+
+    def test_only_help_all_has_details(self):
+        for command, detail in (("compress", "    bias-correction: "), ("serve", "(not with ")):
+            self.assertNotIn(detail, self.tideline(f"{command} --help").stdout)
+            self.assertIn(detail, self.tideline(f"{command} --help-all").stdout)
 
     def test_help_wraps_and_loses_no_word(self):
         for arguments in ("help", "--help-all", "help local run", "help train"):

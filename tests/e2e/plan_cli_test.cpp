@@ -506,7 +506,7 @@ TEST_F(PlanCli, WrongInputsEndWithOneSentence) {
   const std::vector<Case> cases{
       {"plan", 2, "--cluster"},
       {"plan --planer x", 2, "did you mean --planner?"},
-      {"plan --zzz x", 2, "see tideline plan --help"},
+      {"plan --zzz x", 2, "see tideline plan --help-all"},
       {"plan --table /nonexistent.json", 3, "/nonexistent.json"},
       {"plan --table " + write("bad.json", "{\"devices\": [\"a\"], \"ops\": [], \"input_bytes\": 1}"), 3, "at least one op"},
       {"plan --table " + table("alexnet.json") + " --cluster " + yaml, 2, "not both"},

@@ -40,7 +40,7 @@ class HelpFormatter final : public ::CLI::Formatter {
     for (const ::CLI::Option* other : option->get_needs()) text += fmt::format(" (needs {})", other->get_name());
     std::set<std::string> excluded;
     for (const ::CLI::Option* other : option->get_excludes()) excluded.insert(other->get_name());
-    if (!excluded.empty()) text += fmt::format(" (not with {})", fmt::join(excluded, ", "));
+    if (!excluded.empty() && !is_brief_) text += fmt::format(" (not with {})", fmt::join(excluded, ", "));
     return text;
   }
 
@@ -51,32 +51,50 @@ class HelpFormatter final : public ::CLI::Formatter {
     return fmt::format("{:{}}{}\n", name, column_width_, make_option_desc(option));
   }
 
+  // --help-all also expands nested commands, such as `fleet up`.
+  std::string make_subcommands(const ::CLI::App* app, ::CLI::AppFormatMode mode) const override {
+    return Formatter::make_subcommands(app, mode == ::CLI::AppFormatMode::Sub ? ::CLI::AppFormatMode::All : mode);
+  }
+
+  // --help shows what help.h selects, and --help-all everything.
   std::string make_help(const ::CLI::App* app, std::string name, ::CLI::AppFormatMode mode) const override {
+    if (mode != ::CLI::AppFormatMode::Normal || app->get_help_all_ptr() == nullptr) return Formatter::make_help(app, name, mode);
+    if (app->get_parent() == nullptr) return make_overview(*app);
     std::vector<const ::CLI::Option*> common;
     for (const std::string& each : common_options(name.substr(name.find(' ') + 1)))
       if (const ::CLI::Option* option = app->get_option_no_throw(each)) common.push_back(option);
-    if (common.empty() || mode != ::CLI::AppFormatMode::Normal) return Formatter::make_help(app, name, mode);
-    const auto others = app->get_options(
-        [&](const ::CLI::Option* option) { return option->nonpositional() && std::ranges::count(common, option) == 0; });
-    return make_description(app) + make_usage(app, name) + make_positionals(app) + make_group("Common options", false, common) +
-           make_group("Other options", false, others) + make_subcommands(app, mode) + "\n" + make_footer(app);
+    if (common.empty()) return Formatter::make_help(app, name, mode);
+    HelpFormatter brief = *this;
+    brief.is_brief_ = true;
+    return make_description(app) + make_usage(app, name) + brief.make_positionals(app) +
+           brief.make_group("Common options", false, common) + make_subcommands(app, mode) + "\n" +
+           brief_footer(app->get_footer()) + fmt::format("All options: {} --help-all\n", name);
   }
-};
 
-std::string overview_of(const ::CLI::App& app) {
-  std::string text = app.get_description() + "\nUsage: tideline COMMAND [OPTIONS]\n\nEveryday commands:\n";
-  for (const std::string& name : everyday_commands())
-    for (const ::CLI::App* command : app.get_subcommands([&](const ::CLI::App* each) { return each->get_name() == name; }))
-      text += fmt::format("  {:10}{}\n", name, command->get_description());
-  return text +
-         "\nStart with a camera, or with a sensor's recording:\n"
-         "  tideline watch door=rtsp://CAMERA/stream --site home\n"
-         "  tideline train --anomaly pump.csv --out pump\n"
-         "\nMore help:\n"
-         "  tideline help COMMAND   Its options and examples\n"
-         "  tideline --help         All commands\n"
-         "  tideline --help-all     All commands with their options\n";
-}
+ private:
+  std::string make_overview(const ::CLI::App& app) const {
+    const std::vector<std::string> everyday = everyday_commands();
+    std::string text = app.get_description() + "\nUsage: tideline COMMAND [OPTIONS]\n\nEveryday commands:\n";
+    for (const std::string& name : everyday)
+      for (const ::CLI::App* command : app.get_subcommands([&](const ::CLI::App* each) { return each->get_name() == name; }))
+        text += fmt::format("  {:10}{}\n", name, command->get_description());
+    text += "\nOther commands:";
+    std::string group;
+    for (const ::CLI::App* command : app.get_subcommands({})) {
+      if (std::ranges::count(everyday, command->get_name()) != 0) continue;
+      text += (command->get_group() == group ? ", " : fmt::format("\n  {:17}", command->get_group())) + command->get_name();
+      group = command->get_group();
+    }
+    return text + "\n" + make_groups(&app, ::CLI::AppFormatMode::Normal) +
+           "\nStart with a model, a camera, or a sensor's recording:\n"
+           "  tideline plan model.onnx --input photo.jpg --bandwidth 5Mbit/s --slowdown 8\n"
+           "  tideline watch door=rtsp://CAMERA/stream --site home\n"
+           "  tideline train --anomaly pump.csv --out pump\n"
+           "\nOptions and examples of a command: tideline COMMAND --help\n";
+  }
+
+  bool is_brief_ = false;  // omits exclusions, which mostly name options that are not shown
+};
 
 template <class V>
 Check made(V validator) {
@@ -347,7 +365,7 @@ void App::set_help_all_flag(const std::string& names, const std::string& help) {
 void App::parse(int argc, char** argv) {
   std::vector<std::string> words = FreeWords(*this, {argv + std::min(argc, 1), argv + argc}).take();
   if (app_->get_name() == "tideline" && (words.empty() || words.front() == "help")) {
-    if (words.size() <= 1) return fmt::print(words.empty() ? stderr : stdout, "{}", wrap_help(overview_of(*app_), help_width()));
+    if (words.size() <= 1) return fmt::print(words.empty() ? stderr : stdout, "{}", wrap_help(app_->help(), help_width()));
     words.erase(words.begin());
     // An unknown command is refused as it is without `help`.
     if (!app_->get_subcommands([&](::CLI::App* each) { return each->check_name(words.front()); }).empty())

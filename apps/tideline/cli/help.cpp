@@ -19,10 +19,10 @@ struct CommonOptions {
 };
 
 constexpr auto kCommonOptions = std::to_array<CommonOptions>({
-    {"watch", "--site --home-assistant --events --zone --rate --config --dashboard"},
-    {"init", "--input --out --force"},
-    {"plan", "--cluster --input --config --objective --plan-out --report"},
-    {"run", "--input --config --cluster --events --rate -n --verify"},
+    {"watch", "--site --home-assistant --events --classes --zone --changes --max-loss --rate --config --phone --unset"},
+    {"init", "--input --data --shape --out --force"},
+    {"plan", "--input --config --bandwidth --slowdown --cluster --objective --max-loss --plan-out --report -o"},
+    {"run", "--input --config --cluster --cuts --plan --events --rate -n --verify -o"},
     {"local up", "--out --links"},
     {"local run", "--cluster --input --config --cuts -n --verify --report"},
     {"local fleet", "--duration --simulate --report --dashboard"},
@@ -31,7 +31,7 @@ constexpr auto kCommonOptions = std::to_array<CommonOptions>({
     {"fleet up", "--dashboard --dashboard-edit --login-file --trust"},
     {"fleet submit", "--model --source --frames --rate --deadline"},
     {"operator", "--namespace --kubeconfig --cache"},
-    {"serve", "--models --listen --cluster --api-key-file"},
+    {"serve", "--models --listen --cluster --input --cuts --workers --timeout --api-key-file"},
     {"detector", "--listen --models --cluster --config"},
     {"profile", "--out --input --config --time --threads"},
     {"evaluate", "--data --config --label --target --anomaly --report"},
@@ -67,13 +67,22 @@ std::vector<std::string> help_paragraphs(std::string_view text) {
 }  // namespace
 
 std::vector<std::string> everyday_commands() {
-  return {"watch", "train", "run", "serve", "init", "inspect", "plan", "compress", "fleet", "node", "status", "doctor"};
+  return {"plan", "run", "serve", "watch", "train", "init", "inspect", "compress", "fleet", "node", "status", "doctor"};
 }
 
 std::vector<std::string> common_options(std::string_view command) {
   for (const CommonOptions& each : kCommonOptions)
     if (each.command == command) return split(each.options, ' ');
   return {};
+}
+
+std::string brief_footer(std::string_view footer) {
+  if (footer.ends_with('\n')) footer.remove_suffix(1);
+  if (footer.empty()) return "";
+  std::string text;
+  for (const std::string& line : split(footer, '\n'))
+    if (!line.starts_with("    ")) text += line + "\n";
+  return text + "\n";
 }
 
 std::size_t help_width() {

@@ -85,7 +85,7 @@ Status prepare_and_compress(Context& context, CompressArguments arguments) {
 }
 
 std::string compress_footer() {
-  std::string text = "Methods, and their options for --set (* needs tideline-train):\n";
+  std::string text = "Methods (* needs tideline-train); --help-all includes their options for --set:\n";
   for (const compression::Method& method : compression::all_methods()) {
     text += fmt::format("  {}{}: {}\n", method.name, method.needs_training ? " *" : "", method.summary);
     for (const compression::Option& option : method.options)

@@ -239,7 +239,7 @@ std::string unknown_option(const ::CLI::App& app, const std::vector<std::string>
       return "there is no option --limit here: write `limit: leakage=0.5` in the fleet's task";
     const std::vector<std::string_view> candidates(known.begin(), known.end());
     const std::string_view near = nearest(option, candidates);
-    return fmt::format("there is no option {} here{}; see tideline {}--help", printable(option),
+    return fmt::format("there is no option {} here{}; see tideline {}--help-all", printable(option),
                        near.empty() ? "" : fmt::format("; did you mean {}?", near), path.empty() ? "" : path + " ");
   }
   return "";

@@ -190,7 +190,7 @@ Rows placement_rows() {
          spec.inputs.profile_seconds = time.count() / 1e3;
          return time <= std::chrono::hours(1) ? Status() : bad_value("at most 1h", text);
        }, kNone, kCluster},
-      {"--planner", kSingle, kWord, "NAME", "Use only this planner (see `tideline plan --help`)",
+      {"--planner", kSingle, kWord, "NAME", "Use only this planner (see `tideline plan --help-all`)",
        [](Spec spec, Text text) { return store(spec.choice.planner, text); }, kPlanner, kCluster},
       {"--cuts", kSingle | kAtPlan, kList, "LAYER,...",
        "Manual placement: the last layer of each node but the last, such as Conv_44. A number is the first block of the next "
@@ -268,7 +268,7 @@ Rows goal_rows() {
       {"--exit-deadline", kAtServe | kAtLibrary, kSetting, "DURATION",
        "Each request takes the most accurate exit of model.yaml that is predicted to finish within this time",
        read_exit_deadline, kExitDeadline, kCluster},
-      {"--rate", kServices | kAtPlan, kWord, "RATE", "Requests that plans should keep up with, such as 5/s", read_rate,
+      {"--rate", kServices | kAtPlan, kWord, "RATE", "Expected request rate, such as 5/s. Reserves nothing", read_rate,
        kPlannedRate, kCluster},
       {"--keep-on-source", kSingle | kAtPlan | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Keep the input on the source: `input` keeps all blocks through the first layer with learned weights; a number of "
