@@ -196,7 +196,8 @@ class InferenceSession:
 
     def predict(self, input_feed: Mapping[str, Any] | bytes, *, timeout: float | str | None = None) -> Result:
         """As run(), but returns boxes, classes, text or values, as `config` describes them. Bytes are the model's only input."""
-        feed = {self._required[0]: input_feed} if isinstance(input_feed, bytes) else input_feed
+        names = self._required or [spec.name for spec in self._inputs]
+        feed = {names[0]: input_feed} if isinstance(input_feed, bytes) else input_feed
         seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)
         return _result(json.loads(self._session.predict(self._tensors(feed), seconds * 1000)))
 

@@ -203,15 +203,9 @@ Result<std::vector<std::string>> free_sampled_inputs(const ModelArguments& argum
   if (loaded.chain.input_cut() > 0 || !is_folder(arguments.input) || arguments.config == "-") return freed;
   TIDELINE_TRY(const Configured configured, configure(arguments));
   const std::vector<std::string> fixed = configured.fixed_inputs();
-  bool has_others = false;
-  for (const TensorSpec& input : loaded.chain.cuts.front().tensors) {
-    if (std::ranges::count(fixed, input.name) > 0) continue;
-    if (std::erase(loaded.named_inputs, input.name) > 0)
+  for (const TensorSpec& input : loaded.chain.cuts.front().tensors)
+    if (std::ranges::count(fixed, input.name) == 0 && std::erase(loaded.named_inputs, input.name) > 0)
       freed.push_back(input.name);
-    else
-      has_others = true;
-  }
-  if (!has_others) freed.clear();
   return freed;
 }
 
