@@ -7,12 +7,14 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/api/confirming_profiles.h"
 #include "control/api/profile_cache.h"
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
 #include "models/load/inputs.h"
 #include "net/transport/tls.h"
 #include "planning/choose/measure_model.h"
+#include "planning/choose/named_profiles.h"
 
 namespace tideline {
 namespace {
@@ -36,16 +38,22 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
   return [caller, folder = profiles_folder(spec.cluster), is_local, needs_all, may_lose, refine](
              const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
              const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
+    // A node with a named profile is asked only to confirm it. An emulated one follows that profile.
+    TIDELINE_TRY(const std::vector<std::string> named, profile_files(cluster, arguments.profiles));
+    const bool confirms = std::ranges::none_of(nodes, [&](std::size_t node) { return named[node].empty(); });
+    if (confirms && is_local) return std::vector<std::string>(nodes.size());
     std::vector<std::string> codecs = arguments.codecs;
     const auto inherits = [&](std::size_t node) {
       return would_inherit({folder, loaded, is_local ? "" : cluster.nodes[node].name, {}});
     };
     if (may_lose && std::ranges::any_of(nodes, inherits)) codecs.push_back(measured_codecs().front());
-    const SiteProfileOptions options{.folder = folder,
-                                     .time = Millis{arguments.profile_seconds * 1e3},
-                                     .codecs = std::move(codecs),
-                                     .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
-                                     .policy = arguments.policy};
+    const SiteProfileOptions options{
+        .folder = folder,
+        .time = Millis{arguments.profile_seconds * 1e3},
+        .codecs = std::move(codecs),
+        .may_be_short = !confirms && refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
+        .policy = arguments.policy};
+    if (confirms) return confirming_profiles(caller, cluster, nodes, arguments.model, loaded, options);
     const auto transport = make_node_transport(caller.credentials);
     const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)
                                 : site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, control);

@@ -1,11 +1,14 @@
 #include "control/launch/fleet_load.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "control/api/confirming_profiles.h"
 #include "control/coordinator/observed/link_meter.h"
+#include "control/coordinator/profile_refiner.h"
 #include "control/launch/fleet_budgets.h"
 #include "control/launch/fleet_devices.h"
 #include "control/launch/fleet_private.h"
@@ -17,9 +20,13 @@
 #include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
 #include "models/load/raw_inputs.h"
+#include "models/load/weight_bytes.h"
 #include "models/model/subnormal_weights.h"
 #include "models/model/weight_file.h"
 #include "planning/choose/inherited_profile.h"
+#include "planning/choose/named_profiles.h"
+#include "planning/choose/profile_file.h"
+#include "planning/fleet/all_cores.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
@@ -80,17 +87,55 @@ void configure_spare_models(const TaskCaller& caller, Fleet& fleet) {
   }
 }
 
+bool is_of_other_weights(const Profile* profile, const Chain& chain) {
+  return profile != nullptr && profile->model_sha256 != chain.model_sha256 && has_same_structure(*profile, chain);
+}
+
+// Checks the named profiles of other weights, and replaces those whose times no longer hold.
+Status confirm_named_profiles(const TaskCaller& caller, const Fleet& fleet, std::size_t model, const LoadedModel& loaded,
+                              Millis time, FleetProfiles& profiles) {
+  const FleetModel& listed = fleet.models[model];
+  if (listed.is_private || !listed.variant.empty()) return {};
+  std::map<std::string, std::vector<std::size_t>> users;
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node) {
+    if (!is_of_other_weights(profiles.of[model][node], loaded.chain)) continue;
+    const auto own = listed.profiles.find(fleet.cluster.nodes[node].name);
+    users[own == listed.profiles.end() ? listed.profile : own->second].push_back(node);
+  }
+  const auto profile_nodes = [&](const std::vector<std::size_t>& nodes, Millis duration) {
+    ProfileNeeds needs;
+    for (const FleetTask& task : fleet.tasks)
+      if (may_run_model(fleet, task, model)) needs.add(fleet, task);
+    return confirming_profiles(caller, fleet.cluster, nodes, arguments_of(listed), loaded,
+                               {.folder = profiles_folder(fleet.cluster_file),
+                                .time = duration,
+                                .codecs = {needs.codecs.begin(), needs.codecs.end()},
+                                .policy = sample_policy_of(fleet, model),
+                                .upload_time_max = upload_times_max(fleet, model, weight_bytes_of(loaded))});
+  };
+  for (const auto& [file, nodes] : users) {
+    TIDELINE_TRY(const Profile named, read_profile_file(file));
+    TIDELINE_TRY(const NamedProfileCheck check, check_named_profile(named, nodes, time, profile_nodes));
+    caller.note(check.note);
+    if (!check.replacement) continue;
+    for (const std::size_t node : nodes)
+      profiles.of[model][node] =
+          profiles.owned.emplace_back(std::make_shared<Profile>(as_planned(fleet, node, *check.replacement))).get();
+  }
+  return {};
+}
+
 // Profiles that the file names also serve for new weights, except under a tolerance, which needs the errors of codecs.
-Status inherit_named_profiles(const Fleet& fleet, std::size_t model, std::optional<LoadedModel>& loaded, FleetProfiles& profiles,
-                              const Control& control) {
+Status inherit_named_profiles(const TaskCaller& caller, const Fleet& fleet, std::size_t model, Profiling profiling, Millis time,
+                              std::optional<LoadedModel>& loaded, FleetProfiles& profiles) {
   const auto has_tolerance = [&](const FleetTask& task) {
     return task.model == full_model_of(fleet, model) && task.tolerance > 0;
   };
   if (loaded || std::ranges::any_of(fleet.tasks, has_tolerance)) return {};
-  TIDELINE_TRY(loaded, load_model_of(fleet, model, control, profiles.of[model]));
+  TIDELINE_TRY(loaded, load_model_of(fleet, model, caller.control, profiles.of[model]));
+  if (profiling != Profiling::kLocal) TIDELINE_CHECK_OK(confirm_named_profiles(caller, fleet, model, *loaded, time, profiles));
   for (const Profile*& profile : profiles.of[model]) {
-    if (profile == nullptr || profile->model_sha256 == loaded->chain.model_sha256 || !has_same_structure(*profile, loaded->chain))
-      continue;
+    if (!is_of_other_weights(profile, loaded->chain)) continue;
     auto inherited = std::make_shared<Profile>(*profile);
     inherit_profile(*loaded, *inherited);
     profile = profiles.owned.emplace_back(std::move(inherited)).get();
@@ -195,7 +240,8 @@ Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Pro
       std::erase_if(measured.tasks, [&](const FleetTask& task) { return task.model == pending.model; });
   TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
   for (std::size_t m = 0; m < fleet.models.size(); ++m)
-    TIDELINE_CHECK_OK(inherit_named_profiles(fleet, m, added.models[m], profiles, caller.control));
+    TIDELINE_CHECK_OK(
+        inherit_named_profiles(caller, fleet, m, profiling, Millis{profile_seconds * 1e3}, added.models[m], profiles));
   TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));
   for (std::size_t m = 0; m < models.size(); ++m) TIDELINE_CHECK_OK(keep_raw_inputs(fleet, m, models[m]));
   for (const LoadedModel& loaded : models)

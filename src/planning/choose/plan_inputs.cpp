@@ -19,6 +19,7 @@
 #include "planning/choose/host_now.h"
 #include "planning/choose/inherited_profile.h"
 #include "planning/choose/measure_model.h"
+#include "planning/choose/named_profiles.h"
 #include "planning/choose/node_caches.h"
 #include "planning/choose/profile_file.h"
 #include "planning/choose/saved_plan.h"
@@ -38,30 +39,6 @@ Result<Profile> load_profile(const std::string& path) {
   if (path != kStandardInput) return read_profile_file(path);
   TIDELINE_TRY(const std::string text, read_source(path, limits::kConfigFileBytesMax));
   return parse_profile(text, source_name(path));
-}
-
-// The file of each node; empty: none was given.
-Result<std::vector<std::string>> profile_files(const Cluster& cluster, const std::vector<std::string>& options) {
-  std::vector<std::string> files;
-  std::string everyone;
-  for (const Node& node : cluster.nodes) files.push_back(node.profile);
-  for (const std::string& option : options) {
-    const std::size_t equals = option.find('=');
-    const std::string name = option.substr(0, equals);
-    const auto node = std::find_if(cluster.nodes.begin(), cluster.nodes.end(), [&](const Node& n) { return n.name == name; });
-    if (equals != std::string::npos && node != cluster.nodes.end()) {
-      files[static_cast<std::size_t>(node - cluster.nodes.begin())] = option.substr(equals + 1);
-    } else if (everyone.empty()) {
-      everyone = option;
-    } else {
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("--profile {}: write NODE=FILE with a node of the cluster, or one FILE for all nodes", printable(option))};
-    }
-  }
-  for (std::string& file : files)
-    if (file.empty()) file = everyone;
-  return files;
 }
 
 std::string input_name_of(const Chain& chain) {
@@ -177,7 +154,27 @@ void use_input_sizes(const Chain& chain, Profile& profile) {
   for (std::size_t cut = 0; cut < std::min(end, profile.cuts.size()); ++cut) profile.cuts[cut].bytes = chain.cuts[cut].bytes;
 }
 
-Status inherit_profiles(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
+Status confirm_or_replace(const Cluster& cluster, PlanInputArguments arguments, const LoadedModel& loaded, const Control& control,
+                          Profile& named, PlanInputs& inputs) {
+  std::vector<std::size_t> users;
+  for (std::size_t node = 0; node < inputs.by_node.size(); ++node)
+    if (inputs.by_node[node] == &named) users.push_back(node);
+  const Millis full_time{arguments.profile_seconds * 1e3};
+  const auto profile_nodes = [&](const std::vector<std::size_t>& nodes, Millis time) -> Result<std::vector<std::string>> {
+    if (!arguments.find_profiles || arguments.measures_here) return std::vector<std::string>(nodes.size());
+    arguments.profile_seconds = time.count() / 1e3;
+    const auto files = arguments.find_profiles(cluster, nodes, arguments, loaded, control);
+    TIDELINE_CHECK_OK(control.check());
+    return files ? *files : std::vector<std::string>(nodes.size());
+  };
+  TIDELINE_TRY(NamedProfileCheck check, check_named_profile(named, users, full_time, profile_nodes));
+  inputs.notes.push_back(std::move(check.note));
+  if (check.replacement) named = std::move(*check.replacement);
+  return {};
+}
+
+Status inherit_profiles(const Cluster& cluster, const PlanInputArguments& arguments, const LoadedModel& loaded,
+                        const Control& control, PlanInputs& inputs) {
   const Chain& chain = loaded.chain;
   for (const auto& profile : inputs.profiles) {
     if (chain.sha256 == profile->chain_sha256 && chain.cuts.size() == profile->cuts.size()) continue;
@@ -188,17 +185,16 @@ Status inherit_profiles(const PlanInputArguments& arguments, const LoadedModel& 
                              : "are cut differently (shapes, input section or cut width)");
     // The same model differs only in how many boxes its sample had.
     if (chain.model_sha256 != profile->model_sha256)
-      inputs.notes.push_back(
-          fmt::format("the profile ({}, {}) is for the same architecture with different weights; using its times",
-                      printable(profile->model_name), printable(profile->date)));
+      TIDELINE_CHECK_OK(confirm_or_replace(cluster, arguments, loaded, control, *profile, inputs));
     inherit_profile(loaded, *profile);
   }
   return {};
 }
 
-Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loaded, PlanInputs& inputs) {
+Status check_chain(const Cluster& cluster, const PlanInputArguments& arguments, const LoadedModel& loaded, const Control& control,
+                   PlanInputs& inputs) {
   const Chain& chain = loaded.chain;
-  TIDELINE_CHECK_OK(inherit_profiles(arguments, loaded, inputs));
+  TIDELINE_CHECK_OK(inherit_profiles(cluster, arguments, loaded, control, inputs));
   inputs.input_name = input_name_of(chain);
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
   for (const auto& each : inputs.profiles) {
@@ -217,7 +213,7 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
 // Whether the profiles are the model's, and its hosts as fast as they say.
 Status check_loaded(const Cluster& cluster, const PlanInputArguments& arguments, const LoadedModel& loaded,
                     const Control& control, PlanInputs& inputs) {
-  TIDELINE_CHECK_OK(check_chain(arguments, loaded, inputs));
+  TIDELINE_CHECK_OK(check_chain(cluster, arguments, loaded, control, inputs));
   if (!arguments.compares_host) return {};
   TIDELINE_TRY(inputs.hosts_now, hosts_now(loaded, cluster, inputs, control));
   return {};
@@ -379,7 +375,7 @@ Status complete_profiles(const Cluster& cluster, const PlanInputArguments& argum
   if (!is_complete(inputs) && arguments.find_profiles && !arguments.measures_here && arguments.profile_out.empty())
     TIDELINE_CHECK_OK(find_missing(cluster, arguments, *model, control, inputs));
   if (!is_complete(inputs)) {
-    TIDELINE_CHECK_OK(inherit_profiles(arguments, *model, inputs));
+    TIDELINE_CHECK_OK(inherit_profiles(cluster, arguments, *model, control, inputs));
     TIDELINE_CHECK_OK(measure_missing(cluster, arguments, *model, control, inputs));
     for (const auto& profile : inputs.profiles) check_exits(*model, *profile);
     note_gates(model->gates, inputs);
