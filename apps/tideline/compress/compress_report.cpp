@@ -10,6 +10,8 @@
 
 #include "core/base/module_tags.h"
 #include "core/base/text.h"
+#include "models/load/measured_weights.h"
+#include "models/model/model.h"
 
 namespace tideline::app {
 namespace {
@@ -233,6 +235,9 @@ void print_compression(const Context& context, const compression::Request& reque
   std::vector<std::string_view> names;
   for (const compression::AppliedMethod& applied : outcome.applied) names.push_back(applied.method);
   const std::string quoted = nlohmann::json(file_name_of(out)).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  if (const Result<Model> original = Model::load(request.model.model))
+    fmt::print("To have the variant refused after retraining, set in the original's model.yaml:\n  {}",
+               measured_weights_line(original->sha256()));
   fmt::print("As a variant in the original's model.yaml:\n  variants: [{{name: {}, model: {}, accuracy: {:.4f}}}]\n",
              fmt::join(names, "-"), printable(quoted, 400), outcome.variant_accuracy);
 }

@@ -228,8 +228,10 @@ nlohmann::json json_of(const Measured& measured, const Row& row) {
   return json;
 }
 
-std::string json_text(const Measured& measured, const std::vector<Row>& rows, ExitMeasure by, std::size_t samples) {
+std::string json_text(const Measured& measured, const std::vector<Row>& rows, ExitMeasure by, std::size_t samples,
+                      const Sha256& model) {
   nlohmann::json json{{"samples", samples},
+                      {"model_sha256", model.hex()},
                       {"measure", to_string(by)},
                       {"time_ms", measured.without_exits.count()},
                       {"flops", measured.flops_without_exits},
@@ -285,7 +287,8 @@ Status evaluate_exits(const Context& context, const ExitsQuestion& question, con
   TIDELINE_TRY(const ModelConfig config, parse_model_config(yaml, question.config));
   TIDELINE_TRY(const Measured measured, measure(context, question, configured, data, options));
   const std::vector<Row> rows = rows_of(measured, data, config.gates, question.measure);
-  const std::string json = json_text(measured, rows, question.measure, data.size());
+  TIDELINE_TRY(const Model model, read_model(question.model, {}));
+  const std::string json = json_text(measured, rows, question.measure, data.size(), model.sha256());
   if (!question.curve.empty()) TIDELINE_CHECK_OK(write_file_atomic(question.curve, json + "\n"));
   if (context.output == Output::kJson) {
     fmt::print("{}\n", json);

@@ -17,6 +17,7 @@
 #include "core/yaml_edit/yaml_edit.h"
 #include "models/input/picture_batch.h"
 #include "models/load/inputs.h"
+#include "models/load/measured_weights.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/signal_input.h"
@@ -88,8 +89,8 @@ class Collecting {
         TIDELINE_TRY(ModelConfig parsed, parse_model_config(config, arguments_.config));
         constants_ = std::move(parsed.constants);
       }
-      // Gates, variants, values and the margin change no block, and nodes of earlier releases refuse them.
-      config = without_score_margin(config, loaded_.chain.output_steps);
+      // Gates, variants, values, the hash and the margin change no block, and nodes of earlier releases refuse them.
+      config = without_score_margin(without_measured_weights(config), loaded_.chain.output_steps);
       add(FileKind::kConfig, "", with_step_size(without_gates(without_variants(without_values(config)))));
     }
     TIDELINE_CHECK_OK(sample == ProfileSample::kSynthetic ? add_synthetic_sample() : add_sample());

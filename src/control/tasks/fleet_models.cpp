@@ -6,6 +6,7 @@
 
 #include "control/api/private_task.h"
 #include "core/base/error_reason.h"
+#include "models/load/measured_weights.h"
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
@@ -102,6 +103,9 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
 
 Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
   const FleetModel& model = fleet.models[task.model];
+  if (loaded.chain.noise || (task.min_accuracy && !task.max_loss))
+    TIDELINE_CHECK_OK(
+        check_measured_weights(model.config, loaded.chain.noise ? "noise" : "accuracy", loaded.chain.model_sha256, model.file));
   const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;
   const Status checked = has_data && task.devices.empty() ? check_real_inputs(loaded) : Status();
   return checked ? checked : with_context(checked.error(), fmt::format("[fleet] task '{}'", task.name));

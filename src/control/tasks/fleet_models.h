@@ -35,7 +35,8 @@ SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model);
 // kInvalidArgument if the task limits leakage, and its measurement is not of the loaded model.
 Status check_leakage_file(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
 
-// kInvalidArgument if the task's real data would be combined with synthetic values (models/load/real_inputs.h).
+// kInvalidArgument if the task's real data would be combined with synthetic values (models/load/real_inputs.h), or if it
+// relies on figures of model.yaml that are for other weights (models/load/measured_weights.h).
 Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
 
 }  // namespace tideline::fleet

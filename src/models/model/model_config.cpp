@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/first_release.h"
+#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
@@ -64,6 +65,14 @@ Result<std::vector<ExitSection>> read_exits(const YamlNode& node) {
     exits.push_back(std::move(exit));
   }
   return exits;
+}
+
+// It is compared only where a plan relies on it (models/load/measured_weights.h).
+Status check_model_hash(const YamlNode& node) {
+  if (!node.present()) return {};
+  TIDELINE_TRY(const std::string hex, node.text());
+  if (!parse_sha256(hex)) return node.error("expected the 64 hexadecimal digits that `tideline inspect` prints as sha256");
+  return {};
 }
 
 Result<VariantSection> read_variant(const YamlNode& item, const ModelConfig& config) {
@@ -182,6 +191,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
   const YamlNode state = map.optional("state");
   const YamlNode constants = map.optional("constants");
   const YamlNode noise = map.optional("noise");
+  TIDELINE_CHECK_OK(check_model_hash(map.optional("model_sha256")));
   if (!noise.present() && has_unread_noise(yaml))
     return root.error("`noise` stands after `---` or `...`, where it is not read: remove that marker");
   TIDELINE_CHECK_OK(map.finish());

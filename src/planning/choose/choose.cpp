@@ -12,6 +12,7 @@
 #include "core/codec/codec.h"
 #include "core/codec/video.h"
 #include "models/load/block_names.h"
+#include "models/load/measured_weights.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
@@ -139,6 +140,13 @@ Result<std::optional<double>> load_usable_variants(const PlanChoice& choice, con
   if (least) TIDELINE_CHECK_OK(load_variants(loaded, arguments, *least, control));
   if (given) TIDELINE_CHECK_OK(variant_of(loaded, given->variant));
   return least;
+}
+
+// Whether the figures of model.yaml that the choice relies on are of these weights. A budget measures its own accuracies.
+Status check_config_figures(const PlanChoice& choice, const ModelArguments& model, const Sha256& in_use, bool has_noise) {
+  const bool needs_accuracy = choice.question.may_lose_accuracy() && !choice.max_loss;
+  if (!has_noise && !needs_accuracy) return {};
+  return check_measured_weights(model.config, has_noise ? "noise" : "accuracy", in_use, model.model);
 }
 
 // Pictures may then travel in the codec "video" too.
@@ -448,7 +456,9 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   const bool chooses_codecs = choice.question.tolerance > 0.0 && !choice.is_given() && choice.codecs.empty();
   if (chooses_codecs) restricted.codecs.insert(restricted.codecs.end(), measured_codecs().begin(), measured_codecs().end());
   TIDELINE_TRY(answer.inputs, load_plan_inputs(cluster, restricted, loaded, control));
-  if (answer.inputs.by_node[0]->noise_cut > 0) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
+  const bool has_noise = answer.profile().noise_cut > 0;
+  TIDELINE_CHECK_OK(check_config_figures(choice, arguments.model, answer.profile().model_sha256, has_noise));
+  if (has_noise) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
   answer.inputs.result_to = result_to;
   // Early answers come to the source: `run` takes no gates with another place.
   if (result_to != ResultTo::kSource)
@@ -523,6 +533,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   PlanAnswer answer;
   // With a plan in hand nothing needs to be measured; without profiles there is then nothing to predict from.
   if (given && arguments.profiles.empty() && !choice.measures_given) {
+    TIDELINE_CHECK_OK(check_config_figures(choice, arguments.model, loaded->chain.model_sha256, loaded->chain.noise.has_value()));
     answer.inputs.result_to = given->result_to;
     if (!loaded->variants.empty() && given->variant.empty())
       answer.inputs.notes.emplace_back("the variants of model.yaml are not used: the given placement is of the full model");
@@ -542,7 +553,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   std::optional<ExitCurve> curve;
   // A model with a budget has no exits, and is planned again without its files.
   if (accuracy && !given && choice.exit.empty() && !choice.max_loss) {
-    TIDELINE_TRY(curve, curve_of(arguments.model.config));
+    TIDELINE_TRY(curve, curve_of(arguments.model, answer.profile().model_sha256));
   }
   if (curve)
     TIDELINE_CHECK_OK(choose_threshold(*curve, *accuracy, loaded, answer.inputs));

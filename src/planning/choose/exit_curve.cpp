@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
+#include "models/load/measured_weights.h"
 #include "models/model/model_config.h"
 #include "planning/planner/question.h"
 
@@ -60,6 +61,12 @@ Result<ExitCurve> parse_exit_curve(std::string_view json, std::string_view name)
   const auto known = std::find_if(kMeasures.begin(), kMeasures.end(), [&](ExitMeasure one) { return to_string(one) == measure; });
   if (known == kMeasures.end()) return map.error("measure", "expected entropy, margin or probability");
   curve.measure = *known;
+  if (map.has("model_sha256")) {
+    TIDELINE_TRY(const std::string hex, map.text("model_sha256"));
+    const Result<Sha256> hash = parse_sha256(hex);
+    if (!hash) return map.error("model_sha256", "expected 64 hexadecimal digits");
+    curve.model_sha256 = *hash;
+  }
   TIDELINE_TRY(const nlohmann::json* points, map.array("thresholds"));
   if (points->empty() || points->size() > kPointsMax)
     return map.error("thresholds", fmt::format("expected 1 to {} thresholds", kPointsMax));
@@ -77,7 +84,8 @@ Result<ExitCurve> parse_exit_curve(std::string_view json, std::string_view name)
   return curve;
 }
 
-Result<std::optional<ExitCurve>> curve_of(const std::string& config) {
+Result<std::optional<ExitCurve>> curve_of(const ModelArguments& model, const Sha256& in_use) {
+  const std::string& config = model.config;
   if (config.empty() || config == "-") return std::optional<ExitCurve>();
   TIDELINE_TRY(const std::string yaml, read_source(config, limits::kYamlFileBytesMax));
   TIDELINE_TRY(const ModelConfig parsed, parse_model_config(yaml, source_name(config)));
@@ -85,6 +93,10 @@ Result<std::optional<ExitCurve>> curve_of(const std::string& config) {
   const std::string path = (std::filesystem::path(config).parent_path() / parsed.exit_curve).string();
   TIDELINE_TRY(const std::string json, read_file(path, limits::kConfigFileBytesMax));
   TIDELINE_TRY(ExitCurve curve, parse_exit_curve(json, printable(path, 400)));
+  if (curve.model_sha256 && !has_measured_weights(*curve.model_sha256, in_use, model.model))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the exit curve {} is for other weights: run `tideline evaluate --exits --curve` again",
+                             printable(path, 400))};
   return std::optional(std::move(curve));
 }
 

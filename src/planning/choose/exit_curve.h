@@ -26,15 +26,17 @@ struct ExitCurve {
     bool operator==(const Point&) const = default;
   };
   ExitMeasure measure = ExitMeasure::kEntropy;
-  std::vector<Point> points;  // at least one, each with the same exits
+  std::vector<Point> points;                // at least one, each with the same exits
+  std::optional<Sha256> model_sha256 = {};  // of the measured weights, if the file says
   bool operator==(const ExitCurve&) const = default;
 };
 
 // kInvalidArgument names the place.
 Result<ExitCurve> parse_exit_curve(std::string_view json, std::string_view name);
 
-// Of the file that this model.yaml names, beside it; nothing where it names none, and for standard input.
-Result<std::optional<ExitCurve>> curve_of(const std::string& config);
+// Of the file that the model.yaml names, beside it; nothing where it names none, and for standard input.
+// kInvalidArgument if it was measured with other weights than those `in_use`.
+Result<std::optional<ExitCurve>> curve_of(const ModelArguments& model, const Sha256& in_use);
 
 // Where most requests leave of the points with at least that accuracy; the most accurate one where none has it.
 const ExitCurve::Point& loosest_within(const ExitCurve& curve, double accuracy);

@@ -15,6 +15,7 @@
 #include "models/data/class_folders.h"
 #include "models/data/data_set.h"
 #include "models/engine/probe.h"
+#include "models/load/measured_weights.h"
 #include "models/model/chain.h"
 #include "train/exits/head.h"
 #include "train/job/job_data.h"
@@ -132,6 +133,7 @@ std::string config_of(const AddedExit& added, const Job& job, const DataSet& dat
   const std::vector<std::int64_t>& shape = model.graph().tensor(model.graph().inputs.front()).spec.shape;
   const std::optional<InputSection> input = job.input ? job.input : grey_input_section(job, shape, data);
   if (input) yaml += input_line(*input);
+  yaml += measured_weights_line(model.sha256());
   yaml += fmt::format("accuracy: {:.4f}\nexits:\n", at_least(added.accuracy));
   for (const AddedExit::Exit& exit : added.exits)
     yaml += fmt::format("  - {{output: {}, accuracy: {:.4f}}}\n", nlohmann::json(exit.output).dump(), at_least(exit.accuracy));

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/name.h"
+#include "models/load/measured_weights.h"
 #include "models/model/logits.h"
 #include "models/output/value_section.h"
 #include "train/job/job_data.h"
@@ -132,7 +133,7 @@ Result<ServedFiles> make_served_files(const Job& job, const std::string& trained
   }
   if (!job.target.is_regression()) {
     TIDELINE_TRY(const std::string classes, classes_yaml(job, trained, width, report));
-    files.config += classes;
+    files.config += measured_weights_line(sha256(trained)) + classes;
     files.onnx = trained;
     return files;
   }
@@ -142,6 +143,7 @@ Result<ServedFiles> make_served_files(const Job& job, const std::string& trained
       files.notes.push_back("no final evaluation: " + evaluated.error().message);
   if (!has_served_files(job)) return files;
   files.onnx = std::move(served);
+  if (job.noise) files.config += measured_weights_line(sha256(files.onnx));
   if (job.target.kind == TargetKind::kValues) {
     files.config += targets_yaml(job.target);
   } else if (files.anomaly) {

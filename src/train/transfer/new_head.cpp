@@ -14,6 +14,7 @@
 #include "core/report/table.h"
 #include "models/data/distil.h"
 #include "models/data/listed_pictures.h"
+#include "models/load/measured_weights.h"
 #include "models/model/model_config.h"
 #include "train/exits/head.h"
 #include "train/strategy/draw.h"
@@ -272,7 +273,8 @@ Result<NewHead> train_new_head(Model model, InputSection section, const NewHeadR
   const NewHeadFiles files = new_head_files(request.out);
   TIDELINE_CHECK_OK(make_folders(request.out));
   TIDELINE_CHECK_OK(write_file_atomic(files.model, whole));
-  TIDELINE_CHECK_OK(write_file_atomic(files.config, head_config(section, classes, made.accuracy)));
+  TIDELINE_CHECK_OK(
+      write_file_atomic(files.config, head_config(section, classes, made.accuracy) + measured_weights_line(sha256(whole))));
   TIDELINE_CHECK_OK(write_file_atomic(files.results, results));
   return made;
 }
