@@ -1,5 +1,6 @@
 """train --new-head on small models of several kinds. `evaluate`, `local run` and NumPy judge the files that it writes."""
 import csv
+import hashlib
 import json
 import pathlib
 import shutil
@@ -103,6 +104,8 @@ class NewHead(Case):
                 self.assertEqual((made["features"], made["accuracy"]), (features, 1))
                 self.assertEqual([(each["train"], each["test"]) for each in made["classes"]], [(10, 0), (10, 4), (10, 4)])
                 self.assertEqual(self.result("evaluate pets/model.onnx --config pets/model.yaml --data images:other")["accuracy"], 1)
+                weights = hashlib.sha256((self.folder / "pets/model.onnx").read_bytes()).hexdigest()
+                self.assertIn(f'model_sha256: "{weights}"', (self.folder / "pets/model.yaml").read_text())
 
     def test_mistakes_are_named_and_the_input_is_kept(self) -> None:
         write_model(self.folder / "model.onnx", "float")

@@ -320,6 +320,9 @@ class Training(NoiseTest):
         weights = {each.name: numpy_helper.to_array(each) for each in trained.graph.initializer}
         numpy.testing.assert_array_equal(weights["frozen"], numpy.eye(2))
         numpy.save(self.folder / "x.npy", numpy.ones((1, 2), numpy.float32))
+        plan = "--config noisy/model.yaml --input x.npy --bandwidth 1Mbit/s --profile-time 20ms"
+        self.tideline(f"plan noisy/model.onnx {plan}")
+        self.assertIn("is for other weights", self.tideline(f"plan m.onnx {plan}", exit_code=3).stderr)
         inspected = self.tideline("inspect noisy/model.onnx --config noisy/model.yaml --input x.npy -o json")
         self.assertAlmostEqual(json.loads(inspected.stdout)["noise"]["clip"], 1.02, delta=0.15)
 

@@ -211,6 +211,18 @@ class PreviousRelease(unittest.TestCase):
         run.recover()
         return run
 
+    def test_old_nodes_profile_a_config_with_a_hash_and_run_its_plan_with_new_weights(self):
+        with self.site("new", "old", "old") as site:
+            site.start_nodes()
+            site.run("zoo", "lenet5")
+            write_json(site.folder / "net.yaml", {"model_sha256": "a" * 64, "accuracy": 0.9})
+            model = "lenet5.onnx --config net.yaml"
+            planned = site.call(f"plan {model} --cluster site.yaml --profile-time 0.1 --split --plan-out plan.json")
+            self.assertIn("saved in site.yaml.profiles", planned.stderr)
+            (site.folder / "lenet5.onnx").unlink()
+            site.run("zoo", "lenet5", "--seed", "7")
+            self.assertTrue(site.json(f"run {model} {RUN} --plan plan.json --verify")["verified"])
+
     def test_split_runs_codecs_and_tiles_equal_the_whole_model(self):
         for mix in MIXES:
             with self.site(*mix) as site:

@@ -3,6 +3,7 @@
 SEED selects other weights and inputs. With WITH_PACKAGE=1, as in tests/packages/run, the Python package runs each plan too.
 """
 import dataclasses
+import hashlib
 import importlib
 import json
 import os
@@ -20,6 +21,8 @@ from served import Reply, Server
 SEED = int(os.environ.get("SEED", "124"))
 MODEL = "net.onnx --input sample --cluster site.yaml"
 PLAN = f"plan {MODEL} --profile-time 20ms --plan-out plan.json"
+FLEET = "fleet up fleet.yaml --profile-time 100ms"
+NOISE = {"noise": {"after": "Relu_b", "mechanism": "gaussian", "epsilon": 1, "delta": 1e-5, "clip": 1}}
 onnxruntime.set_default_logger_severity(3)
 
 
@@ -114,6 +117,12 @@ class AnySize(TwoNodes):
         self.assert_serves(service, feeds)
         self.assertIn("takes images on the cluster: split after Relu_b", service.output)
 
+    def test_an_empty_request_gets_the_result_of_a_sample_folder(self) -> None:
+        sample = self.prepare(TEXT)[0]
+        service = self.serve(f"{MODEL} --cuts e")
+        self.assertTrue(self.is_right(self.outputs(service, {}), sample))
+        self.assertIn(b"'ids' is missing", infer(service, {"mask": sample["mask"]}).body)
+
     def test_an_input_that_all_samples_share_is_optional(self) -> None:
         sample, other, _ = self.prepare(TEXT)
         (self.folder / "sample/ids.npy").rename(self.folder / "sample/first.npy")
@@ -130,6 +139,12 @@ class NewWeights(TwoNodes):
     def favour_codecs(self) -> None:
         site = self.folder / "site.yaml"
         site.write_text(site.read_text().replace('"slowdown": 1000', '"slowdown": 1'))
+
+    def write_fleet(self, **model: str) -> None:
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "site.yaml",
+            "models": [{"name": "net", "file": "net.onnx", "input": "sample/x.npy"} | model],
+            "tasks": [{"name": "task", "model": "net", "source": "gateway", "rate": "1/s", "deadline": "30s"}]})
 
     def test_an_update_and_a_rollback_keep_the_plan_and_fail_no_request(self) -> None:
         feed = self.prepare(TEXT)[1]
@@ -168,16 +183,63 @@ class NewWeights(TwoNodes):
             self.assertEqual(self.saved_plan()["scope"]["weight_limits"], limits)
         self.tideline("plan --cluster site.yaml --profile profile.json --split --plan-out plan.json")
         self.tideline(f"run {MODEL} --plan plan.json -n 1 --verify")
-        write_json(self.folder / "fleet.yaml", {
-            "version": 1, "cluster": "site.yaml",
-            "models": [{"name": "net", "file": "net.onnx", "input": "sample/x.npy", "profiles": "profile.json"}],
-            "tasks": [{"name": "task", "model": "net", "source": "gateway", "rate": "1/s", "deadline": "30s"}]})
-        self.assertEqual(self.new_command("fleet up fleet.yaml", ready="1 of 1 tasks run").start().stop(), 0)
+
+    def test_a_named_profile_is_confirmed_or_replaced_by_its_own_host(self) -> None:
+        self.prepare(PLAIN)
+        self.tideline("profile net.onnx --input sample --time 20ms --out profile.json")
+        profile = json.loads((self.folder / "profile.json").read_text())
+        plan = f"{PLAN} --profile profile.json -o json"
+        latency = self.tideline(plan).json()["latency_ms"]
+        slow = {"whole_ms": 50, "blocks": [block | {"time_ms": 10} for block in profile["blocks"]]}
+        self.write_fleet(profiles="profile.json")
+        self.train(PLAIN, 1)
+        for edit, note in (({}, "a short run has confirmed"), (slow | {"host": "other"}, "no node on its host"),
+                           (slow, "using a new one")):
+            with self.subTest(note):
+                write_json(self.folder / "profile.json", profile | edit)
+                planned = self.tideline(plan)
+                self.assertIn(note, planned.stderr)
+                self.assertEqual(planned.json()["latency_ms"] > latency + 25, "host" in edit)
+                fleet = self.new_command(FLEET, ready="1 of 1 tasks run").start()
+                self.assertEqual(fleet.stop(), 0)
+                self.assertIn(note, fleet.output)
+
+    def test_the_figures_of_a_config_need_its_weights(self) -> None:
+        self.prepare(PLAIN)
+        measured = {"model_sha256": hashlib.sha256((self.folder / "net.onnx").read_bytes()).hexdigest(), "accuracy": 0.9}
+        write_json(self.folder / "plain.yaml", measured)
+        write_json(self.folder / "noisy.yaml", measured | NOISE)
+        self.write_fleet(config="noisy.yaml")
+        lines = (f"{PLAN} --config plain.yaml --limit accuracy=0.5", f"{PLAN} --config noisy.yaml",
+                 f"run {MODEL} --config noisy.yaml --cuts noise -n 1")
+        for line in lines:
+            self.tideline(line)
+        self.train(PLAIN, 1)
+        for line in (*lines, FLEET):
+            self.assertIn("is for other weights", self.tideline(line, exit_code=3).stderr)
+        self.tideline(f"{PLAN} --config plain.yaml")
+        write_json(self.folder / "plain.yaml", {"model_sha256": "new"})
+        self.assertIn("64 hexadecimal", self.tideline(f"{PLAN} --config plain.yaml", exit_code=3).stderr)
+
+    def test_an_exit_curve_needs_its_weights_if_it_names_them(self) -> None:
+        for stored in ("exits-9ef209c", "measured-weights-1"):
+            shutil.copytree(ROOT / "tests/stored" / stored, self.folder, dirs_exist_ok=True)
+        self.tideline("evaluate model.onnx --config model.yaml --data images:images --exits --curve new.json")
+        plan = "plan model.onnx --input images/left --cluster site.yaml --profile-time 20ms --limit accuracy=0.5 --config"
+        self.tideline(f"{plan} measured.yaml")
+        model = onnx.load(self.folder / "model.onnx")
+        weights = max(model.graph.initializer, key=lambda tensor: len(tensor.dims))
+        weights.CopyFrom(onnx.numpy_helper.from_array(-onnx.numpy_helper.to_array(weights), weights.name))
+        onnx.save(model, self.folder / "model.onnx")
+        self.assertIn("accuracy in measured.yaml", self.tideline(f"{plan} measured.yaml", exit_code=3).stderr)
+        self.tideline(f"{plan} gated.yaml")
+        for curve in ("curve.json", "new.json"):
+            shutil.copy(self.folder / curve, self.folder / "exits.json")
+            self.assertIn("exits.json is for other weights", self.tideline(f"{plan} gated.yaml", exit_code=3).stderr)
 
     def test_what_depends_on_the_weights_is_refused(self) -> None:
         self.favour_codecs()
-        write_json(self.folder / "noisy.yaml",
-                   {"noise": {"after": "Relu_b", "mechanism": "gaussian", "epsilon": 1, "delta": 1e-5, "clip": 1}})
+        write_json(self.folder / "noisy.yaml", NOISE)
         for limit, question, config in (("tolerance", "--tolerance 0.1", ""), ("accuracy", "--limit accuracy=0.5", ""),
                                         ("noise", "", "--config noisy.yaml")):
             with self.subTest(limit):
