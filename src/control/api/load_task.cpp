@@ -87,7 +87,8 @@ Result<RequestModel> load_for_requests(const TaskSpec& spec, const TaskCaller& c
   const ModelArguments& named = spec.inputs.model;
   if (spec.engine) TIDELINE_CHECK_OK(check_engine_options(*spec.engine));
   if (spec.cluster.empty() && named.config.empty() && named.input.empty()) return load_uncut_model(named);
-  TIDELINE_TRY(RequestModel model, load_request_model(named, spec.dynamic_shapes, caller.control, spec.choice.cuts));
+  TIDELINE_TRY(RequestModel model,
+               load_request_model(named, spec.dynamic_shapes, caller.control, spec.choice.cuts, spec.choice.split));
   if (!spec.cluster.empty() && !model.note.empty()) caller.note(model.note);
   return model;
 }

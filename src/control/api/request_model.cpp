@@ -159,13 +159,14 @@ bool has_named_cuts(const LoadedModel& loaded, const std::vector<std::string>& c
 }
 
 // `plan` and `profile` cut a model at the sizes of its sample. `fixed` loads it as they do.
-Status take_planned_blocks(const ModelArguments& fixed, const std::vector<std::string>& cuts, LoadedModel& open,
+Status take_planned_blocks(const ModelArguments& fixed, const std::vector<std::string>& cuts, bool splits, LoadedModel& open,
                            const Control& control) {
   const std::vector<Sha256>& known = fixed.known_chains;
   const bool has_blocks = known.empty() ? has_named_cuts(open, cuts) || (!fixed.cut_width && width_for_layers(open, cuts))
                                         : std::ranges::count(known, open.chain.sha256) > 0;
   // Exits and caches refer to the tensors of the present cuts.
-  if (has_blocks || !open.exits.empty() || !open.gates.empty()) return {};
+  const bool is_optional = splits && known.empty() && cuts.empty();
+  if ((has_blocks && !is_optional) || !open.exits.empty() || !open.gates.empty()) return {};
   Result<LoadedModel> planned = load_model(fixed, control);
   if (!planned) return control.check();
   const Graph& graph = planned->model.graph();
@@ -173,8 +174,10 @@ Status take_planned_blocks(const ModelArguments& fixed, const std::vector<std::s
   // The file may have been replaced between the two loads.
   const bool is_same = planned->chain.model_sha256 == open.chain.model_sha256 &&
                        std::ranges::equal(graph.ops, open.model.graph().ops, {}, &Op::name, &Op::name);
-  if (!is_meant || !is_same) return {};
-  TIDELINE_TRY(open.chain, open_chain(open.model.graph(), std::move(planned->chain)));
+  if (!is_meant || !is_same || planned->chain.sha256 == open.chain.sha256) return {};
+  Result<Chain> carried = open_chain(open.model.graph(), std::move(planned->chain));
+  if (!carried) return is_optional ? Status() : carried.error();
+  open.chain = std::move(*carried);
   open.cut_width = planned->cut_width;
   open.width_note = std::move(planned->width_note);
   return {};
@@ -183,7 +186,7 @@ Status take_planned_blocks(const ModelArguments& fixed, const std::vector<std::s
 }  // namespace
 
 Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_open, const Control& control,
-                                        const std::vector<std::string>& cuts) {
+                                        const std::vector<std::string>& cuts, bool splits) {
   // Standard input can be read only once.
   if ((!arguments.input.empty() && !keeps_open) || arguments.model == "-" || arguments.config == "-") {
     TIDELINE_TRY(LoadedModel loaded, load_model(arguments, control));
@@ -194,7 +197,7 @@ Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_ope
   if (model.arguments.shapes == arguments.shapes) return model;
   ModelArguments fixed = model.arguments;
   fixed.shapes = std::move(arguments.shapes);
-  TIDELINE_CHECK_OK(take_planned_blocks(fixed, cuts, model.loaded, control));
+  TIDELINE_CHECK_OK(take_planned_blocks(fixed, cuts, splits, model.loaded, control));
   return model;
 }
 

@@ -20,9 +20,9 @@ struct RequestModel {
 
 // Probes and cuts the model. Without a sample it uses a synthetic image, and tries usual sizes for open dimensions. A sample
 // fixes the open dimensions unless `keeps_open` is set. The model then has the blocks of `known_chains`, or of the layers `cuts`,
-// also if those exist only for fixed sizes.
+// also if those exist only for fixed sizes. `splits`: it has those of `plan` if it can, so that both find the same split.
 Result<RequestModel> load_request_model(ModelArguments arguments, bool keeps_open, const Control& control,
-                                        const std::vector<std::string>& cuts = {});
+                                        const std::vector<std::string>& cuts = {}, bool splits = false);
 
 // Lets requests give the inputs that a sample folder has as NAME.npy, unless model.yaml fixes them or the sample is media.
 // Returns those that a request may omit together: the ones that the folder has once for all its requests.
