@@ -123,13 +123,14 @@ class Recordings(Pump):
         self.assertEqual(self.tideline("run plug/model.onnx --input history.csv -o json").json()["readings"]["used"], 400)
         self.assertIn("the key power;", self.tideline("train --anomaly history.csv --fields power --out other").stdout)
 
-        messages = [{"plug_power": 48}] * 40 + [{"state": 48}, {"entity_id": "sensor.plug_power", "state": "48"}]
-        messages += [{"state": "ON"}, {"state": True}, {"state": 1, "voltage": 230}]
-        (self.folder / "mixed.jsonl").write_text("".join(json.dumps(each) + "\n" for each in messages))
+        states = [{"state": 48, "battery": 90}] * 40 + [{"entity_id": "sensor.plug_power", "state": "48"}, {"state": "ON"}]
+        mixed = [{"state": 1}] + [{"plug_power": 48}] * 40 + [{"state": 1}]
+        for file, messages in ("states.jsonl", [*states, {"state": True}]), ("mixed.jsonl", mixed):
+            (self.folder / file).write_text("".join(json.dumps(each) + "\n" for each in messages))
         (self.folder / "states.csv").write_text("time,state\n" + "".join(f"{START + at},48\n" for at in range(40)))
         (self.folder / "relay.csv").write_text("voltage,state\n" + "230,1\n" * 40)
         self.tideline("train --anomaly history.csv --out plug")
-        for file, used in ("mixed.jsonl", 42), ("states.csv", 40):
+        for file, used in ("mixed.jsonl", 40), ("states.jsonl", 41), ("states.csv", 40):
             self.assertEqual(self.tideline(f"run plug/model.onnx --input {file} -o json").json()["readings"]["used"], used)
         self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input relay.csv", exit_code=3).stderr)
         self.tideline("train --anomaly history.csv --fields power --out plug")

@@ -88,7 +88,7 @@ std::string text_of_value(const ReadingJson* json) {
 class JsonWalker {
  public:
   JsonWalker(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
-             std::string_view alias)
+             std::string_view& alias)
       : beginning_(text.substr(0, kKeyOrderBytesMax)),
         line_(line),
         format_(format),
@@ -240,17 +240,15 @@ class JsonWalker {
     return complete_all(std::move(names), keys);
   }
 
-  // Beside another number, or as a word, that key is something else, such as the position of a relay.
-  const ReadingJson* lone_alias(const ReadingJson& object) const {
-    const ReadingJson* found = nullptr;
-    for (auto entry = object.begin(); entry != object.end(); ++entry) {
-      const std::string& key = entry.key();
-      if (key == format_.time || key == format_.sensor || is_time_name(key)) continue;
-      if (!is_number_cell(text_of_value(entry->is_array() && !entry->empty() ? &entry->front() : &*entry))) continue;
-      if (key != alias_) return nullptr;
-      found = &*entry;
+  // Takes the value of the only field, if the object has it. Under the alias, a word such as ON is no reading.
+  const ReadingJson* field_or_alias(const ReadingJson& object, const ReadingJson* named) const {
+    if (named != nullptr) {
+      alias_ = {};
+      return named;
     }
-    return found;
+    const ReadingJson* const value = value_at(object, std::string(alias_));
+    if (value == nullptr) return nullptr;
+    return is_number_cell(text_of_value(value->is_array() && !value->empty() ? &value->front() : value)) ? value : nullptr;
   }
 
   bool read_object(const ReadingJson& object) const {
@@ -263,7 +261,7 @@ class JsonWalker {
     const ReadingJson* const sensor = format_.sensor.empty() ? nullptr : value_at(object, format_.sensor);
     std::vector<const ReadingJson*> values;
     for (const std::string& name : format_.fields) values.push_back(value_at(object, name));
-    if (!alias_.empty() && values.size() == 1 && values[0] == nullptr) values[0] = lone_alias(object);
+    if (!alias_.empty() && values.size() == 1) values[0] = field_or_alias(object, values[0]);
     if (format_.fields.empty()) {
       for (const ReadingJson& value : object)
         if (value.is_number() && std::ranges::count(times, &value) == 0 && &value != sensor) values.push_back(&value);
@@ -305,7 +303,7 @@ class JsonWalker {
   std::size_t line_;
   const ReadingFormat& format_;
   const TakeReading& take_;
-  std::string_view alias_;
+  std::string_view& alias_;
   std::vector<TimePiece> pattern_;
 };
 
@@ -322,7 +320,7 @@ bool looks_like_json(std::string_view text) {
 bool is_json(std::string_view text) { return !parse_leniently(text).is_discarded(); }
 
 bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
-               std::string_view alias) {
+               std::string_view& alias) {
   const JsonWalker walker(text, line, format, take, alias);
   const ReadingJson json = parse_leniently(text);
   return json.is_discarded() ? walker.malformed(fmt::format("expected JSON, found '{}'", printable(text, 60)))

@@ -14,6 +14,6 @@ bool is_json(std::string_view text);
 
 // Gives at least one reading, which is malformed if the text is. False: `take` has stopped it. `alias`: see reading_parser.h.
 bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
-               std::string_view alias);
+               std::string_view& alias);
 
 }  // namespace tideline::series

@@ -97,7 +97,7 @@ class RowCursor {
 };
 
 Status parse_json_text(std::string_view text, std::string_view name, const ReadingFormat& format, const TakeReading& take,
-                       std::string_view alias) {
+                       std::string_view& alias) {
   RowCursor rows(text, false);
   // In JSON lines the first line may be cut off. In one indented document, the second line is no JSON by itself.
   RowCursor start = rows;
@@ -154,6 +154,11 @@ SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::ve
   };
 }
 
+// A walk may clear the alias. After this one, all walks of the text give the same readings.
+Status settle_alias(const SourceClock::Walk& walk, const std::string_view& alias) {
+  return alias.empty() ? Status() : walk([&](const Reading&) { return !alias.empty(); });
+}
+
 Result<CsvLayout> layout_with_alias(std::span<const std::string_view> rows, const ReadingFormat& format, std::string_view alias) {
   Result<CsvLayout> named = find_layout(rows, format);
   if (named || alias.empty() || format.fields.size() != 1) return named;
@@ -198,7 +203,7 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
 }
 
 Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                            const UseWalk& use, std::string_view alias) {
+                                            const UseWalk& use, std::string_view& alias) {
   std::string storage;
   TIDELINE_TRY(std::string_view text, text_of(bytes, name, storage));
   // The end-of-file mark of DOS.
@@ -210,11 +215,12 @@ Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_
   if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row()))
     return parse_csv_text(text, name, format, use, alias);
   const auto walk = [&](const TakeReading& take) { return parse_json_text(text, name, format, take, alias); };
+  TIDELINE_CHECK_OK(settle_alias(walk, alias));
   TIDELINE_CHECK_OK(use ? use(walk, format.fields) : walk([](const Reading&) { return false; }));
   return format.fields;
 }
 
-void walk_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take, std::string_view alias) {
+void walk_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take, std::string_view& alias) {
   if (payload.size() > kRowBytesMax) return (void)take(too_long(0));
   if (payload.starts_with(kByteOrderMark)) payload.remove_prefix(kByteOrderMark.size());
   // Firmware often sends a C string with its end.
@@ -246,43 +252,48 @@ void walk_message(std::string_view payload, const ReadingFormat& format, const T
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 const TakeReading& take, std::string_view alias) {
   SourceClock clock(format);
-  return parse_readings(bytes, name, format, clock, {}, take, alias);
+  return parse_readings(bytes, name, format, clock, {}, take, &alias);
 }
 
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take,
-                                                std::string_view alias) {
+                                                std::string_view* alias) {
   const bool may_mix = format.has_long_windows && !format.is_one_sensor;
   const auto resolve = [&](const SourceClock::Walk& walk, const std::vector<std::string>& fields) {
     return clock.resolve_all(may_mix ? with_sensor_check(walk, fields, name, arrival.at.has_value()) : walk, name, arrival, take);
   };
-  return parse_text(bytes, name, format, resolve, alias);
+  std::string_view none;
+  return parse_text(bytes, name, format, resolve, alias != nullptr ? *alias : none);
 }
 
 Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format) {
-  return parse_text(bytes, name, format, nullptr, {});
+  std::string_view no_alias;
+  return parse_text(bytes, name, format, nullptr, no_alias);
 }
 
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,
-                   const TakeReading& take, std::string_view alias) {
+                   const TakeReading& take, std::string_view* alias) {
+  std::string_view none;
+  std::string_view& key = alias != nullptr ? *alias : none;
   const auto walk = [&](const TakeReading& each) {
-    walk_message(payload, format, each, alias);
+    walk_message(payload, format, each, key);
     return Status();
   };
+  (void)settle_alias(walk, key);
   const Status resolved = clock.resolve_all(walk, {}, arrival, take);
   if (resolved) return;
   const auto reject = [&](Reading reading) {
     add_fault(reading, ReadingFault::kMalformed, resolved.error().message);
     return take(reading);
   };
-  walk_message(payload, format, reject, alias);
+  walk_message(payload, format, reject, key);
 }
 
 struct ReadingStream::State {
   std::string name;
   ReadingFormat format;
   TakeReading take;
-  std::string alias;
+  std::string_view alias;
   SourceClock clock{format};
   ReadingArrival arrival = {};  // of the latest piece
   std::string partial = {};     // the line that has not ended yet
@@ -382,8 +393,7 @@ struct ReadingStream::State {
 };
 
 ReadingStream::ReadingStream(std::string name, ReadingFormat format, TakeReading take, std::string_view alias)
-    : state_(new State{
-          .name = std::move(name), .format = std::move(format), .take = std::move(take), .alias = std::string(alias)}) {}
+    : state_(new State{.name = std::move(name), .format = std::move(format), .take = std::move(take), .alias = alias}) {}
 
 ReadingStream::~ReadingStream() = default;
 

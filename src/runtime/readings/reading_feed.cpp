@@ -141,6 +141,7 @@ ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplat
       silence_(std::move(silence)),
       logs_(options.logs),
       clock_(source.format),
+      message_alias_(field_alias(source, model)),
       windows_(std::make_unique<series::SensorWindows>(window_shape(model), source.format.fields, source.rules, arrival_gap_)) {}
 
 Bytes ReadingFeed::window_bytes() const { return Bytes{model_.signal->samples()} * model_.signal->fields * sizeof(float); }
@@ -356,7 +357,7 @@ void ReadingFeed::parse_message(std::string_view payload, const series::ReadingF
     if (!arrival.is_retained) note_columns(reading);
     return take(reading);
   };
-  series::parse_message(payload, format, clock_, arrival, note, field_alias(source_, model_));
+  series::parse_message(payload, format, clock_, arrival, note, &message_alias_);
 }
 
 Status ReadingFeed::parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
@@ -366,7 +367,7 @@ Status ReadingFeed::parse_text(std::string_view text, std::string_view name, con
     note_columns(reading);
     return take(reading);
   };
-  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, note, field_alias(source_, model_));
+  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, note, &message_alias_);
   return parsed ? Status() : parsed.error();
 }
 
