@@ -178,6 +178,33 @@ class MixedSite(Commands):
         self.assertEqual(brokers("pump"), brokers("door"))
         self.assertIn("covers only door, pump", self.change("door", "pump", "--events", "{file: visits.jsonl, visits: true}"))
 
+    def test_a_broker_that_moves_gets_no_further_task(self):
+        self.change("pump", "--home-assistant", self.new_broker().start().address)
+        moved = self.new_broker().start().address
+        self.assertIn(f"{moved}; it covers only pump\n", self.change("--home-assistant", moved))
+        self.assertIn("covers all tasks", self.change("--home-assistant", moved))
+
+    def test_a_sink_that_gets_nothing_is_added_with_a_note(self):
+        self.change("yard=" + self.stream, "--zone", "lawn=0,0,1,0,1,1,0,1")
+        printed = self.change("pump", "--events", "{file: a.jsonl, classes: [car]}", "--events", "{file: b.jsonl, visits: true}",
+                              "--events", "{pictures: shots}")
+        for lack in "class car", "boxes", "images":
+            self.assertIn("no results of pump, which has no " + lack, printed)
+        printed = self.change("door", "--events", "{file: lawn.jsonl, zones: [lawn], classes: [person]}")
+        self.assertEqual(re.findall("no results of (.*)", printed), ["door, which has no zone lawn"])
+        self.change("door", "--events", "{file: c.jsonl, classes: [persn]}", exit_code=3)
+        self.next_result("yard")
+        self.change("door", "--zone", "lawn=0,0,1,0,1,1,0,1")
+        self.assertEqual({event["task"] for event in self.wait_until(self.site, lambda: self.events("lawn.jsonl"))}, {"door"})
+        self.assertEqual(self.events("a.jsonl") + self.events("b.jsonl") + list(self.folder.glob("shots/*.jpg")), [])
+        self.assertIn("visits) gets no results of yard, which reports only car", self.change("--classes", "car"))
+
+        fleet = self.folder / "home/fleet.yaml"
+        fleet.write_text(re.sub(r'(- name: "?yard"?\n)', r"\1    events: [{file: ../own.jsonl}]\n", fleet.read_text()))
+        self.change("yard", "--events", "added.jsonl")
+        for file in "own.jsonl", "added.jsonl":
+            self.wait_until(self.site, lambda file=file: {event["task"] for event in self.events(file)} == {"yard"})
+
     def test_a_phone_always_needs_a_login(self):
         password = re.search(r"password (\S+)", self.change("--phone", "--dashboard", self.dashboard))[1]
         self.login = {"Authorization": "Basic " + base64.b64encode(f"owner:{password}".encode()).decode()}

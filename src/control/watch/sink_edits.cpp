@@ -207,8 +207,8 @@ Status assign_broker(FleetText& text, std::size_t previous, const Keys& given, c
     if (!claimed.contains(i) && share_broker(entries[i], entries[previous])) sharing.push_back(i);
   const bool needs_copy = !is_same && !tasks.empty() &&
                           std::ranges::any_of(sharing, [&](std::size_t i) { return serves_others(text, entries[i], tasks); });
-  // A new login must not publish further cameras.
-  const bool widens = tasks.empty() && scope_of(entries[previous]).is_only && !(is_same && has_login);
+  // A new address or login must not publish further cameras.
+  const bool widens = tasks.empty() && scope_of(entries[previous]).is_only && is_same && !has_login;
   for (const std::size_t i : with_changes_entry(entries, previous)) {
     if (needs_copy) {
       TIDELINE_CHECK_OK(append_sink(text, map_yaml(without_scope(entries[i])), {true, {tasks.begin(), tasks.end()}}));
@@ -270,7 +270,7 @@ Status put_sinks(FleetText& text, const std::string& folder, const Site& site, c
     const std::vector<Keys> after = text.entries(text.sinks_key());
     const char* const change = after.size() > before.size() ? "added" : "changed";
     if (after != before || !tasks.empty())
-      notes.push_back(fmt::format("{} the sink {}{}", after == before ? "kept" : change, answers::sink_name(sink),
+      notes.push_back(fmt::format("{} the sink {}{}", after == before ? "kept" : change, answers::sink_label(sink),
                                   coverage_of(text, folder, sink)));
   }
   return {};

@@ -1,13 +1,41 @@
 #include "control/watch/sink_tasks.h"
 
+#include <algorithm>
+#include <iterator>
 #include <ranges>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "control/site/yaml_lists.h"
+#include "core/base/text.h"
+#include "planning/fleet/sink_fit.h"
+#include "runtime/sinks/sink_label.h"
 
 namespace tideline::watch {
+namespace {
+
+std::multiset<std::string> idle_sinks_of(const fleet::Fleet& fleet) {
+  std::multiset<std::string> notes;
+  for (std::size_t i = 0; i < fleet.answers.size(); ++i) {
+    const answers::SinkScope scope = fleet.sink_scopes.empty() ? answers::SinkScope() : fleet.sink_scopes[i];
+    std::multiset<std::string> of_sink;
+    bool is_served = false;
+    for (const fleet::FleetTask& task : fleet.tasks) {
+      if (!scope.covers(task.name)) continue;
+      const std::string why = fleet::why_sink_is_idle(fleet, fleet.answers[i], task);
+      if (why.empty())
+        is_served = true;
+      else
+        of_sink.insert(fmt::format("the sink {} gets no results of {}, which {}", answers::sink_label(fleet.answers[i]),
+                                   task.name, printable(why, 400)));
+    }
+    if (scope.is_only || !is_served) notes.merge(of_sink);
+  }
+  return notes;
+}
+
+}  // namespace
 
 answers::SinkScope scope_of(const Keys& entry) {
   const auto read = [&]() -> Result<answers::SinkScope> {
@@ -35,6 +63,12 @@ std::string scope_words(const FleetText& text, const answers::SinkScope& scope) 
   }
   if (!others.empty()) return fmt::format("all tasks except {}", fmt::join(others, ", "));
   return covered.empty() ? "all tasks" : fmt::format("all tasks ({})", fmt::join(covered, ", "));
+}
+
+std::vector<std::string> idle_sink_notes(const fleet::Fleet& before, const fleet::Fleet& after) {
+  std::vector<std::string> notes;
+  std::ranges::set_difference(idle_sinks_of(after), idle_sinks_of(before), std::back_inserter(notes));
+  return notes;
 }
 
 Status set_scope(FleetText& text, std::size_t entry, const answers::SinkScope& scope) {

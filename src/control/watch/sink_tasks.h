@@ -7,6 +7,7 @@
 
 #include "control/watch/fleet_text.h"
 #include "core/endpoints/sink_scope.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::watch {
 
@@ -17,6 +18,8 @@ answers::SinkScope scope_of(const Keys& entry);
 Keys without_scope(Keys entry);
 // Such as "only door, yard", or "all tasks (door, well)".
 std::string scope_words(const FleetText& text, const answers::SinkScope& scope);
+// Notes on sinks that can get nothing from a task that they name, or from any task. Those that held `before` are left out.
+std::vector<std::string> idle_sink_notes(const fleet::Fleet& before, const fleet::Fleet& after);
 
 // An entry that then serves no task is removed.
 Status set_scope(FleetText& text, std::size_t entry, const answers::SinkScope& scope);

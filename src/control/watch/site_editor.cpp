@@ -293,10 +293,11 @@ class SiteEditor {
     } else {
       was_set = settings_.dashboard.erase(flag) > 0;
     }
-    if (!was_set)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("--unset: the site has no {}--{} that could be removed",
-                                                            value.empty() ? "" : "such ", printable(flag))};
     const TaskNames from = flag == "events" || flag == "home-assistant" ? sink_tasks() : TaskNames();
+    if (!was_set)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("--unset: the site has no {}--{} that could be removed{}{}", value.empty() ? "" : "such ",
+                               printable(flag), from.empty() ? "" : " from ", fmt::join(from, ", "))};
     if (value.empty())
       imported_.notes.push_back(
           fmt::format("removed --{}{}{}", printable(flag), from.empty() ? "" : " from ", fmt::join(from, ", ")));
@@ -486,6 +487,7 @@ class SiteEditor {
     TIDELINE_CHECK_OK(fleet::load_staged_fleet(file, true, staged));
 
     EditedSite edited{.notes = imported_.notes};
+    for (std::string& note : idle_sink_notes(stored_.fleet, partial)) edited.notes.push_back(std::move(note));
     std::map<std::string, Keys> before;
     for (const Keys& task : FleetText(stored_.text, file).entries("tasks")) before[text_of(task, "name")] = task;
     for (const Keys& task : text_.entries("tasks")) {

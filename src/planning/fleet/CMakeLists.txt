@@ -6,7 +6,7 @@ tideline_library(fleet
           site_policies.cpp site_use.cpp task_check.cpp task_routes.cpp task_variants.cpp tile_admission.cpp variant_admission.cpp variant_times.cpp
           waiting_time.cpp task_zones.cpp stealing_admission.cpp fleet_loader.cpp route_mix.cpp task_budget.cpp
           arrival_history.cpp fewer_bytes.cpp online_arrivals.cpp cut_auction.cpp cut_polish.cpp useful_cuts.cpp
-          local_search.cpp admission_state.cpp all_cores.cpp
+          local_search.cpp admission_state.cpp all_cores.cpp sink_fit.cpp
   DEPENDS tideline_base tideline_endpoints tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule
           tideline_schedule_online tideline_schedule_extended tideline_task tideline_tiles
           tideline_private_model tideline_private_plan

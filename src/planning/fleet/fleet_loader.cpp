@@ -22,6 +22,7 @@
 #include "models/model/trackable.h"
 #include "planning/fleet/arrival_history.h"
 #include "planning/fleet/fleet.h"
+#include "planning/fleet/sink_fit.h"
 #include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/task_zones.h"
@@ -39,15 +40,6 @@ bool takes_raw_input(const Fleet& fleet, std::size_t number) {
     has_feed = has_feed || task.frames.kind != FrameOrigin::Kind::kModel;
   }
   return !first_image(sample).empty() || (has_feed && (sample.empty() || !is_array_file(sample)));
-}
-
-// The classes of a model's results. Empty: they are not known before it is loaded.
-std::vector<std::string> configured_classes(const FleetModel& model) {
-  const auto configured = configure({.config = model.config});
-  if (!configured) return {};
-  std::vector<std::string> names = configured->output ? configured->output->labels : std::vector<std::string>();
-  for (const ValueSection& value : configured->named_values) names.push_back(value.name);
-  return names;
 }
 
 Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
@@ -202,6 +194,10 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before) {
   for (const FleetTask& task : fleet.tasks) {
     for (const answers::AnswerSink& sink : task.answers)
       for (const std::string& name : sink.filter.classes) models_by_class[name].insert(task.model);
+    // Limiting a sink to some tasks does not make its class an error.
+    for (std::size_t i = 0; i < fleet.sink_scopes.size(); ++i)
+      if (!fleet.sink_scopes[i].names.empty())
+        for (const std::string& name : fleet.answers[i].filter.classes) models_by_class[name].insert(task.model);
     for (const answers::NodeSink& sink : task.node_sinks)
       for (const std::string& name : sink.filter.classes) models_by_class[name].insert(task.model);
   }

@@ -550,11 +550,19 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
 
 Status apply_sink_scopes(YamlMap& map, const Fleet& fleet, FleetTask& task) {
   TIDELINE_TRY(const YamlNode own, sinks_node(map));
-  if (!own.present())
+  if (!own.present()) {
     task.answers = inherited_sinks(fleet, task.name);
-  else if (std::ranges::any_of(fleet.sink_scopes, [&](const auto& scope) { return scope.names.contains(task.name); }))
-    return own.error(
-        fmt::format("task '{}' has its own list of sinks, so those of the fleet cannot name it: edit this list", task.name));
+    return {};
+  }
+  for (std::size_t i = 0; i < fleet.sink_scopes.size(); ++i) {
+    if (!fleet.sink_scopes[i].names.contains(task.name)) continue;
+    if (!fleet.sink_scopes[i].is_only)
+      return own.error(
+          fmt::format("task '{}' has its own list of sinks, so those of the fleet cannot except it: edit this list", task.name));
+    std::vector<answers::AnswerSink> sinks = task.answers.items();
+    if (std::ranges::count(sinks, fleet.answers[i]) == 0) sinks.push_back(fleet.answers[i]);
+    task.answers = SharedList(std::move(sinks));
+  }
   return {};
 }
 

@@ -53,27 +53,11 @@ Status check_task_zones(const Fleet& fleet, std::span<const FleetTask> tasks) {
 }
 
 Status check_sink_scopes(const Fleet& fleet) {
-  for (std::size_t i = 0; i < fleet.sink_scopes.size(); ++i) {
-    const answers::AnswerFilter& filter = fleet.answers[i].filter;
-    std::vector<Zone> zones;
-    const FleetTask* without_boxes = nullptr;
-    for (const std::string& name : fleet.sink_scopes[i].names) {
-      const auto task = std::ranges::find(fleet.tasks, name, &FleetTask::name);
-      if (task == fleet.tasks.end())
+  for (const answers::SinkScope& scope : fleet.sink_scopes)
+    for (const std::string& name : scope.names)
+      if (std::ranges::count(fleet.tasks, name, &FleetTask::name) == 0)
         return Error{ErrorCode::kInvalidArgument,
                      fmt::format("a sink names the task '{}', which is not in the file", printable(name))};
-      if (!fleet.sink_scopes[i].is_only || !filter.needs_tracking()) continue;
-      if (!fleet.models[task->model].untrackable.empty()) {
-        without_boxes = &*task;
-        continue;
-      }
-      if (task->zones.empty()) zones.push_back({.name = std::string(kWholeFrameZone)});
-      zones.insert(zones.end(), task->zones.begin(), task->zones.end());
-    }
-    // Home Assistant gets a sensor's states whatever the filter.
-    if (zones.empty() && without_boxes != nullptr && !fleet.answers[i].home_assistant) return check_boxes(fleet, *without_boxes);
-    if (!zones.empty()) TIDELINE_CHECK_OK(check_zone_names(filter.zones, zones));
-  }
   return {};
 }
 

@@ -12,7 +12,7 @@ namespace tideline::fleet {
 // that use it. `tasks`: the fleet's, or submitted ones. REQUIRES: FleetModel::untrackable is set.
 Status check_task_zones(const Fleet& fleet, std::span<const FleetTask> tasks);
 Status check_fleet_zones(const Fleet& fleet);
-// The tasks that the fleet's sinks name exist, and have the boxes and zones that those sinks need.
+// The tasks that the fleet's sinks name exist.
 Status check_sink_scopes(const Fleet& fleet);
 
 }  // namespace tideline::fleet

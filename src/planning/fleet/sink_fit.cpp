@@ -1,0 +1,49 @@
+#include "planning/fleet/sink_fit.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "models/load/configured.h"
+#include "models/model/model_config.h"
+
+namespace tideline::fleet {
+namespace {
+
+// An empty list has all classes, and a number may stand for any label.
+bool may_share_class(const std::vector<std::string>& one, const std::vector<std::string>& other) {
+  const auto is_number = [](const std::string& name) { return name.find_first_not_of("0123456789") == std::string::npos; };
+  return one.empty() || other.empty() || std::ranges::any_of(one, is_number) || std::ranges::any_of(other, is_number) ||
+         std::ranges::find_first_of(one, other) != one.end();
+}
+
+}  // namespace
+
+std::vector<std::string> configured_classes(const FleetModel& model) {
+  const auto configured = configure({.config = model.config});
+  if (!configured) return {};
+  std::vector<std::string> names = configured->output ? configured->output->labels : std::vector<std::string>();
+  for (const ValueSection& value : configured->named_values) names.push_back(value.name);
+  return names;
+}
+
+std::string why_sink_is_idle(const Fleet& fleet, const answers::AnswerSink& sink, const FleetTask& task) {
+  // Home Assistant gets states whatever the filter.
+  if (sink.home_assistant) return {};
+  const FleetModel& model = fleet.models[task.model];
+  const answers::AnswerFilter& filter = sink.filter;
+  if (sink.kind == answers::AnswerSink::Kind::kPictures && (task.frames.has_readings() || model.features.has(Feature::kSound)))
+    return "has no images";
+  if (filter.needs_tracking() && !model.untrackable.empty()) return "has no boxes for `zones` or `visits`";
+  const auto is_defined = [&](const std::string& zone) { return has_zone(task.zones.items(), zone); };
+  if (!filter.zones.empty() && std::ranges::none_of(filter.zones, is_defined))
+    return fmt::format("has no zone {}", fmt::join(filter.zones, " or "));
+  if (!may_share_class(filter.classes, task.classes.items()))
+    return fmt::format("reports only {}", fmt::join(task.classes.items(), ", "));
+  if (!filter.classes.empty() && !may_share_class(filter.classes, configured_classes(model)))
+    return fmt::format("has no class {}", fmt::join(filter.classes, " or "));
+  return {};
+}
+
+}  // namespace tideline::fleet

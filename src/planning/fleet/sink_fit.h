@@ -1,0 +1,17 @@
+// Whether a task can have results that pass a sink's filter. Reads model.yaml files; thread-safe.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "planning/fleet/fleet.h"
+
+namespace tideline::fleet {
+
+// The labels and the names of values in the model's configuration. Empty if they are unknown.
+std::vector<std::string> configured_classes(const FleetModel& model);
+
+// Completes "the sink gets no results of the task, which ...". Empty if it may get some.
+std::string why_sink_is_idle(const Fleet& fleet, const answers::AnswerSink& sink, const FleetTask& task);
+
+}  // namespace tideline::fleet
