@@ -102,6 +102,11 @@ class Torchvision(Case):
         self.tideline("zoo squeezenet --weights state -o net.onnx")
         self.learn_two_photographs()
 
+    def test_timms_mobilenet_recognises_a_flower(self):
+        self.tideline("zoo mobilenet-v2 --weights hf:timm/mobilenetv2_100.ra_in1k@5afa12513b048c79b9147a5d210e9bdc50035481")
+        event = self.tideline(f"run mobilenet-v2.onnx --input {PHOTOS}/flower.jpg -n 1 --events -").stdout.splitlines()[0]
+        self.assertIn(DAISY, [each["class"] for each in json.loads(event)["answer"]["classes"]])
+
     def test_a_trained_network_recognises_a_flower_and_takes_a_new_head(self):
         self.tideline(f"zoo resnet18 --weights {TRAINED} -o first.onnx")
         self.tideline(f"zoo resnet18 --weights {TRAINED} -o net.onnx", env=self.environment | {"HF_HUB_OFFLINE": "1"})

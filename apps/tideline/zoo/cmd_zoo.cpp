@@ -163,7 +163,7 @@ void add_zoo_command(CLI::App& app, Context& context) {
   command.footer(
       "The layers and counts are those of the published networks. Random weights are enough for timing, splitting and planning.\n"
       "--weights imports torchvision's alexnet, mobilenet-v2, resnet18, resnet50, shufflenet-v2 and squeezenet, or timm's\n"
-      "ResNets. It also writes NAME.yaml beside the model, unless that exists.\n\n"
+      "ResNets and mobilenetv2_100. It also writes NAME.yaml beside the model, unless that exists.\n\n"
       "Examples:\n"
       "  tideline zoo --list\n"
       "  tideline zoo resnet50 -o resnet50.onnx\n"

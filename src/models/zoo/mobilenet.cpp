@@ -73,7 +73,7 @@ void build_mobilenet_v2(OnnxBuilder& b, const StoredTensors& weights) {
     for (int i = 0; i < stage.repeats; ++i)
       x = inverted_residual(b, fmt::format("block{}", ++block), x, stage.channels, stage.factor, i == 0 ? stage.stride : 1);
   x = b.relu6("head.relu6", b.conv_bn("head", x, {.channels = 1280}));
-  b.output(classify(b, x, outputs_of(weights, "classifier.1.weight")));
+  b.output(classify(b, x, outputs_of(weights, "classifier.1.weight", outputs_of(weights, "classifier.weight"))));
 }
 
 // torchvision numbers the layers: "block2.depthwise.bn" is "features.2.conv.1.1".
@@ -86,6 +86,22 @@ std::string published_mobilenet_v2_layer(std::string_view layer) {
   const int depthwise_at = block == "1" ? 0 : 1;  // the first block does not expand
   if (parts[1] == "project") return fmt::format("features.{}.conv.{}", block, depthwise_at + 1 + in_pair);
   return fmt::format("features.{}.conv.{}.{}", block, parts[1] == "expand" ? 0 : depthwise_at, in_pair);
+}
+
+// timm numbers the blocks within their stages: "block3.depthwise.bn" is "blocks.1.1.bn2".
+std::string timm_mobilenet_v2_layer(std::string_view layer) {
+  if (layer == "fc") return "classifier";
+  const std::vector<std::string> parts = split(layer, '.');
+  const bool is_norm = parts.back() == "bn";
+  if (parts.size() == 2) return is_norm ? (parts[0] == "stem" ? "bn1" : "bn2") : "conv_" + parts[0];
+  constexpr std::array kFirstBlocks{1, 2, 4, 7, 11, 14, 17};
+  const int block = std::stoi(parts[0].substr(std::string_view("block").size()));
+  std::size_t stage = kFirstBlocks.size() - 1;
+  while (kFirstBlocks[stage] > block) --stage;
+  const std::size_t place = parts[1] == "expand" ? 0 : parts[1] == "depthwise" ? 1 : 2;
+  const std::array convolutions{"conv_pw", "conv_dw", block == 1 ? "conv_pw" : "conv_pwl"};
+  const std::string name = is_norm ? fmt::format("bn{}", block == 1 ? place : place + 1) : convolutions[place];
+  return fmt::format("blocks.{}.{}.{}", stage, block - kFirstBlocks[stage], name);
 }
 
 }  // namespace tideline::zoo

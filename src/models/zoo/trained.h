@@ -22,13 +22,15 @@ void build_resnet18(OnnxBuilder& b, const StoredTensors& weights);
 void build_resnet50(OnnxBuilder& b, const StoredTensors& weights);
 void build_shufflenet_v2(OnnxBuilder& b, const StoredTensors& weights);
 std::string published_mobilenet_v2_layer(std::string_view layer);
+std::string timm_mobilenet_v2_layer(std::string_view layer);
 std::string published_resnet_layer(std::string_view layer);
 std::string published_squeezenet_layer(std::string_view layer);
 
 // How a network's published weights are read.
 struct Published {
   void (*build)(OnnxBuilder&, const StoredTensors&) = nullptr;
-  PublishedLayer layer = nullptr;  // null: the names are ours
+  PublishedLayer layer = nullptr;       // null: the names are ours
+  PublishedLayer timm_layer = nullptr;  // for weights with timm's `conv_stem`
 };
 
 // The first dimension of that tensor, or `fallback` if it is missing or empty.

@@ -47,7 +47,7 @@ const std::vector<Network>& networks() {
       {{"mobilenet-v1", "MobileNet v1, 2017, width 1.0", 4'231'976, 569'000'000, 0.005}, zoo::build_mobilenet_v1},
       {{"mobilenet-v2", "MobileNet v2, 2018, width 1.0", 3'504'872, 300'000'000, 0.005},
        without_weights<zoo::build_mobilenet_v2>,
-       {zoo::build_mobilenet_v2, zoo::published_mobilenet_v2_layer}},
+       {zoo::build_mobilenet_v2, zoo::published_mobilenet_v2_layer, zoo::timm_mobilenet_v2_layer}},
       {{"resnet18", "ResNet-18, 2015", 11'689'512, 1'814'000'000, 0.005},
        without_weights<zoo::build_resnet18>,
        {zoo::build_resnet18, zoo::published_resnet_layer}},
@@ -120,7 +120,8 @@ Result<TrainedModel> zoo_model(std::string_view name, const StoredTensors& train
   const StoredTensors weights = zoo::without_shared_prefix(trained);
   zoo::OnnxBuilder builder(name);
   published.build(builder, weights);
-  TIDELINE_TRY(std::string onnx, zoo::finish_trained(builder, weights, published.layer));
+  const bool is_timm = published.timm_layer != nullptr && weights.contains("conv_stem.weight");
+  TIDELINE_TRY(std::string onnx, zoo::finish_trained(builder, weights, is_timm ? published.timm_layer : published.layer));
   return TrainedModel{std::move(onnx), builder.counts()};
 }
 
