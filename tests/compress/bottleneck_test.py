@@ -61,6 +61,7 @@ class Bottleneck(StripesCase):
         report = self.json_of(run)
         # It repeats the frames of the warm-up, so only a packet's head is left.
         self.assertEqual(report["stages"][0]["bytes"], 48)
+        self.assertEqual(self.json_of(run + " --cuts bottleneck_code")["stages"][0]["bytes"], 48)
         model = {"name": "neck", "file": "neck.onnx", "config": "model.yaml", "input": "frames/000.png", "profiles": "fixed.json"}
         task = {"name": "door", "model": "neck", "source": "gateway", "rate": "1/s", "deadline": "1.5s"}
         fleet = {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [task]}

@@ -10,6 +10,7 @@ import onnx
 import onnxruntime
 from harness import Case
 from onnx import TensorProto, helper, numpy_helper
+from PIL import Image
 
 WIDTH = 64
 RANDOM = np.random.default_rng(1)
@@ -110,6 +111,17 @@ class Results(Case):
         done = self.compress("--method svd --set error=0.9", config)
         self.assertIn("q.onnx is unusable", done.stderr)
         self.assertNotIn("variants:", done.stdout)
+
+    def test_an_image_models_raw_outputs_get_no_verdict(self):
+        net, random = Net(), np.random.default_rng(3)
+        net("Gemm", net("Flatten", "x"), weights(WIDTH, WIDTH, random=random), name="y")
+        self.save(net, ["y"], INPUTS.reshape(-1, 1, 1, 8, 8))
+        for file in list(self.folder.glob("in/*.npy")):
+            Image.fromarray(random.integers(0, 256, (8, 8), np.uint8)).save(file.with_suffix(".png"))
+            file.unlink()
+        config = {"input": {"size": [8, 8], "channels": "grey", "mean": 0.5}}
+        self.assertTrue(self.report("--method svd --set error=0.9", config)["usable"])
+        self.assertFalse(self.report("--method svd --set error=0.9", config | {"results": [{"type": "values"}]})["usable"])
 
     def test_an_offset_hides_no_error(self):
         net = Net()

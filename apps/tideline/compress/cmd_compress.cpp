@@ -65,7 +65,7 @@ Status prepare_and_compress(Context& context, CompressArguments arguments) {
   compression::SampleSources& sources = arguments.sources;
   arguments.model.input = sources.input.empty() ? sources.test_input : sources.input;
   // FoundConfig reports on noise.
-  (void)use_config_beside(caller_of(context), arguments.model);
+  if (!arguments.model.input.empty()) (void)use_config_beside(caller_of(context), arguments.model);
   const bool is_windowed = has_windows(arguments.model.input, arguments.model.config);
   TIDELINE_TRY(const auto frames,
                unpack(context, arguments.model, sources.input, sources.most.value_or(compression::kDefaultInputSamples)));

@@ -14,6 +14,7 @@
 #include "core/image/image.h"
 #include "core/platform/files.h"
 #include "core/report/page.h"
+#include "models/load/image_folder.h"
 #include "run_report.h"
 
 namespace tideline::app {
@@ -85,7 +86,7 @@ std::vector<SavedResult> saved_results(const std::string& input, const std::stri
       list.push_back({input, answer});
     return list;
   }
-  const auto names = list_files(input);
+  const auto names = image_candidates(input);
   if (!names) return list;
   for (const std::string& name : *names)
     if (const std::string answer = fmt::format("{}/{}/answer.json", answers, name); std::filesystem::exists(answer, error))

@@ -50,9 +50,11 @@ struct Request {
 // By variant.
 using UnsplitModels = std::map<std::string, GatedReference>;
 
-// "gate.jpg"; of a batch "gate.jpg to yard.jpg".
-std::string name_of(const std::vector<std::string>& files) {
-  const auto name = [](const std::string& path) { return path.substr(path.rfind('/') + 1); };
+// "gate.jpg", or "cat/1.jpg" in a subfolder of `input`; of a batch "gate.jpg to yard.jpg".
+std::string name_of(const std::vector<std::string>& files, const std::string& input) {
+  const auto name = [&](const std::string& path) {
+    return path.substr((path.starts_with(input + '/') ? input.size() : path.rfind('/')) + 1);
+  };
   return files.size() == 1 ? name(files[0]) : name(files.front()) + " to " + name(files.back());
 }
 
@@ -72,11 +74,11 @@ Result<std::vector<Request>> read_requests(const std::string& input, const Loade
     } else {
       TIDELINE_TRY(std::vector<Tensor> inputs, read_inputs(loaded, batch));
       request.inputs = share_inputs(std::move(inputs));
-      if (files.size() > 1 || file != input) request.name = name_of(batch);
+      if (files.size() > 1 || file != input) request.name = name_of(batch, input);
     }
     request.pictures = seen_pictures(signature, *request.inputs);
     for (std::size_t i = 0; !file.empty() && i < request.pictures.size() && i < batch.size(); ++i)
-      request.pictures[i].file = name_of({batch[i]});
+      request.pictures[i].file = name_of({batch[i]}, input);
     requests.push_back(std::move(request));
   }
   return requests;

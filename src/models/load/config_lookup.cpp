@@ -15,6 +15,7 @@
 #include "core/platform/files.h"
 #include "models/hub/client.h"
 #include "models/input/picture_files.h"
+#include "models/load/image_folder.h"
 #include "models/noise/noise_switch.h"
 
 namespace tideline {
@@ -266,7 +267,7 @@ std::string first_image(const std::string& input) {
   const std::string folder = is_folder ? input : path.has_parent_path() ? path.parent_path().string() : ".";
   std::vector<std::string> names{path.filename().string()};
   if (is_folder) {
-    const auto listed = list_files(input);
+    const auto listed = image_candidates(input);
     if (!listed) return {};
     names = *listed;
   }

@@ -19,6 +19,7 @@
 #include "core/tensor/npy.h"
 #include "models/input/picture_files.h"
 #include "models/input/typical_image.h"
+#include "models/load/image_folder.h"
 #include "models/signal/wav.h"
 
 namespace tideline {
@@ -185,9 +186,7 @@ class Gathering {
           ErrorCode::kNotFound,
           fmt::format("the folder {} has no {} for the model's input {}; give it there or as --input NAME=FILE",
                       printable(folder), printable(input_file_name(missing.front()->name)), printable(missing.front()->name))};
-    if (files.empty())
-      return Error{ErrorCode::kNotFound,
-                   fmt::format("the folder {} has no .npy files; images in subfolders are not read", printable(folder))};
+    if (files.empty()) return Error{ErrorCode::kNotFound, fmt::format("the folder {} has no .npy files", printable(folder))};
     return take_requests(files, missing);
   }
 
@@ -320,6 +319,8 @@ Result<StreamFiles> request_files(const std::string& folder, const Graph& graph,
     if (!entry.is_folder && !is_own(entry.name)) names.push_back(entry.name);
   StreamFiles found;
   if (pictures) {
+    TIDELINE_TRY(names, image_candidates(folder));
+    std::erase_if(names, is_own);
     PictureFiles picked = pick_pictures(folder, names);
     found.files = std::move(picked.pictures);
     found.note = left_out_note(names.size(), picked.left_out);

@@ -10,6 +10,7 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
+#include "core/codec/entropy_coded.h"
 #include "core/codec/video.h"
 #include "models/load/block_names.h"
 #include "models/load/measured_weights.h"
@@ -62,6 +63,16 @@ Result<Plan> plan_by_hand(const std::vector<std::string>& cuts, const LoadedMode
     next = end;
   }
   return plan;
+}
+
+// The hops that carry a bottleneck's code get the codec that it was made for. REQUIRES: the plan has its route.
+void put_range_codec(const Chain& chain, Plan& plan) {
+  const auto is_code = [](const TensorSpec& tensor) { return tensor.name.starts_with(kEntropyCodedTensor); };
+  for (std::size_t i = 1; i < plan.segments.size(); ++i) {
+    if (std::ranges::none_of(chain.cuts[plan.segments[i].first_block].tensors, is_code)) continue;
+    plan.codecs.resize(plan.route.size() - 1, "raw");
+    for (std::uint32_t hop = plan.segments[i - 1].at; hop < plan.segments[i].at; ++hop) plan.codecs[hop] = kRangeCodec;
+  }
 }
 
 void note_unknown_shares(PlanInputs& inputs) {
@@ -527,6 +538,10 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     if (choice.result_to.empty()) wanted.result_to = given->result_to.place;
     TIDELINE_TRY(const ResultTo result_to, result_to_in(cluster, wanted.result_to));
     TIDELINE_TRY(given, deliver_to(std::move(*given), cluster, result_to));
+    if (!choice.cuts.empty()) {
+      TIDELINE_TRY(const Chain* chain, chain_to(*loaded, choice.exit));
+      put_range_codec(*chain, *given);
+    }
     TIDELINE_CHECK_OK(put_codecs(choice.codecs, *given));
     if (given->tiling) TIDELINE_CHECK_OK(check_given_tiling(*given, tiles, *loaded, cluster));
   }

@@ -138,7 +138,7 @@ class Compression {
     outcome_.after = {outcome_.onnx.size(), flops_of(result), times[1], outcome_.after.accuracy};
     const double kept = outcome_.loss() > 0 ? outcome_.after.accuracy / outcome_.before.accuracy : 1;
     outcome_.variant_accuracy = loaded.accuracy.value_or(1) * kept;
-    outcome_.is_usable = request_.max_loss ? outcome_.is_within_limit : loss_so_far() <= kUnusableLoss + kLossRounding;
+    outcome_.is_usable = request_.max_loss ? outcome_.is_within_limit : may_be_usable(loaded);
     note_uncertainty();
     note_offsets();
     return std::move(outcome_);
@@ -177,8 +177,23 @@ class Compression {
 
   double loss_so_far() const { return outcome_.parts.empty() ? 0 : weighted_loss(outcome_.parts, judge_->original_accuracy()); }
 
+  // The error of an image model's raw maps, such as a detector's, says little about the results that are decoded from them.
+  bool may_be_usable(const LoadedModel& loaded) {
+    if (loss_so_far() <= kUnusableLoss + kLossRounding) return true;
+    std::vector<PartVerdict> known = outcome_.parts;
+    for (const ResultPart& part : loaded.result_parts)
+      if (part.is_assumed && loaded.chain.input)
+        std::erase_if(known, [&](const PartVerdict& each) { return each.name == part.name; });
+    if (weighted_loss(known, judge_->original_accuracy()) > kUnusableLoss + kLossRounding) return false;
+    outcome_.notes.emplace_back(
+        "outputs of unknown type have changed, which may or may not change the results: describe them under `output` in "
+        "model.yaml to measure that");
+    return true;
+  }
+
   void note_uncertainty() {
     const PartVerdict& part = *std::ranges::max_element(outcome_.parts, {}, &PartVerdict::most_loss);
+    if (!request_.max_loss && loss_so_far() > kUnusableLoss + kLossRounding) return;
     if (!outcome_.is_usable || part.most_loss <= request_.max_loss.value_or(kUnusableLoss) + kLossRounding) return;
     outcome_.notes.push_back(
         fmt::format("{} held-out samples are too few to be sure: on other inputs '{}' may lose up to {:.2f} points{}",
