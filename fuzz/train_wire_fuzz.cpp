@@ -16,6 +16,7 @@
 #include "train/server/range_server.h"
 #include "train/strategy/optimiser.h"
 #include "train/strategy/stage_state.h"
+#include "train/strategy/summary.h"
 
 using namespace tideline;
 using namespace tideline::train;
@@ -109,6 +110,10 @@ void as_names(std::span<const std::byte> bytes) {
   if (!std::equal(again.begin(), again.end(), bytes.begin(), bytes.end())) std::abort();
 }
 
+void as_summary(std::span<const std::byte> bytes) {
+  if (const auto summary = read_summary(bytes); summary && !std::ranges::equal(write_summary(*summary), bytes)) std::abort();
+}
+
 void as_member_address(std::span<const std::byte> bytes) {
   const auto member = parse_member_address({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
   if (!member) return;
@@ -123,7 +128,7 @@ void as_member_address(std::span<const std::byte> bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::span<const std::byte> bytes(reinterpret_cast<const std::byte*>(data) + 1, size - 1);
-  switch (data[0] % 25) {
+  switch (data[0] % 26) {
     case 0: as_message<TrainSetup>(bytes); break;
     case 1: as_message<TrainReady>(bytes); break;
     case 2: as_message<TrainWork>(bytes); break;
@@ -148,6 +153,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 21: as_message<TrainMeasured>(bytes); break;
     case 22: as_stage_state(bytes); break;
     case 24: as_member_address(bytes); break;
+    case 25: as_summary(bytes); break;
     default: as_names(bytes); break;
   }
   return 0;

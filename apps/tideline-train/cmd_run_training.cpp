@@ -1,4 +1,5 @@
 // tideline-train run: conducts a job (train/session/conduct.h) and says what came out.
+#include <cstdio>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -31,7 +32,7 @@ void print_stages(const train::StageReport& report) {
 }
 
 void print_run(const Context& context, const train::TrainedRun& run) {
-  const auto& [job, report, json, model, not_in_out, served] = run;
+  const auto& [job, report, json, model, not_in_out, served, outcome] = run;
   if (context.output == Output::kJson) {
     fmt::print("{}\n", json);
     return;
@@ -49,6 +50,8 @@ void print_run(const Context& context, const train::TrainedRun& run) {
   if (!epsilons.empty())
     fmt::print("the model is ({:.2f}, {:g})-differentially private with respect to each worker{}\n", epsilons.back(),
                job.privacy->delta, job.privacy->seed ? ", provided that the job's seed stays secret" : "");
+  if (outcome) fmt::print("{}\n", outcome->text());
+  if (!outcome && job.test_data.empty()) fmt::print("it is unknown whether training has helped: add `test` to the job's data\n");
   if (report.stages) print_stages(*report.stages);
   for (const std::string& news : report.news) fmt::print("{}\n", news);
   if (served.regression) fmt::print("\nOn the test data:\n{}\n", train::regression_table(*served.regression).text());
@@ -77,7 +80,11 @@ Status run_job(Context& context, TrainArguments arguments) {
   if (run.report.is_interrupted) context.exit_code = kExitInterrupted;
   if (run.not_in_out) context.exit_code = report(Context{}, *run.not_in_out);
   print_run(context, run);
+  std::fflush(stdout);
+  if (run.outcome)
+    for (const std::string& warning : run.outcome->warnings()) tell(context, "warning: " + warning);
   auto page = train::page_of(run.job, run.report, std::filesystem::path(arguments.job).filename().string());
+  if (run.outcome) page.paragraph(run.outcome->text());
   if (run.served.regression) {
     page.heading("On the test data");
     page.table(train::regression_table(*run.served.regression));

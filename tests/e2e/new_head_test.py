@@ -27,6 +27,8 @@ CLASSIFIERS = {
                 node("DequantizeLinear", ["z", "scale", "zero"], ["y"])],
     "dynamic": [node("DynamicQuantizeLinear", ["row"], ["q", "s", "o"]), node("MatMulInteger", ["q", "bytes", "o"], ["z"]),
                 node("Cast", ["z"], ["y"], to=onnx.TensorProto.FLOAT)],
+    "tokens": [node("Reshape", ["map", "rows"], ["r"]), node("Transpose", ["r"], ["tokens"], perm=[0, 2, 1]),
+               node("MatMul", ["tokens", "fc"], ["z"]), node("ReduceMean", ["z"], ["y"], axes=[1], keepdims=0)],
     "convolution": [node("Conv", ["map", "last"], ["z"]), node("GlobalAveragePool", ["z"], ["p"]), node("Flatten", ["p"], ["y"])],
 }
 
@@ -36,6 +38,7 @@ def write_model(path: pathlib.Path, kind: str, opset: int = 13) -> None:
     nodes = [node("Conv", ["x", "conv"], ["c"]), node("Sin", ["c"], ["map"]), node("GlobalAveragePool", ["map"], ["pool"]),
              node("Flatten", ["pool"], ["row"]), *CLASSIFIERS[kind]]
     weights = {"conv": CONV, "fc": np.ones((CHANNELS, 4), np.float32), "last": np.ones((4, CHANNELS, 1, 1), np.float32),
+               "rows": np.array([1, CHANNELS, SIDE * SIDE]),
                "bytes": np.ones((CHANNELS, 4), np.uint8), "scale": np.array(1 / 127, np.float32), "zero": np.array(128, np.uint8)}
     used = [numpy_helper.from_array(value, name) for name, value in weights.items() if any(name in each.input for each in nodes)]
     x = helper.make_tensor_value_info("x", onnx.TensorProto.FLOAT, [1, 3, SIDE, SIDE])
@@ -97,7 +100,7 @@ class NewHead(Case):
         write_images(self.folder / "other", 4)
         shutil.rmtree(self.folder / "other/7")
         for kind, opset, more, features in (("float", 8, "--cut map", "map"), ("qdq", 13, "", "dq"), ("qlinear", 13, "", "q"),
-                                            ("dynamic", 13, "", "q"), ("convolution", 13, "", "map")):
+                                            ("dynamic", 13, "", "q"), ("convolution", 13, "", "map"), ("tokens", 13, "", "tokens")):
             with self.subTest(kind):
                 write_model(self.folder / "m.onnx", kind, opset)
                 made = self.result(f"train m.onnx --new-head photos --test-data other --epochs 100 --out pets {more}")
@@ -113,8 +116,7 @@ class NewHead(Case):
         write_images(self.folder / "few", 1)
         shutil.copytree(self.folder / "photos/cat", self.folder / "one/cat")
         shutil.copytree(self.folder / "photos/cat", self.folder / "unknown/bird")
-        for line, message in (("model.onnx --new-head photos --out .", "would overwrite the input 'model.onnx'"),
-                              ("m.onnx --config model.yaml --new-head photos --out .", "would overwrite the input 'model.yaml'"),
+        for line, message in (("m.onnx --new-head photos --quorum 1", "--quorum needs --cluster"),
                               ("m.onnx --new-head photos --out photos/out", "--out is inside"),
                               ("m.onnx --new-head photos --test-data photos/", "among the training images"),
                               ("m.onnx --new-head photos --test-data unknown", "'bird' is none of the training classes"),
@@ -125,7 +127,8 @@ class NewHead(Case):
                               ("job.yaml --epochs 3", "--epochs needs --new-head")):
             with self.subTest(line):
                 self.assertIn(message, self.tideline("train " + line, exit_code=3).stderr)
-        self.assertEqual((self.folder / "model.onnx").read_bytes(), before)
+        self.assertIn("model.onnx.previous", self.tideline("train model.onnx --new-head photos --out .").stderr)
+        self.assertEqual((self.folder / "model.onnx.previous").read_bytes(), before)
 
 
 if __name__ == "__main__":

@@ -34,7 +34,7 @@
 #include "research/schedule/queueing/queueing.h"
 #include "runtime/camera/camera.h"
 #include "runtime/sinks/destination.h"
-#include "train/job/job.h"
+#include "train/files/model_job.h"
 
 namespace tideline::app {
 namespace {
@@ -393,7 +393,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
     return std::optional(validated(fleet));
   }
   if (has({"strategy", "optimiser"})) {
-    TIDELINE_TRY(const train::Job job, train::parse_job(text, path));
+    TIDELINE_TRY(const train::Job job, train::parse_model_job(text, path));
     return std::optional(Validated{.kind = "job", .config = Json::parse(train::write_job(job))});
   }
   // `init` writes nothing but the version for a model whose inputs and outputs stay as they are.

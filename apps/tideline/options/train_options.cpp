@@ -14,9 +14,8 @@ namespace tideline::app {
 void add_train_options(CLI::App& command, TrainArguments& arguments, Context& context) {
   command.add_option("job", arguments.job, "Job file: model, data, workers and strategy (docs/formats/job.md)")->type_name("JOB");
   command
-      .add_option(
-          "--out", arguments.out,
-          "Folder for trained.onnx, report.json, rounds.csv and the figures accuracy-rounds.svg, -bytes.svg, -seconds.svg")
+      .add_option("--out", arguments.out,
+                  "Folder for model.onnx and model.yaml; of a job also trained.onnx, report.json, rounds.csv and figures")
       ->type_name("DIR")
       ->capture_default_str();
   add_report_option(command, arguments.report, "final metrics and training curves");

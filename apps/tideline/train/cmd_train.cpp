@@ -18,7 +18,7 @@
 #include "options/hub_models.h"
 #include "options/model_options.h"
 #include "options/train_options.h"
-#include "train/job/job_models.h"
+#include "train/files/model_job.h"
 #include "train/report/page.h"
 #include "train/report/report.h"
 #include "train_sensor.h"
@@ -38,7 +38,9 @@ struct TrainCommandArguments {
 Status become_trainer(const Context& context, const TrainArguments& arguments) {
   TIDELINE_TRY(const std::string program, training_program());
   // Into the cache: that program cannot be interrupted before it has started its workers. It reports errors of the job itself.
-  if (auto job = train::load_job(arguments.job)) TIDELINE_CHECK_OK(train::resolve_models(*job, caller_of(context).control));
+  if (const auto job = train::load_model_job(arguments.job, {.control = caller_of(context).control});
+      !job && job.error().code != ErrorCode::kInvalidArgument)
+    return job.error();
   std::vector<std::string> words{
       program, "run", arguments.job, "--out", arguments.out, "-o", std::string(output_name(context.output))};
   if (arguments.resume) words.emplace_back("--resume");
@@ -108,7 +110,7 @@ Status compare_runs(const Context& context, const TrainCommandArguments& argumen
 
 Status run_train(Context& context, const TrainCommandArguments& arguments) {
   TIDELINE_CHECK_OK(check_sensor_options(arguments.sensor));
-  if (arguments.head.images) return run_new_head(context, arguments.head, arguments.train.job, arguments.train.out);
+  if (arguments.head.images) return run_new_head(context, arguments.head, arguments.train);
   TIDELINE_CHECK_OK(check_no_new_head(arguments.head));
   if (arguments.sensor.is_wanted())
     return run_sensor_training(context, arguments.sensor, arguments.train.job, arguments.train.out);
@@ -136,13 +138,15 @@ constexpr const char* kExample =
     "Workers are processes on this machine or, with --cluster, on its nodes; each reads its data itself and sends updates only.\n"
     "Ctrl-C stops after the current round and writes a checkpoint if the job has a checkpoint folder.\n"
     "JSON: rounds [{round, loss, accuracy, test_loss, bytes_up, bytes_down, seconds, workers, late, rejected}], final,\n"
-    "bytes_by_worker, model, weights_sha256 (docs/internals/formats/train-report.md).\n"
+    "outcome {before, after, warnings}, bytes_by_worker, model, weights_sha256 (docs/internals/formats/train-report.md).\n"
     "With --new-head: model, config, results, features, accuracy, classes [{name, train, test, correct}], left_out [{file, "
-    "why}].\n"
+    "why}],\n"
+    "baseline, warnings; with --cluster also nodes, rounds, update_bytes, trunk_bytes (docs/reference/train.md).\n"
     "Example:\n"
     "  tideline train --anomaly pump.csv --out pump\n"
     "  tideline train --forecast power meter.csv --horizon 6 --out meter\n"
     "  tideline train resnet18.onnx --new-head photos --out pets          (photos/cat/*.jpg, photos/dog/*.jpg)\n"
+    "  tideline train resnet18.onnx --new-head photos --cluster cluster.yaml   (photos is on each node)\n"
     "  tideline train examples/train/fedavg.yaml --out trained\n"
     "  tideline train gateways.yaml --cluster cluster.yaml --out trained     (in it: workers: [gateway-1, gateway-2])\n"
     "  tideline train job.yaml --add-exit conv2.pool --out with-exit\n"

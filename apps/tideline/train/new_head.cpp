@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "cli/overwriting.h"
 #include "control/api/found_config.h"
 #include "core/base/limits.h"
 #include "core/base/module_tags.h"
@@ -37,18 +36,22 @@ bool lies_within(const std::string& path, const std::string& folder) {
   return !outer.empty() && std::ranges::mismatch(outer, inner).in1 == outer.end();
 }
 
-Status check_head_paths(const train::NewHeadRequest& request, const ModelArguments& given) {
-  const train::NewHeadFiles files = train::new_head_files(request.out);
-  for (const std::string& output : {files.model, files.config, files.results})
-    TIDELINE_CHECK_OK(refuse_overwriting("--out", output, {given.model, given.config}));
-  for (const std::string& folder : {request.images, request.test_images})
+Status check_head_paths(const train::NewHeadRequest& request) {
+  const std::string images = request.cluster.empty() ? request.images : "";
+  if (!request.cluster.empty() && request.images.starts_with('/'))
+    return Error{ErrorCode::kInvalidArgument, "with --cluster, --new-head takes a name within the --train folder of each node"};
+  for (const std::string& folder : {images, request.test_images})
     if (!folder.empty() && lies_within(request.out, folder))
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("--out is inside '{}', where every folder is a class: choose another", printable(folder, 400))};
-  if (!request.test_images.empty() && lies_within(request.test_images, request.images))
+  if (!request.test_images.empty() && lies_within(request.test_images, images))
     return Error{ErrorCode::kInvalidArgument,
                  "--test-data is among the training images: name other images, or leave it out to hold some out"};
   return check_writable(request.out, 0);
+}
+
+nlohmann::json head_counts_json(const train::NewHead::Class& each) {
+  return {{"name", each.name}, {"train", each.train}, {"test", each.test}, {"correct", each.correct}};
 }
 
 void print_head_json(const train::NewHead& made, const train::NewHeadFiles& files) {
@@ -56,13 +59,33 @@ void print_head_json(const train::NewHead& made, const train::NewHeadFiles& file
                       {"config", files.config},
                       {"results", files.results},
                       {"features", made.features},
-                      {"accuracy", made.accuracy},
+                      {"accuracy", made.accuracy ? nlohmann::json(*made.accuracy) : nlohmann::json()},
+                      {"baseline", made.baseline},
+                      {"warnings", made.warnings},
                       {"classes", nlohmann::json::array()},
                       {"left_out", nlohmann::json::array()}};
-  for (const auto& each : made.classes)
-    json["classes"].push_back({{"name", each.name}, {"train", each.train}, {"test", each.test}, {"correct", each.correct}});
+  for (const auto& each : made.classes) json["classes"].push_back(head_counts_json(each));
+  if (const auto& federation = made.federation) {
+    json.update(
+        {{"rounds", federation->rounds}, {"update_bytes", federation->update_bytes}, {"trunk_bytes", federation->trunk_bytes}});
+    for (const auto& node : federation->nodes)
+      json["nodes"]
+          .emplace_back(head_counts_json(node.images))
+          .update({{"left_out", node.left_out}, {"finished", node.has_finished}});
+  }
   for (const LeftOut& file : made.left_out) json["left_out"].push_back({{"file", file.name}, {"why", without_tags(file.why)}});
   fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
+void print_federation(const train::NewHead::Federation& federation) {
+  fmt::print("\n");
+  for (const auto& [images, left_out, has_finished] : federation.nodes) {
+    std::string text = images.train == 0 ? "took no part" : fmt::format("{} training images", images.train);
+    if (images.test > 0) text += fmt::format(", {} of {} held-out images correct", images.correct, images.test);
+    if (left_out > 0) text += fmt::format(", {} unreadable", left_out);
+    fmt::print("{}: {}{}\n", images.name, text, images.train > 0 && !has_finished ? ", lost before the end" : "");
+  }
+  fmt::print("{} rounds of federated averaging, with updates of {}\n", federation.rounds, format_bytes(federation.update_bytes));
 }
 
 void print_head_table(const Context& context, const train::NewHead& made, const train::NewHeadFiles& files, bool held_out) {
@@ -78,8 +101,12 @@ void print_head_table(const Context& context, const train::NewHead& made, const 
   }
   print_table(context, table);
   if (!is_prose(context)) return;
-  fmt::print("\naccuracy {:.1f} % on {} {} images; {} has each prediction\n", 100 * made.accuracy, tested,
-             held_out ? "held-out" : "test", files.results);
+  if (made.federation) print_federation(*made.federation);
+  if (made.accuracy) {
+    fmt::print("\naccuracy {:.1f} % on {} {} images{}\n", 100 * *made.accuracy, tested, held_out ? "held-out" : "test",
+               held_out && made.federation ? "" : fmt::format("; {} has each prediction", files.results));
+    fmt::print("always predicting the largest class gives {:.1f} %\n", 100 * made.baseline);
+  }
   fmt::print("wrote {} and {}; the new head reads '{}'\n", files.model, files.config, printable(made.features));
   fmt::print("try it: tideline watch {} VIDEO\n", suggested_word(files.model));
 }
@@ -92,9 +119,10 @@ void add_new_head_options(CLI::App& command, NewHeadArguments& arguments) {
           .add_option(
               "--new-head", arguments.images,
               "Transfer learning: give a trained model instead of a job. Freezes it and trains a new last layer on this "
-              "folder, which has a subfolder of images for each class; --out receives model.onnx, model.yaml and test.csv")
+              "folder, which has a subfolder of images for each class; --out receives model.onnx, model.yaml and test.csv. "
+              "With --cluster the folder is on each node, and the images stay there")
           ->type_name("FOLDER");
-  for (const char* other : {"--add-exit", "--joint", "--compare", "--cluster", "--report", "--resume"}) head->excludes(other);
+  for (const char* other : {"--add-exit", "--joint", "--compare", "--report", "--resume"}) head->excludes(other);
   train::NewHeadRequest& request = arguments.request;
   const auto add = [&](const char* name, auto& value, const char* help) {
     CLI::Option* const option = command.add_option(name, value, fmt::format("With --new-head: {}", help));
@@ -107,11 +135,14 @@ void add_new_head_options(CLI::App& command, NewHeadArguments& arguments) {
       ->type_name("FILE");
   add("--cut", request.cut, "the block or tensor that the head reads (default: the input of the model's last layer)")
       ->type_name("NAME");
-  add("--epochs", request.epochs, "passes over the images (default: 20, more for few images)")
+  add("--epochs", request.epochs, "passes over the images (default: 20, more for few images; 300 with --cluster)")
       ->check(CLI::Range(std::size_t{1}, std::size_t{100'000}));
   add("--seed", request.seed, "seed of the held-out images and of training")
       ->check(CLI::Range(std::uint64_t{0}, limits::kTrainSeedMax))
       ->capture_default_str();
+  add("--quorum", arguments.quorum, "the share of the training nodes of --cluster that must be ready (default: 0.5)")
+      ->check(CLI::Range(0.001, 1.0))
+      ->type_name("SHARE");
   add("--threads", request.threads, "threads that run the frozen model")->capture_default_str();
 }
 
@@ -121,16 +152,27 @@ Status check_no_new_head(const NewHeadArguments& arguments) {
   return {};
 }
 
-Status run_new_head(const Context& context, const NewHeadArguments& arguments, std::string model, const std::string& out) {
+Status run_new_head(const Context& context, const NewHeadArguments& arguments, const TrainArguments& common) {
+  std::string model = common.job;
+  const std::string& out = common.out;
   if (model.empty() || model.ends_with(".yaml") || model.ends_with(".yml"))
     return Error{ErrorCode::kInvalidArgument,
                  "--new-head takes a trained model, not a job: tideline train MODEL --new-head FOLDER"};
-  if (context.credentials) return Error{ErrorCode::kInvalidArgument, "--new-head opens no connection; leave out --trust"};
-  TIDELINE_TRY(const std::string program, training_program());
+  std::string program;
+  if (common.cluster.empty()) {
+    if (context.credentials)
+      return Error{ErrorCode::kInvalidArgument, "without --cluster, --new-head opens no connection; leave out --trust"};
+    if (arguments.quorum) return Error{ErrorCode::kInvalidArgument, "--quorum needs --cluster"};
+    TIDELINE_TRY(program, training_program());
+  }
   train::NewHeadRequest request = arguments.request;
   request.images = class_folder(*arguments.images);
   request.test_images = class_folder(request.test_images);
   request.out = out;
+  request.cluster = common.cluster;
+  request.quorum = arguments.quorum.value_or(request.quorum);
+  request.credentials = context.credentials;
+  request.note = [&](const std::string& text) { print_note(context, text); };
   TIDELINE_CHECK_OK(fetch_model(context, model));
   ModelArguments given{.model = model, .config = arguments.config, .threads = request.threads, .needs_labels = false};
   if (given.config.empty()) {
@@ -138,7 +180,8 @@ Status run_new_head(const Context& context, const NewHeadArguments& arguments, s
     if (!given.config.empty())
       print_note(context, fmt::format("using {}; --config selects another", printable(given.config, 400)));
   }
-  TIDELINE_CHECK_OK(check_head_paths(request, given));
+  request.inputs = {given.model, given.config};
+  TIDELINE_CHECK_OK(check_head_paths(request));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::for_pictures(caller_of(context), given, ""));
   TIDELINE_TRY(const Configured configured, configure(given));
   if (!configured.section)
@@ -159,6 +202,9 @@ Status run_new_head(const Context& context, const NewHeadArguments& arguments, s
   };
   TIDELINE_TRY(const train::NewHead made,
                train::train_new_head(std::move(trained), *configured.section, request, run, bar->control()));
+  bar.reset();
+  for (const std::string& warning : made.warnings)
+    if (!context.quiet) fmt::print(stderr, "tideline: warning: {}\n", warning);
   if (!made.left_out.empty()) print_note(context, left_out_note(made.files, made.left_out));
   if (context.output == Output::kJson)
     print_head_json(made, train::new_head_files(out));

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "command.h"
+#include "options/train_options.h"
 #include "train/transfer/new_head.h"
 
 namespace tideline::app {
@@ -14,6 +15,7 @@ namespace tideline::app {
 struct NewHeadArguments {
   std::optional<std::string> images;  // set: a new head is trained
   std::string config;
+  std::optional<double> quorum;
   train::NewHeadRequest request;
   std::vector<std::pair<std::string, const CLI::Option*>> options;  // that need --new-head, by name
 };
@@ -22,7 +24,7 @@ struct NewHeadArguments {
 void add_new_head_options(CLI::App& command, NewHeadArguments& arguments);
 // Refuses the options of a new head where none is trained.
 Status check_no_new_head(const NewHeadArguments& arguments);
-// `model`: as on the command line; `out`: a folder.
-Status run_new_head(const Context& context, const NewHeadArguments& arguments, std::string model, const std::string& out);
+// The `job` of `common` is the model.
+Status run_new_head(const Context& context, const NewHeadArguments& arguments, const TrainArguments& common);
 
 }  // namespace tideline::app

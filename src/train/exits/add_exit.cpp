@@ -5,9 +5,7 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
-#include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/files.h"
@@ -15,9 +13,11 @@
 #include "models/data/class_folders.h"
 #include "models/data/data_set.h"
 #include "models/engine/probe.h"
-#include "models/load/measured_weights.h"
 #include "models/model/chain.h"
 #include "train/exits/head.h"
+#include "train/files/model_job.h"
+#include "train/files/result_config.h"
+#include "train/files/result_files.h"
 #include "train/job/job_data.h"
 
 namespace tideline::train {
@@ -29,7 +29,7 @@ struct Samples {
   DataSet train, test;
 };
 
-Result<Samples> read_samples(const Job& job) {
+Result<Samples> read_samples(const Job& job, const OwnConfig& own) {
   std::vector<std::string> classes = job.classes;
   if (classes.empty() && job.input) {
     std::set<std::string> names;
@@ -37,7 +37,7 @@ Result<Samples> read_samples(const Job& job) {
       TIDELINE_TRY(const std::vector<std::string> folders, class_names(word));
       names.insert(folders.begin(), folders.end());
     }
-    classes.assign(names.begin(), names.end());
+    classes = classes_in_model_order({names.begin(), names.end()}, own.labels);
   }
   const InputSection* const section = job.input ? &*job.input : nullptr;
   TIDELINE_TRY(DataSet train, read_data(job.train_data, section, classes));
@@ -116,34 +116,19 @@ Result<std::string> train_head(Engine& engine, const std::string& onnx, const Pl
 }
 
 Result<std::string> train_jointly(const std::string& onnx, const Place& place, const std::string& head,
-                                  const AddExitRequest& request, const std::string& folder, const AddExitControl& control) {
+                                  const AddExitRequest& request, Job job, const std::string& folder,
+                                  const AddExitControl& control) {
   TIDELINE_TRY(const std::string whole, with_head(onnx, place.tensor, place.features, head, place.exit));
-  Job job = request.job;
   job.model = folder + "/whole.onnx";
   job.exits.push_back({.output = place.exit, .weight = *request.joint});
   TIDELINE_CHECK_OK(write_file_atomic(job.model, whole));
   return control.train(job, folder);
 }
 
-// model.yaml of what came out. `data`: what the accuracies are of.
-std::string config_of(const AddedExit& added, const Job& job, const DataSet& data, const Model& model) {
-  const auto at_least = [](double accuracy) { return std::max(accuracy, 1e-4); };  // 0 is no accuracy there
-  std::string yaml = fmt::format("# {} branches off after {}. The accuracies were measured on {} samples.\nversion: 1\n",
-                                 added.exit, printable(added.block), data.size());
-  const std::vector<std::int64_t>& shape = model.graph().tensor(model.graph().inputs.front()).spec.shape;
-  const std::optional<InputSection> input = job.input ? job.input : grey_input_section(job, shape, data);
-  if (input) yaml += input_line(*input);
-  yaml += measured_weights_line(model.sha256());
-  yaml += fmt::format("accuracy: {:.4f}\nexits:\n", at_least(added.accuracy));
-  for (const AddedExit::Exit& exit : added.exits)
-    yaml += fmt::format("  - {{output: {}, accuracy: {:.4f}}}\n", nlohmann::json(exit.output).dump(), at_least(exit.accuracy));
-  return yaml;
-}
-
 }  // namespace
 
 Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& control) {
-  const Job& job = request.job;
+  Job job = request.job;
   if (job.recordings || job.target.is_regression())
     return exit_error("an exit is added to a classifier of images or arrays, not to a regression or a model of recordings");
   if (job.noise) return exit_error("an exit is trained without noise: remove `noise` from the job");
@@ -154,13 +139,14 @@ Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& 
     return exit_error(
         "a teacher needs the input images, but a head is trained on features only: remove the teacher, or train the whole model "
         "too (--joint)");
-  TIDELINE_TRY(const std::string onnx, read_file(job.model, limits::kTrainModelBytesMax));
+  TIDELINE_TRY(const std::string onnx, read_whole_model(job.model));
   TIDELINE_TRY(const auto engine, make_engine({.threads = 1}));
-  TIDELINE_TRY(const Samples data, read_samples(job));
+  TIDELINE_TRY(const Samples data, read_samples(job, request.own));
+  job.classes = data.train.classes;
   TIDELINE_TRY(const Place place, find_place(*engine, onnx, request, data.train));
   TIDELINE_TRY(const std::string head, make_head(place.features, place.classes, job.seed));
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-exit"));
-  auto trained = request.joint ? train_jointly(onnx, place, head, request, folder.path(), control)
+  auto trained = request.joint ? train_jointly(onnx, place, head, request, job, folder.path(), control)
                                : train_head(*engine, onnx, place, head, request, data, folder.path(), control);
   if (!trained) return std::move(trained).error();
 
@@ -169,8 +155,7 @@ Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& 
   TIDELINE_TRY(const Model whole, Model::parse(*trained, added.model, ""));
   for (const TensorId id : whole.graph().outputs) {
     const std::string& output = whole.graph().tensor(id).spec.name;
-    TIDELINE_TRY(const Model model, Model::parse(*trained, added.model, "", {.outputs = {output}}));
-    const auto result = evaluate(*engine, model, data.test, options_of(job), control.evaluate);
+    const auto result = evaluate_output(*engine, job, *trained, output, data.test, control.evaluate);
     const bool is_exit = output == place.exit || output == place.answer;
     if (!result && is_exit) return result.error();
     // Other outputs may be of another kind.
@@ -180,9 +165,19 @@ Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& 
     else
       added.exits.push_back({output, result->accuracy()});
   }
-  TIDELINE_CHECK_OK(make_folders(request.out));
-  TIDELINE_CHECK_OK(write_file_atomic(added.model, *trained));
-  TIDELINE_CHECK_OK(write_file_atomic(added.config, config_of(added, job, data.test, whole)));
+  added.accuracy_before = added.accuracy;
+  if (request.joint) {
+    TIDELINE_TRY(const Evaluation before, evaluate_output(*engine, job, onnx, place.answer, data.test, control.evaluate));
+    added.accuracy_before = before.accuracy();
+  }
+  const TrainedClassifier classifier{place.answer, static_cast<std::size_t>(place.classes), added.accuracy, added.exits};
+  TIDELINE_TRY(std::string config, classifier_config(job, request.own, whole.graph(), data.test, classifier, control.note));
+  config.insert(0, fmt::format("# {} branches off after {}. The accuracies were measured on {} samples.\n", added.exit,
+                               printable(added.block), data.test.size()));
+  TIDELINE_TRY(const ModelConfig served, parse_model_config(config, added.config));
+  if (served.output && !served.output->steps.empty() && served.output->steps.front().kind == OutputKind::kSoftmax)
+    *trained = with_logarithmic_exit(*trained, place.exit);
+  TIDELINE_CHECK_OK(write_result({request.out + "/model", *trained, config, {job.model, request.own.file}}, control.note));
   return added;
 }
 

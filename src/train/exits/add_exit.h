@@ -13,6 +13,7 @@
 #include "core/base/result.h"
 #include "models/evaluate/evaluate.h"
 #include "train/exits/frozen_trunk.h"
+#include "train/files/own_config.h"
 #include "train/job/job.h"
 
 namespace tideline::train {
@@ -22,11 +23,13 @@ struct AddExitRequest {
   std::string cut;              // the name of the block or tensor that it stands behind, or a number, as `run --cuts` has them
   std::optional<double> joint;  // the weight of the exit's loss beside the whole model's, which is trained too; none: frozen
   std::string out;              // a folder for model.onnx and model.yaml
+  OwnConfig own = {};
 };
 
 struct AddExitControl {
   RunJob train;
   EvaluateControl evaluate;
+  Note note;
 };
 
 struct AddedExit {
@@ -35,11 +38,8 @@ struct AddedExit {
   std::string exit;     // the new output
   std::string block;    // that it stands behind
   double accuracy = 0;  // of the whole model, on the test data
-  struct Exit {
-    std::string output;
-    double accuracy = 0;
-  };
-  std::vector<Exit> exits;  // all that the model has now
+  double accuracy_before = 0;
+  std::vector<ExitSection> exits;  // all that the model has now
 };
 
 // kInvalidArgument naming the cuts that there are, and for a job without test data; kUnsupported for cuts that no head fits.

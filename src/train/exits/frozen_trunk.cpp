@@ -3,7 +3,6 @@
 #include <charconv>
 
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -73,13 +72,6 @@ Result<std::string> train_on_features(Job job, const std::string& head, const Fe
   if (test != nullptr) TIDELINE_CHECK_OK(write_features(folder + "/test", *test));
   TIDELINE_CHECK_OK(write_file_atomic(job.model, head));
   return run(job, folder);
-}
-
-std::string input_line(const InputSection& input) {
-  nlohmann::json section = nlohmann::json::parse(write_input_section(input));
-  if (input.tensor.empty()) section.erase("tensor");
-  section.erase("dtype");  // follows from the model
-  return fmt::format("input: {}\n", section.dump());
 }
 
 }  // namespace tideline::train

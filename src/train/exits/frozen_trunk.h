@@ -36,7 +36,4 @@ Status append_features(Engine& engine, const Model& model, const std::string& te
 Result<std::string> train_on_features(Job job, const std::string& head, const Features& train, const Features* test,
                                       const std::string& folder, const RunJob& run);
 
-// The section as a line of model.yaml.
-std::string input_line(const InputSection& input);
-
 }  // namespace tideline::train

@@ -125,4 +125,12 @@ Result<std::string> with_head(std::string_view onnx, const std::string& cut, con
   return model.SerializeAsString();
 }
 
+std::string with_logarithmic_exit(const std::string& onnx, const std::string& exit) {
+  onnx::ModelProto model;
+  if (!model.ParseFromString(onnx)) return onnx;
+  for (onnx::NodeProto& node : *model.mutable_graph()->mutable_node())
+    if (node.op_type() == "Softmax" && node.output(0) == exit) node.set_op_type("LogSoftmax");
+  return model.SerializeAsString();
+}
+
 }  // namespace tideline::train

@@ -29,4 +29,7 @@ Result<std::string> with_head(std::string_view onnx, const std::string& cut, con
 // The tensor in with_head()'s answer that the head reads: what it is trained on where the rest stays as it is.
 std::string head_input(const std::string& cut, const std::vector<std::int64_t>& features, const std::string& exit);
 
+// The model with logarithms in place of the probabilities of that exit, for output steps that begin with a softmax.
+std::string with_logarithmic_exit(const std::string& onnx, const std::string& exit);
+
 }  // namespace tideline::train

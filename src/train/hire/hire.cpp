@@ -10,6 +10,7 @@
 #include "core/platform/own_address.h"
 #include "train/protocol/guarded.h"
 #include "train/protocol/members.h"
+#include "train/run/arrivals.h"
 
 namespace tideline::train {
 namespace {
@@ -159,7 +160,8 @@ Result<Address> Hired::find_again(std::uint32_t member) {
       return addresses_[member];
     }
   }
-  if (home.channel != nullptr && !home.channel->connection().ended() && !home.are_all_gone()) return addresses_[member];
+  if (addresses_[member].port != 0 && home.channel != nullptr && !home.channel->connection().ended() && !home.are_all_gone())
+    return addresses_[member];
   // The end of this connection ends those that the daemon still has.
   home.channel.reset();
   home.is_done = false;
@@ -181,35 +183,46 @@ Result<Address> Hired::find_again(std::uint32_t member) {
 }
 
 Result<std::unique_ptr<Hired>> Hired::hire(Transport& transport, const Cluster& cluster, const std::vector<NodeShare>& shares,
-                                           const Job& job, const CancelToken& cancel) {
+                                           const Job& job, std::size_t spare, const CancelToken& cancel) {
   std::unique_ptr<Hired> hired(new Hired(transport, job.train_data));
-  const auto failed = [&](const Node& node, const Error& error) {
-    return cancel.cancelled() ? Error{ErrorCode::kCancelled, "interrupted"} : of_node(node, error);
+  const auto do_without = [&](const Home& home, const Error& error) -> Status {
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+    for (std::size_t i = 0; i < home.share.count; ++i) hired->absent_.emplace(home.at + i, error);
+    if (hired->absent_.size() <= spare) return {};
+    return spare == 0 ? error
+                      : with_context(error, fmt::format("{} of {} workers are absent", hired->absent_.size(), job.workers));
   };
   std::size_t at = 0;
   for (const NodeShare& share : shares) {
     const Node& node = cluster.nodes[share.node];
     auto channel = ask_for(transport, node, share, job.train_data, cancel);
-    if (!channel) return failed(node, channel.error());
     auto home = std::make_unique<Home>();
     home->node = node;
     home->share = share;
     home->at = at;
-    home->channel = std::move(*channel);
+    if (channel) home->channel = std::move(*channel);
+    if (!channel) TIDELINE_CHECK_OK(do_without(*home, of_node(node, channel.error())));
+    hired->addresses_.insert(hired->addresses_.end(), share.count, {node.host, 0});
+    hired->nodes_.insert(hired->nodes_.end(), share.count, node.name);
     home->asked.assign(share.count, 0);
     at += share.count;
     hired->homes_.push_back(std::move(home));
   }
   const auto watch = cancel.watch([&homes = hired->homes_] {
-    for (const auto& home : homes) home->channel->shutdown();
+    for (const auto& home : homes)
+      if (home->channel != nullptr) home->channel->shutdown();
   });
   const SteadyTime deadline = deadline_in(limits::kTrainWorkerStart + kHireGrace);
   for (const auto& home : hired->homes_) {
+    if (home->channel == nullptr) continue;
     const auto addresses = await_members(*home->channel, home->node, home->share, deadline);
-    if (!addresses) return cancel.cancelled() ? Error{ErrorCode::kCancelled, "interrupted"} : addresses.error();
-    hired->addresses_.insert(hired->addresses_.end(), addresses->begin(), addresses->end());
+    if (!addresses) {
+      TIDELINE_CHECK_OK(do_without(*home, addresses.error()));
+      home->channel->shutdown();
+      continue;
+    }
+    std::ranges::copy(*addresses, &hired->addresses_[home->at]);
     const NodeShare& share = home->share;
-    hired->nodes_.insert(hired->nodes_.end(), share.count, home->node.name);
     const bool is_server = share.first >= job.workers;
     const std::size_t first = share.first - (is_server ? job.workers : 0), last = first + share.count - 1;
     const std::string_view what = is_server ? "server" : "worker";
@@ -225,12 +238,12 @@ Result<std::unique_ptr<Hired>> hire_workers(Transport& transport, const Cluster&
   TIDELINE_TRY(const std::vector<NodeShare> servers, share_servers(cluster, job));
   TIDELINE_CHECK_OK(check_callable(cluster, shares, servers));
   if (job.exchange != Exchange::kParameterServer) TIDELINE_CHECK_OK(check_callable(cluster, shares, shares));
-  return Hired::hire(transport, cluster, shares, job, cancel);
+  return Hired::hire(transport, cluster, shares, job, job.workers - quorum_of(job.deadlines.quorum, job.workers), cancel);
 }
 Result<std::unique_ptr<Hired>> hire_servers(Transport& transport, const Cluster& cluster, const Job& job,
                                             const CancelToken& cancel) {
   TIDELINE_TRY(const std::vector<NodeShare> shares, share_servers(cluster, job));
-  return Hired::hire(transport, cluster, shares, job, cancel);
+  return Hired::hire(transport, cluster, shares, job, 0, cancel);
 }
 
 }  // namespace tideline::train

@@ -7,6 +7,7 @@
 //   run_training(job, {.transport = *tcp, .workers = hired->addresses(), ...});
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -42,6 +43,8 @@ class Hired {
   // Of worker 0, 1, ...
   const std::vector<Address>& addresses() const { return addresses_; }
   const std::vector<std::string>& nodes() const { return nodes_; }
+  // Members that their nodes did not start, and why. Their addresses have port 0 until find_again() succeeds.
+  const std::map<std::uint32_t, Error>& absent() const { return absent_; }
   // "worker 2 on gateway", "workers 0 to 4 on camera".
   const std::vector<std::string>& places() const { return places_; }
   // Where a member that is lost can be called now, as TrainOptions::find_again wants it. While its daemon lives that is where it
@@ -49,9 +52,9 @@ class Hired {
   // they are there. Servers have numbers of their own, from 0.
   Result<Address> find_again(std::uint32_t member);
 
-  // Those of the shares; see hire_workers().
+  // Those of the shares; see hire_workers(). `spare`: how many may be absent.
   static Result<std::unique_ptr<Hired>> hire(Transport& transport, const Cluster& cluster, const std::vector<NodeShare>& shares,
-                                             const Job& job, const CancelToken& cancel);
+                                             const Job& job, std::size_t spare, const CancelToken& cancel);
 
  private:
   struct Home;  // the members on one node
@@ -63,11 +66,12 @@ class Hired {
   std::vector<Address> addresses_;
   std::vector<std::string> nodes_;
   std::vector<std::string> places_;
+  std::map<std::uint32_t, Error> absent_;
 };
 
 // All nodes start theirs at the same time. What a node says against it, with its name before it: kUnsupported from one that does
 // not train; kDisconnected from one that is not there; kNotFound when another node listens there, or on TLS
-// kUnauthenticated. kCancelled.
+// kUnauthenticated. kCancelled. A node's error is returned only if the others are fewer than the job's quorum.
 Result<std::unique_ptr<Hired>> hire_workers(Transport& transport, const Cluster& cluster, const Job& job,
                                             const CancelToken& cancel);
 // The job's parameter servers in the same way: a member of a run is whatever its coordinator makes of it.

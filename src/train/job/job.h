@@ -156,6 +156,12 @@ struct ExitLoss {
   bool operator==(const ExitLoss&) const = default;
 };
 
+// Only in the job that `--new-head --cluster` sends to workers: the model is a frozen trunk, and a linear head is trained.
+struct HeadSettings {
+  std::size_t features = 0;
+  bool holds_out = false;  // each worker keeps some images for testing
+};
+
 struct Job {
   std::string model;            // an .onnx file
   std::string output;           // which of its outputs is trained; empty: the first
@@ -183,6 +189,7 @@ struct Job {
   std::optional<PrivacySettings> privacy;
   std::optional<TeacherSettings> teacher;
   std::optional<NoiseSection> noise;  // the layers in front of it are frozen; without a clip, the coordinator measures one
+  std::optional<HeadSettings> new_head;
   OptimiserSettings optimiser;
   std::size_t rounds = 1;  // 0 where epochs say it: known once the workers' samples are (train/strategy/epochs.h)
   std::size_t epochs = 0;
@@ -203,11 +210,11 @@ std::size_t workers_with_samples(const Job& job);
 std::string data_of_worker(const Job& job, std::size_t worker);
 
 // `name` is what errors call the text. Errors name line, column and key, and say what to write; whatever this build does not do
-// is refused by its name.
-Result<Job> parse_job(std::string_view yaml, std::string_view name);
+// is refused by its name. `input`, unless null, is read in place of `data.input`.
+Result<Job> parse_job(std::string_view yaml, std::string_view name, const YamlNode* input = nullptr);
 // Relative names in the file are relative to it, but for the training data of workers elsewhere, which have folders of their own.
 enum class WorkersAre : std::uint8_t { kHere, kOnNodes };
-Result<Job> load_job(const std::string& path, WorkersAre where = WorkersAre::kHere);
+Result<Job> load_job(const std::string& path, WorkersAre where = WorkersAre::kHere, const YamlNode* input = nullptr);
 // As JSON, which parse_job() reads to the same value. Two jobs with the same text are one.
 std::string write_job(const Job& job);
 // The same for the members of a run: without what is the coordinator's matter, whose keys older members do not know.

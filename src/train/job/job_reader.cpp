@@ -105,7 +105,7 @@ Status read_data_word(const YamlNode& yaml, const Job& job, std::string& word) {
     return yaml.error(fmt::format("expected idx:PREFIX, npy:FOLDER or images:FOLDER (or csv:FOLDER for recordings), found '{}'",
                                   printable(word)));
   if (is_pictures != job.input.has_value())
-    return yaml.error(is_pictures ? "images need a size: add input: {size: [WIDTH, HEIGHT], ..} beside it"
+    return yaml.error(is_pictures ? "images need a size: add input: {size: [WIDTH, HEIGHT], ..} beside it, or to the model's YAML"
                                   : "only images: have an input section: remove `input`, or use images:FOLDER for both");
   return {};
 }
@@ -213,13 +213,14 @@ Status read_classes(const YamlNode& yaml, Job& job) {
   return {};
 }
 
-Status read_data(const YamlNode& yaml, Job& job) {
+Status read_data(const YamlNode& yaml, const YamlNode* given_input, Job& job) {
   TIDELINE_TRY(YamlMap map, yaml.map());
   const YamlNode train = map.required("train"), test = map.optional("test"), divide = map.optional("divide"),
-                 shared = map.optional("shared"), input = map.optional("input"), mean = map.optional("mean"),
+                 shared = map.optional("shared"), own_input = map.optional("input"), mean = map.optional("mean"),
                  std = map.optional("std"), classes = map.optional("classes");
+  const YamlNode& input = given_input != nullptr ? *given_input : own_input;
   const auto word = train.text();
-  TIDELINE_CHECK_OK(read_target_keys(map, word && word->starts_with(kRecordingsPrefix), job));
+  TIDELINE_CHECK_OK(read_target_keys(map, input, word && word->starts_with(kRecordingsPrefix), job));
   if (input.present()) {
     if (!job.recordings) {
       TIDELINE_TRY(job.input, read_input_section(input));
@@ -491,6 +492,13 @@ Status read_job_noise(const YamlNode& noise, Job& job) {
   return {};
 }
 
+Status read_new_head(const YamlNode& yaml, HeadSettings& head) {
+  TIDELINE_TRY(YamlMap map, yaml.map());
+  TIDELINE_TRY(head.features, whole(map.required("features"), 1, 1, limits::kTrainModelBytesMax / sizeof(float)));
+  TIDELINE_TRY(head.holds_out, map.optional("hold_out").boolean_or(false));
+  return map.finish();
+}
+
 Status read_rest(const YamlNode& root, YamlMap& map, Job& job) {
   const YamlNode exchange = map.optional("exchange"), compression = map.optional("compression"),
                  aggregation = map.optional("aggregation"), deadlines = map.optional("deadlines");
@@ -503,6 +511,8 @@ Status read_rest(const YamlNode& root, YamlMap& map, Job& job) {
   if (const YamlNode teacher = map.optional("teacher"); teacher.present()) TIDELINE_CHECK_OK(read_teacher(teacher, job));
   if (const YamlNode privacy = map.optional("privacy"); privacy.present()) TIDELINE_CHECK_OK(read_privacy(privacy, job));
   if (const YamlNode noise = map.optional("noise"); noise.present()) TIDELINE_CHECK_OK(read_job_noise(noise, job));
+  if (const YamlNode head = map.optional("new_head"); head.present())
+    TIDELINE_CHECK_OK(read_new_head(head, job.new_head.emplace()));
   const YamlNode optimiser = map.required("optimiser");
   TIDELINE_CHECK_OK(read_optimiser(optimiser, job.optimiser));
   const bool has_momentum = job.optimiser.name == OptimiserSettings::Name::kSgd && job.optimiser.momentum > 0;
@@ -556,7 +566,7 @@ std::string data_of_worker(const Job& job, std::size_t worker) {
 
 bool Job::operator==(const Job& other) const { return write_job(*this) == write_job(other); }
 
-Result<Job> parse_job(std::string_view yaml, std::string_view name) {
+Result<Job> parse_job(std::string_view yaml, std::string_view name, const YamlNode* input) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(yaml, name));
   TIDELINE_TRY(YamlMap map, root.map());
   const YamlNode version = map.required("version");
@@ -579,7 +589,7 @@ Result<Job> parse_job(std::string_view yaml, std::string_view name) {
     job.loss = static_cast<LossKind>(index);
   }
   TIDELINE_CHECK_OK(read_workers(map.optional("workers"), job));
-  TIDELINE_CHECK_OK(read_data(map.required("data"), job));
+  TIDELINE_CHECK_OK(read_data(map.required("data"), input, job));
   const YamlNode processes = map.optional("processes");
   TIDELINE_TRY(job.processes, whole(processes, std::min(job.workers, limits::kTrainProcessesDefault), 1, job.workers));
   TIDELINE_TRY(const YamlNode single, parse_yaml("{name: single}", "the default strategy"));
@@ -596,7 +606,7 @@ Result<Job> parse_job(std::string_view yaml, std::string_view name) {
   return job;
 }
 
-Result<Job> load_job(const std::string& path, WorkersAre where) {
+Result<Job> load_job(const std::string& path, WorkersAre where, const YamlNode* input) {
   const auto beside = [&](const std::string& file) {
     const std::filesystem::path given(file);
     return file.empty() || given.is_absolute()
@@ -604,7 +614,7 @@ Result<Job> load_job(const std::string& path, WorkersAre where) {
                : (std::filesystem::absolute(path).parent_path() / given).lexically_normal().string();
   };
   TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(Job job, parse_job(text, path));
+  TIDELINE_TRY(Job job, parse_job(text, path, input));
   if (!hub::is_reference(job.model)) job.model = beside(job.model);
   if (job.teacher && !hub::is_reference(job.teacher->model)) job.teacher->model = beside(job.teacher->model);
   job.checkpoint_folder = beside(job.checkpoint_folder);
@@ -709,6 +719,7 @@ std::string write_job(const Job& job) {
     if (job.noise->delta > 0) json["noise"]["delta"] = job.noise->delta;
     if (job.noise->clip > 0) json["noise"]["clip"] = job.noise->clip;
   }
+  if (job.new_head) json["new_head"] = {{"features", job.new_head->features}, {"hold_out", job.new_head->holds_out}};
   if (job.privacy) {
     json["privacy"] = {{"clip", job.privacy->clip}, {"noise", job.privacy->noise}, {"delta", job.privacy->delta}};
     if (job.privacy->seed) json["privacy"]["seed"] = *job.privacy->seed;

@@ -61,9 +61,9 @@ Status read_target(YamlMap& data, bool has_recordings, Job& job) {
   return read_target_values(yaml, job.target);
 }
 
-Status read_recordings_input(YamlMap& data, Job& job) {
+Status read_recordings_input(YamlMap& data, const YamlNode& input, Job& job) {
   RecordingOptions& options = job.recordings.emplace();
-  const YamlNode input = data.optional("input"), label = data.optional("label");
+  const YamlNode label = data.optional("label");
   if (!input.present() || !is_signal_section(input))
     return (input.present() ? input : data.required("train"))
         .error("recordings need input: {window: {length: READINGS, hop: READINGS}}");
@@ -78,12 +78,11 @@ Status read_recordings_input(YamlMap& data, Job& job) {
 
 }  // namespace
 
-Status read_target_keys(YamlMap& data, bool has_recordings, Job& job) {
+Status read_target_keys(YamlMap& data, const YamlNode& input, bool has_recordings, Job& job) {
   TIDELINE_CHECK_OK(read_target(data, has_recordings, job));
-  if (has_recordings) return read_recordings_input(data, job);
+  if (has_recordings) return read_recordings_input(data, input, job);
   for (const char* key : {"label", "time", "sensor", "gap", "invalid", "decimal", "dates"})
     if (const YamlNode at = data.optional(key); at.present()) return at.error("only recordings (csv:) have this key: remove it");
-  const YamlNode input = data.optional("input");
   if (input.present() && is_signal_section(input))
     return input.error("windows are cut from recordings: give the data as csv:FOLDER");
   return {};

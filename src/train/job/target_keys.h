@@ -9,7 +9,7 @@
 namespace tideline::train {
 
 // From the map of `data`: `target`, and of recordings `input`, `label` and how files are parsed. REQUIRES: job.loss is read.
-Status read_target_keys(YamlMap& data, bool has_recordings, Job& job);
+Status read_target_keys(YamlMap& data, const YamlNode& input, bool has_recordings, Job& job);
 // Refuses what needs classes. REQUIRES: the whole job is read.
 Status check_regression(const YamlNode& root, const Job& job);
 void write_target_keys(const Job& job, nlohmann::json& data);

@@ -19,6 +19,10 @@ namespace {
 
 // Samples of one forward run: a convolution's activations for as many fit into memory anywhere.
 constexpr std::size_t kRowsAtATime = 500;
+// Tests of tiny samples may exceed the job's batch up to this much input, because each run has a fixed cost.
+constexpr std::size_t kTestInputBytesMin = 128 << 10;
+// Enough to notice a ruined model, and less work than a few batches.
+constexpr std::size_t kSummaryRows = 100;
 
 std::vector<std::int32_t> labels_at(const DataSet& data, std::span<const std::uint32_t> rows) {
   std::vector<std::int32_t> labels;
@@ -82,6 +86,18 @@ class NetLearner final : public Learner {
   Result<Batch> gradient(std::span<const std::uint32_t> rows, std::uint64_t seed, const Lesson& lesson) override {
     return model_->gradient(*data_, of_data(rows), seed, &lesson);
   }
+  Result<Summary> summary(std::span<const float> model) override {
+    if (rows_.empty() || model_->target().is_regression()) return Summary();
+    std::vector<std::uint32_t> rows = rows_;
+    SeededDraw(1).shuffle(rows);
+    rows.resize(std::min(rows.size(), kSummaryRows));
+    TIDELINE_TRY(const std::size_t classes, model_->classes());
+    TIDELINE_TRY(const std::vector<float> scores, model_->answers(model, *data_, rows));
+    Summary summary{.classes = std::vector<Summary::Class>(classes)};
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      summary.count(data_->labels[rows[i]], std::span(scores).subspan(i * (scores.size() / rows.size()), classes));
+    return summary;
+  }
   Result<Blocks*> blocks() override {
     if (blocks_ == nullptr) {
       TIDELINE_TRY(blocks_, make_net_blocks(*model_, data_, rows_, model_->sample_form()));
@@ -127,6 +143,7 @@ Result<std::unique_ptr<NetModel>> NetModel::load(const std::string& file, const 
 Result<std::unique_ptr<NetModel>> NetModel::load_for(const Job& job, const std::string& file, const std::string& name) {
   const Normalisation bytes{static_cast<float>(job.mean), static_cast<float>(job.std)};
   TIDELINE_TRY(auto model, job.noise ? load_behind_noise(job, file, name) : load(file, name, bytes, job.output, job.exits));
+  model->batch_ = job.strategy.batch;
   model->loss_ = job.loss;
   model->target_ = job.target;
   return model;
@@ -153,12 +170,23 @@ Result<std::unique_ptr<Pass>> NetModel::forward(const Tensor& batch, const Forwa
   return net_->forward(trained_range(), inputs, options);
 }
 
+std::size_t NetModel::rows_of_test() const {
+  std::size_t fitting = kTestInputBytesMin / sizeof(float);
+  for (const std::int64_t dim : form_.shape) fitting /= static_cast<std::size_t>(dim);
+  return std::min(kRowsAtATime, std::max(batch_ == 0 ? StrategySettings().batch : batch_, fitting));
+}
+
 Result<double> NetModel::measure_clip(const DataSet& data) {
   // Spread over the data, which may be sorted by class.
   std::vector<std::uint32_t> rows(std::min(kRowsAtATime, data.size()));
   for (std::size_t i = 0; i < rows.size(); ++i) rows[i] = static_cast<std::uint32_t>(i * data.size() / rows.size());
-  TIDELINE_TRY(const Tensor batch, make_batch(data, rows, form_));
-  TIDELINE_TRY(std::vector<double> norms, front_->norms(batch));
+  std::vector<double> norms;
+  for (std::size_t first = 0, most = rows_of_test(); first < rows.size(); first += most) {
+    TIDELINE_TRY(const Tensor batch,
+                 make_batch(data, std::span(rows).subspan(first, std::min(most, rows.size() - first)), form_));
+    TIDELINE_TRY(const std::vector<double> part, front_->norms(batch));
+    norms.insert(norms.end(), part.begin(), part.end());
+  }
   std::ranges::sort(norms);
   // As short as a person would write it.
   const double clip = std::stod(fmt::format("{:.3g}", norms[norms.size() / 2]));
@@ -250,9 +278,10 @@ Result<Evaluated> NetModel::evaluate(std::span<const float> numbers, const DataS
   put(numbers);
   Evaluated result;
   std::size_t correct = 0;
-  for (std::size_t first = 0; first < data.size(); first += kRowsAtATime) {
+  Summary summary;
+  for (std::size_t first = 0, most = rows_of_test(); first < data.size(); first += most) {
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
-    std::vector<std::uint32_t> rows(std::min(kRowsAtATime, data.size() - first));
+    std::vector<std::uint32_t> rows(std::min(most, data.size() - first));
     std::iota(rows.begin(), rows.end(), static_cast<std::uint32_t>(first));
     TIDELINE_TRY(const Tensor batch, make_batch(data, rows, form_));
     TIDELINE_TRY(const auto pass, forward(batch, {.gradients = false}));
@@ -265,10 +294,17 @@ Result<Evaluated> NetModel::evaluate(std::span<const float> numbers, const DataS
       for (std::size_t i = 0; i < targets.size(); ++i) sum += std::abs(predicted[i] - targets[i]) * target_.std_at(i);
       const double share = static_cast<double>(rows.size()) / static_cast<double>(data.size());
       result.mae = result.mae.value_or(0) + share * sum / static_cast<double>(targets.size());
+    } else {
+      const auto* const scores = reinterpret_cast<const float*>(outputs.bytes.data());
+      const std::size_t width = outputs.bytes.size() / sizeof(float) / rows.size();
+      summary.classes.resize(width / weights_.size());
+      for (std::size_t i = 0; i < rows.size(); ++i)
+        summary.count(data.labels[rows[i]], {scores + i * width, summary.classes.size()});
     }
     correct += loss.correct;
     result.loss += loss.mean * static_cast<double>(rows.size());
   }
+  result.predicts_one_class = summary.predicts_one_class();
   result.loss /= static_cast<double>(data.size());
   result.accuracy = static_cast<double>(correct) / static_cast<double>(data.size());
   return result;
@@ -280,8 +316,8 @@ Result<std::vector<float>> NetModel::answers(std::span<const float> numbers, con
   put(numbers);
   const auto compute = [&]() -> Result<std::vector<float>> {
     std::vector<float> all;
-    for (std::size_t first = 0; first < rows.size(); first += kRowsAtATime) {
-      TIDELINE_TRY(const Tensor batch, make_batch(data, rows.subspan(first, std::min(kRowsAtATime, rows.size() - first)), form_));
+    for (std::size_t first = 0, most = rows_of_test(); first < rows.size(); first += most) {
+      TIDELINE_TRY(const Tensor batch, make_batch(data, rows.subspan(first, std::min(most, rows.size() - first)), form_));
       TIDELINE_TRY(const auto pass, forward(batch, {.gradients = false}));
       const TensorView logits = view(pass->outputs().front());
       const auto* const z = reinterpret_cast<const float*>(logits.bytes.data());

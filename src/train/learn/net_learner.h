@@ -72,12 +72,15 @@ class NetModel {
   NetModel(std::unique_ptr<Net> net, SampleForm form) : net_(std::move(net)), form_(std::move(form)) {}
   static Result<std::unique_ptr<NetModel>> load_behind_noise(const Job& job, const std::string& file, const std::string& name);
   Result<std::unique_ptr<Pass>> forward(const Tensor& batch, const ForwardOptions& options);
+  // The samples of one run without gradients.
+  std::size_t rows_of_test() const;
   void put(std::span<const float> numbers);
   Result<Loss> loss_of(const TensorView& scores, const DataSet& data, std::span<const std::uint32_t> rows) const;
 
   std::unique_ptr<Net> net_;
   std::unique_ptr<NoisyFront> front_;  // null: the net takes the samples
   SampleForm form_;
+  std::size_t batch_ = 0;  // of the job; 0: all
   LossKind loss_ = LossKind::kCrossEntropy;
   Target target_;
   // Where exits are trained too, the net is with_joined_scores() of the file.

@@ -80,7 +80,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainFetch> message) {
 template <class Codec>
 void visit(Codec& codec, TrainRef<Codec, TrainState> message) {
   codec.number(message.what);
-  codec.require(message.what >= TrainFetch::What::kModel && message.what <= TrainFetch::What::kClasses,
+  codec.require(message.what >= TrainFetch::What::kModel && message.what <= TrainFetch::What::kSummary,
                 "has an unknown kind of worker state");
 }
 
@@ -102,7 +102,7 @@ static bool fits(const TrainUpdate&, std::uint64_t payload_bytes) { return paylo
 static bool fits(const TrainFetch&, std::uint64_t payload_bytes) { return payload_bytes == 0; }
 static bool fits(const TrainState& message, std::uint64_t payload_bytes) {
   if (message.what == TrainFetch::What::kClasses) return payload_bytes <= kClassNamesBytesMax;
-  return payload_bytes <= (message.what == TrainFetch::What::kModel ? limits::kTrainModelBytesMax : limits::kTrainStateBytesMax);
+  return payload_bytes <= (message.what == TrainFetch::What::kState ? limits::kTrainStateBytesMax : limits::kTrainModelBytesMax);
 }
 static bool fits(const TrainPiece&, std::uint64_t payload_bytes) { return payload_bytes <= limits::kTrainUpdateBytesMax; }
 

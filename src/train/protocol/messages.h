@@ -20,6 +20,8 @@ namespace tideline::train {
 
 // A capability of workers in HELLO. Those of training begin at bit 32.
 inline constexpr std::uint64_t kCapTrainClasses = std::uint64_t{1} << 32;
+// It gives summaries and trains new heads.
+inline constexpr std::uint64_t kCapTrainSummaries = std::uint64_t{1} << 33;
 
 // Coordinator to worker, first: what is trained. Payload: the model's file, then the state that this worker had at a checkpoint
 // (none at a start). Answered by TRAIN_READY.
@@ -76,7 +78,7 @@ struct TrainUpdate {
 // Coordinator to worker: what you have, please. Answered by TRAIN_STATE, whose payload it is.
 struct TrainFetch {
   static constexpr wire::FrameType kType = wire::FrameType::kTrainFetch;
-  enum class What : std::uint8_t { kModel = 1, kState = 2, kClasses = 3 };  // the last one of TRAIN_STATE alone
+  enum class What : std::uint8_t { kModel = 1, kState = 2, kClasses = 3, kSummary = 4 };  // the last two of TRAIN_STATE alone
   What what = What::kModel;
   bool commit = false;  // as in TRAIN_WORK, before it is fetched
   bool operator==(const TrainFetch&) const = default;
@@ -84,6 +86,7 @@ struct TrainFetch {
 // Also, with kClasses, of a job over folders of pictures, before TRAIN_SETUP and only to a worker with kCapTrainClasses: from the
 // coordinator all classes of the job in the order of their numbers, or nothing while it asks; answered by the same message with
 // the class folders of the worker's own data.
+// With kSummary, only to a worker with kCapTrainSummaries that is set up: a model; answered with write_summary() of it.
 struct TrainState {
   static constexpr wire::FrameType kType = wire::FrameType::kTrainState;
   TrainFetch::What what = TrainFetch::What::kModel;

@@ -79,6 +79,7 @@ TEST(TrainMessages, WhatIsWrittenIsRead) {
   check(TrainState{TrainFetch::What::kModel}, 44);
   check(TrainPiece{1, 2, 3}, 401);
   check(TrainState{TrainFetch::What::kClasses}, 13);
+  check(TrainState{TrainFetch::What::kSummary}, 44);
   check(TrainWork{.round = 9, .rounds = 11, .members = {}, .servers = {{5, "h:1"}, {4, "h:2"}, {5, "h:1"}}}, 0);
   check(serve(), 24);
   check(
@@ -141,7 +142,7 @@ TEST(TrainMessages, LiarsAreRefused) {
   EXPECT_TRUE(is_refused(TrainMeasure{.rows = 8, .members = {{0, "127.0.0.1:4000"}}}, 0));
   EXPECT_TRUE(is_refused(TrainMeasured{}, 4));
   EXPECT_TRUE(is_refused(TrainFetch{TrainFetch::What::kClasses, false}, 0));
-  EXPECT_TRUE(is_refused(TrainState{static_cast<TrainFetch::What>(4)}, 0));
+  EXPECT_TRUE(is_refused(TrainState{static_cast<TrainFetch::What>(5)}, 0));
   EXPECT_TRUE(is_refused(TrainState{TrainFetch::What::kClasses}, std::uint64_t{1} << 30));
   EXPECT_TRUE(is_refused(with(work(), [](auto& m) { m.servers = m.members; }), 0));
   EXPECT_TRUE(is_refused(with(serve(), [](auto& m) { m.member = 4; }), 0));  // a worker

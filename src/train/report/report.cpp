@@ -79,7 +79,7 @@ std::vector<double> epsilons_of(const Job& job, const std::vector<RoundRecord>& 
 }
 
 std::string write_report(const Job& job, const TrainReport& report, const std::string& model, const std::string& weights_sha256,
-                         std::string_view final_keys) {
+                         std::string_view final_keys, const std::optional<Outcome>& outcome) {
   Json rounds = Json::array();
   for (const RoundRecord& record : report.rounds)
     rounds.push_back({{"round", record.round},
@@ -111,6 +111,13 @@ std::string write_report(const Job& job, const TrainReport& report, const std::s
             {"weights_sha256", weights_sha256},
             {"job", Json::parse(write_job(job))}};
   if (!report.bytes_by_server.empty()) json["bytes_by_server"] = report.bytes_by_server;
+  if (outcome)
+    json["outcome"] = {{"measure", outcome->after.mae ? "mae" : "accuracy"},
+                       {"before", real(outcome->before.mae.value_or(outcome->before.accuracy))},
+                       {"after", real(outcome->after.mae.value_or(outcome->after.accuracy))},
+                       {"data", outcome->is_on_test_data ? "test" : "train"},
+                       {"samples", outcome->samples},
+                       {"warnings", outcome->warnings()}};
   if (report.stages) json["stages"] = stages_of(*report.stages);
   return json.dump(2, ' ', false, Json::error_handler_t::replace);
 }

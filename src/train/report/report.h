@@ -10,13 +10,14 @@
 #include "core/base/result.h"
 #include "core/report/table.h"
 #include "train/job/job.h"
+#include "train/report/outcome.h"
 #include "train/run/coordinator.h"
 
 namespace tideline::train {
 
 // `final_keys`: a JSON object that is merged into "final".
 std::string write_report(const Job& job, const TrainReport& report, const std::string& model, const std::string& weights_sha256,
-                         std::string_view final_keys = "{}");
+                         std::string_view final_keys = "{}", const std::optional<Outcome>& outcome = {});
 
 // What a figure shows of a run.
 struct RunCurve {

@@ -128,6 +128,10 @@ TrainReport TrainingRun::take_report() {
           .is_interrupted = is_cancelled() && round_ < job_.rounds};
 }
 
+bool has_central_rounds(const Job& job) {
+  return job.exchange == Exchange::kParameterServer && find_strategy(job.strategy.name)->async_server == nullptr;
+}
+
 Result<TrainReport> run_training(const Job& given, const TrainOptions& options) {
   if (options.model.size() != options.size.all())
     return Error{ErrorCode::kInvalidArgument, "[train] the initial weights do not match the model's size"};
@@ -154,6 +158,7 @@ Result<TrainReport> run_training(const Job& given, const TrainOptions& options) 
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[train] {} epochs of these data are {} rounds, and the checkpoint is after {}", job.epochs,
                              job.rounds, options.resume->round)};
+  if (options.on_summaries) TIDELINE_CHECK_OK(options.on_summaries(crew->summaries(options.model)));
   if (options.on_start) options.on_start(job.rounds);
   const Strategy& strategy = *find_strategy(job.strategy.name);
   std::unique_ptr<TrainingRun> run;
@@ -167,8 +172,12 @@ Result<TrainReport> run_training(const Job& given, const TrainOptions& options) 
     TIDELINE_TRY(run, make_central_run(job, options, *crew));
   }
   TIDELINE_CHECK_OK(run->run());
+  std::vector<Summary> summaries;
+  if (options.on_summaries) summaries = crew->summaries(run->model());
   crew->finish();
-  return run->take_report();
+  TrainReport report = run->take_report();
+  report.summaries = std::move(summaries);
+  return report;
 }
 
 }  // namespace tideline::train

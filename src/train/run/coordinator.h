@@ -12,6 +12,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,6 +32,7 @@ struct Evaluated {
   double accuracy = 0;
   double loss = 0;
   std::optional<double> mae = {};  // of a regression, which has no accuracy
+  bool predicts_one_class = false;
 };
 
 struct TrainOptions {
@@ -47,7 +49,8 @@ struct TrainOptions {
   // Of a job over pictures that names no classes: the folders of the test data. They and those of all workers are the classes, in
   // the order of their names; `on_classes` is told them before a worker is set up, and its error ends the run. May be empty.
   std::vector<std::string> classes{};
-  std::function<Status(const std::vector<std::string>& classes)> on_classes{};
+  // It may reorder and extend them, and may still set `model` and `size`.
+  std::function<Status(std::vector<std::string>& classes)> on_classes{};
   // Where a worker that is lost may be called now; its error: not yet. Asked on the calling thread, again and again with growing
   // pauses; must not wait. Who comes back is given the present model and takes part from the next round. Empty: who is lost
   // stays lost.
@@ -62,6 +65,11 @@ struct TrainOptions {
   // On TLS, the node names that the workers and then the servers must prove. Empty on plain TCP.
   std::vector<std::string> nodes{};
   std::vector<Bytes> memory{};  // that the stage of each worker may need; empty: any
+  // Workers that could not be started, and why. If the others are the job's quorum, these count as lost.
+  std::map<std::uint32_t, Error> absent{};
+  // If set, workers summarise the model before the first round, for this function, which may still change `model`, and after the
+  // last one, for the report. REQUIRES: has_central_rounds(), and no privacy.
+  std::function<Status(const std::vector<Summary>& by_worker)> on_summaries{};
 
   std::string node_of(std::size_t member) const { return member < nodes.size() ? nodes[member] : std::string(); }
 };
@@ -76,10 +84,14 @@ struct TrainReport {
   std::vector<std::uint64_t> staleness;        // [age] how many gradients were used at it; asynchronous strategies
   std::vector<std::uint64_t> bytes_by_server;  // sent and received by each, with workers and other servers; none without servers
   bool is_interrupted = false;
+  std::vector<Summary> summaries{};  // by worker; see TrainOptions::on_summaries
 };
 
-// kDisconnected when no worker is left or one was not there at the start; the error of a worker that could not be set up, with
-// its number before it.
+// Whether updates meet at the coordinator round by round.
+bool has_central_rounds(const Job& job);
+
+// kDisconnected when no worker is left. If fewer than the job's quorum can be set up, the error of one that could not, with its
+// number before it.
 Result<TrainReport> run_training(const Job& job, const TrainOptions& options);
 
 }  // namespace tideline::train

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "train/protocol/guarded.h"
+#include "train/run/arrivals.h"
 
 namespace tideline::train {
 namespace {
@@ -24,6 +27,12 @@ SharedBytes shared(std::span<const std::byte> bytes) {
 
 Error of_worker(std::uint32_t worker, const Error& error) {
   return {error.code, fmt::format("[train] worker {}: {}", worker, error.message)};
+}
+
+// Reading data and loading a library take their time.
+SteadyTime deadline_for_data(const Job& job) {
+  return deadline_in(std::max<std::chrono::nanoseconds>(
+      std::chrono::duration_cast<std::chrono::nanoseconds>(job.deadlines.patience), limits::kTrainOrphanPatience));
 }
 
 }  // namespace
@@ -43,6 +52,7 @@ Result<std::unique_ptr<Crew>> Crew::call(const Job& job, const TrainOptions& opt
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[train] the job has {} workers, but {} were given", job.workers, options.workers.size())};
   std::unique_ptr<Crew> crew(new Crew(job, options));
+  for (const auto& [worker, error] : options.absent) TIDELINE_CHECK_OK(crew->start_without(worker, error));
   TIDELINE_CHECK_OK(crew->find_classes());
   TIDELINE_CHECK_OK(crew->set_up());
   crew->take_bytes(false);
@@ -67,10 +77,33 @@ TrainSetup Crew::setup_message(std::uint32_t worker, std::size_t state_bytes) co
           .state_bytes = state_bytes};
 }
 
-Status Crew::make_link(Place& place, std::uint32_t worker) {
+std::string Crew::name_of(std::uint32_t worker) const {
+  return fmt::format("worker {}{}", worker, job_.nodes.empty() ? "" : " on " + job_.nodes[worker]);
+}
+
+Status Crew::start_without(std::uint32_t worker, const Error& error) {
+  Place& place = places_[worker];
+  place.is_missing = true;
+  place.obstacle = error.message;
+  const std::size_t needed = quorum_of(job_.deadlines.quorum, job_.workers);
+  if (needed == job_.workers) return of_worker(worker, error);
+  if (std::cmp_less(std::ranges::count(places_, false, &Place::is_missing), needed))
+    return Error{error.code, fmt::format("[train] the quorum of {} is not met: {}: {}", needed, name_of(worker), error.message)};
+  tell(fmt::format("starting without {}: {}", name_of(worker), printable(without_tags(error.message), 400)));
+  set_away(worker);
+  call_later(place);
+  if (place.link != nullptr && !place.is_called) place.link->shutdown();
+  return {};
+}
+
+Status Crew::expect_updates(WorkerLink& link) const {
   TIDELINE_TRY(auto codec, make_update_codec(job_.compression, options_.size));
-  TIDELINE_CHECK_OK(
-      guarded([&] { place.link = std::make_unique<WorkerLink>(worker, std::move(codec), options_.size.all(), answers_); }));
+  link.expect(std::move(codec), options_.size.all());
+  return {};
+}
+
+Status Crew::make_link(Place& place, std::uint32_t worker) {
+  TIDELINE_CHECK_OK(guarded([&] { place.link = std::make_unique<WorkerLink>(worker, job_.new_head.has_value(), answers_); }));
   place.counted = {};
   place.is_called = place.is_busy = true;
   place.tag = ++last_tag_;
@@ -80,6 +113,7 @@ Status Crew::make_link(Place& place, std::uint32_t worker) {
 Status Crew::call(std::uint32_t worker, std::span<const std::byte> state) {
   Place& place = places_[worker];
   TIDELINE_CHECK_OK(make_link(place, worker));
+  TIDELINE_CHECK_OK(expect_updates(*place.link));
   place.link->call(place.tag, options_.transport, place.address, hello_, setup_message(worker, state.size()), class_names_,
                    model_, shared(state));
   return {};
@@ -94,14 +128,17 @@ Status Crew::find_classes() {
   if (classes_.empty()) {
     TIDELINE_TRY(classes_, ask_for_classes());
   }
+  if (!classes_.empty() && options_.on_classes) TIDELINE_CHECK_OK(options_.on_classes(classes_));
   class_names_ = std::make_shared<const std::vector<std::byte>>(write_names(classes_));
-  return classes_.empty() || !options_.on_classes ? Status() : options_.on_classes(classes_);
+  return {};
 }
 
 Result<std::vector<std::string>> Crew::ask_for_classes() {
-  const std::size_t asked = workers_with_samples(job_);
-  for (std::uint32_t worker = 0; worker < asked; ++worker) {
+  std::size_t asked = 0;
+  for (std::uint32_t worker = 0; worker < workers_with_samples(job_); ++worker) {
     Place& place = places_[worker];
+    if (place.is_missing) continue;
+    ++asked;
     if (const Status made = make_link(place, worker); !made) return of_worker(worker, made.error());
     place.link->ask_classes(place.tag, options_.transport, place.address, hello_);
   }
@@ -110,7 +147,11 @@ Result<std::vector<std::string>> Crew::ask_for_classes() {
   const SteadyTime deadline = deadline_in(limits::kTrainOrphanPatience);
   for (std::size_t answered = 0; answered < asked; ++answered) {
     TIDELINE_TRY(Answer answer, next_called(deadline));
-    if (!answer.status) return of_worker(answer.worker, answer.status.error());
+    if (!answer.status) {
+      places_[answer.worker].is_called = places_[answer.worker].is_busy = false;
+      TIDELINE_CHECK_OK(start_without(answer.worker, answer.status.error()));
+      continue;
+    }
     if (!answer.classes) {
       older.push_back(answer.worker);
       continue;
@@ -153,23 +194,31 @@ Status Crew::set_up() {
   if (options_.resume) bytes_by_worker_ = options_.resume->bytes_by_worker;
   for (std::uint32_t worker = 0; worker < job_.workers; ++worker) {
     Place& place = places_[worker];
+    if (place.is_missing) continue;
     const std::span<const std::byte> state = state_of(worker);
     if (place.link == nullptr) {
       if (const Status called = call(worker, state); !called) return of_worker(worker, called.error());
       continue;
     }
+    TIDELINE_CHECK_OK(expect_updates(*place.link));
     place.tag = ++last_tag_;
     place.link->setup(place.tag, setup_message(worker, state.size()), class_names_, model_, shared(state));
   }
-  // Reading data and loading a library take their time.
-  const SteadyTime deadline = deadline_in(std::max<std::chrono::nanoseconds>(
-      std::chrono::duration_cast<std::chrono::nanoseconds>(job_.deadlines.patience), limits::kTrainOrphanPatience));
-  for (std::size_t ready = 0; ready < job_.workers; ++ready) {
-    TIDELINE_TRY(const Answer answer, next_called(deadline));
-    if (const Status good = judge(answer); !good) return of_worker(answer.worker, good.error());
-    Place& place = places_[answer.worker];
+  // For a new head, running the trunk on all images is most of the work, and the rounds would be over before a slow node joined.
+  const SteadyTime deadline = job_.new_head ? deadline_in(limits::kTrainPatienceMax) : deadline_for_data(job_);
+  while (std::ranges::any_of(places_, &Place::is_called)) {
+    const auto answer = next_called(deadline);
+    if (!answer) {
+      if (answer.error().code == ErrorCode::kCancelled) return answer.error();
+      for (std::uint32_t worker = 0; worker < job_.workers; ++worker)
+        if (places_[worker].is_called) TIDELINE_CHECK_OK(start_without(worker, answer.error()));
+      break;
+    }
+    Place& place = places_[answer->worker];
     place.is_called = place.is_busy = false;
-    place.is_there = true;
+    const Status good = judge(*answer);
+    place.is_there = static_cast<bool>(good);
+    if (!good) TIDELINE_CHECK_OK(start_without(answer->worker, good.error()));
   }
   return {};
 }
@@ -204,7 +253,11 @@ void Crew::call_lost() {
 void Crew::settle_call(const Answer& answer) {
   Place& place = places_[answer.worker];
   place.is_called = place.is_busy = false;
-  if (!judge(answer)) {
+  if (const Status good = judge(answer); !good) {
+    // An unreachable worker has a new port, and so a new message, each time.
+    const bool has_answered = good.error().code != ErrorCode::kDisconnected && good.error().code != ErrorCode::kDeadlineExceeded;
+    if (place.is_missing && has_answered && std::exchange(place.obstacle, good.error().message) != good.error().message)
+      tell(fmt::format("{} cannot join: {}", name_of(answer.worker), printable(without_tags(place.obstacle), 400)));
     place.link->shutdown();
     return call_later(place);
   }
@@ -213,7 +266,8 @@ void Crew::settle_call(const Answer& answer) {
   place.counted = place.link->counters();
   if (job_.exchange == Exchange::kParameterServer) {
     place.is_there = true;
-    tell(fmt::format("worker {} is back", answer.worker));
+    tell(std::exchange(place.is_missing, false) ? name_of(answer.worker) + " has joined"
+                                                : fmt::format("worker {} is back", answer.worker));
   } else {
     place.is_waiting = true;
   }
@@ -364,6 +418,7 @@ void Crew::count_server_bytes(const Answer& answer) {
 
 void Crew::count(std::uint32_t worker, bool are_of_round, MovedBytes& moved) {
   Place& place = places_[worker];
+  if (place.link == nullptr || place.is_missing) return;
   const ConnectionCounters now = place.link->counters();
   const std::uint64_t up = now.received_bytes - place.counted.received_bytes;
   const std::uint64_t down = now.sent_bytes - place.counted.sent_bytes;
@@ -416,6 +471,25 @@ Result<std::vector<float>> Crew::fetch_model(std::uint32_t worker, bool commit) 
   if (answer.numbers.size() != options_.size.all())
     return Error{ErrorCode::kCorrupt, fmt::format("[train] worker {} sent a model of the wrong size", worker)};
   return std::move(answer.numbers);
+}
+
+std::vector<Summary> Crew::summaries(std::span<const float> model) {
+  std::vector<Summary> all(places_.size());
+  if (options_.cancel.cancelled()) return all;
+  const SharedBytes bytes = shared(std::as_bytes(model));
+  std::set<std::uint32_t> pending;
+  for (const std::uint32_t worker : able()) {
+    ask(worker).summarise(last_tag_, bytes);
+    pending.insert(worker);
+  }
+  const SteadyTime deadline = deadline_in(std::chrono::duration_cast<std::chrono::nanoseconds>(job_.deadlines.patience));
+  while (!pending.empty() && !options_.cancel.cancelled() && std::chrono::steady_clock::now() < deadline) {
+    const auto answer = next(deadline);
+    if (!answer || pending.erase(answer->worker) == 0) continue;
+    places_[answer->worker].counted = places_[answer->worker].link->counters();  // these bytes belong to no round
+    if (auto summary = read_summary(answer->bytes); summary && answer->status) all[answer->worker] = std::move(*summary);
+  }
+  return all;
 }
 
 void Crew::finish() {

@@ -24,7 +24,7 @@ struct MovedBytes {
 
 class Crew {
  public:
-  // Connects, sets up and waits until every worker is ready.
+  // Connects, sets up and waits until every worker is ready or has failed. The job's quorum must be ready.
   static Result<std::unique_ptr<Crew>> call(const Job& job, const TrainOptions& options);
 
   // Those that can be asked: there, trusted, and not busy with an earlier order. Ascending.
@@ -82,6 +82,8 @@ class Crew {
   std::vector<std::vector<std::byte>> fetch_states(bool commit);
   Result<std::vector<std::byte>> fetch_state(std::uint32_t worker, bool commit);
   Result<std::vector<float>> fetch_model(std::uint32_t worker, bool commit);
+  // Of that model, by worker; empty for those that are not able, too old or too late.
+  std::vector<Summary> summaries(std::span<const float> model);
   // Says goodbye to all that are there.
   void finish();
   std::vector<std::string> take_news() { return std::move(news_); }
@@ -95,6 +97,8 @@ class Crew {
     bool is_busy = false;
     bool is_called = false;   // its TRAIN_READY is awaited
     bool is_waiting = false;  // to be admitted
+    bool is_missing = false;  // since the start
+    std::string obstacle;     // why, as it was last told
     SteadyTime call_at{};     // not before
     std::chrono::nanoseconds pause{0};
     std::uint64_t tag = 0;
@@ -109,6 +113,11 @@ class Crew {
   Status find_classes();
   Result<std::vector<std::string>> ask_for_classes();
   Status set_up();
+  // The run starts without this worker; the error, if the others are no quorum.
+  Status start_without(std::uint32_t worker, const Error& error);
+  // "worker 1", or "worker 1 on gateway".
+  std::string name_of(std::uint32_t worker) const;
+  Status expect_updates(WorkerLink& link) const;
   Status make_link(Place& place, std::uint32_t worker);
   // The next answer of a call; kDeadlineExceeded, kCancelled.
   Result<Answer> next_called(SteadyTime deadline);

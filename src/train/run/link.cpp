@@ -10,8 +10,21 @@
 #include "train/exchange/aggregate.h"
 #include "train/protocol/guarded.h"
 #include "train/run/peers.h"
+#include "train/strategy/summary.h"
 
 namespace tideline::train {
+namespace {
+
+Error with_port_hint(Error error, const Address& address) {
+  if (error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kDisconnected)
+    error.message = fmt::format(
+        "cannot reach port {} of {} ({}); workers listen on ports that the system chooses, so a firewall must admit this machine "
+        "on all ports",
+        address.port, address.host, error.message);
+  return error;
+}
+
+}  // namespace
 
 void AnswerQueue::push(Answer answer) {
   const std::lock_guard lock(mutex_);
@@ -35,8 +48,13 @@ void AnswerQueue::wake() {
   changed_.notify_all();
 }
 
-WorkerLink::WorkerLink(std::uint32_t worker, std::unique_ptr<UpdateCodec> codec, std::size_t numbers, AnswerQueue& answers)
-    : worker_(worker), codec_(std::move(codec)), numbers_(numbers), answers_(answers), thread_([this] { run(); }) {}
+WorkerLink::WorkerLink(std::uint32_t worker, bool trains_head, AnswerQueue& answers)
+    : worker_(worker), trains_head_(trains_head), answers_(answers), thread_([this] { run(); }) {}
+
+void WorkerLink::expect(std::unique_ptr<UpdateCodec> codec, std::size_t numbers) {
+  codec_ = std::move(codec);
+  numbers_ = numbers;
+}
 
 WorkerLink::~WorkerLink() {
   hang_up_.cancel();
@@ -117,14 +135,17 @@ Result<Message> WorkerLink::receive(Answer& answer, std::uint64_t tag, std::uint
 }
 
 Status WorkerLink::connect(Transport& transport, const MemberAddress& address, const wire::Hello& hello) {
-  TIDELINE_TRY(auto connection, connect_member(transport, address, kNoDeadline, &hang_up_));
+  auto connection = connect_member(transport, address, kNoDeadline, &hang_up_);
+  if (!connection) return with_port_hint(std::move(connection).error(), address.address);
   {
     const std::lock_guard lock(mutex_);
-    channel_ = std::make_unique<Channel>(std::move(connection));
+    channel_ = std::make_unique<Channel>(std::move(*connection));
     if (closing_) channel_->shutdown();
   }
   TIDELINE_TRY(const wire::Hello theirs, channel_->greet(hello, deadline_in(limits::kHandshakeTimeout)));
   capabilities_ = theirs.capabilities;
+  if (trains_head_ && (capabilities_ & kCapTrainSummaries) == 0)
+    return Error{ErrorCode::kUnsupported, "its tideline-train is too old to train a new head; update it"};
   return {};
 }
 
@@ -141,6 +162,8 @@ Answer WorkerLink::tell_classes(std::uint64_t tag, std::span<const std::byte> cl
   } else if (*received != kClasses) {
     answer.status = Error{ErrorCode::kCorrupt, "a response to a different request"};
   } else if (auto names = read_names(payload)) {
+    // Before the trunk is sent in vain.
+    if (trains_head_ && names->empty()) answer.status = Error{ErrorCode::kNotFound, "its data has no class folders"};
     answer.classes = std::move(*names);
   } else {
     answer.status = names.error();
@@ -231,6 +254,19 @@ void WorkerLink::fetch(std::uint64_t tag, TrainFetch message) {
       answer.numbers.resize(payload.size() / sizeof(float));
       if (!answer.numbers.empty()) std::memcpy(answer.numbers.data(), payload.data(), answer.numbers.size() * sizeof(float));
     }
+    return answer;
+  });
+}
+
+void WorkerLink::summarise(std::uint64_t tag, SharedBytes model) {
+  give(tag, [this, model, tag] {
+    Answer answer;
+    if ((capabilities_ & kCapTrainSummaries) == 0) return answer;
+    const std::span<const std::byte> piece(*model);
+    answer.status = send_train(*channel_, tag, TrainState{TrainFetch::What::kSummary}, {&piece, 1}, kNoDeadline);
+    if (!answer.status) return answer;
+    const std::uint64_t most = piece.size() + (limits::kLabelsMax + 1) * sizeof(Summary::Class);
+    if (const auto state = receive<TrainState>(answer, tag, most, answer.bytes); !state) answer.status = state.error();
     return answer;
   });
 }

@@ -58,9 +58,11 @@ class AnswerQueue {
 
 class WorkerLink {
  public:
-  // `codec` decodes updates of `numbers` numbers. Throws std::system_error when there is no thread to be had.
-  WorkerLink(std::uint32_t worker, std::unique_ptr<UpdateCodec> codec, std::size_t numbers, AnswerQueue& answers);
+  // `trains_head`: the job has `new_head`. Throws std::system_error when there is no thread to be had.
+  WorkerLink(std::uint32_t worker, bool trains_head, AnswerQueue& answers);
   ~WorkerLink();
+  // `codec` decodes updates of `numbers` numbers. REQUIRES: no order is under way.
+  void expect(std::unique_ptr<UpdateCodec> codec, std::size_t numbers);
 
   // One at a time (REQUIRES: the last one is answered). The answer has the same tag. The first one is call(), which connects,
   // says HELLO and sets the worker up, or ask_classes(), which does no more than ask and is followed by setup(); is_lost when any
@@ -72,6 +74,8 @@ class WorkerLink {
   void setup(std::uint64_t tag, TrainSetup message, SharedBytes classes, SharedBytes model, SharedBytes state);
   void work(std::uint64_t tag, TrainWork message, SharedBytes model);
   void fetch(std::uint64_t tag, TrainFetch message);
+  // The answer's bytes are a Summary; none from a worker that is too old.
+  void summarise(std::uint64_t tag, SharedBytes model);
   // Whose answer has a state of at most `bytes_max`.
   void stage(std::uint64_t tag, TrainStage message, SharedBytes state, std::uint64_t bytes_max);
   void measure(std::uint64_t tag, TrainMeasure message);
@@ -92,8 +96,9 @@ class WorkerLink {
   void run();
 
   const std::uint32_t worker_;
-  const std::unique_ptr<UpdateCodec> codec_;
-  const std::size_t numbers_;
+  const bool trains_head_;
+  std::unique_ptr<UpdateCodec> codec_;
+  std::size_t numbers_ = 0;
   std::uint64_t capabilities_ = 0;   // of the worker; of the thread
   std::vector<std::byte> received_;  // the last update; of the thread, and kept because the next one takes as much
   AnswerQueue& answers_;

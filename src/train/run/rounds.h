@@ -21,6 +21,7 @@ class TrainingRun {
   // Until the last round, or until cancelled.
   virtual Status run() = 0;
   TrainReport take_report();
+  std::span<const float> model() const { return model_; }
 
  protected:
   bool is_cancelled() const { return options_.cancel.cancelled(); }

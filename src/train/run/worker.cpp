@@ -104,7 +104,7 @@ class Doorway {
     }
     lock.unlock();
     wire::Hello ours{.role = wire::Role::kNode, .name = "worker"};
-    ours.capabilities |= kCapTrainClasses;
+    ours.capabilities |= kCapTrainClasses | kCapTrainSummaries;
     const Status welcomed = channel.welcome(ours, hello, refusal ? &*refusal : nullptr, deadline_in(limits::kHandshakeTimeout));
     lock.lock();
     if (!welcomed) {
@@ -196,8 +196,18 @@ class WorkerRun {
     return channel_->send(id, wire::to_message(done.error(), worker_name(accused.value_or(worker_))), kNoDeadline);
   }
 
+  Status summarise(std::span<const std::byte> payload, std::uint64_t id) {
+    TIDELINE_CHECK_OK(need_setup());
+    const std::size_t numbers = learner_->parameters().size() + learner_->buffers().size();
+    if (payload.size() != numbers * sizeof(float)) return Error{ErrorCode::kInvalidArgument, "the model has the wrong size"};
+    if (job_.privacy) return Error{ErrorCode::kPermissionDenied, "a job with privacy gives no summaries"};
+    TIDELINE_TRY(const Summary summary, learner_->summary({reinterpret_cast<const float*>(payload.data()), numbers}));
+    return say(id, TrainState{TrainFetch::What::kSummary}, write_summary(summary));
+  }
+
   // All classes of the job, as far as they are known; the answer is the folders here.
   Status handle(const TrainState& state, std::span<const std::byte> payload, std::uint64_t id) {
+    if (state.what == TrainFetch::What::kSummary) return summarise(payload, id);
     if (state.what != TrainFetch::What::kClasses)
       return Error{ErrorCode::kInvalidArgument, "a worker accepts only class names as state"};
     TIDELINE_TRY(classes_, read_names(payload));

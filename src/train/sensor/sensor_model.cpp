@@ -18,6 +18,7 @@
 #include "models/output/value_section.h"
 #include "models/zoo/series.h"
 #include "train/anomaly/input_name.h"
+#include "train/files/result_files.h"
 #include "train/sensor/closed_form.h"
 #include "train/sensor/recording.h"
 
@@ -351,8 +352,7 @@ Result<Json> train_sensor_model(SensorModelRequest request, const SensorModelCon
   report.update({{"sensor_model", made}, {"model", request.out + "/model.onnx"}});
   // The largest comes first, so that a full disk leaves the earlier model whole.
   if (model.closed_form) TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.readings", model.closed_form->readings()));
-  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.onnx", model.onnx));
-  TIDELINE_CHECK_OK(write_file_atomic(request.out + "/model.yaml", config));
+  TIDELINE_CHECK_OK(write_result({request.out + "/model", model.onnx, config}, control.note));
   TIDELINE_CHECK_OK(write_file_atomic(request.out + "/report.json", text_of_json(report) + "\n"));
   if (model.closed_form) {
     const std::string page = model.closed_form->page(std::filesystem::path(request.file).filename().string(),

@@ -25,11 +25,12 @@
 #include "planning/cluster/cluster.h"
 #include "planning/cluster/monthly_budget.h"
 #include "train/engine/net_graph.h"
+#include "train/files/model_job.h"
+#include "train/files/result_files.h"
 #include "train/hire/hire.h"
 #include "train/hire/paced.h"
 #include "train/job/column_rules.h"
 #include "train/job/job_data.h"
-#include "train/job/job_models.h"
 #include "train/learn/net_blocks.h"
 #include "train/learn/net_learner.h"
 #include "train/protocol/members.h"
@@ -280,20 +281,33 @@ Status add_running_servers(const Job& job, bool has_trust, Workers& workers) {
   return {};
 }
 
-// `onnx` and all else that a run has come to, into a folder.
-Status write_files(const std::string& folder, const std::string& onnx, const std::string& weights_sha256, TrainedRun& run) {
+struct TrainedWeights {
+  const std::string& onnx;
+  std::vector<std::string> inputs;  // the files that they were made from
+  Note note;
+};
+
+// An earlier run's copy of model.yaml would describe the new weights wrongly.
+void remove_config_copy(const std::string& folder) {
+  const auto copy = read_file(folder + "/trained.yaml", limits::kYamlFileBytesMax);
+  const auto original = read_file(folder + "/model.yaml", limits::kYamlFileBytesMax);
+  if (std::error_code ignored; copy && original && *copy == *original) std::filesystem::remove(folder + "/trained.yaml", ignored);
+}
+
+// The weights and all else that a run has come to, into a folder.
+Status write_files(const std::string& folder, const TrainedWeights& weights, const std::string& weights_sha256, TrainedRun& run) {
   run.model = folder + "/trained.onnx";
   nlohmann::json final = run.served.regression ? regression_json(*run.served.regression) : nlohmann::json::object();
   if (run.served.anomaly) final["anomaly"] = anomaly_json(*run.served.anomaly);
   run.json = write_report(run.job, run.report, run.model, weights_sha256,
-                          final.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+                          final.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), run.outcome);
   const std::vector<RoundRecord>& rounds = run.report.rounds;
-  TIDELINE_CHECK_OK(make_folders(folder));  // somebody may have taken it away meanwhile
-  TIDELINE_CHECK_OK(write_file_atomic(run.model, onnx));
-  if (!run.served.onnx.empty()) {
-    TIDELINE_CHECK_OK(write_file_atomic(folder + "/model.onnx", run.served.onnx));
-    TIDELINE_CHECK_OK(write_file_atomic(folder + "/model.yaml", run.served.config));
-  }
+  // Commands would guess the preprocessing of a classifier of images that has no YAML of its own name.
+  const std::string config = run.job.input && !run.job.target.is_regression() ? run.served.config : "";
+  if (config.empty()) remove_config_copy(folder);
+  TIDELINE_CHECK_OK(write_result({folder + "/trained", weights.onnx, config, weights.inputs}, weights.note));
+  if (!run.served.onnx.empty())
+    TIDELINE_CHECK_OK(write_result({folder + "/model", run.served.onnx, run.served.config, weights.inputs}, weights.note));
   TIDELINE_CHECK_OK(write_file_atomic(folder + "/report.json", run.json + "\n"));
   TIDELINE_CHECK_OK(write_file_atomic(folder + "/rounds.csv", round_table(rounds, true, epsilons_of(run.job, rounds)).csv()));
   for (const auto& [name, svg] : accuracy_figures({{"this run", rounds}}))
@@ -302,15 +316,16 @@ Status write_files(const std::string& folder, const std::string& onnx, const std
 }
 
 // Into `wanted`; where that cannot be, into a new folder at the first of these places that takes it.
-Status save(const std::string& wanted, const std::vector<std::string>& elsewhere, const std::string& onnx, TrainedRun& run) {
+Status save(const std::string& wanted, const std::vector<std::string>& elsewhere, const TrainedWeights& weights,
+            TrainedRun& run) {
   const auto numbers = std::as_bytes(std::span(run.report.model));
   const std::string hash = sha256({reinterpret_cast<const char*>(numbers.data()), numbers.size()}).hex();
-  const Status written = write_files(wanted, onnx, hash, run);
+  const Status written = write_files(wanted, weights, hash, run);
   if (written) return {};
   for (const std::string& place : elsewhere) {
     std::string folder = place + "/tideline-trained-XXXXXX";
     if (place.empty() || ::mkdtemp(folder.data()) == nullptr) continue;
-    if (write_files(folder, onnx, hash, run)) {
+    if (write_files(folder, weights, hash, run)) {
       run.not_in_out = {written.error().code,
                         fmt::format("{}; the trained model is in {} instead", written.error().message, folder)};
       return {};
@@ -350,30 +365,53 @@ Status take_classes(const Job& job, NetModel& model, const std::vector<std::stri
   return test.size() == 0 ? Status() : renumber(test, classes);
 }
 
-// Before hours have gone by, not after.
-Status check_out_folder(const RunRequest& request, const Job& job, std::size_t model_bytes) {
-  for (const std::string& input : {job.model, request.job})
-    for (const char* name : {"/model.onnx", "/model.yaml"})
-      if (std::error_code absent; has_served_files(job) && std::filesystem::equivalent(input, request.out + name, absent))
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("--out would overwrite the input '{}': choose another folder", printable(input, 400))};
-  return check_writable(request.out, model_bytes);
-}
-
 // A run whose weights cannot be prepared for serving still saves them.
-void prepare_serving(NetModel& model, const std::string& trained, const DataSet& test, const RunControl& control,
-                     TrainedRun& run) {
+void prepare_serving(NetModel& model, const OwnConfig& own, const std::string& trained, const DataSet& test,
+                     const RunControl& control, TrainedRun& run) {
   const Job& job = run.job;
-  if (!has_served_files(job) && !job.target.is_regression()) return;
   const auto make = [&]() -> Result<ServedFiles> {
     TIDELINE_TRY(const std::size_t width, model.classes());
-    return make_served_files(job, job.output.empty() ? trained : with_first_output(trained, job.output), width, test, run.report);
+    return make_served_files(job, own, job.output.empty() ? trained : with_first_output(trained, job.output), width, test,
+                             run.report);
   };
   auto files = make();
   if (files) run.served = std::move(*files);
   if (!files) tell(control, "model.onnx and model.yaml are not written: " + files.error().message);
   for (const std::string& note : run.served.notes) tell(control, note);
 }
+
+// Evaluates the rounds on the test data, and finds out whether the run has helped. Without test data it asks the workers.
+class Examiner {
+ public:
+  // All must outlive this.
+  Examiner(const Job& job, NetModel& model, const DataSet& test, TrainOptions& options)
+      : model_(model), test_(test), options_(options) {
+    if (test.size() > 0) {
+      options.evaluate = [this](std::span<const float> numbers) -> Result<Evaluated> {
+        TIDELINE_TRY(last_, model_.evaluate(numbers, test_));
+        return *last_;
+      };
+    } else if (has_central_rounds(job) && !job.privacy && !job.teacher && !job.target.is_regression()) {
+      options.on_summaries = [this](const std::vector<Summary>& summaries) {
+        at_start_ = summaries;
+        return Status();
+      };
+    }
+  }
+
+  std::optional<Outcome> outcome(const TrainReport& report) const {
+    if (!last_) return outcome_on_workers(at_start_, report.summaries);
+    const auto before = model_.evaluate(options_.model, test_, options_.cancel);
+    return before ? std::optional(Outcome{*before, *last_, test_.size()}) : std::nullopt;
+  }
+
+ private:
+  NetModel& model_;
+  const DataSet& test_;
+  const TrainOptions& options_;
+  std::optional<Evaluated> last_;
+  std::vector<Summary> at_start_;
+};
 
 }  // namespace
 
@@ -382,16 +420,18 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   TrainedRun run;
   Job& job = run.job;
   const WorkersAre where = request.cluster.empty() ? WorkersAre::kHere : WorkersAre::kOnNodes;
-  TIDELINE_TRY(job, load_job(request.job, where));
+  const Note note = [&](const std::string& text) { tell(control, text); };
+  TIDELINE_TRY(ModelJob loaded,
+               load_model_job(request.job,
+                              {.where = where, .resume = request.resume, .control = {.cancel = control.cancel}, .note = note}));
+  job = std::move(loaded.job);
   if (request.cluster.empty() && request.emulate.empty() && !job.nodes.empty())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("{}: its workers are nodes ({}, ..): give their cluster file with --cluster", printable(request.job),
                              job.nodes.front())};
-  if (request.resume && job.checkpoint_folder.empty())
-    return Error{ErrorCode::kInvalidArgument, "--resume needs `checkpoint: {folder: DIR}` in the job"};
-  TIDELINE_CHECK_OK(resolve_models(job, {.cancel = control.cancel}));
-  TIDELINE_TRY(const std::string file, read_file(job.model, limits::kTrainModelBytesMax));
-  TIDELINE_CHECK_OK(check_out_folder(request, job, file.size()));
+  TIDELINE_TRY(const std::string file, read_whole_model(job.model));
+  // Before hours have gone by, not after. The weights are written twice.
+  TIDELINE_CHECK_OK(check_writable(request.out, 2 * file.size()));
   std::unique_ptr<WorkerProcesses> here;
   if (request.cluster.empty()) {
     TIDELINE_TRY(std::vector<WorkerPlace> places, places_of(job, request));
@@ -399,12 +439,11 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   }
   if (control.on_copied) control.on_copied();
   TIDELINE_TRY(const std::string for_workers, model_of_workers(job, file, control));
-  std::optional<Checkpoint> resume;
   std::optional<Job> resumed;
   if (request.resume) {
-    TIDELINE_TRY(resume, load_checkpoint(job.checkpoint_folder));
-    TIDELINE_TRY(resumed, parse_job(resume->job, "the checkpoint's job"));
+    TIDELINE_TRY(resumed, parse_job(loaded.checkpoint->job, "the checkpoint's job"));
   }
+  const bool follows_labels = job.classes.empty() && !resumed;
   TIDELINE_CHECK_OK(complete_job(job, where, resumed ? &*resumed : nullptr, control.note));
   if (job.noise && job.noise->clip == 0 && resumed && resumed->noise) job.noise->clip = resumed->noise->clip;
   TIDELINE_TRY(const auto model, NetModel::load_for(job, file, job.model));
@@ -418,7 +457,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   DataSet test;
   if (!job.test_data.empty()) {
     TIDELINE_TRY(test, read_job_data(job, job.test_data, model->sample_form().shape));
-    for (const std::string& note : test.notes) tell(control, "the test data: " + note);
+    for (const std::string& text : test.notes) note("the test data: " + text);
     if (job.noise && job.noise->clip == 0) {
       TIDELINE_TRY(job.noise->clip, model->measure_clip(test));
       tell(control, fmt::format("the noise clips at {:g}, the median norm of the test data's features", job.noise->clip));
@@ -435,7 +474,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
     TIDELINE_TRY(sent, without_weights(for_workers, job.model));
   }
   if (job.teacher) {
-    TIDELINE_TRY(const std::string teacher, read_file(job.teacher->model, limits::kTrainModelBytesMax));
+    TIDELINE_TRY(const std::string teacher, read_whole_model(job.teacher->model));
     sent = pack_files({.model = for_workers, .teacher = teacher});
     if (sent.size() > limits::kTrainModelBytesMax)
       return Error{ErrorCode::kInvalidArgument,
@@ -455,30 +494,35 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                        .cancel = control.cancel};
   options.blocks = std::move(blocks);
   options.memory = memory;
+  if (workers.elsewhere) options.absent = workers.elsewhere->absent();
   if (request.credentials) options.nodes = workers.nodes;
   options.find_again = [&](std::uint32_t worker) {
     return workers.here ? workers.here->find_again(worker) : workers.elsewhere->find_again(worker);
   };
   options.classes = test.classes;
-  options.on_classes = [&](const std::vector<std::string>& classes) {
+  options.on_classes = [&](std::vector<std::string>& classes) {
+    if (const auto width = model->classes(); follows_labels && width && *width == loaded.own.labels.size())
+      classes = classes_in_model_order(classes, loaded.own.labels);
     job.classes = classes;  // for the report
     return take_classes(job, *model, classes, test, control);
   };
-  options.resume = std::move(resume);
-  if (test.size() > 0) options.evaluate = [&](std::span<const float> numbers) { return model->evaluate(numbers, test); };
+  options.resume = std::move(loaded.checkpoint);
+  Examiner examiner(job, *model, test, options);
   options.on_start = [&](std::uint64_t rounds) {
     if (control.on_start) control.on_start(options.resume ? options.resume->round : 0, rounds);
   };
   options.on_round = control.on_round;
   options.on_news = control.note;
   TIDELINE_TRY(run.report, run_training(job, options));
+  run.outcome = examiner.outcome(run.report);
 
   TIDELINE_TRY(const std::string trained, model->file_with(run.report.model));
-  prepare_serving(*model, trained, test, control, run);
+  prepare_serving(*model, loaded.own, trained, test, control, run);
   std::error_code ignored;
   const std::string beside = std::filesystem::absolute(request.job, ignored).parent_path().string();
   const std::string temporary = std::filesystem::temp_directory_path(ignored).string();
-  TIDELINE_CHECK_OK(save(request.out, {job.checkpoint_folder, beside, ".", temporary}, trained, run));
+  const TrainedWeights weights{trained, {job.model, loaded.own.file, request.job, job.teacher ? job.teacher->model : ""}, note};
+  TIDELINE_CHECK_OK(save(request.out, {job.checkpoint_folder, beside, ".", temporary}, weights, run));
   return run;
 }
 

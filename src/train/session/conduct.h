@@ -12,6 +12,7 @@
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "train/job/job.h"
+#include "train/report/outcome.h"
 #include "train/run/coordinator.h"
 #include "train/session/serve.h"
 #include "train/session/served_files.h"
@@ -55,6 +56,7 @@ struct TrainedRun {
   std::string model;                // the file that was written
   std::optional<Error> not_in_out;  // why the files are not in RunRequest::out but where `model` is
   ServedFiles served;               // written beside `model`
+  std::optional<Outcome> outcome;   // none: nothing could be measured
 };
 
 // REQUIRES: this process has no threads yet, unless the workers are on nodes. Errors as run_training()'s, and those of the files.

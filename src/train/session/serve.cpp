@@ -25,6 +25,7 @@
 #include "train/run/worker.h"
 #include "train/session/teaching.h"
 #include "train/strategy/slow_learner.h"
+#include "train/transfer/head_learner.h"
 
 namespace tideline::train {
 namespace {
@@ -37,13 +38,16 @@ class WorkerData {
 
   // The class folders of a worker.
   Result<std::vector<std::string>> class_names(std::uint32_t worker) const {
-    Job own;
-    own.train_data = word_;
-    TIDELINE_TRY(const std::string where, place_of(data_of_worker(own, worker)));
+    TIDELINE_TRY(const std::string where, place_of_worker(worker));
     return train::class_names(where);
   }
 
-  Result<std::unique_ptr<Learner>> learner(const Job& job, std::uint32_t worker, const std::string& sent) {
+  Result<std::unique_ptr<Learner>> learner(const Job& job, std::uint32_t worker, const std::string& sent,
+                                           const CancelToken& cancel) {
+    if (job.new_head) {
+      TIDELINE_TRY(const std::string where, place_of_worker(worker));
+      return make_head_learner(job, sent, where, cancel);
+    }
     ModelFiles files{.model = sent, .teacher = {}};
     if (job.teacher) {
       TIDELINE_TRY(files, unpack_files(sent));
@@ -78,6 +82,12 @@ class WorkerData {
  private:
   Result<std::string> place_of(const std::string& word) const {
     return root_.empty() ? Result<std::string>(word) : data_inside(root_, word);
+  }
+
+  Result<std::string> place_of_worker(std::uint32_t worker) const {
+    Job own;
+    own.train_data = word_;
+    return place_of(data_of_worker(own, worker));
   }
 
   // The runs of a process are one job's, so that the section is always the same.
@@ -143,7 +153,7 @@ Status serve_workers(const ServeRequest& request, const ServeControl& control) {
   std::vector<Status> ended(request.count);
   const auto serve = [&](std::size_t i) -> Status {
     const auto make = [&](const Job& job, std::uint32_t worker, const std::string& file) -> Result<std::unique_ptr<Learner>> {
-      TIDELINE_TRY(auto learner, data.learner(job, worker, file));
+      TIDELINE_TRY(auto learner, data.learner(job, worker, file, control.cancel));
       if (places[i].slowdown > 1) return make_slow_learner(std::move(learner), places[i].slowdown);
       return learner;
     };

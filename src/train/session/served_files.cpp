@@ -6,66 +6,30 @@
 #include <set>
 
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/name.h"
-#include "models/load/measured_weights.h"
-#include "models/model/logits.h"
 #include "models/output/value_section.h"
-#include "train/job/job_data.h"
+#include "train/files/result_config.h"
 #include "train/session/served_model.h"
 
 namespace tideline::train {
 namespace {
 
-constexpr std::size_t kServedClassesMax = 5;
-
-std::string yaml_value(const nlohmann::json& value) {
-  return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
-std::string input_yaml(const Job& job) {
-  if (!job.recordings && !job.input) return {};
-  nlohmann::json section =
-      nlohmann::json::parse(job.recordings ? write_signal_section(job.recordings->input) : write_input_section(*job.input));
-  if (section.value("tensor", "").empty()) section.erase("tensor");
-  section.erase("dtype");  // follows from the model
-  std::string yaml = "input:\n";
-  if (job.recordings) {
-    // JSON would print these floats with 17 digits.
-    const SignalSection& input = job.recordings->input;
-    yaml += fmt::format("  mean: [{}]\n  std: [{}]\n", fmt::join(input.mean, ", "), fmt::join(input.std, ", "));
-    section.erase("mean");
-    section.erase("std");
+// Those of the job and of the model's YAML, which share the trained layers.
+Result<std::vector<ExitSection>> measure_exits(const Job& job, const OwnConfig& own, const Graph& graph,
+                                               const std::string& trained, const DataSet& test) {
+  std::vector<ExitSection> exits;
+  for (const TensorId id : std::span(graph.outputs).subspan(1)) {
+    const std::string& name = graph.tensor(id).spec.name;
+    if (std::ranges::count(job.exits, name, &ExitLoss::output) +
+            std::ranges::count(own.settings.exits, name, &ExitSection::output) ==
+        0)
+      continue;
+    TIDELINE_TRY(const auto engine, make_engine({.threads = 1}));
+    TIDELINE_TRY(const Evaluation result, evaluate_output(*engine, job, trained, name, test, {}));
+    exits.push_back({name, result.accuracy()});
   }
-  for (const auto& [key, value] : section.items()) yaml += fmt::format("  {}: {}\n", key, yaml_value(value));
-  return yaml;
-}
-
-// A job over grey images of bytes has no input section. Images that training had to pad get none, because it would resize them.
-Result<std::string> grey_input_yaml(const Job& job, const std::string& trained, const DataSet& test) {
-  if (job.input || job.recordings || test.size() == 0) return std::string();
-  TIDELINE_TRY(const Model model, Model::parse(trained, "the trained model", ""));
-  Job with_input = job;
-  with_input.input = grey_input_section(job, model.graph().tensor(model.graph().inputs.front()).spec.shape, test);
-  return input_yaml(with_input);
-}
-
-Result<std::string> classes_yaml(const Job& job, const std::string& trained, std::size_t width, const TrainReport& report) {
-  TIDELINE_TRY(const Model model, Model::parse(trained, "the trained model", ""));
-  const Graph& graph = model.graph();
-  std::vector<std::string> labels = job.classes;
-  while (labels.size() < width) labels.push_back(fmt::format("unused-{}", labels.size()));
-  std::string yaml = "output:\n";
-  if (graph.outputs.size() > 1) yaml += fmt::format("  tensor: {}\n", yaml_value(graph.tensor(graph.outputs.front()).spec.name));
-  const OpId last = find_logits(graph, graph.outputs.front()).made_answer;
-  const bool needs_softmax = last == kNoOp || graph.op(last).type == "LogSoftmax";
-  yaml += fmt::format("  steps:\n{}    - topk: {{k: {}}}\n", needs_softmax ? "    - softmax: {}\n" : "",
-                      std::min(job.classes.empty() ? width : job.classes.size(), kServedClassesMax));
-  if (!job.classes.empty()) yaml += fmt::format("  labels: {}\n", yaml_value(labels));
-  if (!report.rounds.empty() && report.rounds.back().accuracy.value_or(0) >= 1e-4)
-    yaml += fmt::format("accuracy: {:.4f}\n", *report.rounds.back().accuracy);
-  return yaml;
+  return exits;
 }
 
 // "Power (kW)" becomes "Power_kW".
@@ -85,12 +49,12 @@ std::string value_name(std::string_view field) {
 // Of a forecast, the end of its horizon.
 std::string targets_yaml(const Target& target) {
   const std::size_t fields = target.fields.size(), first = (std::max<std::size_t>(target.horizon, 1) - 1) * fields;
-  std::string yaml = "values:\n";
+  std::string yaml = fields == 0 ? "" : "values:\n";
   std::set<std::string> names;
   for (std::size_t i = 0; i < std::min(fields, kNamedValuesMax); ++i) {
     std::string name = value_name(target.fields[i]) + (target.horizon > 0 ? "_forecast" : "");
     while (!names.insert(name).second) name += std::to_string(i);
-    yaml += fmt::format("  - {{name: {}, index: {}}}\n", yaml_value(name), first + i);
+    yaml += fmt::format("  - {{name: {}, index: {}}}\n", quoted_yaml(name), first + i);
   }
   return yaml;
 }
@@ -121,19 +85,18 @@ Status evaluate_served(const Job& job, const std::string& trained, const std::st
 
 }  // namespace
 
-bool has_served_files(const Job& job) { return job.recordings || job.noise || job.target.kind == TargetKind::kInput; }
-
-Result<ServedFiles> make_served_files(const Job& job, const std::string& trained, std::size_t width, const DataSet& test,
-                                      const TrainReport& report) {
+Result<ServedFiles> make_served_files(const Job& job, const OwnConfig& own, const std::string& trained, std::size_t width,
+                                      const DataSet& test, const TrainReport& report) {
   ServedFiles files;
-  files.config = "version: 1\n" + input_yaml(job);
-  if (job.noise) {
-    TIDELINE_TRY(const std::string input, grey_input_yaml(job, trained, test));
-    files.config += input + fmt::format("noise: {}\n", write_noise_section(*job.noise));
-  }
+  const Note note = [&](const std::string& text) { files.notes.push_back(text); };
+  TIDELINE_TRY(const Model model, Model::parse(trained, "the trained model", ""));
   if (!job.target.is_regression()) {
-    TIDELINE_TRY(const std::string classes, classes_yaml(job, trained, width, report));
-    files.config += measured_weights_line(sha256(trained)) + classes;
+    TrainedClassifier classifier{.width = width};
+    if (!report.rounds.empty()) classifier.accuracy = report.rounds.back().accuracy;
+    if (classifier.accuracy && !job.noise) {
+      TIDELINE_TRY(classifier.exits, measure_exits(job, own, model.graph(), trained, test));
+    }
+    TIDELINE_TRY(files.config, classifier_config(job, own, model.graph(), test, classifier, note));
     files.onnx = trained;
     return files;
   }
@@ -141,9 +104,8 @@ Result<ServedFiles> make_served_files(const Job& job, const std::string& trained
   if (test.size() > 0)
     if (const Status evaluated = evaluate_served(job, trained, served, test, files); !evaluated)
       files.notes.push_back("no final evaluation: " + evaluated.error().message);
-  if (!has_served_files(job)) return files;
+  files.config = config_start(job, own, model.graph(), test, note);
   files.onnx = std::move(served);
-  if (job.noise) files.config += measured_weights_line(sha256(files.onnx));
   if (job.target.kind == TargetKind::kValues) {
     files.config += targets_yaml(job.target);
   } else if (files.anomaly) {

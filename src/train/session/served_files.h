@@ -11,8 +11,10 @@
 
 namespace tideline::train {
 
+struct OwnConfig;
+
 struct ServedFiles {
-  std::string onnx;  // empty unless has_served_files()
+  std::string onnx;  // empty if it could not be made
   std::string config;
   // On the test data, by the inference engine.
   std::optional<RegressionResult> regression;
@@ -20,12 +22,9 @@ struct ServedFiles {
   std::vector<std::string> notes;
 };
 
-// Jobs over recordings, autoencoders, and jobs with noise.
-bool has_served_files(const Job& job);
-
 // `trained`: the model with the trained output as its first. `width`: the numbers of that output for one sample. `test` may be
 // empty. An evaluation that fails becomes a note, so that the weights are saved all the same.
-Result<ServedFiles> make_served_files(const Job& job, const std::string& trained, std::size_t width, const DataSet& test,
-                                      const TrainReport& report);
+Result<ServedFiles> make_served_files(const Job& job, const OwnConfig& own, const std::string& trained, std::size_t width,
+                                      const DataSet& test, const TrainReport& report);
 
 }  // namespace tideline::train

@@ -12,6 +12,7 @@
 #include "models/data/distil.h"
 #include "train/compress/compressor.h"
 #include "train/strategy/blocks.h"
+#include "train/strategy/summary.h"
 
 namespace tideline::train {
 
@@ -44,6 +45,9 @@ class Learner {
                                  [[maybe_unused]] const Lesson& lesson) {
     return Error{ErrorCode::kUnsupported, "[train] this learner does not answer with classes"};
   }
+
+  // How that model (parameters, then buffers) does on samples of this learner. Changes nothing. Empty unless it classifies.
+  virtual Result<Summary> summary([[maybe_unused]] std::span<const float> model) { return Summary(); }
 
   // For those that compute a part of the model: as long as the learner. kUnsupported where it has no parts.
   virtual Result<Blocks*> blocks() { return Error{ErrorCode::kUnsupported, "[train] this learner has no blocks"}; }

@@ -69,6 +69,7 @@ class SlowLearner final : public Learner {
   Result<Batch> gradient(std::span<const std::uint32_t> rows, std::uint64_t seed, const Lesson& lesson) override {
     return stretched([&] { return inner_->gradient(rows, seed, lesson); });
   }
+  Result<Summary> summary(std::span<const float> model) override { return inner_->summary(model); }
   Result<Blocks*> blocks() override {
     if (!blocks_) {
       TIDELINE_TRY(Blocks* const inner, inner_->blocks());

@@ -4,12 +4,19 @@
 //   TIDELINE_TRY(const NewHead made, train_new_head(model, section, {.images = "photos", .out = "pets"}, run_job, control));
 #pragma once
 
+#include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "core/base/control.h"
 #include "models/input/picture_files.h"
 #include "train/exits/frozen_trunk.h"
+
+namespace tideline::trust {
+class Credentials;
+}
 
 namespace tideline::train {
 
@@ -21,6 +28,11 @@ struct NewHeadRequest {
   std::size_t epochs = 0;   // 0: chosen by the number of images
   std::uint64_t seed = 1;
   int threads = 1;
+  std::string cluster;                              // a file; `images` is then in the data folder of each of its nodes
+  double quorum = 0.5;                              // the share of the training nodes that must be ready
+  std::shared_ptr<trust::Credentials> credentials;  // null: plain TCP
+  std::vector<std::string> inputs;                  // the model's files
+  std::function<void(const std::string&)> note = [](const std::string&) {};
 };
 
 struct NewHead {
@@ -30,9 +42,23 @@ struct NewHead {
     std::size_t test = 0;
     std::size_t correct = 0;
   };
+  struct Federation {
+    struct Node {
+      Class images;  // of all classes, under the node's name
+      std::size_t left_out = 0;
+      bool has_finished = false;  // it was there after the last round
+    };
+    std::vector<Node> nodes = {};
+    std::size_t rounds = 0;
+    Bytes update_bytes = 0;  // the mean, at the sockets
+    Bytes trunk_bytes = 0;
+  };
   std::string features;  // the model's tensor that the head reads
   std::vector<Class> classes;
-  double accuracy = 0;  // on the test images
+  std::optional<double> accuracy;  // on the test images; none if the nodes could hold none out
+  double baseline = 0;             // that of always predicting the largest class
+  std::vector<std::string> warnings;
+  std::optional<Federation> federation;
   std::vector<LeftOut> left_out;
   std::size_t files = 0;  // in both folders
 };
@@ -43,9 +69,12 @@ struct NewHeadFiles {
 };
 NewHeadFiles new_head_files(const std::string& out);
 
+// kInvalidArgument unless the class folders of `folder` are at least two, and can be labels.
+Status check_head_classes(const std::vector<std::string>& classes, const std::string& folder);
+
 // `model` has one input, which `section` prepares. kInvalidArgument for fewer than two classes and for a class with too few
 // readable images; otherwise as cut_trunk().
-Result<NewHead> train_new_head(Model model, InputSection section, const NewHeadRequest& request, const RunJob& run,
+Result<NewHead> train_new_head(Model model, const InputSection& section, const NewHeadRequest& request, const RunJob& run,
                                const Control& control);
 
 }  // namespace tideline::train

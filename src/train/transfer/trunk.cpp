@@ -40,8 +40,21 @@ Result<std::string> classifier_input(const Graph& graph) {
   return Error{ErrorCode::kUnsupported, "[train] the model has no last layer with weights to replace: name a tensor with --cut"};
 }
 
+// [batch, tokens, width]
+bool has_tokens(const GraphTensor& tensor) {
+  const std::vector<std::int64_t>& shape = tensor.measured_shape;
+  return shape.size() == 3 && shape[1] > 1 && shape[2] > 1;
+}
+
+// The last layer of a transformer without a classifier is a part of its last block.
+Result<std::string> default_source(const Graph& graph) {
+  TIDELINE_TRY(const std::string input, classifier_input(graph));
+  const GraphTensor& output = graph.tensor(graph.outputs.front());
+  return has_tokens(*tensor_named(graph, input)) && has_tokens(output) ? output.spec.name : input;
+}
+
 Result<std::string> source_of(const Model& model, const std::string& cut) {
-  if (cut.empty()) return classifier_input(model.graph());
+  if (cut.empty()) return default_source(model.graph());
   if (const GraphTensor* tensor = tensor_named(model.graph(), cut); tensor != nullptr && !tensor->is_constant) return cut;
   TIDELINE_TRY(const Chain chain, make_chain(model.graph(), model.sha256(), {}));
   TIDELINE_TRY(const std::size_t place, find_cut(chain, cut, "[train]", "a head"));
@@ -80,18 +93,27 @@ Result<Trunk> cut_trunk(Engine& engine, Model& model, const std::string& cut, co
   const auto is_long = [](std::int64_t dim) { return dim > 1; };
   const std::ptrdiff_t long_dims = shape.empty() ? 0 : std::count_if(shape.begin() + 1, shape.end(), is_long);
   const bool is_map = shape.size() == 4 && long_dims > 1 && shape[1] > 1;
-  if (long_dims != 1 && !is_map)
+  if (long_dims != 1 && !is_map && !has_tokens(source))
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[train] a head reads a row of features or a map of channels, height and width, but '{}' is {}: "
-                             "choose another tensor with --cut",
+                 fmt::format("[train] a head reads a row of features, tokens, or a map of channels, height and width, but "
+                             "'{}' is {}: choose another tensor with --cut",
                              printable(trunk.source), describe({"", source.spec.dtype, shape}))};
-  trunk.features = *std::find_if(shape.begin() + 1, shape.end(), is_long);
+  trunk.features = has_tokens(source) ? shape.back() : *std::find_if(shape.begin() + 1, shape.end(), is_long);
 
   onnx::GraphProto& graph = *proto.mutable_graph();
   Names names(graph);
   NodeWriter writer(graph, names);
   TIDELINE_TRY(std::string row, as_floats(graph, writer, source.spec));
-  if (is_map) row = writer.add_as(names.fresh("head_pool"), "GlobalAveragePool", {row}).output(0);
+  if (has_tokens(source)) {
+    // A pool, because ReduceMean takes its axes differently from one opset to the next.
+    onnx::NodeProto& transpose = writer.add_as(names.fresh("head_tokens"), "Transpose", {row});
+    onnx::AttributeProto& order = *transpose.add_attribute();
+    order.set_name("perm");
+    order.set_type(onnx::AttributeProto::INTS);
+    for (const int axis : {0, 2, 1}) order.add_ints(axis);
+    row = transpose.output(0);
+  }
+  if (is_map || has_tokens(source)) row = writer.add_as(names.fresh("head_pool"), "GlobalAveragePool", {row}).output(0);
   trunk.output = writer.add_as(names.fresh("head_features"), "Flatten", {row}).output(0);
   graph.clear_output();
   onnx::ValueInfoProto& output = *graph.add_output();
