@@ -1,8 +1,10 @@
-# The paper's structure: a gateway runs the first layers, and a server behind its uplink runs the others.
+# A slow camera, a small gateway beside it, and a server behind a narrow uplink.
 version: 2
 nodes:
-  - {name: gateway, tier: edge, address: 127.0.0.1:7581}
+  - {name: camera, tier: device, address: 127.0.0.1:7580, slowdown: 100}
+  - {name: gateway, tier: edge, address: 127.0.0.1:7581, slowdown: 20}
   - {name: server, tier: cloud, address: 127.0.0.1:7582}
 links:
-  - {from: gateway, to: server, bandwidth: 100Mbit/s, rtt: 20ms}
-source: gateway
+  - {from: camera, to: gateway, bandwidth: 50Mbit/s, rtt: 2ms}
+  - {from: gateway, to: server, bandwidth: 250kbit/s, rtt: 20ms}
+source: camera
