@@ -103,6 +103,15 @@ class AnySize(TwoNodes):
         return importlib.import_module("tideline").InferenceSession(
             self.folder / "net.onnx", cluster=self.folder / "site.yaml", sample=self.folder / "sample", **options)
 
+    def test_a_split_takes_the_blocks_and_profiles_of_plan(self) -> None:
+        def profiled_chains() -> set[str]:
+            return {json.loads(file.read_text())["chain_sha256"] for file in self.folder.glob("site.yaml.profiles/*.json")}
+
+        feeds = self.prepare(TEXT)
+        self.tideline(f"{PLAN} --split")
+        self.assert_serves(self.serve(f"{MODEL} --split --profile-time 20ms"), feeds)
+        self.assertEqual(profiled_chains(), {self.saved_plan()["chain_sha256"]})
+
     def test_a_plan_needs_no_sample_and_a_profile_fixes_no_size(self) -> None:
         feeds = self.prepare(TEXT)
         self.tideline(f"{PLAN} --split --profile-out profile.json")
