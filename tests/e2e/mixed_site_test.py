@@ -160,6 +160,13 @@ class MixedSite(Commands):
         (self.folder / "relay.csv").write_text("state\n" + "1\n" * 40)
         self.assertIn("flow", self.tideline("run pump/model.onnx --input relay.csv", exit_code=3).stderr)
 
+    def test_a_sink_that_becomes_site_wide_spreads_no_pictures(self):
+        self.change("door", "--events", f"{{post: '{self.hook}/wide', picture: true}}")
+        self.change("--events", f"{{post: '{self.hook}/wide', cooldown: 1s}}")
+        sinks = yaml.safe_load((self.folder / "home/fleet.yaml").read_text())["events"][-2:]
+        self.assertEqual([(sink.get("picture"), sink.get("tasks"), sink.get("except_tasks")) for sink in sinks],
+                         [(True, ["door"], None), (None, None, ["door"])])
+
     def test_a_new_broker_gets_no_task_that_was_not_named(self):
         first, second = self.new_broker().start().address, self.new_broker().start().address
 
@@ -174,6 +181,7 @@ class MixedSite(Commands):
         self.assertEqual(({*brokers("door")}, {*brokers("pump")}), ({(first, "one")}, {(second, "two")}))
         self.change("--home-assistant", "me:new@" + second)
         self.assertEqual(({*brokers("door")}, {*brokers("pump")}), ({(first, "one")}, {(second, "new")}))
+        self.assertIn("name those", self.change("--home-assistant", "127.0.0.1:9", exit_code=3))
         self.change("pump", "--home-assistant", first)
         self.assertEqual(brokers("pump"), brokers("door"))
         self.assertIn("covers only door, pump", self.change("door", "pump", "--events", "{file: visits.jsonl, visits: true}"))

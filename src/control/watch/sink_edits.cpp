@@ -111,12 +111,15 @@ Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::
       matches, {}, [](const SinkMatch& each) { return std::pair(each.scope.is_only, !each.has_all_keys); });
   if (!best.has_all_keys) TIDELINE_CHECK_OK(set_sink_keys(text, best.index, keys_of(sink_yaml(sink))));
   if (!best.scope.is_only) return best.index;
+  // Keys that were meant for single tasks, such as `picture`, must not spread to the others.
+  const Keys given = keys_of(sink_yaml(sink));
+  const bool stays = std::ranges::any_of(best.keys, [&](const auto& key) { return !given.contains(key.first); });
   // Tasks with their own form of this sink must not get it twice.
   answers::SinkScope rest;
   for (const SinkMatch& other : matches)
-    if (&other != &best) rest.names.insert(other.scope.names.begin(), other.scope.names.end());
-  TIDELINE_CHECK_OK(set_scope(text, best.index, rest));
-  return best.index;
+    if (stays || &other != &best) rest.names.insert(other.scope.names.begin(), other.scope.names.end());
+  TIDELINE_CHECK_OK(stays ? append_sink(text, sink_yaml(sink), rest) : set_scope(text, best.index, rest));
+  return stays ? text.entries(text.sinks_key()).size() - 1 : best.index;
 }
 
 Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const std::vector<SinkMatch>& matches,
@@ -234,6 +237,9 @@ Status put_home_assistant(FleetText& text, const AnswerSink& sink, const TaskNam
   const std::size_t previous = *std::ranges::max_element(stored, {}, [&](std::size_t i) {
     return std::pair(has_broker(entries[i]), !tasks.empty() && scope_of(entries[i]).covers(tasks.front()));
   });
+  const auto has_other_tasks = [&](std::size_t i) { return scope_of(entries[i]) != scope_of(entries[previous]); };
+  if (tasks.empty() && !has_broker(entries[previous]) && std::ranges::any_of(stored, has_other_tasks))
+    return Error{ErrorCode::kInvalidArgument, "--home-assistant: the tasks have different brokers; name those that should move"};
   TIDELINE_CHECK_OK(assign_broker(text, previous, given, tasks, claimed));
   // The tasks that are new to this broker leave their former one.
   TaskNames moved = tasks;
