@@ -46,14 +46,14 @@ def write_sample(target):
                         "--deadline", "30s", "--phone", "--dashboard", DASHBOARD, "--events", "home/all.jsonl",
                         "--events", f"{{{phone % 'news'}}}", "--events", f"{{{phone % 'reminders'}, cooldown: 1s}}")
         wait_for_tasks(site)
-        request(READINGS, "v1/readings/pump/east", [{"state": each["flow"]} for each in readings(20) + readings(8, flow=90)])
+        request(READINGS, "v1/readings/pump/east", [{"pump_flow": each["flow"]} for each in readings(20) + readings(8, flow=90)])
 
         def spools(pattern, flows):
-            request(READINGS, "v1/readings/pump/east", [{"state": flow} for flow in flows])
+            request(READINGS, "v1/readings/pump/east", [{"pump_flow": flow} for flow in flows])
             return any(re.search(pattern, spool.read_bytes()) for spool in folder.glob("home/*.answers-*"))
 
         site.wait_for("no reminder", lambda: spools(rb'"type":"reminder"[^}]*"reading":91.5', [91.5]))
-        request(READINGS, "v1/readings/pump/east", [{"state": each["flow"]} for each in readings(4 * WINDOW)])
+        request(READINGS, "v1/readings/pump/east", [{"pump_flow": each["flow"]} for each in readings(4 * WINDOW)])
         site.wait_for("no normal result", lambda: not events(site, "all")[-1]["answer"]["alerts"])
         # The new model ends the incident.
         site.run("watch", "--site", "home", "--accept", "pump/east")
@@ -87,8 +87,10 @@ class StoredPhone(unittest.TestCase):
 
         site.run("watch", "--site", "home", "--unset", "accept")
         wait_for_tasks(site)
-        request(READINGS, "v1/readings/pump/west", [{"state": each["flow"]} for each in readings(WINDOW)])
+        request(READINGS, "v1/readings/pump/west", [{"pump_flow": each["flow"]} for each in readings(WINDOW)])
         site.wait_for("no result", lambda: any(event["sensor"] == "west" for event in events(site, "all")))
+        (site.folder / "states.csv").write_text("state\n" + "48\n" * WINDOW)
+        self.assertRegex(site.run("run", "home/models/pump/model.onnx", "--input", "states.csv", "-o", "json"), f'"used": ?{WINDOW}')
 
 
 if __name__ == "__main__":

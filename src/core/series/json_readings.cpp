@@ -87,13 +87,11 @@ std::string text_of_value(const ReadingJson* json) {
 
 class JsonWalker {
  public:
-  JsonWalker(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
-             std::string_view& alias)
+  JsonWalker(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take)
       : beginning_(text.substr(0, kKeyOrderBytesMax)),
         line_(line),
         format_(format),
         take_(take),
-        alias_(alias),
         pattern_(parse_time_pattern(format.time)) {}
 
   bool malformed(std::string_view why) const {
@@ -240,17 +238,6 @@ class JsonWalker {
     return complete_all(std::move(names), keys);
   }
 
-  // Takes the value of the only field, if the object has it. Under the alias, a word such as ON is no reading.
-  const ReadingJson* field_or_alias(const ReadingJson& object, const ReadingJson* named) const {
-    if (named != nullptr) {
-      alias_ = {};
-      return named;
-    }
-    const ReadingJson* const value = value_at(object, std::string(alias_));
-    if (value == nullptr) return nullptr;
-    return is_number_cell(text_of_value(value->is_array() && !value->empty() ? &value->front() : value)) ? value : nullptr;
-  }
-
   bool read_object(const ReadingJson& object) const {
     const std::vector<KeyText> keys = find_time_keys(object);
     const std::vector<TimePiece> pieces = find_time(object, keys);
@@ -261,7 +248,6 @@ class JsonWalker {
     const ReadingJson* const sensor = format_.sensor.empty() ? nullptr : value_at(object, format_.sensor);
     std::vector<const ReadingJson*> values;
     for (const std::string& name : format_.fields) values.push_back(value_at(object, name));
-    if (!alias_.empty() && values.size() == 1) values[0] = field_or_alias(object, values[0]);
     if (format_.fields.empty()) {
       for (const ReadingJson& value : object)
         if (value.is_number() && std::ranges::count(times, &value) == 0 && &value != sensor) values.push_back(&value);
@@ -303,7 +289,6 @@ class JsonWalker {
   std::size_t line_;
   const ReadingFormat& format_;
   const TakeReading& take_;
-  std::string_view& alias_;
   std::vector<TimePiece> pattern_;
 };
 
@@ -319,9 +304,8 @@ bool looks_like_json(std::string_view text) {
 
 bool is_json(std::string_view text) { return !parse_leniently(text).is_discarded(); }
 
-bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
-               std::string_view& alias) {
-  const JsonWalker walker(text, line, format, take, alias);
+bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take) {
+  const JsonWalker walker(text, line, format, take);
   const ReadingJson json = parse_leniently(text);
   return json.is_discarded() ? walker.malformed(fmt::format("expected JSON, found '{}'", printable(text, 60)))
                              : walker.walk(json);

@@ -12,8 +12,7 @@ namespace tideline::series {
 bool looks_like_json(std::string_view text);
 bool is_json(std::string_view text);
 
-// Gives at least one reading, which is malformed if the text is. False: `take` has stopped it. `alias`: see reading_parser.h.
-bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take,
-               std::string_view& alias);
+// Gives at least one reading, which is malformed if the text is. False: `take` has stopped it.
+bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take);
 
 }  // namespace tideline::series

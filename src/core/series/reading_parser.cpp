@@ -96,15 +96,14 @@ class RowCursor {
   std::string_view row_;
 };
 
-Status parse_json_text(std::string_view text, std::string_view name, const ReadingFormat& format, const TakeReading& take,
-                       std::string_view& alias) {
+Status parse_json_text(std::string_view text, std::string_view name, const ReadingFormat& format, const TakeReading& take) {
   RowCursor rows(text, false);
   // In JSON lines the first line may be cut off. In one indented document, the second line is no JSON by itself.
   RowCursor start = rows;
   const auto is_line = [&] { return start.next() && start.row().size() <= kRowBytesMax && is_json(start.row()); };
   if (!is_line()) {
     if (text.size() <= limits::kConfigFileBytesMax && is_json(text)) {
-      (void)read_json(text, 0, format, take, alias);
+      (void)read_json(text, 0, format, take);
       return {};
     }
     if (!is_line()) {
@@ -113,8 +112,7 @@ Status parse_json_text(std::string_view text, std::string_view name, const Readi
     }
   }
   while (rows.next())
-    if (!(rows.row().size() > kRowBytesMax ? take(too_long(rows.line()))
-                                           : read_json(rows.row(), rows.line(), format, take, alias)))
+    if (!(rows.row().size() > kRowBytesMax ? take(too_long(rows.line())) : read_json(rows.row(), rows.line(), format, take)))
       break;
   return {};
 }
@@ -154,28 +152,12 @@ SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::ve
   };
 }
 
-// A walk may clear the alias. After this one, all walks of the text give the same readings.
-Status settle_alias(const SourceClock::Walk& walk, const std::string_view& alias) {
-  return alias.empty() ? Status() : walk([&](const Reading&) { return !alias.empty(); });
-}
-
-Result<CsvLayout> layout_with_alias(std::span<const std::string_view> rows, const ReadingFormat& format, std::string_view alias) {
-  Result<CsvLayout> named = find_layout(rows, format);
-  if (named || alias.empty() || format.fields.size() != 1) return named;
-  ReadingFormat numbers = format;
-  numbers.fields.clear();
-  numbers.width = 0;
-  Result<CsvLayout> found = find_layout(rows, numbers);
-  if (found && found->fields.size() == 1 && found->columns[found->fields.front()] == alias) return found;
-  return named;
-}
-
 Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::string_view name, const ReadingFormat& format,
-                                                const UseWalk& use, std::string_view alias) {
+                                                const UseWalk& use) {
   std::vector<std::string_view> first;
   for (RowCursor rows(text, true); first.size() < kLayoutRows && rows.next();)
     first.push_back(rows.row().substr(0, kRowBytesMax));
-  auto layout = layout_with_alias(first, format, alias);
+  auto layout = find_layout(first, format);
   if (!layout) return at_line(layout.error(), name, 0);
   RowCursor rows(text, true);
   for (std::size_t row = 0; row < layout->first_row; ++row) (void)rows.next();
@@ -203,7 +185,7 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
 }
 
 Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                            const UseWalk& use, std::string_view& alias) {
+                                            const UseWalk& use) {
   std::string storage;
   TIDELINE_TRY(std::string_view text, text_of(bytes, name, storage));
   // The end-of-file mark of DOS.
@@ -212,20 +194,18 @@ Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_
     storage = from_latin1(text);
     text = storage;
   }
-  if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row()))
-    return parse_csv_text(text, name, format, use, alias);
-  const auto walk = [&](const TakeReading& take) { return parse_json_text(text, name, format, take, alias); };
-  TIDELINE_CHECK_OK(settle_alias(walk, alias));
+  if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row())) return parse_csv_text(text, name, format, use);
+  const auto walk = [&](const TakeReading& take) { return parse_json_text(text, name, format, take); };
   TIDELINE_CHECK_OK(use ? use(walk, format.fields) : walk([](const Reading&) { return false; }));
   return format.fields;
 }
 
-void walk_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take, std::string_view& alias) {
+void walk_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take) {
   if (payload.size() > kRowBytesMax) return (void)take(too_long(0));
   if (payload.starts_with(kByteOrderMark)) payload.remove_prefix(kByteOrderMark.size());
   // Firmware often sends a C string with its end.
   while (payload.ends_with('\n') || payload.ends_with('\r') || payload.ends_with('\0')) payload.remove_suffix(1);
-  if (looks_like_json(payload)) return (void)read_json(payload, 0, format, take, alias);
+  if (looks_like_json(payload)) return (void)read_json(payload, 0, format, take);
   const std::size_t width = format.fields.empty() ? format.width : format.fields.size();
   const std::size_t found = payload.find_first_of(payload.find_first_of(";\t") != std::string_view::npos ? ";\t" : ",");
   const char delimiter = found == std::string_view::npos ? ' ' : payload[found];
@@ -250,50 +230,41 @@ void walk_message(std::string_view payload, const ReadingFormat& format, const T
 }  // namespace
 
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                                const TakeReading& take, std::string_view alias) {
+                                                const TakeReading& take) {
   SourceClock clock(format);
-  return parse_readings(bytes, name, format, clock, {}, take, &alias);
+  return parse_readings(bytes, name, format, clock, {}, take);
 }
 
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                                SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take,
-                                                std::string_view* alias) {
+                                                SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take) {
   const bool may_mix = format.has_long_windows && !format.is_one_sensor;
-  const auto resolve = [&](const SourceClock::Walk& walk, const std::vector<std::string>& fields) {
+  return parse_text(bytes, name, format, [&](const SourceClock::Walk& walk, const std::vector<std::string>& fields) {
     return clock.resolve_all(may_mix ? with_sensor_check(walk, fields, name, arrival.at.has_value()) : walk, name, arrival, take);
-  };
-  std::string_view none;
-  return parse_text(bytes, name, format, resolve, alias != nullptr ? *alias : none);
+  });
 }
 
 Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format) {
-  std::string_view no_alias;
-  return parse_text(bytes, name, format, nullptr, no_alias);
+  return parse_text(bytes, name, format, nullptr);
 }
 
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,
-                   const TakeReading& take, std::string_view* alias) {
-  std::string_view none;
-  std::string_view& key = alias != nullptr ? *alias : none;
+                   const TakeReading& take) {
   const auto walk = [&](const TakeReading& each) {
-    walk_message(payload, format, each, key);
+    walk_message(payload, format, each);
     return Status();
   };
-  (void)settle_alias(walk, key);
   const Status resolved = clock.resolve_all(walk, {}, arrival, take);
   if (resolved) return;
-  const auto reject = [&](Reading reading) {
+  walk_message(payload, format, [&](Reading reading) {
     add_fault(reading, ReadingFault::kMalformed, resolved.error().message);
     return take(reading);
-  };
-  walk_message(payload, format, reject, key);
+  });
 }
 
 struct ReadingStream::State {
   std::string name;
   ReadingFormat format;
   TakeReading take;
-  std::string_view alias;
   SourceClock clock{format};
   ReadingArrival arrival = {};  // of the latest piece
   std::string partial = {};     // the line that has not ended yet
@@ -320,7 +291,7 @@ struct ReadingStream::State {
   }
 
   Status begin_csv() {
-    auto layout = layout_with_alias(first_rows(), format, alias);
+    auto layout = find_layout(first_rows(), format);
     if (!layout) return at_line(layout.error(), name, 0);
     csv.emplace(std::move(*layout), format);
     for (std::size_t i = csv->layout().first_row; i < first.size(); ++i) csv->survey(first[i].first);
@@ -342,11 +313,10 @@ struct ReadingStream::State {
     is_json = is_json || (looks_like_json(row) && series::is_json(row));
     if (is_json) {
       Status given;
-      const auto each = [&](const Reading& reading) {
+      (void)read_json(row, line, format, [&](const Reading& reading) {
         given = give(reading);
         return given && !is_stopped;
-      };
-      (void)read_json(row, line, format, each, alias);
+      });
       return given;
     }
     first.emplace_back(row, line);
@@ -359,7 +329,7 @@ struct ReadingStream::State {
   // A serial port begins with boot messages or in the middle of a row. So without a header, the layout is that of the first row
   // that is just the fields, or of the first two that agree.
   Status try_layout(std::string_view row) {
-    if (const auto whole = layout_with_alias(first_rows(), format, alias); whole && whole->has_header) return begin_csv();
+    if (const auto whole = find_layout(first_rows(), format); whole && whole->has_header) return begin_csv();
     const std::optional<CsvLayout> previous = std::exchange(candidate, std::nullopt);
     auto alone = find_layout(std::span(&row, 1), format);
     if (!alone) return ++unfit >= kUnfitRowsMax || first.size() >= kLayoutRows ? begin_csv() : Status();
@@ -392,8 +362,8 @@ struct ReadingStream::State {
   }
 };
 
-ReadingStream::ReadingStream(std::string name, ReadingFormat format, TakeReading take, std::string_view alias)
-    : state_(new State{.name = std::move(name), .format = std::move(format), .take = std::move(take), .alias = alias}) {}
+ReadingStream::ReadingStream(std::string name, ReadingFormat format, TakeReading take)
+    : state_(new State{.name = std::move(name), .format = std::move(format), .take = std::move(take)}) {}
 
 ReadingStream::~ReadingStream() = default;
 

@@ -1,7 +1,5 @@
 // Readings from CSV, JSON and JSON lines (docs/guides/sensors.md). A row that cannot be used is still a reading, with its fault.
 // An error is kInvalidArgument and concerns the whole text: a column that does not exist, or numbers or times that are ambiguous.
-// `alias` is a second name of the only field. In CSV it must be the only column of numbers. In JSON it counts until the source
-// has used the field's own name: the functions for one of many texts then clear it.
 //
 //   TIDELINE_TRY(const auto fields, parse_readings(bytes, "pump.csv", {.fields = {"x", "y"}}, [&](const Reading& reading) {
 //     if (reading.fault == ReadingFault::kNone) use(reading.values);
@@ -23,23 +21,21 @@ namespace tideline::series {
 // A whole file, in any encoding that text_of() takes, oldest reading first. An error comes before any reading. Returns the names
 // of the fields. `name` is for messages.
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                                const TakeReading& take, std::string_view alias = {});
+                                                const TakeReading& take);
 // The same for one of many texts of a source, such as a request body. `clock` is that source's.
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                                SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take,
-                                                std::string_view* alias = nullptr);
+                                                SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take);
 // Only the names, from the first rows. Numbers and times may be ambiguous.
 Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format);
 
 // One MQTT message: JSON, a plain value, or a row of numbers. Gives at least one reading, and never fails.
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,
-                   const TakeReading& take, std::string_view* alias = nullptr);
+                   const TakeReading& take);
 
 // UTF-8 text that arrives in pieces, such as a command's output. Not thread-safe.
 class ReadingStream {
  public:
-  // The characters of `alias` must outlive it.
-  ReadingStream(std::string name, ReadingFormat format, TakeReading take, std::string_view alias = {});
+  ReadingStream(std::string name, ReadingFormat format, TakeReading take);
   ~ReadingStream();
   ReadingStream(const ReadingStream&) = delete;
   ReadingStream& operator=(const ReadingStream&) = delete;

@@ -655,22 +655,5 @@ TEST_F(ReadingParser, TimesInOtherSpellings) {
   for (const double factor : {1e-3, 1.0, 1e3, 1e6}) EXPECT_DOUBLE_EQ(ms_of(std::to_string(kMorningMs * factor)), kMorningMs);
 }
 
-TEST(FieldAlias, EndsOnceTheSourceUsesTheNameOfTheField) {
-  const ReadingFormat format{.fields = {"power"}};
-  std::vector<double> values;
-  const auto take = [&](const Reading& reading) {
-    if (reading.fault == ReadingFault::kNone) values.push_back(reading.values.at(0));
-    return true;
-  };
-  SourceClock clock(format);
-  std::string_view alias = "state";
-  ReadingStream stream("lines", format, take, alias);
-  for (const std::string text : {R"({"state":47,"battery":90})", R"({"power":48})", R"({"state":1})"}) {
-    parse_message(text, format, clock, {}, take, &alias);
-    ASSERT_TRUE(stream.add(text + "\n"));
-  }
-  EXPECT_THAT(values, testing::ElementsAre(47, 47, 48, 48));
-}
-
 }  // namespace
 }  // namespace tideline::series

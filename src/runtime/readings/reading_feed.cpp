@@ -12,7 +12,6 @@
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/series/reading_parser.h"
-#include "runtime/readings/field_alias.h"
 #include "runtime/readings/field_topics.h"
 #include "runtime/readings/stored_windows.h"
 #include "runtime/sinks/mqtt_connection.h"
@@ -141,7 +140,6 @@ ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplat
       silence_(std::move(silence)),
       logs_(options.logs),
       clock_(source.format),
-      message_alias_(field_alias(source, model)),
       windows_(std::make_unique<series::SensorWindows>(window_shape(model), source.format.fields, source.rules, arrival_gap_)) {}
 
 Bytes ReadingFeed::window_bytes() const { return Bytes{model_.signal->samples()} * model_.signal->fields * sizeof(float); }
@@ -353,21 +351,19 @@ bool ReadingFeed::stand_in_for(const StoredFeed& next) {
 void ReadingFeed::parse_message(std::string_view payload, const series::ReadingFormat& format,
                                 const series::ReadingArrival& arrival, const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  const auto note = [&](const series::Reading& reading) {
+  series::parse_message(payload, format, clock_, arrival, [&](const series::Reading& reading) {
     if (!arrival.is_retained) note_columns(reading);
     return take(reading);
-  };
-  series::parse_message(payload, format, clock_, arrival, note, &message_alias_);
+  });
 }
 
 Status ReadingFeed::parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
                                const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  const auto note = [&](const series::Reading& reading) {
+  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, [&](const series::Reading& reading) {
     note_columns(reading);
     return take(reading);
-  };
-  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, note, &message_alias_);
+  });
   return parsed ? Status() : parsed.error();
 }
 

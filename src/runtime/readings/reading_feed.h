@@ -115,8 +115,7 @@ class ReadingFeed : public StoredFeed {
   std::atomic<bool> has_new_columns_ = false;
   Mutex clock_mutex_;
   series::SourceClock clock_ TIDELINE_GUARDED_BY(clock_mutex_);
-  std::string_view message_alias_ TIDELINE_GUARDED_BY(clock_mutex_);  // see reading_parser.h
-  std::deque<std::pair<std::uint64_t, SteadyTime>> receipts_;         // guarded by log_mutex()
+  std::deque<std::pair<std::uint64_t, SteadyTime>> receipts_;  // guarded by log_mutex()
   mutable std::mutex windows_mutex_;
   std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
   // Guarded by windows_mutex_:

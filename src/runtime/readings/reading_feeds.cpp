@@ -51,7 +51,7 @@ class FileReadingFeed final : public WatchedFeed {
  public:
   FileReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options)
       : WatchedFeed(source, model, options, "its file is still being read"),
-        alias_(field_alias(source, model)),
+        has_renamed_state_(has_renamed_state(source, model)),
         path_(source.target) {}
   ~FileReadingFeed() override {
     closed().cancel();
@@ -77,16 +77,16 @@ class FileReadingFeed final : public WatchedFeed {
   Status read() {
     TIDELINE_TRY(const std::string bytes, read_file(path_, kReadingFileBytesMax));
     resume_file(bytes);
-    const auto add = [this](const series::Reading& reading) {
+    const series::ReadingFormat own = has_renamed_state_ ? with_state_if_needed(bytes, format()) : format();
+    const auto parsed = series::parse_readings(bytes, printable(path_, 400), own, [this](const series::Reading& reading) {
       watch(reading, {});
       take_unstored(reading);
       return !closed().cancelled();
-    };
-    const auto parsed = series::parse_readings(bytes, printable(path_, 400), format(), add, alias_);
+    });
     return parsed ? Status() : parsed.error();
   }
 
-  const std::string_view alias_;
+  const bool has_renamed_state_;
   const std::string path_;
   std::thread thread_;
 };
@@ -98,8 +98,7 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
       : WatchedFeed(source, model, options,
                     "the command writes no reading: expected lines of CSV or JSON on its standard output"),
         reader_(std::move(reader)),
-        runs_once_(runs_once),
-        alias_(field_alias(source, model)) {
+        runs_once_(runs_once) {
     reader_->listeners().add(*this);
   }
   ~CommandReadingFeed() override {
@@ -119,7 +118,7 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
     const series::ReadingArrival arrival = arriving_now({});
     arrived_ = *arrival.at;
     if (!stream_) {
-      const auto add = [this](const series::Reading& reading) {
+      stream_.emplace("the command's output", format(), [this](const series::Reading& reading) {
         // A writer that was blocked has made no gap.
         if (batch_.empty()) batch_.begin_message({.at = arrived_ - blocked_});
         batch_.add(reading);
@@ -127,8 +126,7 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
         watch(reading, {});
         if (batch_.readings() * window_bytes() >= kCommandBatchBytes) (void)take(batch_, false);
         return !closed().cancelled();
-      };
-      stream_.emplace("the command's output", format(), add, alias_);
+      });
       is_mid_line_ = !is_line_start;
       check(stream_->add(head, arrival));
     }
@@ -166,7 +164,6 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
 
   const std::shared_ptr<CommandReader> reader_;
   const bool runs_once_;
-  const std::string_view alias_;
   // Of the reader's thread:
   std::optional<series::ReadingStream> stream_;
   ReadingBatch batch_;
