@@ -5,7 +5,7 @@ tideline_library(load ONCE
           piecewise_session.cpp raw_inputs.cpp real_inputs.cpp result_parts.cpp unsplit.cpp variants.cpp verdict.cpp
   DEPENDS tideline_base tideline_engine tideline_image tideline_input tideline_model tideline_output tideline_platform
           tideline_signal tideline_tensor
-  PRIVATE tideline_hub fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_hub tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(load_test
   SOURCES answer_checks_test.cpp compare_test.cpp inputs_test.cpp load_test.cpp
   DEPENDS tideline_api tideline_choose tideline_load tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
