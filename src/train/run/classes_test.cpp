@@ -1,11 +1,14 @@
 // Goal: a class has one number in a whole run, whoever has which folders. Method: workers over the loopback transport that say
 // what folders they have and keep what they are told.
+#include <array>
+#include <latch>
 #include <mutex>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "core/platform/temp_folder.h"
+#include "train/run/crew.h"
 #include "train/run/fake_worker.h"
 #include "train/run/test_run.h"
 
@@ -160,6 +163,47 @@ TEST(Classes, WorkersOfAnOlderVersionGoOn) {
   EXPECT_THAT(news, ElementsAre(HasSubstr("worker 0 is of a version before 0.1.0")));
   // What such a worker is sent has no key that it does not know.
   EXPECT_EQ(write_job_of_members(picture_job(1, ", classes: [a]")), write_job(picture_job(1)));
+}
+
+// Both workers read until the run has given one up. Worker 0 keeps its connection open, but takes no new ones.
+TEST(NewHeadStart, WaitsForASlowWorkerButNotForASilentOne) {
+  Job job = parse_job(
+                "version: 1\nmodel: m\ndata: {train: images:d, input: {size: [8, 8]}}\nworkers: 2\nrounds: 1\n"
+                "strategy: {name: fedavg}\noptimiser: {name: sgd, rate: 0.1}\ndeadlines: {quorum: 0.5, patience: 50ms}\n",
+                "job")
+                .value();
+  job.new_head = {.features = kTestFeatures};
+  const auto transport = make_loopback_transport();
+  const std::array listeners{transport->listen({"127.0.0.1", 0}).value(), transport->listen({"127.0.0.1", 0}).value()};
+  std::latch may_finish(1);
+  const auto make = [&](const Job&, std::uint32_t worker, const std::string&) -> Result<std::unique_ptr<Learner>> {
+    if (worker == 0) listeners[0]->shutdown();
+    may_finish.wait();
+    return std::unique_ptr<Learner>(std::make_unique<TestLearner>(LeastSquares::make(10, kTestFeatures, 1), kTestFeatures));
+  };
+  const CancelToken is_over;
+  const auto serve = [&](std::size_t worker) {
+    (void)run_worker({.transport = *transport,
+                      .listener = *listeners[worker],
+                      .make_learner = make,
+                      .class_names = []() -> Result<std::vector<std::string>> {
+                        return std::vector<std::string>{"cat", "dog"};
+                      },
+                      .cancel = is_over});
+  };
+  std::thread silent(serve, 0U), slow(serve, 1U);
+  const TrainOptions options{.transport = *transport,
+                             .workers = {listeners[0]->address(), listeners[1]->address()},
+                             .model_file = "model",
+                             .size = {kTestFeatures, 1},
+                             .on_news = [&](const std::string&) { may_finish.count_down(); }};
+  const auto crew = Crew::call(job, options);
+  is_over.cancel();
+  silent.join();
+  slow.join();
+  ASSERT_TRUE(crew) << crew.error().message;
+  EXPECT_EQ((*crew)->able(), std::vector<std::uint32_t>{1});
+  EXPECT_EQ((*crew)->take_news(), std::vector<std::string>{"starting without worker 0: it has stopped responding"});
 }
 
 }  // namespace

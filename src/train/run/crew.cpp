@@ -20,6 +20,8 @@ constexpr std::uint64_t kSamplesMax = std::numeric_limits<std::uint32_t>::max();
 // Between two calls of a worker that is lost: twice as long each time.
 constexpr std::chrono::nanoseconds kCallPauseMin = std::chrono::milliseconds(250);
 constexpr std::chrono::nanoseconds kCallPauseMax = std::chrono::seconds(10);
+// Between two probes of a worker that reads its images.
+constexpr std::chrono::nanoseconds kProbePause = std::chrono::seconds(5);
 
 SharedBytes shared(std::span<const std::byte> bytes) {
   return std::make_shared<const std::vector<std::byte>>(bytes.begin(), bytes.end());
@@ -33,6 +35,17 @@ Error of_worker(std::uint32_t worker, const Error& error) {
 SteadyTime deadline_for_data(const Job& job) {
   return deadline_in(std::max<std::chrono::nanoseconds>(
       std::chrono::duration_cast<std::chrono::nanoseconds>(job.deadlines.patience), limits::kTrainOrphanPatience));
+}
+
+// Even a busy worker refuses a member of another run at once, and that refusal is a sign of life.
+bool responds(Transport& transport, const MemberAddress& address, const CancelToken& cancel) {
+  auto connection = connect_member(transport, address, deadline_in(limits::kHandshakeTimeout), &cancel);
+  if (!connection) return false;
+  Channel channel(std::move(*connection));
+  const auto watch = cancel.watch([&] { channel.shutdown(); });
+  const auto reply =
+      channel.greet({.session = wire::random_session_id(), .name = worker_name(0)}, deadline_in(limits::kHandshakeTimeout));
+  return reply || (reply.error().code != ErrorCode::kDisconnected && reply.error().code != ErrorCode::kDeadlineExceeded);
 }
 
 }  // namespace
@@ -105,6 +118,7 @@ Status Crew::expect_updates(WorkerLink& link) const {
 Status Crew::make_link(Place& place, std::uint32_t worker) {
   TIDELINE_CHECK_OK(guarded([&] { place.link = std::make_unique<WorkerLink>(worker, job_.new_head.has_value(), answers_); }));
   place.counted = {};
+  place.heard_at = std::chrono::steady_clock::now();
   place.is_called = place.is_busy = true;
   place.tag = ++last_tag_;
   return {};
@@ -167,13 +181,29 @@ Result<std::vector<std::string>> Crew::ask_for_classes() {
   return std::vector<std::string>(all.begin(), all.end());
 }
 
+void Crew::drop_silent() {
+  for (Place& place : places_) {
+    if (!place.is_called || options_.cancel.cancelled()) continue;
+    if (responds(options_.transport, place.address, options_.cancel)) {
+      place.heard_at = std::chrono::steady_clock::now();
+    } else if (std::chrono::steady_clock::now() - place.heard_at >= job_.deadlines.patience) {
+      place.is_silent = true;
+      place.link->shutdown();
+    }
+  }
+}
+
 Result<Answer> Crew::next_called(SteadyTime deadline) {
+  const auto pause = std::min(kProbePause, std::chrono::duration_cast<std::chrono::nanoseconds>(job_.deadlines.patience));
   while (true) {
-    auto answer = answers_.pop(deadline);
+    auto answer = answers_.pop(job_.new_head ? std::min(deadline, deadline_in(pause)) : deadline);
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
+    if (answer && places_[answer->worker].is_silent)
+      answer->status = Error{ErrorCode::kDeadlineExceeded, "it has stopped responding"};
     if (answer) return std::move(*answer);
     if (std::chrono::steady_clock::now() >= deadline)
       return Error{ErrorCode::kDeadlineExceeded, "[train] not every worker was ready before the timeout"};
+    if (job_.new_head) drop_silent();
   }
 }
 

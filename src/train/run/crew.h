@@ -100,6 +100,8 @@ class Crew {
     bool is_missing = false;  // since the start
     std::string obstacle;     // why, as it was last told
     SteadyTime call_at{};     // not before
+    SteadyTime heard_at{};    // its last sign of life while it is called
+    bool is_silent = false;   // its call was ended for lack of one
     std::chrono::nanoseconds pause{0};
     std::uint64_t tag = 0;
     std::uint32_t grace = 0;
@@ -121,6 +123,8 @@ class Crew {
   Status make_link(Place& place, std::uint32_t worker);
   // The next answer of a call; kDeadlineExceeded, kCancelled.
   Result<Answer> next_called(SteadyTime deadline);
+  // Ends the calls of workers that have given no sign of life for the job's patience.
+  void drop_silent();
   Status call(std::uint32_t worker, std::span<const std::byte> state);
   TrainSetup setup_message(std::uint32_t worker, std::size_t state_bytes) const;
   std::span<const std::byte> state_of(std::uint32_t worker) const;
