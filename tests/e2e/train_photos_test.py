@@ -79,6 +79,25 @@ class JobOnPhotos(Photos):
             self.assertIn("made the model worse", done.stderr)
             self.assertIn("predicts one class", done.stderr)
 
+    def test_an_input_section_that_does_not_fit_the_model_is_not_used(self):
+        write_json(self.folder / "model.yaml", {**CONFIG, "input": {"size": [8, 8], "channels": "grey"}})
+        self.write_job(data={"train": "images:photos", "input": CONFIG["input"]})
+        self.assertIn("model.yaml is not used", self.tideline("train job.yaml").stderr)
+        self.assert_serves_labels("trained/model.onnx")
+
+    def test_a_resumed_job_says_that_its_initial_weights_were_replaced(self):
+        self.write_job(checkpoint={"folder": "kept"})
+        self.assertNotIn("not to round 0", self.tideline("train job.yaml --out .").stderr)
+        self.write_job(checkpoint={"folder": "kept"}, rounds=3)
+        self.assertIn("not to round 0", self.tideline("train job.yaml --out . --resume").stderr)
+
+    def test_a_model_without_an_output_section_still_returns_scores_with_an_exit(self):
+        write_json(self.folder / "model.yaml", {"input": CONFIG["input"]})
+        self.write_job()
+        self.tideline("train job.yaml --add-exit map")
+        self.tideline("run trained/model.onnx --input photos/dusk/0.png -n 1 --warmup 0 --save-output saved")
+        self.assertEqual([np.load(file).argmax() for file in self.folder.glob("saved/*.npy")], [list(LEVELS).index("dusk")])
+
     def test_exits_keep_the_labels_and_the_original(self):
         def files(ending):
             return [(self.folder / f"model.{kind}{ending}").read_bytes() for kind in ("onnx", "yaml")]

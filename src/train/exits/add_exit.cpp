@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "core/base/text.h"
 #include "core/base/units.h"
@@ -171,7 +171,12 @@ Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& 
     added.accuracy_before = before.accuracy();
   }
   const TrainedClassifier classifier{place.answer, static_cast<std::size_t>(place.classes), added.accuracy, added.exits};
+  // Labels would add output steps, and the clients of a model without any expect its scores in the order of the classes.
+  const std::vector<std::string> unlabelled =
+      request.own.settings.output ? std::vector<std::string>() : std::exchange(job.classes, {});
   TIDELINE_TRY(std::string config, classifier_config(job, request.own, whole.graph(), data.test, classifier, control.note));
+  if (!unlabelled.empty())
+    config += fmt::format("# The classes of the scores: {}\n", printable(fmt::format("{}", fmt::join(unlabelled, ", ")), 4000));
   config.insert(0, fmt::format("# {} branches off after {}. The accuracies were measured on {} samples.\n", added.exit,
                                printable(added.block), data.test.size()));
   TIDELINE_TRY(const ModelConfig served, parse_model_config(config, added.config));

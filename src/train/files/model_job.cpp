@@ -1,6 +1,7 @@
 #include "train/files/model_job.h"
 
 #include <filesystem>
+#include <utility>
 
 #include <fmt/ranges.h>
 
@@ -55,6 +56,18 @@ Result<YamlNode> merged_input(const YamlNode& data, const YamlNode& defaults, co
   return parse_yaml(fmt::format("{{{}}}", fmt::join(entries, ", ")), "data.input, completed from " + name);
 }
 
+// Whether the job's own input section suits the model, whereas the one completed from the model's YAML does not.
+bool fits_only_alone(const Result<Job>& alone, const Result<Job>& completed, const std::string& file) {
+  if (!alone || !alone->input) return false;
+  if (!completed || !completed->input) return true;
+  const InputSection& section = *alone->input;
+  if (section.layout == completed->input->layout && section.channel_count() == completed->input->channel_count()) return false;
+  const auto model = Model::load(file);
+  if (!model || model->graph().inputs.empty()) return false;
+  const std::vector<std::int64_t>& shape = model->graph().tensor(model->graph().inputs.front()).spec.shape;
+  return shape.size() == 4 && std::cmp_equal(shape[section.layout == ImageLayout::kNchw ? 1 : 3], section.channel_count());
+}
+
 // Samples of bytes have no input section, but its normalisation.
 Status normalise_bytes(ModelJob& loaded, const Note& note) {
   Job& job = loaded.job;
@@ -99,7 +112,14 @@ Result<ModelJob> load_model_job(const std::string& path, const ModelJobOptions& 
     defaults = value_at(value_at(before, "data"), "input");
   }
   const YamlNode data = value_at(root, "data");
-  TIDELINE_TRY(const YamlNode input, merged_input(data, defaults, loaded.checkpoint ? "the checkpoint" : loaded.own.file));
+  TIDELINE_TRY(YamlNode input, merged_input(data, defaults, loaded.checkpoint ? "the checkpoint" : loaded.own.file));
+  if (input.present() && !loaded.checkpoint &&
+      fits_only_alone(parse_job(text, path), parse_job(text, path, &input), is_fetched ? model : beside_job(path, model))) {
+    options.note(fmt::format("the input section of {} is not used: it does not fit this job and its model",
+                             printable(loaded.own.file, 400)));
+    loaded.own.settings.input.reset();
+    input = YamlNode(nullptr, "");
+  }
   Job& job = loaded.job;
   TIDELINE_TRY(job, load_job(path, options.where, input.present() ? &input : nullptr));
   if (job.new_head)

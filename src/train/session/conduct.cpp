@@ -380,6 +380,14 @@ void prepare_serving(NetModel& model, const OwnConfig& own, const std::string& t
   for (const std::string& note : run.served.notes) tell(control, note);
 }
 
+// A checkpoint does not hold the initial weights, and an interrupted run also writes its result.
+void note_replaced_start(const Job& job, const std::string& out, const RunControl& control) {
+  for (const char* result : {"/model.onnx", "/trained.onnx"})
+    if (std::error_code ignored; !job.starts_random && std::filesystem::equivalent(job.model, out + result, ignored))
+      tell(control, fmt::format("each run replaces {}, so 'before training' refers to the last saved result, not to round 0",
+                                printable(job.model, 400)));
+}
+
 // Evaluates the rounds on the test data, and finds out whether the run has helped. Without test data it asks the workers.
 class Examiner {
  public:
@@ -515,6 +523,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   options.on_news = control.note;
   TIDELINE_TRY(run.report, run_training(job, options));
   run.outcome = examiner.outcome(run.report);
+  if (run.outcome && request.resume) note_replaced_start(job, request.out, control);
 
   TIDELINE_TRY(const std::string trained, model->file_with(run.report.model));
   prepare_serving(*model, loaded.own, trained, test, control, run);
